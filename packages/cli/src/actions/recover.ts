@@ -3,7 +3,7 @@ import { confirm } from '../channel/confirm.ts'
 import { CommandError } from '../errors.ts'
 import { MAX_LISTED_TRANSACTIONS } from '../limits.ts'
 import { loadNetwork } from '../network/load-network.ts'
-import { type Output, printable } from '../output.ts'
+import { type Output, printable, quoted } from '../output.ts'
 
 export interface RecoverCommandOptions {
   readonly config: string
@@ -36,14 +36,23 @@ export async function recover(options: RecoverCommandOptions, output: Output): P
     },
   })
   if (json) output.json({ event: cancel ? 'recovery-canceled' : 'recovery-requested', ...plan })
-  else output.print(cancel ? `${namesOf(plan)} will start without recovering ${channel}\n` : nextSteps(plan))
+  else
+    output.print(
+      cancel
+        ? `${namesOf(plan)} will start without the requested recovery of ${channel}; one that was restored or emptied still waits for the other nodes\n`
+        : nextSteps(plan, options.peerHeight),
+    )
 }
 
 function namesOf({ orderers }: RecoveryPlan): string {
   return orderers.map(({ name }) => name).join(', ')
 }
 
-function consequences({ channel, consensusType, orderers, lost }: RecoveryPlan): string {
+function consequences({ channel, consensusType, orderers, lost, isNew }: RecoveryPlan): string {
+  if (isNew)
+    return `${channel} will begin at its genesis block, unless a node proves a longer chain.
+If a node that cannot be reached has later blocks, this forks the channel.
+`
   return `${channel} (${consensusType}) will continue from the longest chain that any of its orderers or peers has.
 
 ${orderers.map(({ name, height }) => `  recovers  ${name}, which has ${height} blocks\n`).join('')}  lost      ${lost.join(', ') || 'none'}
@@ -65,10 +74,15 @@ These may have been acknowledged. Submit again those that the other chain lacks:
 ${listed.join('')}${more}`
 }
 
-function nextSteps(plan: RecoveryPlan): string {
+function nextSteps(plan: RecoveryPlan, peerHeight: number | undefined): string {
   const { channel, consensusType, lost, otherConsenters } = plan
+  if (plan.isNew) return `\nnext: start ${namesOf(plan)}; an orderer that is running needs no restart\n`
   const isRaft = consensusType === 'etcdraft'
-  const command = ['heddle channel recover --channel', channel, ...(lost.length > 0 ? ['--lost', lost.join(',')] : [])].join(' ')
+  const command = [
+    `heddle channel recover --channel ${channel}`,
+    ...(lost.length > 0 ? ['--lost', lost.map(quoted).join(',')] : []),
+    ...(peerHeight === undefined ? [] : ['--peer-height', peerHeight]),
+  ].join(' ')
   const steps = [
     ...(isRaft && otherConsenters.length > 0
       ? [`stop ${otherConsenters.join(', ')}, and run \`${command}\` there too, unless the channel has a leader`]

@@ -179,7 +179,11 @@ ${example(
       "give up the orderer's blocks from this number on, because the other nodes have another chain",
       Number,
     )
-    .option('--peer-height <blocks>', 'on a channel that is shared with Fabric, the greatest height of any peer', Number)
+    .option(
+      '--peer-height <blocks>',
+      'the greatest height of any peer; it answers for peers that are silent or claim more, and 1 means a new channel',
+      Number,
+    )
     .option('--cancel', 'withdraw a recovery that has not completed')
     .option('-y, --yes', 'do not ask for confirmation')
     .option('--json', 'print one JSON object')

@@ -35,8 +35,9 @@ export const ORDERER_CHANNEL_PROVIDERS: readonly Provider[] = [
     [ChannelName, NodeName, Context.Genesis, BlockStore, Consenter, IdentityProvider, Signer, Environment, OrderingOptionsToken],
     {
       async create(channel, node, genesis, store, consenter, provider, signer, environment, options) {
+        const recovery = options.recovery ?? (await options.openRecovery?.(store.height === 0))
         await openChain(store, genesis, node, channel)
-        return ChainSupport.open({ ...options, channel, store, consenter, provider, signer, environment })
+        return ChainSupport.open({ ...options, recovery, channel, store, consenter, provider, signer, environment })
       },
     },
   ),

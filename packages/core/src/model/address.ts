@@ -24,3 +24,14 @@ export function isWildcardAddress(host: string): boolean {
 export function isLoopbackAddress(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^(::ffff:)?127(\.\d+){3}$/.test(host)
 }
+
+/** Returns the name for whichever peer of an organization answers at an address. No other node's name has a colon. */
+export function peerAt(mspId: string, address: Address): string {
+  return `${formatAddress(address)}@${encodeURIComponent(mspId)}`
+}
+
+/** The inverse of {@link peerAt}. Returns undefined for any other name. */
+export function parsePeerAt(name: string): { readonly mspId: string; readonly address: Address } | undefined {
+  const [, address, mspId] = /^([^@/]+:\d+)@([^@/]+)$/.exec(name) ?? []
+  return address === undefined ? undefined : { mspId: decodeURIComponent(mspId!), address: parseAddress(address) }
+}

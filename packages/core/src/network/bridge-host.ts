@@ -1,5 +1,5 @@
-import { mayHaveRole } from '../adapters/admission/msp-admission.ts'
 import { withLabels } from '../adapters/environment/metrics.ts'
+import { mayHaveRole } from '../channel/policy/roles.ts'
 import { sharesPort } from '../config/listeners.ts'
 import { HeddleError } from '../model/errors.ts'
 import { withDistinctNames } from '../node/channel-nodes.ts'

@@ -62,8 +62,13 @@ export class ChannelRegistry {
         this.records.set(name, await this.readJoined(channel))
         continue
       }
-      const genesis = await this.organizations.store.genesis(name, () => this.createGenesis(channel))
       const chosen = nodesOnChannel(config, name)
+      const genesis = await this.organizations.store.genesis(name, async () => {
+        const block = await this.createGenesis(channel)
+        if (config.folder !== undefined)
+          await (await import('../node/orderer/found-on.ts')).foundOn(config.folder, ordererNames(chosen), name)
+        return block
+      })
       const peers = chosen.organizations.filter((each) => organizations.includes(each.name)).flatMap((each) => each.peers)
       this.records.set(name, {
         name,

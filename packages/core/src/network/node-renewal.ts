@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { mayHaveRole } from '../adapters/admission/msp-admission.ts'
 import { tlsAuthoritiesOf } from '../channel/config/tls-authorities.ts'
+import { mayHaveRole } from '../channel/policy/roles.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import { type NewKey, newKeyFor, requestFor } from '../pki/ca/own-key.ts'
 import { presentedCertificate } from '../pki/ca/presented-certificate.ts'

@@ -110,6 +110,9 @@ export const ORDERING_OPTIONS_FILE = 'ordering-options.json'
 /** The folder of the blocks that a node gave up for those of another chain, relative to the node's folder. */
 export const SET_ASIDE_FOLDER = 'set-aside'
 
+/** The folder, within an orderer's, with an empty file for each channel that it may begin without having heard from the other nodes. */
+export const FOUNDED_FOLDER = 'founded'
+
 /** Returns the folder of a ledger, relative to a node's. It contains `blocks`, `blocks-index`, `private`, `state` and `history`. */
 export function ledgerFolder(channel: string): string {
   return `${LEDGERS_FOLDER}/${channel}`

@@ -1,7 +1,8 @@
 import { callerOf } from '../../channel/policy/preverify.ts'
+import { mayHaveRole } from '../../channel/policy/roles.ts'
+import { parsePeerAt } from '../../model/address.ts'
 import { HeddleError } from '../../model/errors.ts'
 import { serializeIdentity } from '../../model/messages/identities.ts'
-import { MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
 import { encodePem } from '../../model/pem.ts'
 import { sha256Hex } from '../../model/sha256.ts'
 import type { Admission, Admitted, Claim } from '../../ports/admission.ts'
@@ -40,14 +41,13 @@ interface Match extends Candidate {
   readonly node: KnownNode | undefined
 }
 
-const ROLES = { peer: MSPRoleType.PEER, orderer: MSPRoleType.ORDERER, client: MSPRoleType.CLIENT, admin: MSPRoleType.ADMIN }
-
 /**
  * Admits members of the network's organizations. The remote side is a member of the MSP that it states, and each channel judges that
  * claim by its own config alone. What one organization writes into its MSP therefore never changes who another's members are.
  *
  * A certificate identifies a node if it has the node's MSP, common name and role, so it can be renewed without notifying other nodes.
- * Any other member connects as a client, under a name that no node can have.
+ * Any other member connects as a client, under a name that no node can have. A name from `peerAt` can be dialed, and stands for any peer of
+ * its MSP.
  */
 export class MspAdmission implements Admission {
   private readonly deps: MspAdmissionDeps
@@ -75,7 +75,11 @@ export class MspAdmission implements Admission {
     const keys = [...new Set([certificate, presented])].map(({ publicKey }) => sha256Hex(publicKey.spki))
     const { commonName } = certificate.subject
     const subject = commonName.slice(0, 100)
-    const nodes = this.deps.nodes(commonName, claim.channel, keys).filter(({ name }) => name === (claim.node ?? name))
+    const anyPeerOf = parsePeerAt(claim.node ?? '')?.mspId
+    const nodes: readonly KnownNode[] =
+      anyPeerOf === undefined
+        ? this.deps.nodes(commonName, claim.channel, keys).filter(({ name }) => name === (claim.node ?? name))
+        : [{ name: claim.node!, mspId: anyPeerOf, role: 'peer' }]
     const candidates = this.candidates(claim.node === undefined ? claim.mspId : nodes[0]?.mspId, claim.channel)
     const matches = matchesOf(certificate, candidates, nodes)
     const { mspId, identity, node } = this.best(matches, nodes)
@@ -170,12 +174,6 @@ function matchesOf(certificate: Certificate, candidates: readonly Candidate[], n
     { subject },
     failure,
   )
-}
-
-/** In an MSP without node OUs, the certificates of nodes have no role. */
-export function mayHaveRole(membership: Membership, identity: Identity, role: KnownNode['role']): boolean {
-  const has = (type: number): boolean => membership.satisfies(identity, rolePrincipal(identity.mspId, type))
-  return has(ROLES[role]) || !Object.values(ROLES).some(has)
 }
 
 function identityIn(membership: Membership, serialized: Uint8Array): Identity | HeddleError {

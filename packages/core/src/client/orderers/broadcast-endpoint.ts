@@ -14,8 +14,9 @@ export interface BroadcastEndpoint {
    * (`fix-input`).
    *
    * @param onUnresponsive called when the orderer misses a heartbeat; it may still respond
+   * @param height the submitting peer's number of blocks. An orderer that may have lost some of them declines the envelope.
    */
-  broadcast(envelope: EnvelopeView, signal?: AbortSignal, onUnresponsive?: () => void): Promise<Ordered>
+  broadcast(envelope: EnvelopeView, signal?: AbortSignal, onUnresponsive?: () => void, height?: number): Promise<Ordered>
 }
 
 /** The orderers whose answers count on a BFT channel. Followers and retired orderers are not covered by its fault bound. */

@@ -40,11 +40,17 @@ export class QuorumBroadcaster {
 
   /** Returns an endpoint that stands for all consenters. Its errors have the duties that those of one honest orderer have. */
   endpoint(target: QuorumTarget): BroadcastEndpoint {
-    const broadcast = (envelope: EnvelopeView, signal?: AbortSignal) => this.broadcast(target, envelope, signal)
+    const broadcast: BroadcastEndpoint['broadcast'] = (envelope, signal, _, height) =>
+      this.broadcast(target, envelope, signal, height)
     return { node: 'consenters', mspId: '', alive: true, broadcast }
   }
 
-  private broadcast(target: QuorumTarget, envelope: EnvelopeView, signal: AbortSignal | undefined): Promise<Ordered> {
+  private broadcast(
+    target: QuorumTarget,
+    envelope: EnvelopeView,
+    signal: AbortSignal | undefined,
+    height?: number,
+  ): Promise<Ordered> {
     const { consenters } = target
     // Open requests are not aborted, which would cost every transaction. A silent consenter is skipped instead.
     const called = target.orderers.filter(
@@ -79,7 +85,7 @@ export class QuorumBroadcaster {
       if (called.length === 0) giveUp()
       for (const orderer of called) {
         const { node } = orderer
-        orderer.broadcast(envelope, signal).then(
+        orderer.broadcast(envelope, signal, undefined, height).then(
           (ordered) => answered(node, () => answers.addSuccess(node, ordered)),
           (error: unknown) => answered(node, () => answers.addFailure(node, error)),
         )

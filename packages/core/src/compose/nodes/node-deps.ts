@@ -1,8 +1,8 @@
-import type { ConfigChain } from '../../channel/config/config-history.ts'
 import { type FabricChannelConfig } from '../../config/fabric-channel.ts'
 import { addressOf } from '../../config/node-address.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import type { NetworkDirectory } from '../../node/network-directory.ts'
+import type { DirectorySyncDeps } from '../../node/rpc/directory-sync.ts'
 import type { OrganizationIdentities } from '../../pki/identities.ts'
 import type { Token } from '../../ports/tokens.ts'
 import { coreToken } from '../../ports/tokens.ts'
@@ -35,9 +35,12 @@ export const NodeDepsToken = coreToken<NodeDeps>('NodeDeps')
 /**
  * Provides the exchange of addresses and config blocks with the channel's nodes in other processes.
  *
- * @param chainOf returns the node's chain, given the component of `token`
+ * @param depsOf returns the node's chain and its listener, given the component of `token`
  */
-export function useDirectorySync<T>(token: Token<T>, chainOf: (component: T) => ConfigChain): Provider {
+export function useDirectorySync<T>(
+  token: Token<T>,
+  depsOf: (component: T) => Pick<DirectorySyncDeps, 'chain' | 'onUnlistedPeer'>,
+): Provider {
   const { NodeName, ChannelName, Environment, IdentityProvider } = Tokens
   return useStep(
     'DirectorySync',
@@ -47,7 +50,7 @@ export function useDirectorySync<T>(token: Token<T>, chainOf: (component: T) => 
       // A follower may have the identity of a real peer, and must not take over its address.
       if (address === undefined || deps.fabricOf(channel)?.follow === true) return
       const { DirectorySync } = await import('../../node/rpc/directory-sync.ts')
-      const sync = new DirectorySync({ ...deps, channel, environment, provider, address, chain: chainOf(component) })
+      const sync = new DirectorySync({ ...deps, channel, environment, provider, address, ...depsOf(component) })
       sync.start()
       return () => sync.stop()
     },

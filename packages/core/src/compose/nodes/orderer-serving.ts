@@ -10,9 +10,12 @@ import { OrderingHostToken } from '../../flow/order/ordering-host.ts'
 import { type RecoveryOptions } from '../../flow/order/recovery/channel-recovery.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
 import { OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
-import { readImport, readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
+import { openRecovery, readImport, writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { LocalTakeover } from '../../node/orderer/takeover.ts'
-import { serveBroadcast, withdrawBroadcast } from '../../node/rpc/orderer-over-transport.ts'
+import { UnlistedPeers } from '../../node/orderer/unlisted-peers.ts'
+import { withdrawBroadcast } from '../../node/rpc/broadcaster.ts'
+import type { DirectorySyncDeps } from '../../node/rpc/directory-sync.ts'
+import { serveBroadcast } from '../../node/rpc/orderer-over-transport.ts'
 import { progressAsker, serveProgress } from '../../node/rpc/progress-over-transport.ts'
 import { serveStatus } from '../../node/rpc/status-over-transport.ts'
 import { ChannelObserver, ChannelObserverToken } from '../../node/status/channel-observer.ts'
@@ -45,6 +48,8 @@ interface ServedChannel {
 export const ServedChannelToken = coreToken<ServedChannel>('ServedChannel')
 export const LocalTakeoverToken = coreToken<LocalTakeover>('LocalTakeover')
 const ChannelMigrationToken = coreToken<ChannelMigration>('ChannelMigration')
+const UnlistedPeersToken = coreToken<UnlistedPeers>('UnlistedPeers')
+const DirectoryRoleToken = coreToken<Pick<DirectorySyncDeps, 'chain' | 'onUnlistedPeer'>>('DirectoryRole')
 
 const { NodeName, ChannelName, Environment, IdentityProvider, Transport } = Tokens
 const { Config, Setups, Genesis, PluginContext } = Context
@@ -93,23 +98,51 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
         }),
     },
   ),
+  useFactory(UnlistedPeersToken, [ChannelName, NodeDepsToken, Config], {
+    create: (channel, deps, { consortium }) =>
+      new UnlistedPeers(channel, deps.directory, consortium || deps.fabricOf(channel) !== undefined),
+  }),
   useFactory(
     OrderingOptionsToken,
-    [ChannelName, ServedChannelToken, ChannelMigrationToken, Setups, ConsenterSetToken, NodeDepsToken, Tokens.Disk],
+    [
+      ChannelName,
+      ServedChannelToken,
+      ChannelMigrationToken,
+      UnlistedPeersToken,
+      Config,
+      Setups,
+      ConsenterSetToken,
+      NodeDepsToken,
+      Tokens.Disk,
+    ],
     {
-      async create(channel, { record, onConfig, importProblem }, migration, setups, consenters, deps, disk) {
+      async create(
+        channel,
+        { record, onConfig, importProblem },
+        migration,
+        unlisted,
+        { folder },
+        setups,
+        consenters,
+        deps,
+        disk,
+      ) {
         const { directory } = deps
         return {
           // The configured orderers remain members after a handover drops them from the config, because they may alone have its block.
           members: () => [...new Set([...record.orderers, ...directory.orderers(channel).map(({ name }) => name)])],
-          recovery: await readRecovery(disk, channel),
+          // Without a data folder, the genesis block is as new as the ledger.
+          openRecovery: (isEmpty) => openRecovery(disk, channel, isEmpty && folder !== undefined),
           recordRecovery: (isRestored) => writeRecovery(disk, channel, { isRestored, lost: undefined }),
           capabilitiesOf: (consensusType) => consenters.capabilitiesOf(consensusType),
-          peers: (config) =>
-            directory
+          peers(config) {
+            // Another node may have proved a newer config than this orderer's chain has.
+            const members = config && (directory.config(channel) ?? config).organizations.application
+            return directory
               .peers(channel)
-              .filter(({ mspId }) => config?.organizations.application.some((each) => each.mspId === mspId) ?? true)
-              .map(({ name }) => name),
+              .flatMap(({ name, mspId }) => ((members?.some((each) => each.mspId === mspId) ?? true) ? name : []))
+          },
+          unlistedPeers: () => unlisted.names(),
           // An orderer in another process may follow the chain without this process knowing.
           acceptsMessagesFrom: (node) => ordererNames(setups).includes(node),
           identityOf: (member) => directory.identityOf(member, channel) ?? storedIdentity(deps, member),
@@ -187,7 +220,16 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
   useStep('ServeProgress', [Transport, ChannelObserverToken], serveProgress),
   useStep('ServeStatus', [Transport, ChannelObserverToken], serveStatus),
   useStep('ServeTakeover', [Transport, LocalTakeoverToken], (transport, takeover) => takeover.serve(transport)),
-  useDirectorySync(OrderingHostToken, chainOf),
+  useFactory(DirectoryRoleToken, [OrderingHostToken, ChainSupportToken, UnlistedPeersToken], {
+    create: (host, { recovery }, unlisted) => ({
+      chain: chainOf(host),
+      onUnlistedPeer(...peer) {
+        unlisted.add(...peer)
+        recovery.recheck()
+      },
+    }),
+  }),
+  useDirectorySync(DirectoryRoleToken, (role) => role),
 ]
 
 function chainOf(host: OrderingHost): ConfigChain {

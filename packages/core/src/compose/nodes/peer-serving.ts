@@ -137,7 +137,7 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
     stop: (observer) => observer.stop(),
   }),
   useStep('ServeProgress', [Tokens.Transport, ChannelObserverToken], serveProgress),
-  useDirectorySync(PeerChannelToken, chainOf),
+  useDirectorySync(PeerChannelToken, (channel) => ({ chain: chainOf(channel) })),
 ]
 
 function chainOf({ committer, ledger }: Pick<PeerChannel, 'committer' | 'ledger'>): ConfigChain {

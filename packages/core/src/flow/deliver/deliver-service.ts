@@ -33,6 +33,10 @@ export interface DeliverServiceDeps {
    * fail. Default: they keep waiting.
    */
   readonly notReadyReason?: () => string | undefined
+  /** Returns whether this node may have lost blocks. Other orderers then do not take the end of its chain as evidence. Default: no. */
+  readonly isRecovering?: () => boolean
+  /** Called when a reader waits for a block beyond the next one, and so implies that it has those before it. */
+  readonly onReaderAhead?: (reader: Identity, node: string | undefined, from: number) => void
 }
 
 /**
@@ -100,6 +104,7 @@ export class DeliverService {
     const to = this.position(seekInfo.stop)
     if (to < from) throw new OrderError('ORDER_MALFORMED_ENVELOPE', `the seek request stops before it starts: ${from} to ${to}`)
     if (failIfNotReady && from >= chain.tail.height) throw this.notFound(from)
+    if (from > chain.tail.height) this.deps.onReaderAhead?.(identity, node, from)
     const { clock, notReadyReason } = this.deps
     const idleMonitor =
       notReadyReason && new IdleStreamMonitor({ clock, notReadyReason, height: () => chain.tail.height }, from, signal)
@@ -164,6 +169,7 @@ export class DeliverService {
     return new OrderError('ORDER_BLOCK_NOT_FOUND', `block ${number} does not exist yet; the chain height is ${height}`, {
       number,
       height,
+      ...(this.deps.isRecovering?.() === true && { isRecovering: true }),
     })
   }
 }

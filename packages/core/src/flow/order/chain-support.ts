@@ -28,7 +28,7 @@ import { ChannelRecovery, type RecoveryOptions } from './recovery/channel-recove
 export interface OrderingOptions extends RecoveryOptions {
   /** Returns the names of the channel's orderers under a config, including this one. Default: only this one. */
   readonly members?: (config: ChannelConfig) => readonly string[]
-  /** Returns the names of the peers that may have the channel, or with a config those of its members. Default: none. */
+  /** Returns the names of the peers that may have the channel, or with a config those of its newest members. Default: none. */
   readonly peers?: (config?: ChannelConfig) => readonly string[]
   /** Whether consensus receives the messages of a node that is not a member, such as a follower. Default: no. */
   readonly acceptsMessagesFrom?: (node: string) => boolean
@@ -112,7 +112,11 @@ export class ChainSupport {
     }
     const catchUp = new CatchUp({ ...deps, chain, members, mspIdOf, adopted: (...adopted) => this.listener?.adopted(...adopted) })
     const furthestPeer = new FurthestPeerFinder({ ...deps, chain, peers: deps.peers ?? (() => []) })
-    const nodes = (): readonly string[] => [...members(), ...(deps.peers?.(chain.config) ?? [])]
+    const nodes = (): readonly string[] => [
+      ...members(),
+      ...(deps.peers?.(chain.config) ?? []),
+      ...(deps.unlistedPeers?.() ?? []),
+    ]
     const recovery = new ChannelRecovery({
       ...deps,
       chain,

@@ -1,4 +1,5 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { mayHaveRole } from '../../channel/policy/roles.ts'
 import { extractConfigUpdate } from '../../channel/update/config-transaction.ts'
 import { andThen } from '../../concurrency/awaitable.ts'
 import { inject, injectable } from '../../injection.ts'
@@ -87,6 +88,11 @@ export class OrderingHost {
       chain,
       clock: environment.clock,
       notReadyReason: () => service.notReadyReason,
+      isRecovering: () => support.recovery.status !== undefined,
+      onReaderAhead(reader, node, from) {
+        if (mayHaveRole(chain.config.membership, reader, 'peer'))
+          support.recovery.claimed(reader.mspId, node ?? `a peer of ${reader.mspId}`, from)
+      },
     })
     support.listener = {
       durable: (blocks) => this.blocksDurable(blocks),
@@ -157,11 +163,13 @@ export class OrderingHost {
    * Filters an envelope, submits it to consensus, and resolves when it is in a durable block. Resending an envelope
    * that is in flight or in the chain returns the outcome of the original.
    *
+   * @param peerHeight the number of blocks of the peer that submits the envelope, if a peer does
    * @throws OrderError whose duty tells the caller what to do; ORDERER_OVERLOADED if too many envelopes are in flight
    */
-  broadcast(envelope: Uint8Array | EnvelopeView, signal?: AbortSignal): Promise<Ordered> {
+  broadcast(envelope: Uint8Array | EnvelopeView, signal?: AbortSignal, peerHeight = 0): Promise<Ordered> {
     try {
       this.assertServing()
+      if (peerHeight > this.chain.tip.number + 1) this.assertNotBehind(peerHeight)
       const { signerProblem } = this.support
       if (signerProblem !== undefined) throw new OrderError('ORDER_UNAVAILABLE', signerProblem, { channel: this.channel })
       const view = envelope instanceof Uint8Array ? new EnvelopeView(envelope) : envelope
@@ -194,6 +202,8 @@ export class OrderingHost {
    * @param to the last block to deliver. Default: no limit.
    */
   deliver(from: number, signal?: AbortSignal, to: number = Number.MAX_SAFE_INTEGER): AsyncGenerator<Block, void, undefined> {
+    // A peer starts at its last block.
+    if (from >= this.height) this.support.recovery.recheck()
     return this.metrics.trackStream(this.chain.tail.follow(from, to, signal))
   }
 
@@ -446,6 +456,15 @@ export class OrderingHost {
         : this.unavailable()
       this.fail(entry, error)
     }
+  }
+
+  /** Ordering the envelope of a peer that has more blocks could begin a second chain. The peer's word affects only its own envelopes. */
+  private assertNotBehind(peerHeight: number): void {
+    const { recovery } = this.support
+    if (!recovery.isUntested) return
+    recovery.recheck()
+    const message = `this orderer has ${this.height} blocks of ${this.channel}, but the peer has ${peerHeight}; see \`heddle status --channel ${this.channel}\``
+    throw new OrderError('ORDER_UNAVAILABLE', message, { channel: this.channel })
   }
 
   private assertServing(): void {

@@ -8,14 +8,15 @@ import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
 import type { Block } from '../../model/block.ts'
 import { commonNameOf, nodesOf, qualifiedName } from '../../node/channel-nodes.ts'
-import { clearRecovery, readRecovery, writeRecovery } from '../../node/orderer/recovery-file.ts'
+import { foundOn } from '../../node/orderer/found-on.ts'
+import { clearRecovery, readRecovery, unmarkFounded, writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { fabricSettings } from '../../node/shared-channel.ts'
 import { readMspFolder } from '../../pki/ca/msp-folder.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import type { BlockStore } from '../../ports/block-store.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { BlockStoreProvider } from '../../ports/plugin.ts'
-import { DataFolder, LEDGERS_FOLDER } from '../../storage/data-folder.ts'
+import { DataFolder, LEDGERS_FOLDER, ledgerFolder } from '../../storage/data-folder.ts'
 import type { StoppedNode } from '../stopped-node.ts'
 import { openStoppedNode } from '../stopped-node.ts'
 import { locateNode } from './contents.ts'
@@ -33,6 +34,8 @@ export interface RecoveryPlan {
   readonly lost: readonly string[]
   /** The other consenters that are not lost. A plugin with a majority rule needs each to start the same recovery. */
   readonly otherConsenters: readonly string[]
+  /** Set if there is nothing to recover: the orderers have no blocks, and the operator says that no peer has any. */
+  readonly isNew?: true
 }
 
 /** The options of `recoverChannel`. */
@@ -46,7 +49,11 @@ export interface RecoverOptions {
   readonly lost: readonly string[] | undefined
   /** The number of the first block that the orderers give up, because their chain contradicts the one that is to continue. */
   readonly setAside?: number | undefined
-  /** The greatest height of any peer, below which ordering does not resume. A channel that is shared with Fabric needs it. */
+  /**
+   * The greatest height of any peer. Ordering does not resume below it. Once the orderers have reached it, they no longer wait for peers
+   * that are silent, or that claim more without proof. A channel that is shared with Fabric needs it. For orderers without blocks, 1 says
+   * that the channel is new, and they may then be running.
+   */
   readonly peerHeight?: number | undefined
   /** Called before anything is written. It throws to abort. */
   readonly confirm: (plan: RecoveryPlan) => Promise<void>
@@ -80,6 +87,19 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     throw impossible('the first block to set aside must have a number of 1 or more, and the recovery cannot be canceled with it')
   if (from !== undefined && options.orderers === undefined && names.length > 1)
     throw impossible(`name the orderers that give up their blocks with --node; this machine has ${names.join(', ')}`)
+  if (peerHeight !== undefined && !(Number.isSafeInteger(peerHeight) && peerHeight > 0))
+    throw impossible('the height of the peers counts the genesis block, so it must be a whole number of 1 or more')
+  const genesis = await findGenesis(config.folder!, channel)
+  const configOf = (block: Block) => channelConfigFromBlock(block, new X509IdentityProvider(new InlineSignaturePool()))
+  const isEmpty = await Promise.all(names.map((name) => startsEmpty(config, name, channel)))
+  if (peerHeight === 1 && options.lost?.length === 0 && from === undefined && genesis !== undefined && !isEmpty.includes(false)) {
+    const { consensusType } = configOf(genesis).ordering
+    const orderers = names.map((name) => ({ name, height: 1 }))
+    const plan = { channel, consensusType, orderers, lost, otherConsenters: [], isNew: true } as const
+    await options.confirm(plan)
+    await foundOn(config.folder!, names, channel)
+    return plan
+  }
   const stopped: StoppedNode[] = []
   try {
     const orderers = []
@@ -96,19 +116,17 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
       }))
       orderers.push({ name, disk: node.disk, stores, read, height: 0, ...end })
     }
-    const block = orderers.toSorted((a, b) => b.height - a.height)[0]!.configBlock ?? (await findGenesis(config.folder!, channel))
+    const block = orderers.toSorted((a, b) => b.height - a.height)[0]!.configBlock ?? genesis
     if (block === undefined) throw impossible(`this machine has no block of channel ${channel}`)
-    const channelConfig = channelConfigFromBlock(block, new X509IdentityProvider(new InlineSignaturePool()))
+    const channelConfig = configOf(block)
     const { consensusType } = channelConfig.ordering
     const plugin = (await orderingPlugins(config)).get(consensusType)
-    if (plugin?.capabilities.externalLog === true && from === undefined)
+    if (plugin?.capabilities.externalLog === true && from === undefined && options.lost !== undefined)
       throw impossible(
         `the orderers of ${channel} recover from the log of ${plugin.name} by themselves; if that log is lost, replace it as the plugin's documentation says`,
       )
-    const isShared = fabricSettings(config, channel, await findGenesis(config.folder!, channel)) !== undefined
-    if (!isShared && peerHeight !== undefined)
-      throw impossible(`the orderers of ${channel} ask its peers themselves; omit --peer-height`)
-    if (isShared && options.lost !== undefined && !(Number.isSafeInteger(peerHeight) && peerHeight! > 0))
+    const isShared = fabricSettings(config, channel, genesis) !== undefined
+    if (isShared && options.lost !== undefined && peerHeight === undefined)
       throw impossible(
         `orderers cannot ask Fabric's peers for later blocks; run \`peer channel getinfo\` on every peer of ${channel}, and give the greatest height with --peer-height`,
       )
@@ -118,9 +136,9 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
       ...configured,
       ...config.organizations.flatMap(({ peers }) => peers),
     ])
-    // An orderer appends MSP IDs to a name that two organizations use.
+    // An orderer appends MSP IDs to a name that two organizations use, and knows some peers only by their addresses.
     for (const name of lost)
-      if (!known.has(name) && !nodes.some((node) => name.startsWith(qualifiedName(node))))
+      if (!known.has(name) && !/:\d+@/.test(name) && !nodes.some((node) => name.startsWith(qualifiedName(node))))
         throw impossible(`${name} is not a node of ${channel}${suggestion(name, [...known])}`)
     const plan = {
       channel,
@@ -133,11 +151,18 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     }
     await options.confirm(plan)
     for (const { disk, stores, read, setAside } of orderers) {
+      const { isRestored: wasRestored = false, wasEmpty = false } = (await readRecovery(disk, channel)) ?? {}
       // The plugin's own log may have the blocks that are set aside, and must be discarded as after a restore.
-      const isRestored = from !== undefined || (await readRecovery(disk, channel))?.isRestored === true
+      const isRestored = from !== undefined || wasRestored
       if (setAside !== undefined) await read((store) => copySetAside(disk, store, channel, from!, setAside))
-      if (isRestored || options.lost !== undefined)
-        await writeRecovery(disk, channel, { isRestored, lost: options.lost && lost, peerHeight })
+      await unmarkFounded(disk, channel)
+      if (isRestored || wasEmpty || options.lost !== undefined)
+        await writeRecovery(disk, channel, {
+          isRestored,
+          wasEmpty,
+          lost: options.lost && lost,
+          peerHeight: options.lost && peerHeight,
+        })
       else await clearRecovery(disk, channel)
       if (setAside !== undefined) await stores.truncate!(channel, from!)
     }
@@ -145,6 +170,13 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
   } finally {
     await awaitAll(stopped.map(async (node) => node[Symbol.asyncDispose]()))
   }
+}
+
+/** Returns whether an orderer has no ledger of a channel, or has started without one and is not recovering otherwise. */
+async function startsEmpty({ folder }: NetworkConfig, orderer: string, channel: string): Promise<boolean> {
+  const disk = fileDisk(new DataFolder(folder!).node(orderer))
+  const record = await readRecovery(disk, channel)
+  return record === undefined ? !(await disk.exists(ledgerFolder(channel))) : !record.isRestored && record.lost === undefined
 }
 
 /** A channel that does not list an orderer calls it by its common name, and so does the advice of `heddle status`. */

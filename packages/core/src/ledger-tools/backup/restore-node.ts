@@ -9,7 +9,7 @@ import { finishRestore, KEY_FOLDERS, RESTORE_COMMITTED, RESTORE_STAGING } from '
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { DiskError } from '../../ports/disk-errors.ts'
-import { ledgerFolder, ORDERING_OPTIONS_FILE, OWNER_FILE, RUNNING_FILE } from '../../storage/data-folder.ts'
+import { FOUNDED_FOLDER, ledgerFolder, ORDERING_OPTIONS_FILE, OWNER_FILE, RUNNING_FILE } from '../../storage/data-folder.ts'
 import { folderOf } from '../../storage/path.ts'
 import { openSegmentFile } from '../../storage/segment-file.ts'
 import { stateDbOf } from '../stopped-node.ts'
@@ -51,9 +51,15 @@ export async function restoreNode(
     const entries = await disk.list('')
     const data = entries.filter(
       (name) =>
-        ![...KEY_FOLDERS, RESTORE_STAGING, CHAINCODE_SETTINGS_FILE, OWNER_FILE, ORDERING_OPTIONS_FILE, RUNNING_FILE].includes(
-          name,
-        ) && !/^(LOCK\.|lost\+found$)/.test(name),
+        ![
+          ...KEY_FOLDERS,
+          FOUNDED_FOLDER,
+          RESTORE_STAGING,
+          CHAINCODE_SETTINGS_FILE,
+          OWNER_FILE,
+          ORDERING_OPTIONS_FILE,
+          RUNNING_FILE,
+        ].includes(name) && !/^(LOCK\.|lost\+found$)/.test(name),
     )
     if (data.length > 0) {
       const message = `${folder} has data (${data.join(', ')}); move that to another place and keep it until the restored node works`

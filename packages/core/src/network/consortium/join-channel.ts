@@ -1,6 +1,7 @@
 import { ChannelError } from '../../channel/errors.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import type { Block } from '../../model/block.ts'
+import { foundOn } from '../../node/orderer/found-on.ts'
 import { fabricSettings } from '../../node/shared-channel.ts'
 import { ConsortiumError } from '../../pki/errors.ts'
 import { findGenesis, readJoinBlock, storeJoined } from '../../pki/stored-genesis.ts'
@@ -110,8 +111,10 @@ export async function joinChannel(
     checkServable(givenConfig)
     await claimConsenters(config, givenConfig)
   }
-  checkSame(await storeJoined(folder, channel, genesis, isAccepted || given.number === 0 ? undefined : given))
   const nodes = nodesIn(config, isAccepted ? validateConfigBlock(stored) : givenConfig)
+  // A repeated join says nothing about the chain, and a later config block shows that it has begun.
+  if (known === undefined && given.number === 0) await foundOn(folder, nodes.orderers, channel)
+  checkSame(await storeJoined(folder, channel, genesis, isAccepted || given.number === 0 ? undefined : given))
   return { channel, hash: hashOf(genesis), isNew: known === undefined, ...nodes, warnings }
 }
 

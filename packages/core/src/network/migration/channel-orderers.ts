@@ -8,6 +8,7 @@ import type { OrderingSetup } from '../../compose/plugins/ordering-setup.ts'
 import { ordererNames } from '../../compose/plugins/ordering-setup.ts'
 import { withTimeout } from '../../concurrency/with-timeout.ts'
 import type { OrdererChainStatus, TakeoverEndpoint } from '../../flow/order/migration/takeover-check.ts'
+import type { EnvelopeView } from '../../model/envelope-view.ts'
 import { Config } from '../../model/messages/configtx.ts'
 import { NodeError } from '../../node/errors.ts'
 import { remoteTakeover } from '../../node/orderer/takeover.ts'
@@ -16,6 +17,7 @@ import type { Member } from '../../pki/identities.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
+import type { Ordered } from '../../ports/ordering-service.ts'
 import type { Random } from '../../ports/random.ts'
 import { MIGRATION_STATUS_TIMEOUT_MS } from '../limits.ts'
 import type { MigrationDeps, MigrationScheme } from './scheme.ts'
@@ -95,7 +97,9 @@ export class ChannelOrderers implements MigrationConnection {
     const { channel, deps, scheme } = this
     const setup = deps.setups.get(config.ordering.consensusType)
     const administrator = this.administrators(config)[0]!
-    const reach = async (node: string): Promise<Pick<BroadcastEndpoint, 'broadcast'>> => {
+    const reach = async (
+      node: string,
+    ): Promise<{ broadcast(envelope: EnvelopeView, signal?: AbortSignal): Promise<Ordered> }> => {
       const local = deps.nodes.orderers.get(node)
       if (local !== undefined) return local.host(channel) ?? this.notServing(node)
       const transport = await deps.gateways.transportOf(administrator)

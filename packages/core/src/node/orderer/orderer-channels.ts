@@ -17,6 +17,7 @@ import { JoinedChannels } from '../joined-channels.ts'
 import type { NetworkDirectory } from '../network-directory.ts'
 import { OnboardingChannels } from './onboarding-channels.ts'
 import type { OrdererComponents, ParticipationInfo } from './participation.ts'
+import { markFounded } from './recovery-file.ts'
 
 export interface OrdererChannelsDeps {
   readonly name: string
@@ -144,6 +145,7 @@ export class OrdererChannels {
       // Clears a failed earlier attempt.
       await this.onboarding.cancel(channel)
       const genesis = await this.findGenesis(components, channel, block)
+      if (block.number === 0) await markFounded(components.disk, channel)
       if (genesis !== undefined) await this.activate(components, channel, genesis)
       else {
         const joined = new JoinedChannels(components.disk)

@@ -2,10 +2,9 @@ import type { BroadcastEndpoint } from '../../client/orderers/broadcast-endpoint
 import { awaitAll } from '../../concurrency/await-all.ts'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { inject, injectable } from '../../injection.ts'
-import type { EnvelopeView } from '../../model/envelope-view.ts'
 import type { DeliverEndpoint } from '../../ports/dissemination.ts'
 import type { Signer } from '../../ports/identity.ts'
-import type { Consenter, Ordered } from '../../ports/ordering-service.ts'
+import type { Consenter } from '../../ports/ordering-service.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { type NodeError, notRunning, unknownChannel } from '../errors.ts'
 
@@ -96,10 +95,10 @@ export class OrdererNode {
       get alive() {
         return node.running
       },
-      broadcast: (envelope: EnvelopeView, signal?: AbortSignal): Promise<Ordered> => {
+      broadcast: (envelope, signal, _, height) => {
         const host = node.channels.get(channel)
         if (host === undefined) return Promise.reject(node.missingChannelError(channel))
-        return host.broadcast(envelope, signal)
+        return host.broadcast(envelope, signal, height)
       },
     }
   }

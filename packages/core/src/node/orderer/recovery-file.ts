@@ -1,6 +1,7 @@
 import type { ImportRecord, RecoveryRecord } from '../../flow/order/recovery/channel-recovery.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
+import { FOUNDED_FOLDER } from '../../storage/data-folder.ts'
 import { readFile } from '../../storage/read-file.ts'
 import { displayPath } from '../../storage/segment-file.ts'
 import { writeAtomic } from '../../storage/write-atomic.ts'
@@ -8,6 +9,9 @@ import { writeAtomic } from '../../storage/write-atomic.ts'
 const FOLDER = 'recovery'
 const IMPORT_FOLDER = 'imported'
 const VERSION = 1
+
+/** What the file of a recovery says. */
+type StoredRecovery = Omit<RecoveryRecord, 'clear' | 'isFounded'>
 
 /**
  * Returns the pending recovery of a channel on an orderer, if there is one.
@@ -17,7 +21,7 @@ const VERSION = 1
 export async function readRecovery(disk: Disk, channel: string): Promise<RecoveryRecord | undefined> {
   const path = `${FOLDER}/${channel}`
   if (!(await disk.exists(path))) return undefined
-  const { version, isRestored, lost, peerHeight = 0 } = parse((await readFile(disk, path)).toString())
+  const { version, isRestored, lost, peerHeight = 0, wasEmpty } = parse((await readFile(disk, path)).toString())
   if (
     version !== VERSION ||
     typeof isRestored !== 'boolean' ||
@@ -25,26 +29,54 @@ export async function readRecovery(disk: Disk, channel: string): Promise<Recover
     !(lost === undefined || Array.isArray(lost))
   )
     throw damaged(disk, path)
-  return { isRestored, lost, peerHeight, clear: () => clearRecovery(disk, channel) }
+  // Release 0.3 marks an empty ledger by a record that says nothing else.
+  return recordOf(disk, channel, { isRestored, lost, peerHeight, wasEmpty: wasEmpty === true || (!isRestored && !lost) })
+}
+
+/**
+ * Returns the recovery with which an orderer opens a channel. Call it before an empty ledger gets its genesis block. Afterward, only the
+ * record tells the ledger from one that has never had more blocks.
+ *
+ * @throws NetworkError NETWORK_DATA_CORRUPT
+ */
+export async function openRecovery(disk: Disk, channel: string, isEmpty: boolean): Promise<RecoveryRecord | undefined> {
+  const record = await readRecovery(disk, channel)
+  if (isEmpty) return writeRecovery(disk, channel, { isRestored: false, lost: undefined, ...record, wasEmpty: true })
+  if (record === undefined) await unmarkFounded(disk, channel)
+  return record
 }
 
 /** Durably records what a channel must recover from. */
-export async function writeRecovery(
-  disk: Disk,
-  channel: string,
-  { isRestored, lost, peerHeight }: Omit<RecoveryRecord, 'clear'>,
-): Promise<RecoveryRecord> {
-  await writeAtomic(
-    disk,
-    `${FOLDER}/${channel}`,
-    Buffer.from(`${JSON.stringify({ version: VERSION, isRestored, lost, peerHeight })}\n`),
-  )
-  return { isRestored, lost, peerHeight, clear: () => clearRecovery(disk, channel) }
+export async function writeRecovery(disk: Disk, channel: string, stored: StoredRecovery): Promise<RecoveryRecord> {
+  await writeAtomic(disk, `${FOLDER}/${channel}`, Buffer.from(`${JSON.stringify({ version: VERSION, ...stored })}\n`))
+  return recordOf(disk, channel, stored)
 }
 
 export async function clearRecovery(disk: Disk, channel: string): Promise<void> {
-  await disk.remove(`${FOLDER}/${channel}`)
-  if (await disk.exists(FOLDER)) await disk.syncFolder(FOLDER)
+  await unmarkFounded(disk, channel)
+  await remove(disk, FOLDER, channel)
+}
+
+/**
+ * Records the operator's word that a channel is new. The orderer uses the word up when it begins the channel. The mark is in the orderer's
+ * own folder, so that whatever takes the ledger later cannot leave it behind.
+ */
+export function markFounded(disk: Disk, channel: string): Promise<void> {
+  return writeAtomic(disk, `${FOUNDED_FOLDER}/${channel}`, new Uint8Array(0))
+}
+
+export function unmarkFounded(disk: Disk, channel: string): Promise<void> {
+  return remove(disk, FOUNDED_FOLDER, channel)
+}
+
+function recordOf(disk: Disk, channel: string, stored: StoredRecovery): RecoveryRecord {
+  return { ...stored, isFounded: () => disk.exists(`${FOUNDED_FOLDER}/${channel}`), clear: () => clearRecovery(disk, channel) }
+}
+
+async function remove(disk: Disk, folder: string, channel: string): Promise<void> {
+  if (!(await disk.exists(`${folder}/${channel}`))) return
+  await disk.remove(`${folder}/${channel}`)
+  await disk.syncFolder(folder)
 }
 
 /**

@@ -20,7 +20,7 @@ import { type NodeProgress } from '../status/node-progress.ts'
 import { type Bridge, type ForeignNode } from './bridge.ts'
 import { serveEnvelopes } from './broadcaster.ts'
 import { serveEndorser } from './endorser-over-transport.ts'
-import { BROADCAST, DELIVER } from './orderer-over-transport.ts'
+import { DELIVER } from './orderer-over-transport.ts'
 import { serveProgress } from './progress-over-transport.ts'
 
 export interface BridgeRoutesDeps {
@@ -92,7 +92,7 @@ export class BridgeRoutes {
     }
     serveProgress(server, { channel, progress })
     serveEndorser(server, channel, { name, endorserEndpoint: () => foreign })
-    serveEnvelopes(server, BROADCAST, channel, async (envelope) => {
+    serveEnvelopes(server, channel, async (envelope) => {
       await this.checkEnvelope(this.deps.channel(channel), new EnvelopeView(envelope))
       await foreign.broadcast(envelope, signal)
       return QUEUED

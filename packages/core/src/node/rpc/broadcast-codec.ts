@@ -10,12 +10,12 @@ export type Outcome = Ordered | Error
 const ORDERED = 0
 const FAILED = 1
 
-/** Encodes a request as a sequence of length-prefixed envelopes. */
-export function encodeBatch(envelopes: readonly Uint8Array[]): Uint8Array {
-  let length = 0
+/** Encodes a request as a sequence of length-prefixed envelopes, after `offset` bytes that the caller must fill. */
+export function encodeBatch(envelopes: readonly Uint8Array[], offset = 0): Buffer {
+  let length = offset
   for (const envelope of envelopes) length += 4 + envelope.length
   const bytes = Buffer.allocUnsafeSlow(length)
-  let at = 0
+  let at = offset
   for (const envelope of envelopes) {
     at = bytes.writeUInt32BE(envelope.length, at)
     bytes.set(envelope, at)

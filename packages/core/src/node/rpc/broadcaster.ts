@@ -1,19 +1,31 @@
 import { TransportError } from '../../adapters/environment/transport-errors.ts'
 import { microtask } from '../../concurrency/microtask.ts'
+import { HeddleError } from '../../model/errors.ts'
 import type { Ordered } from '../../ports/ordering-service.ts'
 import type { Transport } from '../../ports/transport.ts'
 import { decodeBatch, decodeOutcomes, encodeBatch, encodeOutcomes, type Outcome } from './broadcast-codec.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_ENVELOPES, UNBATCHED_ENVELOPE_BYTES } from './limits.ts'
 
+/** Takes a batch of envelopes. It is all that release 0.3 knows. */
+const BROADCAST = 'broadcast'
+/** Takes the height of the submitting peer, followed by a batch. */
+const BROADCAST_AT = 'broadcast-at'
+const HEIGHT_BYTES = 6
+
 /** Serves batches of envelopes. The response is sent when every envelope of the batch has an outcome. */
 export function serveEnvelopes(
   transport: Pick<Transport, 'onRequest'>,
-  service: string,
   channel: string,
-  broadcast: (envelope: Uint8Array) => Promise<Ordered>,
+  broadcast: (envelope: Uint8Array, height: number) => Promise<Ordered>,
 ): void {
-  transport.onRequest(service, channel, async (_from, message) => {
-    const envelopes = decodeBatch(message)
+  transport.onRequest(BROADCAST, channel, async (_from, message) => answer(decodeBatch(message), 0))
+  transport.onRequest(BROADCAST_AT, channel, async (_from, message) =>
+    answer(
+      decodeBatch(message.subarray(HEIGHT_BYTES)),
+      Buffer.copyBytesFrom(message, 0, HEIGHT_BYTES).readUIntBE(0, HEIGHT_BYTES),
+    ),
+  )
+  function answer(envelopes: readonly Uint8Array[], height: number): Promise<Uint8Array> {
     return new Promise<Uint8Array>((resolve) => {
       const outcomes = new Array<Outcome>(envelopes.length)
       let left = envelopes.length
@@ -22,16 +34,21 @@ export function serveEnvelopes(
         if (--left === 0) resolve(encodeOutcomes(outcomes))
       }
       for (let i = 0; i < envelopes.length; i++)
-        broadcast(envelopes[i]!).then(
+        broadcast(envelopes[i]!, height).then(
           (ordered) => settle(i, ordered),
           (error: unknown) => settle(i, error instanceof Error ? error : new Error(String(error))),
         )
     })
-  })
+  }
+}
+
+export function withdrawBroadcast(transport: Transport, channel: string): void {
+  for (const service of [BROADCAST, BROADCAST_AT]) transport.withdraw(service, channel)
 }
 
 interface PendingBroadcast {
   readonly envelope: Uint8Array
+  readonly height: number
   readonly signal: AbortSignal | undefined
   readonly onUnresponsive: (() => void) | undefined
   readonly resolve: (ordered: Ordered) => void
@@ -40,7 +57,6 @@ interface PendingBroadcast {
 
 export interface BroadcasterDeps {
   readonly node: string
-  readonly service: string
   readonly channel: string
   /** Returns the caller's transport while it is running. */
   readonly via: () => Transport
@@ -64,11 +80,12 @@ export class Broadcaster {
    * Resolves when the envelope is durably ordered. Rejects with OrderError or TransportError.
    *
    * @param onUnresponsive called if the orderer misses heartbeats; it may still respond
+   * @param height see `BroadcastEndpoint.broadcast`
    */
-  broadcast(envelope: Uint8Array, signal?: AbortSignal, onUnresponsive?: () => void): Promise<Ordered> {
+  broadcast(envelope: Uint8Array, signal?: AbortSignal, onUnresponsive?: () => void, height = 0): Promise<Ordered> {
     return new Promise((resolve, reject) => {
       if (signal?.aborted === true) return reject(this.aborted(signal))
-      const waiting: PendingBroadcast = { envelope, signal, onUnresponsive, resolve, reject }
+      const waiting: PendingBroadcast = { envelope, height, signal, onUnresponsive, resolve, reject }
       if (envelope.length >= UNBATCHED_ENVELOPE_BYTES) {
         // Flush first to preserve the order of calls.
         this.flush()
@@ -96,18 +113,10 @@ export class Broadcaster {
   }
 
   private send(batch: readonly PendingBroadcast[]): void {
-    const { node, service, channel, via } = this.deps
+    const { node, channel } = this.deps
+    const service = BROADCAST
     const { signal, settled } = this.combineSignals(batch)
-    let request: Promise<Uint8Array>
-    try {
-      const message = encodeBatch(batch.map(({ envelope }) => envelope))
-      request = via().request({ to: node, service, channel }, message, signal, () => {
-        for (const { onUnresponsive } of batch) onUnresponsive?.()
-      })
-    } catch (error) {
-      request = Promise.reject(error)
-    }
-    request.then(
+    this.request(batch, signal).then(
       (answer) => {
         settled()
         const outcomes = decodeOutcomes(answer, batch.length, { to: node, service, channel })
@@ -127,6 +136,23 @@ export class Broadcaster {
         for (const { reject } of batch) reject(error)
       },
     )
+  }
+
+  private async request(batch: readonly PendingBroadcast[], signal: AbortSignal | undefined): Promise<Uint8Array> {
+    const { node: to, channel, via } = this.deps
+    const envelopes = batch.map(({ envelope }) => envelope)
+    const message = encodeBatch(envelopes, HEIGHT_BYTES)
+    message.writeUIntBE(Math.max(...batch.map(({ height }) => height)), 0, HEIGHT_BYTES)
+    const onUnresponsive = (): void => {
+      for (const each of batch) each.onUnresponsive?.()
+    }
+    try {
+      return await via().request({ to, service: BROADCAST_AT, channel }, message, signal, onUnresponsive)
+    } catch (error) {
+      // An orderer that is starting answers the same, so this is not remembered.
+      if (!(error instanceof HeddleError && error.code === 'TRANSPORT_NO_SERVICE')) throw error
+      return via().request({ to, service: BROADCAST, channel }, message.subarray(HEIGHT_BYTES), signal, onUnresponsive)
+    }
   }
 
   /**
@@ -162,8 +188,8 @@ export class Broadcaster {
   }
 
   private aborted(signal: AbortSignal): TransportError {
-    const { node: to, service, channel } = this.deps
-    const data = { to, service, channel }
-    return new TransportError('TRANSPORT_ABORTED', `${service} on ${to} was aborted`, data, { cause: signal.reason })
+    const { node: to, channel } = this.deps
+    const data = { to, service: BROADCAST, channel }
+    return new TransportError('TRANSPORT_ABORTED', `${BROADCAST} on ${to} was aborted`, data, { cause: signal.reason })
   }
 }

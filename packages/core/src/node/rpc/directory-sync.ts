@@ -1,6 +1,7 @@
 import type { ConfigChain } from '../../channel/config/config-history.ts'
 import { ConfigHistory } from '../../channel/config/config-history.ts'
 import { isAddress } from '../../channel/config/listed-nodes.ts'
+import { mayHaveRole } from '../../channel/policy/roles.ts'
 import { backoffDelay, withJitter } from '../../concurrency/backoff.ts'
 import { sleep } from '../../concurrency/sleep.ts'
 import { withTimeout } from '../../concurrency/with-timeout.ts'
@@ -31,6 +32,8 @@ export interface DirectorySyncDeps {
   readonly isLocal: (node: string) => boolean
   readonly environment: Environment
   readonly provider: IdentityProvider
+  /** Called when a peer that the directory does not have states its address. */
+  readonly onUnlistedPeer?: ((mspId: string, name: string, address: Address) => void) | undefined
 }
 
 interface Contact {
@@ -92,7 +95,8 @@ export class DirectorySync {
         contact.failures = 1
         this.contactSoon((each) => each === contact)
       }
-    }
+    } else if (isAddress(address) && mayHaveRole(config.membership, reader, 'peer'))
+      this.deps.onUnlistedPeer?.(reader.mspId, from.name, { ...address! })
     const block = await this.history.find(Number(sequence) + 1)
     return block?.encode() ?? new Uint8Array(0)
   }

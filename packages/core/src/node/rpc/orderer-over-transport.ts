@@ -12,7 +12,6 @@ import { NodeError } from '../errors.ts'
 import { Broadcaster, serveEnvelopes } from './broadcaster.ts'
 import { Reachability } from './reachability.ts'
 
-export const BROADCAST = 'broadcast'
 export const DELIVER = 'deliver'
 
 /**
@@ -20,11 +19,7 @@ export const DELIVER = 'deliver'
  * any client, authorization is based on the envelope's signature. The ordering host serves `deliver` itself.
  */
 export function serveBroadcast(transport: Transport, host: OrderingHost): void {
-  serveEnvelopes(transport, BROADCAST, host.channel, (envelope) => host.broadcast(envelope))
-}
-
-export function withdrawBroadcast(transport: Transport, channel: string): void {
-  transport.withdraw(BROADCAST, channel)
+  serveEnvelopes(transport, host.channel, (envelope, height) => host.broadcast(envelope, undefined, height))
 }
 
 /** The dependencies of {@link RemoteOrderer}. */
@@ -47,7 +42,7 @@ export class RemoteOrderer implements BroadcastEndpoint, DeliverEndpoint {
 
   constructor(deps: RemoteOrdererDeps) {
     this.deps = deps
-    this.broadcaster = new Broadcaster({ ...deps, service: BROADCAST })
+    this.broadcaster = new Broadcaster(deps)
     this.node = deps.node
     this.mspId = deps.mspId
     this.reachability = new Reachability(deps.clock)
@@ -65,12 +60,12 @@ export class RemoteOrderer implements BroadcastEndpoint, DeliverEndpoint {
     return this.reachability.isUnresponsive
   }
 
-  broadcast(envelope: EnvelopeView, signal?: AbortSignal, onUnresponsive?: () => void): Promise<Ordered> {
+  broadcast(envelope: EnvelopeView, signal?: AbortSignal, onUnresponsive?: () => void, height?: number): Promise<Ordered> {
     const notifyUnresponsive = (): void => {
       this.reachability.markUnresponsive()
       onUnresponsive?.()
     }
-    return this.reachability.track(this.broadcaster.broadcast(envelope.bytes, signal, notifyUnresponsive))
+    return this.reachability.track(this.broadcaster.broadcast(envelope.bytes, signal, notifyUnresponsive, height))
   }
 
   deliver(

@@ -1,6 +1,7 @@
 import { MspAdmission } from '../../adapters/admission/msp-admission.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { sharesPort } from '../../config/listeners.ts'
+import { parsePeerAt } from '../../model/address.ts'
 import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
 import type { Credentials } from '../../ports/admission.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -114,7 +115,10 @@ export class Wire {
       self,
       identity: member.identity,
       credentials: credentialsOf(member),
-      addressesOf: (name) => this.directory.addressesOf(name),
+      addressesOf: (name) => {
+        const address = parsePeerAt(name)?.address
+        return address === undefined ? this.directory.addressesOf(name) : [address]
+      },
       admission,
       ...environment,
       ...rest,

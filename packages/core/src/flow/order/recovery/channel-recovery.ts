@@ -1,18 +1,20 @@
 import { bftQuorum, consenterNode, findConsenter } from '../../../channel/config/consenters.ts'
 import { sleep } from '../../../concurrency/sleep.ts'
+import { parsePeerAt } from '../../../model/address.ts'
 import type { Consenter, OrderingCapabilities } from '../../../ports/ordering-service.ts'
 import type { Recovery } from '../../../ports/recovery.ts'
 import { OrderError } from '../errors.ts'
 import { RECOVERY_FIRST_WARNING_MS, RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '../limits.ts'
-import { type LongestChainDeps, LongestChainSearch } from './longest-chain.ts'
+import { anyHasNextBlock, type LongestChainDeps, LongestChainSearch, type SearchRules } from './longest-chain.ts'
 
-/**
- * The durable record of a pending recovery. If it is neither `isRestored` nor has `lost`, an orderer with an empty ledger has begun to
- * fetch the chain, and its plugin has not started since.
- */
+/** The durable record that an orderer may lack blocks that it once had. It lasts until the orderer's plugin has made up for that. */
 export interface RecoveryRecord extends Pick<Recovery, 'isRestored' | 'lost'> {
-  /** The greatest height of Fabric's peers, according to the operator. */
+  /** Whether the orderer has started with an empty ledger. Unlike the operator's request, that cannot be canceled. */
+  readonly wasEmpty?: boolean | undefined
+  /** The greatest height of any peer, according to the operator. */
   readonly peerHeight?: number | undefined
+  /** Returns whether the operator has said that the channel is new. That may happen while the orderer waits. */
+  isFounded?(): Promise<boolean>
   /** Removes the record durably. */
   clear(): Promise<void>
 }
@@ -31,6 +33,8 @@ export interface RecoveryStatus {
   readonly claim?: { readonly node: string; readonly height: number } | undefined
 }
 
+type Claim = NonNullable<RecoveryStatus['claim']>
+
 /** Says that a chain comes from one of Fabric's orderers. */
 export interface ImportRecord {
   /** That orderer's data folder. */
@@ -44,9 +48,13 @@ export interface ImportRecord {
 export interface RecoveryOptions {
   /** Set if the channel must be recovered before this node orders it. */
   readonly recovery?: RecoveryRecord | undefined
+  /** Returns `recovery` from the orderer's disk, given whether its ledger lacks even the genesis block. */
+  readonly openRecovery?: (isEmpty: boolean) => Promise<RecoveryRecord | undefined>
   /** Durably records that the orderer has found itself without blocks. Default: the record is kept in memory. */
   readonly recordRecovery?: (isRestored: boolean) => Promise<RecoveryRecord>
   readonly imported?: ImportRecord | undefined
+  /** Returns the peers that are known only by their addresses, under the names that `peerAt` gives them. Default: none. */
+  readonly unlistedPeers?: () => readonly string[]
   /** Returns why an imported chain of this height must not be continued yet. */
   readonly importProblem?: (source: string, height: number) => Promise<string | undefined>
   /** Returns the capabilities of the plugin that this node runs for a consensus type. Default: unknown. */
@@ -76,8 +84,13 @@ export class ChannelRecovery implements Recovery {
   private search: LongestChainSearch | undefined
   /** The epoch in which the last search ended. */
   private searchedEpoch: number | undefined
-  private fabricReason: string | undefined
+  private importReason: string | undefined
   private completing: Promise<void> | undefined
+  /** By MSP ID, the greatest height that one of its peers has claimed. */
+  private readonly claims = new Map<string, Claim>()
+  /** The tip when the plugin started, the nodes that were given up on the way, and the arguments of `resume`. */
+  private resumed: { tip: number; lost: readonly string[]; signal: AbortSignal; onBehind(): void } | undefined
+  private isRechecking = false
 
   constructor(private readonly deps: ChannelRecoveryDeps) {
     this.record = deps.recovery
@@ -90,8 +103,9 @@ export class ChannelRecovery implements Recovery {
   /** The record may have `@MSPID` for all nodes of an organization, since a member can list any number of nodes under any names. */
   get lost(): readonly string[] | undefined {
     const { nodes, mspIdOf } = this.deps
+    const isOf = (node: string, mspId: string): boolean => mspIdOf(node) === mspId || parsePeerAt(node)?.mspId === mspId
     return this.record?.lost?.flatMap((name) =>
-      name.startsWith('@') ? nodes().filter((node) => `@${mspIdOf(node)}` === name) : name,
+      name.startsWith('@') ? nodes().filter((node) => isOf(node, name.slice(1))) : name,
     )
   }
 
@@ -130,13 +144,65 @@ export class ChannelRecovery implements Recovery {
 
   /** Undefined unless the orderer may have lost blocks or votes. */
   get status(): RecoveryStatus | undefined {
-    if (this.record === undefined) return undefined
-    const cause = this.record.lost !== undefined ? 'requested' : this.isRestored ? 'restored' : 'empty'
-    return { cause, lost: this.record.lost ?? [], waitingFor: this.waitingFor, needsHeight: false }
+    const { record, waitingFor, claim } = this
+    if (record === undefined) return undefined
+    const cause = record.lost !== undefined ? 'requested' : this.isRestored ? 'restored' : 'empty'
+    const needsHeight = this.search !== undefined && this.heightProblem(this.search) !== undefined
+    return { cause, lost: record.lost ?? [], waitingFor, needsHeight, claim: this.search && claim }
   }
 
   get notReadyReason(): string | undefined {
-    return this.search?.reason ?? this.fabricReason
+    return this.search?.reason ?? this.importReason
+  }
+
+  /**
+   * Whether the chain has not grown since the plugin started. Until it does, a peer with more blocks may mean that this orderer has lost
+   * them. Afterward it means only that another orderer was quicker.
+   */
+  get isUntested(): boolean {
+    return this.resumed?.tip === this.deps.chain.tip.number
+  }
+
+  /** Takes note of a peer that says that it has `height` blocks. That proves nothing, and never stops an orderer that is ordering. */
+  claimed(mspId: string, node: string, height: number): void {
+    if (height <= this.height) return
+    if (height > (this.claims.get(mspId)?.height ?? 0)) this.claims.set(mspId, { node, height })
+    this.recheck()
+  }
+
+  /** Makes a sole orderer ask the peers once more for the block after its tip, since one of them may have answered too late for `fetch`. */
+  recheck(): void {
+    if (this.isRechecking || !this.isUntested || !this.isSoleOrderer()) return
+    const { lost, signal, onBehind } = this.resumed!
+    this.isRechecking = true
+    void anyHasNextBlock(this.deps, lost, signal).then((isProved) => {
+      this.isRechecking = false
+      if (!isProved || !this.isUntested || signal.aborted) return
+      this.resumed = undefined
+      this.searchedEpoch = undefined
+      onBehind()
+    })
+  }
+
+  /**
+   * Call it before the plugin starts.
+   *
+   * @param onBehind called if a peer proves a block that this orderer has lost. The plugin must stop at once, and `fetch` is due again.
+   */
+  resume(signal: AbortSignal, onBehind: () => void): void {
+    this.resumed = { tip: this.deps.chain.tip.number, lost: this.lost ?? [], signal, onBehind }
+  }
+
+  private get height(): number {
+    return this.deps.chain.tip.number + 1
+  }
+
+  private get claim(): Claim | undefined {
+    const lost = this.record?.lost ?? []
+    const open = [...this.claims].flatMap(([mspId, claim]) =>
+      claim.height <= this.height || lost.includes(`@${mspId}`) || lost.includes(claim.node) ? [] : claim,
+    )
+    return open.sort((a, b) => b.height - a.height)[0]
   }
 
   /**
@@ -148,17 +214,16 @@ export class ChannelRecovery implements Recovery {
     const { chain, runs } = this.deps
     const start = chain.tip.number
     // A new channel, a new orderer and a lost disk look alike, until a sole orderer finds blocks that only it can have made.
-    const isEnough = async (silent: readonly string[]): Promise<boolean> => {
+    const isEnough = async (search: LongestChainSearch): Promise<boolean> => {
       const hasLostBlocks = chain.tip.number > chain.epoch.number && this.record !== undefined && this.isSoleOrderer()
       if (hasLostBlocks && !this.isPending) await this.begin(true)
-      return this.mayEndWithout(silent)
+      return this.hasEvidence(search, signal)
     }
     const beforePull = async (): Promise<void> => (this.record === undefined ? this.begin(false) : undefined)
-    const involvesFabric = this.deps.isSharedWithFabric === true || this.mayHaveGoneBack
-    if (involvesFabric) await this.waitForFabric(signal, onDelay)
+    if (this.mayHaveGoneBack) await this.waitForFabric(signal, onDelay)
     if (this.isSearchDue) await this.runSearch(signal, isEnough, { beforePull, onDelay })
     // The search may have waited for hours.
-    if (involvesFabric) await this.waitForFabric(signal, onDelay, this.record?.peerHeight)
+    if (this.mayHaveGoneBack) await this.waitForFabric(signal, onDelay)
     if (signal.aborted || chain.halted !== undefined) return
     this.searchedEpoch = chain.epoch.number
     if (this.mayHaveGoneBack) await this.deps.imported!.setHeight(chain.tip.number + 1)
@@ -171,7 +236,7 @@ export class ChannelRecovery implements Recovery {
   async pullLongest(signal: AbortSignal): Promise<void> {
     const { chain, channel } = this.deps
     const { epoch } = chain
-    await this.runSearch(signal, (silent) => silent.length === 0)
+    await this.runSearch(signal, (search) => this.awaited(search).length === 0)
     if (chain.halted !== undefined) throw chain.halted
     if (chain.epoch !== epoch)
       throw new OrderError('ORDER_HANDED_OVER', `channel ${channel} has changed its consensus`, { channel })
@@ -185,30 +250,18 @@ export class ChannelRecovery implements Recovery {
     return this.completing
   }
 
-  /** Waits while Fabric's nodes, which the search cannot ask, may have or make blocks that this orderer lacks. */
-  private async waitForFabric(signal: AbortSignal, onDelay: () => void, peerHeight = 0): Promise<void> {
-    const { channel, environment } = this.deps
+  /** Waits while Fabric's orderers, which the search cannot ask, may have or make blocks that this imported orderer lacks. */
+  private async waitForFabric(signal: AbortSignal, onDelay: () => void): Promise<void> {
+    const { channel, environment, imported, importProblem } = this.deps
     for (let waited = 0; !signal.aborted; waited += RECOVERY_RETRY_INTERVAL_MS) {
-      const problem = await this.fabricProblem(peerHeight)
-      this.fabricReason = problem && `this orderer does not order yet: ${problem}`
-      if (this.fabricReason === undefined) return
+      const problem = await importProblem?.(imported!.source, this.height)
+      this.importReason = problem && `this orderer does not order yet: ${problem}`
+      if (this.importReason === undefined) return
       if (waited % RECOVERY_WARNING_INTERVAL_MS === RECOVERY_FIRST_WARNING_MS)
-        environment.logger.warn({ channel }, this.fabricReason)
+        environment.logger.warn({ channel }, this.importReason)
       onDelay()
       await sleep(environment.clock, RECOVERY_RETRY_INTERVAL_MS, signal)
     }
-  }
-
-  private async fabricProblem(peerHeight: number): Promise<string | undefined> {
-    const { chain, channel, imported, importProblem } = this.deps
-    const height = chain.tip.number + 1
-    if (height < peerHeight)
-      return `it has ${height} blocks, but a peer has ${peerHeight}; stop it, and import that peer's blocks`
-    if (this.mayHaveGoneBack) return importProblem?.(imported!.source, height)
-    // Raft itself asks for the command if a majority was restored, whereas BFT would continue.
-    const mayContinue = this.isSoleOrderer() || chain.config.ordering.consenters.length > 0
-    if (!this.isRestored || this.record?.lost !== undefined || !mayContinue) return undefined
-    return `it was restored, and can ask only the peers that the channel lists for later blocks; stop it, and run \`heddle channel recover --channel ${channel}\``
   }
 
   private async begin(isRestored: boolean): Promise<void> {
@@ -217,13 +270,14 @@ export class ChannelRecovery implements Recovery {
 
   private async runSearch(
     signal: AbortSignal,
-    isEnough: (silent: readonly string[]) => boolean | Promise<boolean>,
+    isEnough: SearchRules['isEnough'],
     { beforePull = async () => {}, onDelay = () => {} } = {},
   ): Promise<void> {
     const lost = (): readonly string[] => this.lost ?? []
     // An orderer that has lost nothing keeps working, or a member could stop it with the key of a former orderer.
     const stopsAtContradiction = (): boolean => this.record !== undefined
-    const search = new LongestChainSearch(this.deps, { lost, isEnough, stopsAtContradiction, beforePull, onDelay })
+    const advice = (search: LongestChainSearch): string => this.advice(search)
+    const search = new LongestChainSearch(this.deps, { lost, isEnough, stopsAtContradiction, beforePull, onDelay, advice })
     this.search = search
     try {
       await search.run(signal)
@@ -234,31 +288,80 @@ export class ChannelRecovery implements Recovery {
     }
   }
 
-  private mayEndWithout(silent: readonly string[]): boolean {
-    const { chain, members, runs, environment } = this.deps
-    if (silent.length === 0) return true
-    // Without the plugin, this node follows the other orderers. If they are gone or were restored too, the peers may have a handover to a plugin that it runs.
-    if (!runs(chain.config.ordering.consensusType))
-      return !this.isPending && members().some((node) => node !== environment.transport.self && !silent.includes(node))
-    if (!this.isPending || this.capabilities?.externalLog === true) return true
-    if (this.record?.lost !== undefined || this.isSoleOrderer()) return false
-    // Under crash fault tolerance, the other consenters have every decided block, and the plugin must hear from them.
-    return !chain.isBft || this.hasWitness(silent)
+  /**
+   * Returns whether the orderer has reason to believe that it has every block. Silence is no such reason. It takes the operator's word that
+   * the channel is new, or witnesses among the orderers, or an answer from every node.
+   */
+  private async hasEvidence(search: LongestChainSearch, signal: AbortSignal): Promise<boolean> {
+    const { chain, members, runs } = this.deps
+    const { record } = this
+    const isFollower = !runs(chain.config.ordering.consensusType)
+    if (record === undefined || (this.height === 1 && !this.isPending && (await record.isFounded?.()) === true))
+      // If the orderers that a follower knows are gone, the peers may have a handover to a plugin that it runs.
+      return !isFollower || search.waitingFor.length === 0 || members().some((node) => search.hasAgreed(node))
+    // The plugin finds out whether the log continues these blocks. Only an empty chain fits any log.
+    if (!isFollower && this.capabilities?.externalLog === true && this.height > 1) return true
+    if (this.height < (record.peerHeight ?? 0)) return false
+    const hasAllAnswered = this.awaited(search).length === 0
+    if (hasAllAnswered && this.heightProblem(search) === undefined) return true
+    // After a lost majority, and for a follower that may yet have to order, the other orderers' chains do not settle it.
+    if (!hasAllAnswered && (record.lost !== undefined || (isFollower && this.isPending))) return false
+    return !this.isSoleOrderer() && this.areWitnesses(await search.intactAmong(members(), signal), isFollower)
+  }
+
+  /** Returns the nodes that have not answered, and for which the operator does not answer either. */
+  private awaited({ waitingFor }: LongestChainSearch): readonly string[] {
+    const hasWord = (this.record?.peerHeight ?? 0) > 0 || this.mayHaveGoneBack
+    return hasWord ? waitingFor.filter((node) => this.deps.members().includes(node)) : waitingFor
+  }
+
+  /** Returns why only the operator can say how long the chain is. Undefined if no word is needed, or if a node may yet make it so. */
+  private heightProblem(search: LongestChainSearch): string | undefined {
+    const { members, nodes, peers, isSharedWithFabric } = this.deps
+    const { claim, height } = this
+    const { waitingFor } = search
+    const stated = this.record?.peerHeight ?? 0
+    if (waitingFor.some((node) => members().includes(node))) return undefined
+    if (stated > 0) return height < stated ? `it was told that a peer has ${stated} blocks` : undefined
+    if (claim !== undefined) return `${claim.node} claims to have ${claim.height} blocks, but has not proved it`
+    if (this.mayHaveGoneBack) return undefined
+    if (isSharedWithFabric === true && (height > 1 || waitingFor.length > 0)) return "it cannot ask Fabric's peers for blocks"
+    const hasHeard = peers === undefined || nodes().some((node) => !members().includes(node) && search.hasAgreed(node))
+    return hasHeard || waitingFor.length > 0 ? undefined : 'it has heard from no peer'
+  }
+
+  private advice(search: LongestChainSearch): string {
+    const { channel, environment } = this.deps
+    const problem = this.record && this.heightProblem(search)
+    const command = `heddle channel recover --channel ${channel} --node ${environment.transport.self}`
+    const ifNew = this.height === 1 && this.wasEmpty ? `; if the channel is new, run \`${command} --peer-height 1\`` : ''
+    if (problem === undefined)
+      return `start them, or give them up with the option --lost of \`${command}\` if their data is destroyed${ifNew}`
+    return `${problem}; start the peers, or stop this orderer and give the greatest height of any peer to the option --peer-height of \`${command}\`${ifNew}`
   }
 
   /**
-   * A quorum of q consenters sealed the last block that this one knew of, and at least q − 1 − f of the others in it are correct. To
-   * hear from one of these, it needs answers from all other consenters but q − 2 − f.
+   * Returns whether some orderers, which have lost nothing and have no further block, show that this one has caught up. Under crash fault
+   * tolerance one consenter does, because the plugin hears the others before this one votes. Under BFT, a correct one must be among them.
    */
-  private hasWitness(silent: readonly string[]): boolean {
-    const { chain, identity, members, identityOf } = this.deps
+  private areWitnesses(intact: readonly string[], isFollower: boolean): boolean {
+    const { chain, identity, identityOf } = this.deps
     const { ordering } = chain.config
-    const self = findConsenter(ordering, identity)
-    const unheard = ordering.consenters.filter((each) => {
-      const node = consenterNode(each, members(), identityOf)
-      return each !== self && (node === undefined || silent.includes(node))
-    })
-    return unheard.length <= ordering.quorum - 2 - bftQuorum(ordering.consenters.length).faults
+    if (isFollower) return intact.length > 0
+    if (!chain.isBft) return intact.some((node) => this.mayDecide(node))
+    const { consenters, quorum } = ordering
+    const others = consenters.filter((each) => each !== findConsenter(ordering, identity))
+    const heard = others.filter((each) => consenterNode(each, intact, identityOf) !== undefined).length
+    const { faults } = bftQuorum(consenters.length)
+    // A quorum of q consenters sealed the last block that a restored one knew of, and at least q − 1 − f of the others in it are correct.
+    // To hear from one of these, it needs answers from all other consenters but q − 2 − f.
+    return this.isRestored ? others.length - heard <= quorum - 2 - faults : heard > faults
+  }
+
+  private mayDecide(node: string): boolean {
+    const { chain, consenter, identityOf } = this.deps
+    const known = identityOf(node)
+    return known === undefined || consenter.isConsenter(chain.config.ordering, known)
   }
 
   private get capabilities(): OrderingCapabilities | undefined {
@@ -267,17 +370,13 @@ export class ChannelRecovery implements Recovery {
 
   /** Returns whether this orderer alone decides the blocks, so that only the peers can have those that it has lost. */
   private isSoleOrderer(): boolean {
-    const { chain, runs, consenter, members, identity, identityOf, environment } = this.deps
+    const { chain, runs, consenter, members, identity, environment } = this.deps
     const { ordering } = chain.config
     if (!runs(ordering.consensusType) || this.capabilities?.externalLog === true) return false
     if (this.capabilities?.faultModel === 'none') return true
-    const mayDecide = (node: string): boolean => {
-      const known = identityOf(node)
-      return known === undefined || consenter.isConsenter(ordering, known)
-    }
     return (
       consenter.isConsenter(ordering, identity) &&
-      !members().some((node) => node !== environment.transport.self && mayDecide(node))
+      !members().some((node) => node !== environment.transport.self && this.mayDecide(node))
     )
   }
 }

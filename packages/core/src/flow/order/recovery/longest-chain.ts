@@ -1,10 +1,11 @@
 import { sleep } from '../../../concurrency/sleep.ts'
 import { withTimeout } from '../../../concurrency/with-timeout.ts'
+import { HeddleError } from '../../../model/errors.ts'
 import type { BlockStore } from '../../../ports/block-store.ts'
 import type { Environment } from '../../../ports/environment.ts'
 import type { IdentityProvider } from '../../../ports/identity.ts'
 import { type Finding, probeChain } from '../../deliver/probe-chain.ts'
-import type { CatchUp } from '../catch-up.ts'
+import { type CatchUp, fetchBlocks } from '../catch-up.ts'
 import { OrderError } from '../errors.ts'
 import {
   RECOVERY_FIRST_WARNING_MS,
@@ -22,16 +23,23 @@ export interface LongestChainDeps {
   readonly store: BlockStore
   readonly chain: OrderedChain
   readonly catchUp: CatchUp
-  /** Returns the channel's orderers and peers under the current configuration. */
+  /** Returns the channel's orderers and peers, as far as this orderer knows them. */
   readonly nodes: () => readonly string[]
+  /**
+   * Returns the names of all peers that may have the channel. Those that are not among `nodes` are asked, but not awaited. Without it, the
+   * orderers run alone, as in a test of a plugin.
+   */
+  readonly peers?: () => readonly string[]
 }
 
 /** How far one search goes. */
 export interface SearchRules {
   /** Returns the nodes that the operator has given up. */
   lost(): readonly string[]
-  /** Returns whether the search may end although these nodes, of which there may be none, have not answered. */
-  isEnough(silent: readonly string[]): boolean | Promise<boolean>
+  /** Returns whether the search may end although the nodes in its `waitingFor`, of which there may be none, have not answered. */
+  isEnough(search: LongestChainSearch): boolean | Promise<boolean>
+  /** Returns what an operator can do to end the search. */
+  advice(search: LongestChainSearch): string
   /** Returns whether a contradiction ends the search with an error. Otherwise it is logged. */
   stopsAtContradiction(): boolean
   /** Awaited before blocks are fetched. */
@@ -56,10 +64,33 @@ export class LongestChainSearch {
   /** The nodes that are not lost and have not confirmed that this orderer has all their blocks. */
   get waitingFor(): readonly string[] {
     const lost = this.rules.lost()
-    return this.others().filter((node) => !lost.includes(node) && this.findings.get(node)?.kind !== 'agrees')
+    return this.others().filter((node) => !lost.includes(node) && !this.hasAgreed(node))
   }
 
-  /** Says what the search waits for. */
+  /** Returns whether a node has confirmed that this orderer has all its blocks. */
+  hasAgreed(node: string): boolean {
+    return this.findings.get(node)?.kind === 'agrees'
+  }
+
+  /** Returns those of some orderers that have agreed, and that do not doubt their own chains. */
+  async intactAmong(orderers: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
+    const { channel, environment } = this.deps
+    const beyond = { channel, from: Number.MAX_SAFE_INTEGER, to: Number.MAX_SAFE_INTEGER }
+    const ask = async (node: string, bounded: AbortSignal): Promise<string[]> => {
+      try {
+        for await (const _ of fetchBlocks(environment.transport, node, beyond, bounded)) break
+      } catch (error) {
+        if (error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND' && error.data.isRecovering !== true)
+          return [node]
+      }
+      return []
+    }
+    const askAll = (bounded: AbortSignal) =>
+      Promise.all(orderers.filter((node) => this.hasAgreed(node)).map((node) => ask(node, bounded)))
+    return (await withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, askAll, { signal })).flat()
+  }
+
+  /** Says what the search waits for, and what to do about it. */
   get reason(): string {
     const waits = this.waitingFor.map((node) => {
       const finding = this.findings.get(node)
@@ -67,7 +98,12 @@ export class LongestChainSearch {
       if (finding?.kind !== 'ahead') return `${node}, which ${finding === undefined ? 'is being asked' : 'does not answer'}`
       return `${node}, which has block ${finding.block}${finding.isPruned ? ' but has pruned those that this orderer needs first' : ''}`
     })
-    return `this orderer is recovering at block ${this.deps.chain.tip.number}, and waits for ${waits.join('; ') || 'other nodes'}`
+    const isPruned = this.waitingFor.some((node) => {
+      const finding = this.findings.get(node)
+      return finding !== undefined && 'isPruned' in finding && finding.isPruned
+    })
+    const advice = isPruned ? 'start a node that has the pruned blocks, or restore a newer backup' : this.rules.advice(this)
+    return `this orderer is recovering at block ${this.deps.chain.tip.number}, and waits for ${waits.join('; ') || 'other nodes'}; ${advice}`
   }
 
   /**
@@ -85,7 +121,7 @@ export class LongestChainSearch {
   }
 
   private async search(signal: AbortSignal): Promise<void> {
-    const { clock } = this.deps.environment
+    const { clock, logger } = this.deps.environment
     let warnAt = clock.monotonic() + RECOVERY_FIRST_WARNING_MS
     while (!signal.aborted && this.deps.chain.halted === undefined) {
       const before = this.deps.chain.tip.number
@@ -93,10 +129,11 @@ export class LongestChainSearch {
       if (signal.aborted) return
       this.checkContradictions()
       if (await this.isOver()) {
-        // A lost node may still have the longest chain. It is asked last and once, so that it can neither delay nor outvote the others.
-        const lost = this.rules.lost().filter((node) => this.others().includes(node) && !this.findings.has(node))
+        // A node that is lost, or whose organization this chain has not admitted yet, may still have the longest chain. It is asked last
+        // and once, so that it can neither delay nor outvote the others.
+        const rest = [...new Set([...this.others(), ...(this.deps.peers?.() ?? [])])].filter((node) => !this.findings.has(node))
         const reached = this.deps.chain.tip.number
-        await this.ask(lost, signal)
+        await this.ask(rest, signal)
         if (this.deps.chain.tip.number === reached) return
       }
       // Nodes whose blocks another has supplied meanwhile are asked again at once.
@@ -104,7 +141,7 @@ export class LongestChainSearch {
       this.rules.onDelay()
       if (clock.monotonic() >= warnAt) {
         warnAt = clock.monotonic() + RECOVERY_WARNING_INTERVAL_MS
-        this.warn()
+        logger.warn({ channel: this.deps.channel, nodes: this.waitingFor }, this.reason)
       }
       await sleep(clock, RECOVERY_RETRY_INTERVAL_MS, signal)
     }
@@ -119,15 +156,12 @@ export class LongestChainSearch {
     const { waitingFor } = this
     // A fetched config block may have added nodes, and a node that has proved a block must be heard out.
     if (waitingFor.some((node) => (this.findings.get(node)?.kind ?? 'ahead') === 'ahead')) return false
-    return this.rules.isEnough(waitingFor)
+    return this.rules.isEnough(this)
   }
 
   /** Probes nodes together, so that the silent ones share a timeout, and then fetches from each that is ahead. */
   private async ask(nodes: readonly string[], signal: AbortSignal): Promise<void> {
-    const { chain, environment } = this.deps
-    const deps = { ...this.deps, transport: environment.transport, tip: chain.tip, config: chain.config }
-    const probeAll = (bounded: AbortSignal) => Promise.all(nodes.map((node) => probeChain(deps, node, bounded)))
-    const findings = await withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, probeAll, { signal })
+    const findings = await probeAll(this.deps, nodes, signal)
     for (const [i, node] of nodes.entries()) this.record(node, findings[i]!)
     for (const [i, node] of nodes.entries()) {
       const finding = findings[i]!
@@ -156,7 +190,7 @@ export class LongestChainSearch {
     this.failedPulls.set(node, failures)
     if (failures < RECOVERY_MAX_FAILED_PULLS) return
     // On a busy channel, a member could otherwise keep this orderer out by proving each new block and delivering none.
-    const agreeing = this.others().filter((other) => this.findings.get(other)?.kind === 'agrees')
+    const agreeing = this.others().filter((other) => this.hasAgreed(other))
     await catchUp.pullFromEach(agreeing, signal)
     if (chain.tip.number >= proved) this.findings.set(node, { kind: 'silent' })
   }
@@ -180,17 +214,23 @@ export class LongestChainSearch {
     environment.logger.error({ err, channel }, 'other nodes have a different chain')
     for (const node of nodes) this.findings.set(node, { kind: 'silent' })
   }
+}
 
-  private warn(): void {
-    const { channel, environment } = this.deps
-    const nodes = this.waitingFor
-    const isPruned = nodes.some((node) => {
-      const finding = this.findings.get(node)
-      return finding !== undefined && 'isPruned' in finding && finding.isPruned
-    })
-    const advice = isPruned
-      ? 'start a node that has the pruned blocks, or restore a newer backup'
-      : 'start them; only if their data is destroyed, give their names or @MSPID to `heddle channel recover --lost`'
-    environment.logger.warn({ channel, nodes }, `${this.reason}; ${advice}`)
-  }
+/** Returns whether a node that is not among `lost` proves the block after the tip. It never rejects. */
+export async function anyHasNextBlock(deps: LongestChainDeps, lost: readonly string[], signal: AbortSignal): Promise<boolean> {
+  const { chain, nodes, peers, environment } = deps
+  const next = chain.tip.number + 1
+  const asked = [...new Set([...nodes(), ...(peers?.() ?? [])])].filter((node) => !lost.includes(node))
+  const findings = await probeAll(deps, asked, signal).catch(() => [])
+  if (findings.some((finding) => finding.kind === 'ahead' && finding.block === next)) return true
+  // A member could otherwise keep this orderer probing.
+  await sleep(environment.clock, RECOVERY_RETRY_INTERVAL_MS, signal)
+  return false
+}
+
+function probeAll(deps: LongestChainDeps, nodes: readonly string[], signal: AbortSignal): Promise<Finding[]> {
+  const { chain, environment } = deps
+  const probe = { ...deps, transport: environment.transport, tip: chain.tip, config: chain.config }
+  const run = (bounded: AbortSignal) => Promise.all(nodes.map((node) => probeChain(probe, node, bounded)))
+  return withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, run, { signal })
 }

@@ -115,7 +115,8 @@ export class GatewayService implements GatewayConnection {
     peer.committer.notifier.expect(transactionId)
     const claim = peer.holds.table.submitted(transactionId, call.payload)
     try {
-      const ordered = await submitter.submit(call, signal, () => committedBefore(peer, transactionId), peer.config.sequence)
+      const isCommitted = () => committedBefore(peer, transactionId)
+      const ordered = await submitter.submit(call, signal, isCommitted, peer.config.sequence, peer.committed)
       if (ordered?.blockNumber === QUEUED.blockNumber)
         return call.acceptsQueued === true ? undefined : await awaitQueued(peer, call, signal)
       if (ordered !== undefined) peer.host.ordered = Math.max(peer.host.ordered, ordered.blockNumber + 1)

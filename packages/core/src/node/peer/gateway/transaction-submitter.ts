@@ -30,6 +30,7 @@ export class TransactionSubmitter {
    * @param isCommitted called at the end if the outcome is unknown
    * @param configSequence the config sequence of the gateway's peer; a rejection by an orderer with an older config is
    * not final
+   * @param height the number of blocks of the gateway's peer
    * @returns the orderer's response, or undefined if the transaction was found to be committed
    * @throws SubmitError
    */
@@ -38,13 +39,14 @@ export class TransactionSubmitter {
     signal: AbortSignal | undefined,
     isCommitted: () => Promise<boolean>,
     configSequence = 0,
+    height = 0,
   ): Promise<Ordered | undefined> {
     const { transactionId } = call
     const envelope = new EnvelopeView(encodeEnvelope(call.payload, call.signature))
     const send = async (orderer: BroadcastEndpoint, onUnresponsive: () => void): Promise<Ordered> => {
       this.addInFlight(orderer, 1)
       try {
-        return await orderer.broadcast(envelope, signal, onUnresponsive)
+        return await orderer.broadcast(envelope, signal, onUnresponsive, height)
       } finally {
         this.addInFlight(orderer, -1)
       }

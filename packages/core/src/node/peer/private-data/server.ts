@@ -1,4 +1,4 @@
-import { mayHaveRole } from '../../../adapters/admission/msp-admission.ts'
+import { mayHaveRole } from '../../../channel/policy/roles.ts'
 import { sleep } from '../../../concurrency/sleep.ts'
 import { type Collection, isCollectionMember, type TrustedMember } from '../../../flow/private-data/collections.ts'
 import { HeddleError, isVerdict } from '../../../model/errors.ts'
