@@ -1,10 +1,13 @@
+import { randomBytes } from 'node:crypto'
 import { cp, mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, type Network } from '@heddle/core'
-import { recoverChannel } from '@heddle/core/host'
+import { recoverChannel, signedEnvelope } from '@heddle/core/host'
+import { HeaderType, SeekInfo } from '@heddle/core/model'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { asset } from '../support/network/asset.fixture.ts'
+import { componentsOf } from '../support/network-components.ts'
 
 const PEER = 'peer0.org1'
 const FIRST = 'orderer0.orderer'
@@ -33,6 +36,15 @@ const statusOf = (node = FIRST) => network.orderer(node).status().channels[0]!
 const startOrderers = () => Promise.all(network.orderers.map((orderer) => orderer.start()))
 const recover = (options: Partial<Parameters<typeof recoverChannel>[2]> = {}) =>
   recoverChannel(network.config, 'main', { lost: [], confirm: async () => {}, ...options })
+
+const stopPeers = () => Promise.all(network.peers.map((peer) => peer.stop()))
+const startPeers = () => Promise.all(network.peers.map((peer) => peer.start()))
+const stopOrderers = () => Promise.all(network.orderers.map((orderer) => orderer.stop()))
+
+/** Waits until an orderer has asked every node, and has found that some do not answer. */
+async function expectToWait(recovery: object, node = FIRST): Promise<void> {
+  await expect.poll(() => statusOf(node)).toMatchObject({ recovery, notReadyReason: expect.stringContaining('does not answer') })
+}
 
 async function loseDisks(): Promise<void> {
   await Promise.all(network.orderers.map((orderer) => orderer.stop()))
@@ -88,21 +100,149 @@ describe('orderers that have lost their disks', () => {
   })
 })
 
+describe('an emptied orderer', () => {
+  const PEERS = [PEER, 'peer1.org1']
+
+  it.each([
+    ['solo', 1],
+    ['raft', 1],
+    ['bft', 4],
+  ])('takes neither silence nor another empty node for agreement, also after a restart: %s with %i', async (ordering, count) => {
+    await start(ordering, count)
+    await stopPeers()
+    await loseDisks()
+    await rm(nodeFolder(PEER), { recursive: true })
+    await startOrderers()
+    await expectToWait({ cause: 'empty', waitingFor: PEERS })
+    await stopOrderers()
+    await network.peer(PEER).start()
+    await startOrderers()
+    await expectToWait({ cause: 'empty', waitingFor: ['peer1.org1'] })
+    await network.peer('peer1.org1').start()
+    await expect.poll(() => network.peer(PEER).height('main')).toBe(network.peer('peer1.org1').height('main'))
+    await expectToContinue()
+  })
+
+  it('still waits after a recovery was requested and canceled', async () => {
+    await start('solo', 1)
+    await stopPeers()
+    await loseDisks()
+    await startOrderers()
+    await stopOrderers()
+    await recover({ lost: PEERS, peerHeight: 1 })
+    await recover({ lost: undefined })
+    await startOrderers()
+    await expectToWait({ cause: 'empty', lost: [], waitingFor: PEERS })
+  })
+
+  it.each([
+    ['raft', 3],
+    ['bft', 4],
+  ])('needs no peer while the other %s consenters are intact', async (ordering, count) => {
+    await start(ordering, count)
+    const { height } = network.channel('main')
+    await stopPeers()
+    await network.orderer(FIRST).stop()
+    await rm(nodeFolder(FIRST), { recursive: true })
+    await network.orderer(FIRST).start()
+    await expect.poll(() => statusOf()).toMatchObject({ height, recovery: undefined })
+  })
+
+  it('needs a height from the operator once all peers are given up, and does not resume below it', async () => {
+    await start('solo', 1)
+    await stopPeers()
+    await loseDisks()
+    await mkdir(nodeFolder(FIRST))
+    for (const [peerHeight, reason] of [
+      [undefined, 'it has heard from no peer'],
+      [2, 'it was told that a peer has 2 blocks'],
+    ] as const) {
+      await recover({ lost: PEERS, peerHeight })
+      await startOrderers()
+      await expect
+        .poll(() => statusOf())
+        .toMatchObject({ recovery: { needsHeight: true }, notReadyReason: expect.stringContaining(reason) })
+      await stopOrderers()
+    }
+    await startPeers()
+    await startOrderers()
+    await expectToContinue()
+  })
+
+  it.each(['solo', 'raft'])('begins a channel that is called new, but fetches what a late peer proves: %s', async (ordering) => {
+    await start(ordering, 1)
+    const transaction = await network.gateway('Org1').contract('asset').newProposal('put', 'late', '1').endorse()
+    await stopPeers()
+    await loseDisks()
+    await startOrderers()
+    await expectToWait({ cause: 'empty' })
+    expect(await recover({ peerHeight: 1 })).toMatchObject({ isNew: true })
+    await expect.poll(() => statusOf()).toMatchObject({ height: 1, recovery: undefined, notReadyReason: undefined })
+    await startPeers()
+    expect(await (await transaction.submit()).getStatus()).toMatchObject({ successful: true })
+    await network.channel('main').synchronize()
+    await expectToContinue()
+  })
+
+  it("declines a gateway's envelopes while its peer has more blocks than all consenters", async () => {
+    await start('raft', 3)
+    const { height } = network.channel('main')
+    const envelope = (await network.channel('main').block(height - 1))!.envelope(0)
+    await stopPeers()
+    await loseDisks()
+    await startOrderers()
+    await recover({ peerHeight: 1 })
+    await expect.poll(() => statusOf().notReadyReason).toBeUndefined()
+    await startPeers()
+    const host = componentsOf(network).nodes.orderers.get(FIRST)!.host('main')!
+    await expect(host.broadcast(envelope, undefined, height)).rejects.toThrow(`has 1 blocks of main, but the peer has ${height}`)
+    await expect(put('fork')).rejects.toMatchObject({ code: 'SUBMIT_UNAVAILABLE' })
+    expect(statusOf().height).toBe(1)
+  })
+
+  it('reports a height that a peer only claims, until the operator overrules it', async () => {
+    await start('solo', 1)
+    const { height } = network.channel('main')
+    await stopPeers()
+    await loseDisks()
+    const claim = async (): Promise<void> => {
+      const { identity, signer } = network.organization('Org1').identity(PEER)
+      const seek = SeekInfo.encode({ start: { specified: { number: 500 } }, stop: { specified: { number: 500 } } })
+      const seed = { timestamp: Date.now(), nonce: randomBytes(24) }
+      const as = { mspId: 'Org1MSP', identity, sign: async (bytes: Uint8Array) => signer!.sign(bytes) }
+      const request = await signedEnvelope(HeaderType.DELIVER_SEEK_INFO, 'main', seek, as, seed)
+      const host = componentsOf(network).nodes.orderers.get(FIRST)!.host('main')!
+      void host
+        .deliverTo(request, new AbortController().signal)
+        .next()
+        .catch(() => {})
+      await expect.poll(() => statusOf().recovery?.claim).toEqual({ node: 'a peer of Org1MSP', height: 500 })
+    }
+    await startOrderers()
+    await claim()
+    await startPeers()
+    await expect.poll(() => statusOf()).toMatchObject({ height, recovery: { waitingFor: [], needsHeight: true } })
+    expect(statusOf().notReadyReason).toContain('claims to have 500 blocks')
+
+    await stopPeers()
+    await stopOrderers()
+    await recover({ peerHeight: height })
+    await startOrderers()
+    await startPeers()
+    await expectToContinue()
+  })
+})
+
 it('finishes a migration that was interrupted after its handover, once the emptied orderers have fetched that', async () => {
   await start('solo', 1)
   const channel = network.channel('main')
   const onProgress = (step: string) => (step === 'leave-maintenance' ? Promise.reject(new Error('killed')) : undefined)
   await expect(channel.migrate({ ordering: 'raft', orderers: 1, onProgress })).rejects.toThrow('killed')
   await expect.poll(() => channel.config.ordering.consensusType).toBe('etcdraft')
-  for (const peer of network.peers) await peer.stop()
+  await stopPeers()
   await loseDisks()
   await startOrderers()
-  for (const peer of network.peers) await peer.start()
-  await expect(channel.migrate({ abort: true })).rejects.toThrow('lack config blocks that a peer has')
-
-  await network.orderer(FIRST).stop()
-  await recover()
-  await startOrderers()
+  await startPeers()
   await expect.poll(() => statusOf()).toMatchObject({ height: channel.height, notReadyReason: undefined })
   await channel.migrate()
   expect(channel.config.ordering).toMatchObject({ consensusType: 'etcdraft', maintenance: false })
@@ -120,7 +260,7 @@ it('makes a sole orderer wait for every peer once it knows that an old copy of i
   await loseDisks()
   await cp(join(folder, 'copy'), nodeFolder(FIRST), { recursive: true })
   await startOrderers()
-  await expect.poll(() => statusOf().notReadyReason).toMatch(/waits for peer1\.org1, which does not answer$/)
+  await expect.poll(() => statusOf().notReadyReason).toMatch(/waits for peer1\.org1, which does not answer; start them/)
   await network.peer('peer1.org1').start()
   await expectToContinue()
 })

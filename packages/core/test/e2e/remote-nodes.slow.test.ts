@@ -315,7 +315,7 @@ describe('a network whose nodes have addresses', () => {
     await expect(contract.submit('nothing')).rejects.toMatchObject({ code: 'ENDORSE_REFUSED' })
   })
 
-  it('fails a submit immediately if the orderer was restored from an older backup and has forked', async () => {
+  it('does not fork the chain by submitting to an orderer that has started from an old copy while the peers were down', async () => {
     const config = resolveConfig(await definition(), { from: 'code', base: import.meta.url })
     await prepareNetwork(config)
     const [orderer] = await Promise.all(NODES.map((name) => start(config, [name])))
@@ -339,16 +339,6 @@ describe('a network whose nodes have addresses', () => {
     await expect.poll(() => old.orderers[0]!.status().channels[0]!.notReadyReason).toBeUndefined()
     for (const each of peers) await each.start()
     const transaction = await contract.newProposal('put', 'd', '1').endorse()
-    await expect(transaction.submit()).rejects.toMatchObject({ code: 'SUBMIT_CHAIN_DIFFERS', duty: 'tell-operator' })
-
-    await old.stop()
-    await rm(join(data!, 'ledgers/main/blocks-index'), { recursive: true })
-    await rm(join(data!, 'ledgers/main/blocks'), { recursive: true })
-    const peer = running.find(({ peers }) => peers[0]?.name === 'peer0.org2')!
-    await peer.stop()
-    await cp(join(folder, 'nodes/peer0.org2/ledgers/main/blocks'), join(data!, 'ledgers/main/blocks'), { recursive: true })
-    await start(config, ['orderer0.orderer'])
-    await start(config, ['peer0.org2'])
     expect(await (await transaction.submit()).getStatus()).toMatchObject({ successful: true })
   })
 

@@ -12,7 +12,7 @@ import type { ChannelRecord } from '../../node/channel-record.ts'
 import { OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
 import { openRecovery, readImport, writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { LocalTakeover } from '../../node/orderer/takeover.ts'
-import { UnlistedPeers } from '../../node/orderer/unlisted-peers.ts'
+import type { UnlistedPeers } from '../../node/orderer/unlisted-peers.ts'
 import { withdrawBroadcast } from '../../node/rpc/broadcaster.ts'
 import type { DirectorySyncDeps } from '../../node/rpc/directory-sync.ts'
 import { serveBroadcast } from '../../node/rpc/orderer-over-transport.ts'
@@ -42,13 +42,14 @@ interface ServedChannel {
   onConfig(config: ChannelConfig): void
   /** Starts to use the TLS key by which a config names this orderer, if it does. */
   adoptClusterKey(config: ChannelConfig): Promise<void>
+  readonly unlisted: UnlistedPeers
+  restart(): void
   readonly importProblem: NonNullable<RecoveryOptions['importProblem']>
 }
 
 export const ServedChannelToken = coreToken<ServedChannel>('ServedChannel')
 export const LocalTakeoverToken = coreToken<LocalTakeover>('LocalTakeover')
 const ChannelMigrationToken = coreToken<ChannelMigration>('ChannelMigration')
-const UnlistedPeersToken = coreToken<UnlistedPeers>('UnlistedPeers')
 const DirectoryRoleToken = coreToken<Pick<DirectorySyncDeps, 'chain' | 'onUnlistedPeer'>>('DirectoryRole')
 
 const { NodeName, ChannelName, Environment, IdentityProvider, Transport } = Tokens
@@ -98,29 +99,14 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
         }),
     },
   ),
-  useFactory(UnlistedPeersToken, [ChannelName, NodeDepsToken, Config], {
-    create: (channel, deps, { consortium }) =>
-      new UnlistedPeers(channel, deps.directory, consortium || deps.fabricOf(channel) !== undefined),
-  }),
   useFactory(
     OrderingOptionsToken,
-    [
-      ChannelName,
-      ServedChannelToken,
-      ChannelMigrationToken,
-      UnlistedPeersToken,
-      Config,
-      Setups,
-      ConsenterSetToken,
-      NodeDepsToken,
-      Tokens.Disk,
-    ],
+    [ChannelName, ServedChannelToken, ChannelMigrationToken, Config, Setups, ConsenterSetToken, NodeDepsToken, Tokens.Disk],
     {
       async create(
         channel,
-        { record, onConfig, importProblem },
+        { record, onConfig, importProblem, unlisted, restart },
         migration,
-        unlisted,
         { folder },
         setups,
         consenters,
@@ -150,6 +136,7 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
           isSharedWithFabric: deps.fabricOf(channel) !== undefined,
           imported: await readImport(disk, channel),
           importProblem,
+          restart,
           migration,
           onConfig,
         }
@@ -220,8 +207,8 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
   useStep('ServeProgress', [Transport, ChannelObserverToken], serveProgress),
   useStep('ServeStatus', [Transport, ChannelObserverToken], serveStatus),
   useStep('ServeTakeover', [Transport, LocalTakeoverToken], (transport, takeover) => takeover.serve(transport)),
-  useFactory(DirectoryRoleToken, [OrderingHostToken, ChainSupportToken, UnlistedPeersToken], {
-    create: (host, { recovery }, unlisted) => ({
+  useFactory(DirectoryRoleToken, [OrderingHostToken, ChainSupportToken, ServedChannelToken], {
+    create: (host, { recovery }, { unlisted }) => ({
       chain: chainOf(host),
       onUnlistedPeer(...peer) {
         unlisted.add(...peer)

@@ -5,6 +5,7 @@ import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { OrdererChannels } from '../../node/orderer/orderer-channels.ts'
 import { type OrdererNode, OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
 import type { OrdererComponents } from '../../node/orderer/participation.ts'
+import { UnlistedPeers } from '../../node/orderer/unlisted-peers.ts'
 import { delegateTls } from '../../pki/external-key.ts'
 import type { Member } from '../../pki/identities.ts'
 import { Context } from '../context.ts'
@@ -26,6 +27,8 @@ import {
 /** Starts and stops an orderer of this process, and opens its channels. */
 export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
   private readonly channels: OrdererChannels
+  /** By channel. They outlive a restart, whose purpose may be to ask one of them. */
+  private readonly unlisted = new Map<string, UnlistedPeers>()
   /** Those of the latest start. */
   private components: OrdererComponents | undefined
 
@@ -117,8 +120,17 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
     const { scope: parent, components } = this
     const record = this.deps.channels.get(channel)
     if (parent === undefined || this.current === undefined || components === undefined || record === undefined) return
+    const usesAnchors = parent.get(Context.Config).consortium || this.deps.fabricOf(channel) !== undefined
+    const unlisted = this.unlisted.get(channel) ?? new UnlistedPeers(channel, this.deps.directory, usesAnchors)
+    this.unlisted.set(channel, unlisted)
     const scope = this.addChannelScope(parent, record).set(ServedChannelToken, {
       record,
+      unlisted,
+      restart: () => {
+        if (this.scope !== parent) return
+        const { logger } = components.environment
+        for (const step of [this.stop(), this.start()]) step.catch((err: unknown) => logger.error({ err }, 'failed to restart'))
+      },
       identity: () => this.member.identity,
       takeover: () => this.takeover(channel),
       adoptClusterKey: (config) => this.adoptClusterKey(config),

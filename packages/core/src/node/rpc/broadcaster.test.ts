@@ -12,19 +12,19 @@ const where = { to: 'orderer', service: 'broadcast', channel: 'main' }
 const anyBytes = fc.uint8Array({ maxLength: 60 })
 
 /** Creates a client and an orderer that passes each envelope to `order`. `requests` records the size of each batch. */
-async function world(order: (envelope: Uint8Array) => Promise<Ordered>) {
+async function world(order: (envelope: Uint8Array, height: number) => Promise<Ordered>) {
   const hub = new InProcessHub()
   const client = hub.connect({ name: 'client', identity: new Uint8Array(1) })
   const orderer = hub.connect({ name: 'orderer', identity: new Uint8Array(1) })
   await Promise.all([client.start(), orderer.start()])
-  serveEnvelopes(orderer, 'broadcast', 'main', order)
+  serveEnvelopes(orderer, 'main', order)
   const requests: number[] = []
   const counting: Transport = Object.create(client)
   counting.request = (route, message, signal) => {
-    requests.push(decodeBatch(message).length)
+    requests.push(decodeBatch(message.subarray(route.service === 'broadcast' ? 0 : 6)).length)
     return client.request(route, message, signal)
   }
-  return { requests, broadcaster: new Broadcaster({ ...where, node: 'orderer', via: () => counting }), hub }
+  return { requests, broadcaster: new Broadcaster({ ...where, node: 'orderer', via: () => counting }), hub, orderer }
 }
 
 const numbered = async (envelope: Uint8Array): Promise<Ordered> => ({ blockNumber: envelope[0]! })
@@ -127,4 +127,12 @@ describe('a broadcaster', () => {
       'TRANSPORT_UNREACHABLE',
     ])
   })
+})
+
+it("tells an orderer the peer's height, unless the orderer is of release 0.3", async () => {
+  const { broadcaster, orderer } = await world(async (_, height) => ({ blockNumber: height }))
+  const send = (height: number) => broadcaster.broadcast(Uint8Array.of(1), undefined, undefined, height)
+  expect(await Promise.all([send(7), send(2 ** 40)])).toEqual([{ blockNumber: 2 ** 40 }, { blockNumber: 2 ** 40 }])
+  orderer.withdraw('broadcast-at', 'main')
+  expect(await send(7)).toEqual({ blockNumber: 0 })
 })

@@ -186,11 +186,7 @@ export class ConsensusSwitch implements OrderingService {
       this.base.environment.transport.onMessage(messageService(fence.epoch), this.base.channel, (from, message) => {
         if (this.support.acceptsMessagesFrom(from.name)) service.receive(from.name, message, this.support.senderIdentity(from))
       })
-    this.support.recovery.resume(this.stopped.signal, () => {
-      this.logger.warn({}, 'a peer has blocks that this orderer lacks; fetching them before it orders')
-      this.retire()
-      this.wakeUp.abort()
-    })
+    this.support.recovery.resume(this.stopped.signal)
     await service.start()
     active.isStarted = true
     if (this.support.recovery.wasEmpty) await this.support.recovery.complete()

@@ -55,6 +55,8 @@ export interface RecoveryOptions {
   readonly imported?: ImportRecord | undefined
   /** Returns the peers that are known only by their addresses, under the names that `peerAt` gives them. Default: none. */
   readonly unlistedPeers?: () => readonly string[]
+  /** Restarts the orderer, since a plugin need not be able to open a channel twice. Default: the channel stays halted. */
+  readonly restart?: () => void
   /** Returns why an imported chain of this height must not be continued yet. */
   readonly importProblem?: (source: string, height: number) => Promise<string | undefined>
   /** Returns the capabilities of the plugin that this node runs for a consensus type. Default: unknown. */
@@ -88,8 +90,8 @@ export class ChannelRecovery implements Recovery {
   private completing: Promise<void> | undefined
   /** By MSP ID, the greatest height that one of its peers has claimed. */
   private readonly claims = new Map<string, Claim>()
-  /** The tip when the plugin started, the nodes that were given up on the way, and the arguments of `resume`. */
-  private resumed: { tip: number; lost: readonly string[]; signal: AbortSignal; onBehind(): void } | undefined
+  /** The tip when the plugin started, the nodes that were given up on the way, and the signal of the channel's stop. */
+  private resumed: { tip: number; lost: readonly string[]; signal: AbortSignal } | undefined
   private isRechecking = false
 
   constructor(private readonly deps: ChannelRecoveryDeps) {
@@ -173,24 +175,26 @@ export class ChannelRecovery implements Recovery {
   /** Makes a sole orderer ask the peers once more for the block after its tip, since one of them may have answered too late for `fetch`. */
   recheck(): void {
     if (this.isRechecking || !this.isUntested || !this.isSoleOrderer()) return
-    const { lost, signal, onBehind } = this.resumed!
-    this.isRechecking = true
-    void anyHasNextBlock(this.deps, lost, signal).then((isProved) => {
-      this.isRechecking = false
-      if (!isProved || !this.isUntested || signal.aborted) return
+    const { chain, channel, restart } = this.deps
+    const { lost, signal } = this.resumed!
+    const run = async (): Promise<void> => {
+      if (!(await anyHasNextBlock(this.deps, lost, signal)) || !this.isUntested || signal.aborted) return
       this.resumed = undefined
-      this.searchedEpoch = undefined
-      onBehind()
-    })
+      chain.halt(
+        new OrderError('ORDER_UNAVAILABLE', 'a peer has blocks that this orderer lacks; it restarts to fetch them', { channel }),
+      )
+      await this.begin(true)
+      restart?.()
+    }
+    this.isRechecking = true
+    run()
+      .catch((err: unknown) => this.deps.environment.logger.warn({ err, channel }, 'failed to look for lost blocks'))
+      .finally(() => (this.isRechecking = false))
   }
 
-  /**
-   * Call it before the plugin starts.
-   *
-   * @param onBehind called if a peer proves a block that this orderer has lost. The plugin must stop at once, and `fetch` is due again.
-   */
-  resume(signal: AbortSignal, onBehind: () => void): void {
-    this.resumed = { tip: this.deps.chain.tip.number, lost: this.lost ?? [], signal, onBehind }
+  /** Call it before the plugin starts, with a signal that aborts when the channel stops. */
+  resume(signal: AbortSignal): void {
+    this.resumed = { tip: this.deps.chain.tip.number, lost: this.lost ?? [], signal }
   }
 
   private get height(): number {

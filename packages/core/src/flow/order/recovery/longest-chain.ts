@@ -128,13 +128,16 @@ export class LongestChainSearch {
       await this.ask(this.waitingFor, signal)
       if (signal.aborted) return
       this.checkContradictions()
-      if (await this.isOver()) {
+      const isOver = await this.isOver()
+      if (isOver || this.waitingFor.length === 0) {
         // A node that is lost, or whose organization this chain has not admitted yet, may still have the longest chain. It is asked last
-        // and once, so that it can neither delay nor outvote the others.
-        const rest = [...new Set([...this.others(), ...(this.deps.peers?.() ?? [])])].filter((node) => !this.findings.has(node))
+        // and once for each attempt to end, so that it can neither delay nor outvote the others.
+        const rest = [...new Set([...this.others(), ...(this.deps.peers?.() ?? [])])].filter((node) =>
+          isOver ? !this.findings.has(node) : !this.hasAgreed(node),
+        )
         const reached = this.deps.chain.tip.number
         await this.ask(rest, signal)
-        if (this.deps.chain.tip.number === reached) return
+        if (isOver && this.deps.chain.tip.number === reached) return
       }
       // Nodes whose blocks another has supplied meanwhile are asked again at once.
       if (this.deps.chain.tip.number > before) continue
@@ -216,12 +219,12 @@ export class LongestChainSearch {
   }
 }
 
-/** Returns whether a node that is not among `lost` proves the block after the tip. It never rejects. */
+/** Returns whether a node that is not among `lost` proves the block after the tip. */
 export async function anyHasNextBlock(deps: LongestChainDeps, lost: readonly string[], signal: AbortSignal): Promise<boolean> {
   const { chain, nodes, peers, environment } = deps
   const next = chain.tip.number + 1
   const asked = [...new Set([...nodes(), ...(peers?.() ?? [])])].filter((node) => !lost.includes(node))
-  const findings = await probeAll(deps, asked, signal).catch(() => [])
+  const findings = await probeAll(deps, asked, signal)
   if (findings.some((finding) => finding.kind === 'ahead' && finding.block === next)) return true
   // A member could otherwise keep this orderer probing.
   await sleep(environment.clock, RECOVERY_RETRY_INTERVAL_MS, signal)
