@@ -301,7 +301,7 @@ describe('a restored orderer', () => {
     await site.restore(FIRST)
     await network.orderer(FIRST).start()
     await network.peer('peer1.org1').start()
-    await eventually(() => expect(site.status(FIRST).notReadyReason).toMatch(/waits for peer0.org1, which does not answer$/))
+    await eventually(() => expect(site.status(FIRST).notReadyReason).toMatch(/waits for peer0.org1, which does not answer;/))
     await expect(site.write('fork')).rejects.toThrow(/recovering/)
     await network.peer(PEER).start()
     await site.untilReady(FIRST)

@@ -91,7 +91,7 @@ export class OrderingHost {
       isRecovering: () => support.recovery.status !== undefined,
       onReaderAhead(reader, node, from) {
         if (mayHaveRole(chain.config.membership, reader, 'peer'))
-          support.recovery.claimed(reader.mspId, node ?? `a peer of ${reader.mspId}`, from)
+          support.recovery.claimed(reader.mspId, node ?? `a peer of ${encodeURIComponent(reader.mspId)}`, from)
       },
     })
     support.listener = {
