@@ -113,3 +113,16 @@ it.each([
   expect(members).toContain(`orderer ${name} ${count}`)
   expect(consenters).toContain(added)
 })
+
+it('empties a list with `nodes: []`, and leaves it current if the field is deleted', async () => {
+  const peersAfter = async (edit: (value: { nodes?: unknown }) => unknown) => {
+    const document = structuredClone(configDocument(founded.config))
+    edit(document.groups!.Application!.groups!.c!.values!.AnchorPeers!.value as object)
+    const { config } = await editedConfig('main', founded.config, { config: configOf('c'), file: '-', document })
+    config.channelGroup!.groups.get('Application')!.groups.get('c')!.values.get('AnchorPeers')!.version = 1
+    expect(configDocument(config)).toEqual(document)
+    return readChannelConfig('main', config, founded).organizations.application[2]!.nodes.length
+  }
+  expect(await peersAfter((value) => (value.nodes = []))).toBe(0)
+  expect(await peersAfter((value) => delete value.nodes)).toBe(1)
+})

@@ -27,6 +27,7 @@ export type {
   ApplicationOrganization,
   ChannelConfig,
   ListedNode,
+  ListingOrganization,
   OrdererOrganization,
 } from './channel/config/channel-config.ts'
 export { ChannelError, ConfigUpdateError, PolicyError } from './channel/errors.ts'

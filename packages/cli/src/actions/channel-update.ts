@@ -30,6 +30,7 @@ import { nextSteps } from '../channel/next-steps.ts'
 import { reviewUpdate, writesOf } from '../channel/review.ts'
 import { warningsOf } from '../channel/warnings.ts'
 import { CommandError } from '../errors.ts'
+import { withNodeLists } from '../network/chain.ts'
 import { withCommandErrors } from '../network/client.ts'
 import { grpcConnection, toCommandError } from '../network/grpc-connection.ts'
 import { printJoined } from '../network/join-running.ts'
@@ -75,14 +76,14 @@ async function hasBase({ newest, configAt }: KnownChannel, { block, sequence }: 
 async function editAndSign(network: NetworkConfig, known: KnownChannel, options: UpdateOptions, output: Output): Promise<void> {
   const { channel, chain, unverified } = known
   const { config, block } = known.newest!
-  const current = readChannelConfig(channel, config)
+  const current = chain === undefined ? readChannelConfig(channel, config) : await withNodeLists(chain, known.newest!)
   // Orderers send no blocks to peers during maintenance, not even the one that starts it.
   const isPeerCutOff = chain?.peer !== undefined && (await isInMaintenance(chain.peer))
   if (isPeerCutOff)
     output.log(
       `channel ${channel} is in maintenance mode, so ${chain.node} may have an old configuration; use --organization with an orderer organization, or ${maintenanceRemedy(channel)}`,
     )
-  const edited = await editedConfig(channel, config, options, known.configAt)
+  const edited = await editedConfig(channel, config, options, known.configAt, current)
   const computed = computeConfigUpdate(channel, edited.base, edited.config)
   const update = ConfigUpdate.encode(isToBeForced(options, channel) ? forced(computed) : computed)
   using connection = chain && grpcConnection(chain)
@@ -98,7 +99,7 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
   const changes = configDiff(config, updated)
   if (options.json !== true) output.print(`${changes.join('\n')}\n`)
   checkConfigEdit(channel, config, updated, await ordererIdentities(network, current))
-  const next = readChannelConfig(channel, updated)
+  const next = readChannelConfig(channel, updated, current)
   const warnings = warningsOf(update, [current, next])
   if (options.json !== true) for (const warning of warnings) output.print(`${warning}\n`)
   const diff = [...changes, ...warnings]

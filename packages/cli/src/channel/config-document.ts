@@ -92,7 +92,9 @@ function valueBytes(name: string, value: Plain, before: Uint8Array | undefined):
     if (fields !== undefined && typeof metadata === 'object')
       return messageBytes(type, { ...(value as object), metadata: toPlain(messageBytes(fields, metadata)) })
   }
-  return messageBytes(type, value)
+  // A value without the field `nodes` leaves the earlier list current, so an empty list has to be written explicitly.
+  const isEmptied = 'isEmptied' in type.fields && isDeepStrictEqual((value as { readonly nodes?: Plain } | null)?.nodes, [])
+  return messageBytes(type, isEmptied ? { ...(value as object), isEmptied } : value)
 }
 
 function messageBytes(type: MessageType<object>, value: Plain): Uint8Array {

@@ -15,6 +15,7 @@ import {
   checkBundles,
   DataFolder,
   hasPrivateKey,
+  type NodeLists,
   readChannelConfig,
   supersedesRevocationList,
   withOrderersAsBlockSigners,
@@ -78,6 +79,7 @@ export interface Edits {
  * every machine and at any later time, so that several organizations can sign it.
  *
  * @param configAt returns the configuration in a block, or undefined if the node does not have it
+ * @param lists the current lists of nodes, which `current` may lack
  * @throws CommandError; ConfigUpdateError CONFIG_UPDATE_STALE if the configuration that the file is based on is not available
  */
 export async function editedConfig(
@@ -85,6 +87,7 @@ export async function editedConfig(
   current: Config,
   edits: Edits,
   configAt: ConfigAt = async () => undefined,
+  lists?: NodeLists,
 ): Promise<Edited> {
   const { file, set = [], crl = [], authority = [], addresses = [], add = [], remove = [], recertify = [] } = edits
   const steps = countEdits(edits)
@@ -112,14 +115,14 @@ export async function editedConfig(
   let edited = applyDocument(base, document)
   if (steps > set.length) {
     const network = await loadConfigFile(edits.config)
-    const before = readChannelConfig(channel, base)
+    const before = readChannelConfig(channel, base, lists)
     if (edits.blockSigners)
-      edited = withOrderersAsBlockSigners(readChannelConfig(channel, edited), await ordererIdentities(network, before))
+      edited = withOrderersAsBlockSigners(readChannelConfig(channel, edited, before), await ordererIdentities(network, before))
     for (const each of remove) edited = await withRemoval(edited, each, before, network)
     const admitted: OrganizationBundle[] = []
     for (const each of add) {
       if (!isBundlePath(each, network)) {
-        edited = await withMember(edited, each, channel, network)
+        edited = await withMember(edited, each, before, network)
         continue
       }
       const bundle = await readBundle(each)
@@ -134,7 +137,7 @@ export async function editedConfig(
       ordering.filter((each) => remove.includes(each) && add.includes(each)),
     )
     for (const each of recertify) edited = await withBftConsenter(edited, 'recertify', each, network)
-    for (const each of addresses) edited = await withAddressesOf(edited, each, channel, network)
+    for (const each of addresses) edited = await withAddressesOf(edited, each, before, network)
     for (const each of authority) edited = await withAuthorityOf(edited, each, network)
     for (const each of crl) edited = await withRevocations(edited, each, network)
   }

@@ -10,6 +10,7 @@ import {
 } from '@heddle/core'
 import {
   channelAddresses,
+  endpointsOf,
   groupNameOf,
   listedNodes,
   nodesOnChannel,
@@ -33,7 +34,7 @@ type Option = 'add' | 'authority'
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT
  */
-export async function withMember(config: Config, name: string, channel: string, network: NetworkConfig): Promise<Config> {
+export async function withMember(config: Config, name: string, current: ChannelConfig, network: NetworkConfig): Promise<Config> {
   const organization = network.organizations.find((each) => each.name === name)
   if (organization !== undefined) {
     const { group, mspId } = organization
@@ -43,7 +44,7 @@ export async function withMember(config: Config, name: string, channel: string, 
       Promise.reject(bad('add', name, `${cause.message}; ${maker} creates its certificates`, cause)),
     )
     const added = configEdits.addOrganization(config, { name: group, mspConfig: mspConfig(definition) })
-    return withAddressesOf(added, name, channel, network)
+    return withAddressesOf(added, name, current, network)
   }
   const owner = network.orderers.find(({ nodes }) => nodes.includes(name))
   if (owner === undefined) {
@@ -52,7 +53,7 @@ export async function withMember(config: Config, name: string, channel: string, 
   }
   const certificate = (await certificateOf(network.folder ?? '', 'orderer', owner.name, name)).toString()
   const listing = listedNodes(network, owner.name, 'orderer', () => certificate).find((each) => each.name === name)
-  const listed = listing === undefined ? config : withListing(readChannelConfig(channel, config), owner, listing)
+  const listed = listing === undefined ? config : withListing(readChannelConfig(current.channel, config, current), owner, listing)
   if (configEdits.readConsenterMapping(config).length > 0) return withBftConsenter(listed, 'add', name, network)
   const { addConsenter } = await import('@heddle/consensus-raft')
   const identity = serializeIdentity(owner.mspId, certificate)
@@ -73,7 +74,7 @@ function withListing(channel: ChannelConfig, { group, mspId }: OrdererOrganizati
   // A list with only this node would hide the orderers of an organization that has not published them.
   if (ordering === undefined || ordering.nodes.length === 0 || ordering.nodes.some(({ name }) => name === orderer.name))
     return config
-  return configEdits.setNodes(config, 'orderer', ordering.name, [...ordering.nodes, orderer])
+  return configEdits.setNodes(config, 'orderer', ordering.name, [...ordering.nodes, orderer], ordering.nodes)
 }
 
 /**
@@ -127,10 +128,15 @@ export async function withAuthorityOf(config: Config, name: string, network: Net
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT; NetworkError
  */
-export async function withAddressesOf(config: Config, name: string, channel: string, network: NetworkConfig): Promise<Config> {
+export async function withAddressesOf(
+  config: Config,
+  name: string,
+  current: ChannelConfig,
+  network: NetworkConfig,
+): Promise<Config> {
   const names = organizationsOf(network).map((each) => each.name)
   if (!names.includes(name)) throw unknownChoice('addresses', name, names)
-  return (await nodeListEdit(network, channel, name))(config)
+  return (await nodeListEdit(network, current.channel, name))(config, current)
 }
 
 /** Returns the orderer organizations whose addresses in the channel differ from those in network.yaml. */
@@ -139,9 +145,9 @@ export function outdatedOrdererAddresses({ channel, organizations }: ChannelConf
     const { endpoints: published, nodes = [] } = organizations.orderer.find((each) => each.mspId === mspId) ?? {}
     // The endpoints in a config from Fabric may include orderers that this folder does not have.
     if (network.consortium && nodes.length === 0) return false
-    return (
-      published !== undefined && published.join() !== channelAddresses(nodesOnChannel(network, channel), name).endpoints.join()
-    )
+    // Another tool may have edited the endpoints, so only the list shows what was published from this file.
+    const own = nodes.length > 0 ? endpointsOf(nodes) : published
+    return own !== undefined && own.join() !== channelAddresses(nodesOnChannel(network, channel), name).endpoints.join()
   }
   return network.orderers.filter(isOutdated).map(({ name }) => name)
 }

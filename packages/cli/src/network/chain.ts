@@ -1,5 +1,5 @@
-import type { Block, NetworkConfig } from '@heddle/core'
-import { lastConfigOf } from '@heddle/core/host'
+import type { Block, ChannelConfig, NetworkConfig } from '@heddle/core'
+import { hasAllLists, lastConfigOf, listsIn, readChannelConfig, withEarlierLists, withListsFromChain } from '@heddle/core/host'
 import { Config, ConfigEnvelope, HeaderType } from '@heddle/core/model'
 import { CommandError } from '../errors.ts'
 import { BLOCK_TIMEOUT_MS } from '../limits.ts'
@@ -49,6 +49,32 @@ export async function currentConfig(chain: Chain): Promise<{ readonly config: Co
   const { config } = ConfigEnvelope.decode(block.envelope(0).data)
   if (config === undefined) throw new CommandError('COMMAND_REFUSED', `block ${number} holds no configuration`, { block: number })
   return { config, block: number }
+}
+
+/**
+ * Returns the node's current configuration with each organization's current list of nodes, which may be in an earlier config block.
+ *
+ * @param newest the result of `currentConfig`
+ */
+export async function withNodeLists(
+  chain: Chain,
+  newest: { readonly config: Config; readonly block: number },
+): Promise<ChannelConfig> {
+  let config = readChannelConfig(chain.channel, newest.config)
+  if (hasAllLists(config)) return config
+  // Orderers, and the peers of Fabric and of release 0.3, have only the blocks.
+  const answer = await chain.peer
+    ?.readPeer('', 'cscc', 'GetNodeLists', chain.channel)
+    .then((bytes) => Config.decode(bytes))
+    .catch(() => undefined)
+  if (answer?.sequence === config.sequence) config = withEarlierLists(config, listsIn(answer))
+  return withListsFromChain(config, await blocksUpTo(chain, newest.block))
+}
+
+/** Returns the node's blocks up to and including `last`. */
+export async function blocksUpTo(chain: Chain, last: number) {
+  const { stored } = await chain.info()
+  return { height: () => last + 1, block: async (number: number) => (number < stored ? undefined : blockAt(chain, number)) }
 }
 
 /** Returns the configuration in a block, or undefined if the node does not have that block or it is not a config block. */

@@ -1,7 +1,7 @@
 import type { ChannelConfig, EnvelopeView, NetworkConfig } from '@heddle/core'
 import { HeddleError, systemClock, systemRandom } from '@heddle/core'
 import type { BroadcastEndpoint, ChannelConnection, ConsenterNodes, LifecycleCalls } from '@heddle/core/host'
-import { ConfigHistory, LifecycleClient, QUEUED, QuorumBroadcaster, readChannelConfig } from '@heddle/core/host'
+import { ConfigHistory, LifecycleClient, QUEUED, QuorumBroadcaster } from '@heddle/core/host'
 import { bftQuorum } from '@heddle/core/plugin/ordering-tools'
 import { type UserTls, userTls } from '@heddle/fabric/grpc-client'
 import { consentersOf } from '../channel/channel-members.ts'
@@ -10,7 +10,7 @@ import { INSTALL_TIMEOUT_MS } from '../limits.ts'
 import { printable } from '../output.ts'
 import { callBroadcast } from './broadcast-call.ts'
 import type { Chain } from './chain.ts'
-import { blockAt, currentConfig } from './chain.ts'
+import { blocksUpTo, currentConfig, withNodeLists } from './chain.ts'
 import type { NetworkClient } from './client.ts'
 import { withCommandErrors } from './client.ts'
 import type { ServedOrderer } from './orderer-services.ts'
@@ -32,12 +32,11 @@ export function grpcConnection(chain: Chain): ChannelConnection & Disposable {
     clock: systemClock,
     random: systemRandom(),
     closed: closed.signal,
-    config: async () => readChannelConfig(chain.channel, (await currentConfig(chain)).config),
+    config: async () => withNodeLists(chain, await currentConfig(chain)),
     async *configBlocksAfter({ sequence }) {
-      const [{ config, block: last }, { stored }] = await Promise.all([currentConfig(chain), chain.info()])
-      const block = async (number: number) => (number < stored ? undefined : blockAt(chain, number))
+      const { config, block } = await currentConfig(chain)
       const newest = { sequence: Number(config.sequence) }
-      yield* new ConfigHistory({ config: () => newest, height: () => last + 1, block }).after(sequence)
+      yield* new ConfigHistory({ config: () => newest, ...(await blocksUpTo(chain, block)) }).after(sequence)
     },
     orderers: async (config) => orderersOf(chain.network, config, closed.signal),
     lifecycle: () => lifecycleCalls(chain.peer!),

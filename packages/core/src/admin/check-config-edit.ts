@@ -1,6 +1,7 @@
 import { X509IdentityProvider } from '../adapters/identity/x509-identity-provider.ts'
 import { InlineSignaturePool } from '../adapters/signature-pool/inline-signature-pool.ts'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
+import { type NodeLists, withEarlierLists } from '../channel/config/listed-nodes.ts'
 import { channelConfigFrom } from '../channel/config/load-config.ts'
 import { checkEditedConfig } from '../channel/update/check-lock-out.ts'
 import { previewUpdate, type UpdatePreview } from '../inspect/update-preview.ts'
@@ -23,10 +24,12 @@ export function checkConfigEdit(channel: string, current: Config, edited: Config
 /**
  * Decodes and validates a channel config, for a tool that runs no node.
  *
+ * @param earlier has the lists of nodes that the config may lack: those of the same config, or of the one that it was edited from
  * @throws ChannelError
  */
-export function readChannelConfig(channel: string, config: Config): ChannelConfig {
-  return channelConfigFrom(channel, config, x509Provider())
+export function readChannelConfig(channel: string, config: Config, earlier?: NodeLists): ChannelConfig {
+  const loaded = channelConfigFrom(channel, config, x509Provider())
+  return earlier === undefined ? loaded : withEarlierLists(loaded, earlier)
 }
 
 /**

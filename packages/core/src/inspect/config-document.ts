@@ -112,7 +112,8 @@ export function valueDocument(name: string, bytes: Uint8Array): Plain {
   if (name === 'AnchorPeers' || name === 'Endpoints') {
     // Without a readable list of nodes, the value is shown as Fabric defines it.
     const list = decoded(() => (name === 'AnchorPeers' ? PeerList : OrdererList).decode(bytes))
-    return toPlain(list?.nodes.length ? list : (name === 'AnchorPeers' ? AnchorPeers : OrdererAddresses).decode(bytes))
+    const nodes = list !== undefined && (list.isEmptied || list.nodes.length > 0) && { nodes: list.nodes }
+    return toPlain({ ...(name === 'AnchorPeers' ? AnchorPeers : OrdererAddresses).decode(bytes), ...nodes })
   }
   const type = CONFIG_VALUE_TYPES[name]
   return type === undefined ? toPlain(bytes) : toPlain(type.decode(bytes))

@@ -172,12 +172,12 @@ export class NetworkChannel {
    * first one are listed in `behind`; what they endorse in the meantime is validated against the new config.
    *
    * @param edit receives a copy of the current config and returns the new one, for example `(config) =>
-   * setBatchTimeout(config, 500)`
+   * setBatchTimeout(config, 500)`. Its second argument is the decoded config, which has each organization's current list of nodes.
    * @throws ConfigUpdateError or OrderError if the update is invalid, lacks signatures or cannot be ordered. Only after an error with
    * the duty `ask-status` may it yet be committed.
    * @throws NetworkError NETWORK_BAD_ARGUMENT; NETWORK_PEERS_STUCK if the update was ordered but no peer commits it
    */
-  async update(edit: (config: Config) => Config, options: UpdateOptions = {}): Promise<UpdateResult> {
+  async update(edit: (config: Config, current: ChannelConfig) => Config, options: UpdateOptions = {}): Promise<UpdateResult> {
     const generation = this.deps.generation.current
     checkOptions(options)
     return this.deps.channels.updateMutex.run(this.name, async () => {
@@ -212,7 +212,7 @@ export class NetworkChannel {
 
   /** Computes, checks and signs an update. Returns the function that submits it and resolves with the number of its block. */
   private async prepareUpdate(
-    edit: (config: Config) => Config,
+    edit: (config: Config, current: ChannelConfig) => Config,
     { signedBy, force }: UpdateOptions,
     generation: number,
   ): Promise<() => Promise<number>> {
@@ -223,7 +223,7 @@ export class NetworkChannel {
     const connection = deps.connect(this.name)
     const current = await connection.config()
     // The edit gets a copy, because the nodes use the original.
-    const edited = edit(Config.decode(Config.encode(current.config)))
+    const edited = edit(Config.decode(Config.encode(current.config)), current)
     if (typeof edited !== 'object' || edited === null) throw bad('returns the edited configuration, but it returned nothing')
     if ('then' in edited) throw bad('returns the edited configuration, but it returned a promise')
     const computed = computeConfigUpdate(this.name, current.config, edited)

@@ -1,6 +1,8 @@
 import { Buffer } from 'node:buffer'
+import { isDeepStrictEqual } from 'node:util'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
-import { listProblems } from '../channel/config/listed-nodes.ts'
+import { traceLists } from '../channel/config/earlier-lists.ts'
+import { listProblems, withEarlierLists } from '../channel/config/listed-nodes.ts'
 import { memberOf } from '../channel/policy/signed-data.ts'
 import { type Address, formatAddress } from '../model/address.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
@@ -58,6 +60,8 @@ interface ChannelView {
   /** By local node, the nodes that its bridge has found. */
   readonly found: Map<string, readonly LedgerNode[]>
   current: ChannelConfig | undefined
+  /** See `traceLists`. */
+  traced?: ChannelConfig | undefined
   nodes: readonly Entry[]
   /** The configured nodes that a config has named. Those that the current config does not name were removed. */
   readonly everListed: Set<string>
@@ -105,9 +109,9 @@ export class NetworkDirectory {
     this.views.set(channel, view)
     for (const mspId of unchangedMsps(config))
       if (config.sequence >= (view.admissions.get(mspId)?.sequence ?? 0)) view.admissions.set(mspId, config)
-    if (node === '' && config.sequence <= (view.sources.get('')?.sequence ?? -1)) return
+    view.traced = traceLists(view.traced, config)
     const isNewSource = !view.sources.has(node)
-    view.sources.set(node, config)
+    if (node !== '' || config.sequence > (view.sources.get('')?.sequence ?? -1)) view.sources.set(node, config)
     if (this.update(channel, view) || isNewSource) this.changed(channel)
   }
 
@@ -117,6 +121,7 @@ export class NetworkDirectory {
     if (view?.sources.delete(node) !== true) return
     // It may have been verified against that node's config.
     if (view.sources.get('')?.sequence !== 0) view.sources.delete('')
+    view.traced = [...view.sources.values()].reduce<ChannelConfig | undefined>(traceLists, undefined)
     this.update(channel, view)
     this.changed(channel)
   }
@@ -143,6 +148,18 @@ export class NetworkDirectory {
   /** Returns the newest config of a channel. Undefined in a network that has only one process. */
   config(channel: string): ChannelConfig | undefined {
     return this.views.get(channel)?.current
+  }
+
+  /** Returns the older config from which the config blocks must be read to learn a list of nodes that the newest config lacks. */
+  gapAfter(channel: string): ChannelConfig | undefined {
+    const { traced, current } = this.views.get(channel) ?? {}
+    return traced !== undefined && traced.sequence < (current?.sequence ?? 0) ? traced : undefined
+  }
+
+  /** Returns a config with the lists of nodes that it lacks, as far as this process knows them. */
+  withLists(config: ChannelConfig): ChannelConfig {
+    const { traced } = this.views.get(config.channel) ?? {}
+    return traced === undefined ? config : withEarlierLists(config, traced, ![0, 1].includes(config.sequence - traced.sequence))
   }
 
   /** The channels of which there is a config. */
@@ -298,9 +315,9 @@ export class NetworkDirectory {
     let newest: ChannelConfig | undefined
     for (const [source, config] of view.sources)
       if (config.sequence > (newest?.sequence ?? -1) || (source !== '' && config.sequence === newest?.sequence)) newest = config
-    const { current } = view
-    if (newest !== undefined && current !== undefined && Buffer.compare(newest.configBytes, current.configBytes) === 0)
-      return false
+    newest &&= this.withLists(newest)
+    const content = (config: ChannelConfig | undefined) => config && [config.configBytes, config.organizations]
+    if (newest !== undefined && isDeepStrictEqual(content(newest), content(view.current))) return false
     view.current = newest
     for (const problem of newest === undefined ? [] : listProblems(newest.config))
       this.deps.logger.warn({ channel, ...problem }, 'ignoring part of the nodes that an organization lists')

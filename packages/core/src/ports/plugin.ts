@@ -123,7 +123,7 @@ export interface Plugin<K extends PluginKind = PluginKind, O = unknown> {
   create(context: PluginContext, options: O): Awaitable<PluginKinds[K]['product']>
   /**
    * For ordering plugins, returns the consensus metadata for the genesis block of a new channel, in the plugin's own
-   * format. It must be a pure function. Default: empty metadata.
+   * format. Fabric's configtxlator can decode the channel's config only if that is protobuf. It must be a pure function. Default: empty metadata.
    */
   genesisMetadata?(nodes: readonly GenesisNode[], options: O): Uint8Array
   /**

@@ -2,18 +2,22 @@
 // can publish any number of them, and so change the majority.
 
 import { OrderError } from '../../flow/order/errors.ts'
+import { bytes } from '../../model/protobuf/field.ts'
+import { message } from '../../model/protobuf/message.ts'
 import type { OrderingConfig } from '../../ports/ordering-service.ts'
 import type { GenesisNode } from '../../ports/plugin.ts'
 import { ByteReader, ByteWriter, MalformedError } from '../../storage/byte-codec.ts'
 
 const VERSION = 1
+/** configtxlator cannot decode a config whose consensus metadata is not protobuf. Release 0.3 wrote the members without this wrapper. */
+const Wrapper = message('heddle.MemberList', { members: bytes(1) })
 export const MAX_NAME_BYTES = 1024
 
 /** Returns the consensus metadata that makes these orderers the members. It is the `genesisMetadata` of a plugin on `orderingFromLeader`. */
 export function listMembers(nodes: readonly GenesisNode[]): Uint8Array {
   const writer = new ByteWriter().u8(VERSION).varint(nodes.length)
   for (const { name, mspId } of nodes.toSorted((a, b) => (a.name < b.name ? -1 : 1))) writer.text(name).text(mspId)
-  return writer.done()
+  return Wrapper.encode({ members: writer.done() })
 }
 
 /**
@@ -23,7 +27,9 @@ export function listMembers(nodes: readonly GenesisNode[]): Uint8Array {
  */
 export function membersOf({ consensusMetadata }: OrderingConfig): ReadonlyMap<string, string> {
   try {
-    const reader = new ByteReader(consensusMetadata)
+    const reader = new ByteReader(
+      consensusMetadata[0] === VERSION ? consensusMetadata : Wrapper.decode(consensusMetadata).members,
+    )
     if (reader.u8() !== VERSION) throw new MalformedError('unknown version')
     const members = new Map(
       Array.from({ length: reader.count() }, () => [reader.text(MAX_NAME_BYTES), reader.text(MAX_NAME_BYTES)]),

@@ -1,5 +1,6 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelGroupOf, nextVersion } from '../../channel/config/config-map.ts'
+import { withEarlierLists } from '../../channel/config/listed-nodes.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import type { ConsensusDefinition } from '../../channel/genesis/definition.ts'
 import { computeConfigUpdate } from '../../channel/update/compute-update.ts'
@@ -42,7 +43,8 @@ export function planSteps(current: ChannelConfig, goal: MigrationGoal, provider:
     const { step, edited } = next
     const update = withPrecondition(before, computeConfigUpdate(before.channel, before.config, edited))
     copyVersions(update.writeSet!, channelGroupOf(edited))
-    const after = channelConfigFrom(before.channel, { ...edited, sequence: nextVersion(before.config.sequence) }, provider)
+    const sequence = nextVersion(before.config.sequence)
+    const after: ChannelConfig = withEarlierLists(channelConfigFrom(before.channel, { ...edited, sequence }, provider), before)
     steps.push({ step, update: ConfigUpdate.encode(update), before, after })
     before = after
   }
@@ -58,7 +60,7 @@ function nextStep(current: ChannelConfig, goal: MigrationGoal): { step: Migratio
     const joining = consensus.organizations.filter(({ name }) => !isMember(name))
     if (joining.length > 0) return { step: 'add-organizations', edited: joining.reduce(addOrdererOrganization, config) }
     if (!ordering.maintenance) return { step: 'enter-maintenance', edited: setMaintenance(config, true) }
-    return { step: 'hand-over', edited: handOver(config, consensus) }
+    return { step: 'hand-over', edited: handOver(current, consensus) }
   }
   if (ordering.maintenance) return { step: 'leave-maintenance', edited: setMaintenance(config, false) }
   const leaving = goal.leaving.filter(isMember)
@@ -70,10 +72,14 @@ function nextStep(current: ChannelConfig, goal: MigrationGoal): { step: Migratio
 }
 
 /** Sets the type, metadata, orderers, consenter mapping and block validation policy in one update, as Fabric does. */
-function handOver(config: Config, { type, metadata, consenters, orderers, organizations }: ConsensusDefinition): Config {
-  let edited = setConsensusType(config, type, metadata ?? new Uint8Array(0))
-  for (const { name, nodes = [], endpoints = [] } of organizations)
-    edited = setEndpoints(setNodes(edited, 'orderer', name, nodes), name, endpoints)
+function handOver(current: ChannelConfig, { type, metadata, consenters, orderers, organizations }: ConsensusDefinition): Config {
+  let edited = setConsensusType(current.config, type, metadata ?? new Uint8Array(0))
+  for (const { name, nodes = [], endpoints = [] } of organizations) {
+    const earlier = current.organizations.orderer.find((each) => each.name === name)!.nodes
+    if (nodes.length + earlier.length > 0) edited = setNodes(edited, 'orderer', name, nodes, earlier)
+    // Without both lists, nothing shows which endpoints belong to the orderers that retire.
+    if (nodes.length === 0 || earlier.length === 0) edited = setEndpoints(edited, name, endpoints)
+  }
   edited = setConsenterMapping(edited, consenters ?? [])
   // A policy that the administrators wrote in another form is theirs to change.
   return orderers === undefined || listedBlockSigners(edited) === undefined ? edited : setBlockSigners(edited, orderers)

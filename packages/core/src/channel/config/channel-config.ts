@@ -22,25 +22,27 @@ export interface ListedNode {
   readonly service?: AnchorPeerAddress | undefined
 }
 
-/** A peer organization in a channel configuration. */
-export interface ApplicationOrganization {
+/** An organization in one section of a channel configuration, with the peers or the orderers that it lists there. */
+export interface ListingOrganization {
   /** Name of its group in the config tree. */
   readonly name: string
+  /** The last list that it has published, in this configuration or an earlier one. Empty if it has published none. */
+  readonly nodes: readonly ListedNode[]
+  /** Set if only earlier configurations can tell its list, and they were not at hand. `nodes` is then empty, or an older list. */
+  readonly isListUnknown?: true
+}
+
+/** A peer organization in a channel configuration. */
+export interface ApplicationOrganization extends ListingOrganization {
   readonly mspId: string
   readonly anchorPeers: readonly AnchorPeerAddress[]
-  /** Its peers on the channel. Empty if it has not published them. */
-  readonly nodes: readonly ListedNode[]
 }
 
 /** An orderer organization in a channel configuration. */
-export interface OrdererOrganization {
-  /** Name of its group in the config tree. */
-  readonly name: string
+export interface OrdererOrganization extends ListingOrganization {
   readonly mspId: string
   /** `host:port` of its ordering nodes. */
   readonly endpoints: readonly string[]
-  /** Its orderers on the channel. Empty if it has not published them. */
-  readonly nodes: readonly ListedNode[]
 }
 
 /** A validated, decoded and immutable channel configuration. Each config block produces a new one. */

@@ -29,7 +29,7 @@ describe('the nodes that an organization lists', () => {
     const anchors = peer.AnchorPeers.deserializeBinary(valueAt(listed, 'Application', 'Org2', 'AnchorPeers').value)
     expect(anchors.toObject()).toEqual({ anchorPeersList: [node('a').address] })
     const endpoints = common.OrdererAddresses.deserializeBinary(valueAt(listed, 'Orderer', 'Orderers', 'Endpoints').value)
-    expect(endpoints.toObject()).toEqual({ addressesList: ['[::1]:2'] })
+    expect(endpoints.toObject()).toEqual({ addressesList: ['[::1]:2', 'localhost:7050'] })
   })
 
   it('survive changes of the anchor peers and endpoints', () => {

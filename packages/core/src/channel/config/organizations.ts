@@ -8,7 +8,7 @@ import type { IdentityProvider, Membership, MembershipRules } from '../../ports/
 import { ChannelError } from '../errors.ts'
 import type { ApplicationOrganization, OrdererOrganization } from './channel-config.ts'
 import { APPLICATION_ORGANIZATION_VALUES, groupValues, ORDERER_ORGANIZATION_VALUES, required } from './group-values.ts'
-import { readListedNodes } from './listed-nodes.ts'
+import { readListing } from './listed-nodes.ts'
 
 /** X.509 and Idemix: both definitions carry the identifier in their first field. */
 const FABRIC_MSP_TYPES: ReadonlySet<number> = new Set([0, 1])
@@ -85,14 +85,14 @@ export function applicationOrganization(
   const values = groupValues(path, group, APPLICATION_ORGANIZATION_VALUES)
   const mspId = msps.add(`${path}/MSP`, required(values.MSP, `${path}/MSP`))
   const anchorPeers = (values.AnchorPeers?.anchorPeers ?? []).map(({ host, port }) => ({ host, port }))
-  return { name, mspId, anchorPeers, nodes: readListedNodes(group, 'AnchorPeers') }
+  return { ...readListing(name, group, 'AnchorPeers'), mspId, anchorPeers }
 }
 
 export function ordererOrganization(path: string, name: string, group: ConfigGroup, msps: MspDefinitions): OrdererOrganization {
   checkNoSubgroups(path, group)
   const values = groupValues(path, group, ORDERER_ORGANIZATION_VALUES)
   const mspId = msps.add(`${path}/MSP`, required(values.MSP, `${path}/MSP`))
-  return { name, mspId, endpoints: values.Endpoints?.addresses ?? [], nodes: readListedNodes(group, 'Endpoints') }
+  return { ...readListing(name, group, 'Endpoints'), mspId, endpoints: values.Endpoints?.addresses ?? [] }
 }
 
 function checkNoSubgroups(path: string, group: ConfigGroup): void {

@@ -8,6 +8,7 @@ import type { Identity, IdentityProvider } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { type ConfigMap, configTree, nextVersion } from '../config/config-map.ts'
 import { checkTransition } from '../config/config-transition.ts'
+import { withEarlierLists } from '../config/listed-nodes.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
 import { ConfigUpdateError } from '../errors.ts'
 import { authorizeUpdate } from './authorize-update.ts'
@@ -71,7 +72,7 @@ export function loadUpdate(
   provider: IdentityProvider,
 ): AppliedUpdate {
   const config: Config = { sequence: nextVersion(current.sequence), channelGroup }
-  const next = channelConfigFrom(current.channel, config, provider)
+  const next = withEarlierLists(channelConfigFrom(current.channel, config, provider), current)
   checkTransition(current, next)
   const lastUpdate: Envelope = { payload: view.payload, signature: view.signature }
   return { configEnvelope: ConfigEnvelope.encode({ config, lastUpdate }), next, update }

@@ -9,7 +9,7 @@ import { aclResources, isLegacyAclResource } from '../config/acls.ts'
 import type { ListedNode } from '../config/channel-config.ts'
 import { channelGroupOf } from '../config/config-map.ts'
 import { formatDuration } from '../config/duration.ts'
-import { anchorPeersOf, endpointsOf, nodeEntries } from '../config/listed-nodes.ts'
+import { anchorPeersOf, endpointsOf, listFields, mergeAddresses, readListedNodes } from '../config/listed-nodes.ts'
 import { trustAnchorOf } from '../config/trust-anchor.ts'
 import { ChannelError } from '../errors.ts'
 import { ETCDRAFT } from '../genesis/consensus-metadata.ts'
@@ -106,10 +106,12 @@ export function setBatchTimeout(config: Config, timeout: number): Config {
 }
 
 /**
- * Replaces the peers or orderers that an organization lists, and the anchor peers or endpoints that follow from them. The nodes of all
- * organizations use the list as soon as they have the config block. The update needs only that organization's administrator.
+ * Replaces the peers or orderers that an organization lists, and the anchor peers or endpoints that follow from them. It keeps those
+ * that another tool has added. The nodes of all organizations use the list as soon as they have the config block. The update needs only
+ * that organization's administrator.
  *
  * @param organization the name of its group
+ * @param earlier its current list, from `ChannelConfig.organizations`. Default: the one in `config`, which Fabric's tools may have dropped.
  * @throws ChannelError CHANNEL_BAD_DEFINITION for an invalid name or address, a repeated name, or more than 64 nodes
  */
 export function setNodes(
@@ -117,13 +119,22 @@ export function setNodes(
   section: 'application' | 'orderer',
   organization: string,
   nodes: readonly ListedNode[],
+  earlier?: readonly ListedNode[],
 ): Config {
-  const entries = nodeEntries(nodes)
+  const list = listFields(nodes)
   return editConfig(config, (root) => {
     const group = groupAt(root, `/Channel/${section === 'application' ? 'Application' : 'Orderer'}/${organization}`)
+    const before = earlier ?? readListedNodes(group, section === 'application' ? 'AnchorPeers' : 'Endpoints')
     if (section === 'application')
-      change(group, 'AnchorPeers', PeerList, () => ({ anchorPeers: anchorPeersOf(nodes), nodes: entries }))
-    else change(group, 'Endpoints', OrdererList, () => ({ addresses: endpointsOf(nodes), nodes: entries }))
+      change(group, 'AnchorPeers', PeerList, ({ anchorPeers }) => ({
+        ...list,
+        anchorPeers: mergeAddresses(anchorPeers, anchorPeersOf(before), anchorPeersOf(nodes)),
+      }))
+    else
+      change(group, 'Endpoints', OrdererList, ({ addresses }) => ({
+        ...list,
+        addresses: mergeAddresses(addresses, endpointsOf(before), endpointsOf(nodes)),
+      }))
   })
 }
 
@@ -135,8 +146,8 @@ export function setAnchorPeers(
 ): Config {
   for (const { host, port } of anchorPeers) checkAddress(`${host}:${port}`)
   return editConfig(config, (root) =>
-    change(groupAt(root, `/Channel/Application/${organization}`), 'AnchorPeers', PeerList, ({ nodes }) => ({
-      nodes,
+    change(groupAt(root, `/Channel/Application/${organization}`), 'AnchorPeers', PeerList, (current) => ({
+      ...current,
       anchorPeers: [...anchorPeers],
     })),
   )
@@ -149,8 +160,8 @@ export function setAnchorPeers(
 export function setEndpoints(config: Config, organization: string, endpoints: readonly string[]): Config {
   for (const endpoint of endpoints) checkAddress(endpoint)
   return editConfig(config, (root) =>
-    change(groupAt(root, `/Channel/Orderer/${organization}`), 'Endpoints', OrdererList, ({ nodes }) => ({
-      nodes,
+    change(groupAt(root, `/Channel/Orderer/${organization}`), 'Endpoints', OrdererList, (current) => ({
+      ...current,
       addresses: [...endpoints],
     })),
   )

@@ -56,7 +56,7 @@ function enableBftCapability(root: ConfigGroup, mapping: readonly Consenter[]): 
     if (addressesOf(organization, 'Endpoints').length > 0) continue
     const mspId = fabricMspOf(organization.values.get('MSP')!.value, name)?.name ?? name
     const own = mapping.filter((each) => each.mspId === mspId).map(formatAddress)
-    change(organization, 'Endpoints', OrdererList, ({ nodes }) => ({ addresses: own.length > 0 ? own : global, nodes }))
+    change(organization, 'Endpoints', OrdererList, (list) => ({ ...list, addresses: own.length > 0 ? own : global }))
   }
 }
 

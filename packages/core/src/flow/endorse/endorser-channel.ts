@@ -75,6 +75,8 @@ export interface EndorserChannel {
   /** Yields the modifications of a key, by default newest first; absent if history is disabled. */
   readonly history?: ((namespace: string, key: string, options?: HistoryOptions) => AsyncIterable<HistoryEntry>) | undefined
   readonly blocks?: EndorserBlocks | undefined
+  /** Returns the current lists of nodes, as `encodeLists` writes them. */
+  readonly nodeLists?: (() => Uint8Array) | undefined
   /** Maps an error before the client receives it, because a lagging peer may reject a proposal that it would accept later. */
   readonly mapError?: ((cause: unknown) => unknown) | undefined
   /** Returns the report of the private data that the peer lacks, which must be serializable as JSON. */

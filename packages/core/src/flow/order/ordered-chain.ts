@@ -1,6 +1,8 @@
 import { checkData, isConfigBlock } from '../../channel/block/block-acceptance.ts'
 import { blockSigningIdentity } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { withListsFromChain } from '../../channel/config/earlier-lists.ts'
+import { withEarlierLists } from '../../channel/config/listed-nodes.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { validateConfigTransaction } from '../../channel/update/config-transaction.ts'
 import { andThen } from '../../concurrency/awaitable.ts'
@@ -110,7 +112,8 @@ export class OrderedChain {
     }
     const genesis = last.number === 0 ? last : await store.get(0)
     if (genesis === undefined) throw new OrderError('ORDER_CHAIN_EMPTY', 'no genesis block', { channel: deps.channel })
-    const config = channelConfigFromBlock(configBlock, provider)
+    const blocks = { height: () => store.height, block: async (number: number) => store.get(number) }
+    const config = await withListsFromChain(channelConfigFromBlock(configBlock, provider), blocks)
     const epoch = await findEpoch(store, configBlock, config.ordering, provider)
     const chain = new OrderedChain(deps, events, config, tip, genesis.hash(), epoch)
     if (chain.isBft) await chain.envelopes.load(tip.lastConfig)
@@ -304,7 +307,7 @@ export class OrderedChain {
         cause,
       })
     }
-    if (next.sequence === this.current.sequence + 1) return next
+    if (next.sequence === this.current.sequence + 1) return withEarlierLists(next, this.current)
     throw new OrderError(
       'ORDER_BAD_DECISION',
       `configuration ${next.sequence} does not follow ${this.current.sequence}`,

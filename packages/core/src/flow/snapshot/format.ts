@@ -16,6 +16,11 @@ import { writeVersion } from '../commit/commit-hash.ts'
 export const FORMAT_BYTE = 1
 export const SIGNABLE_METADATA = '_snapshot_signable_metadata.json'
 export const ADDITIONAL_METADATA = '_snapshot_additional_metadata.json'
+/**
+ * Heddle's addition, for a config that lacks some of the current lists of nodes. The snapshot hash does not cover it, so that all peers
+ * compute the same hash as Fabric's.
+ */
+export const NODE_LISTS = '_heddle_node_lists.data'
 
 export const TRANSACTION_IDS = 'txids'
 export const PUBLIC_STATE = 'public_state'

@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { listsIn, type NodeLists, withEarlierLists } from '../../channel/config/listed-nodes.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { isChannelName } from '../../channel/config/names.ts'
-import { HeddleError, messageOf } from '../../model/errors.ts'
-import { ConfigEnvelope } from '../../model/messages/configtx.ts'
+import { type HeddleError, messageOf } from '../../model/errors.ts'
+import { Config, ConfigEnvelope } from '../../model/messages/configtx.ts'
 import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
 import { sha256Hex } from '../../model/sha256.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
@@ -17,7 +18,9 @@ import {
   decodeCollectionRecord,
   decodeEntry,
   decodeNamespace,
+  MAX_RECORD_BYTES,
   malformed,
+  NODE_LISTS,
   PRIVATE_HASHES,
   PUBLIC_STATE,
   RECORD_KINDS,
@@ -50,8 +53,9 @@ export class SnapshotReader {
   private constructor(
     readonly source: SnapshotSource,
     readonly info: SnapshotInfo,
-    /** The hashes of the binary files by name, and of the two metadata files. */
+    /** The hashes of the binary files by name, and of the other files. */
     private readonly hashes: ReadonlyMap<string, string>,
+    private readonly storedLists: Config | undefined,
   ) {}
 
   /** Reads and checks the metadata. */
@@ -72,7 +76,13 @@ export class SnapshotReader {
     const pairs = RECORD_KINDS.filter((kind) => isHash(hashes.get(`${kind}.data`)) && isHash(hashes.get(`${kind}.metadata`)))
     if (hashes.size !== 2 * pairs.length || !pairs.includes(PUBLIC_STATE)) throw invalid('list of files')
     hashes.set(SIGNABLE_METADATA, hash).set(ADDITIONAL_METADATA, additionalHash)
-    return new SnapshotReader(source, { channel, block, blockHash, previousBlockHash, commitHash, hash }, hashes)
+    const lists = await readAll(source, NODE_LISTS, MAX_RECORD_BYTES).catch((error: SnapshotError): undefined => {
+      if (!isMissing(error.cause)) throw error
+    })
+    const storedLists = lists && decoded(() => Config.decode(lists))
+    if (lists !== undefined && storedLists === undefined) throw invalid('encoding', NODE_LISTS)
+    if (lists !== undefined) hashes.set(NODE_LISTS, sha256Hex(lists))
+    return new SnapshotReader(source, { channel, block, blockHash, previousBlockHash, commitHash, hash }, hashes, storedLists)
   }
 
   get fileNames(): readonly string[] {
@@ -123,7 +133,7 @@ export class SnapshotReader {
     let records = 0
     let stored: StateEntry | undefined
     for await (const batch of this.publicState()) {
-      stored ??= batch.find(({ namespace, key }) => namespace === CONFIG_NAMESPACE && key === CONFIG_KEY)
+      stored ??= batch.find(isConfig)
       records += batch.length
       progress?.(records)
     }
@@ -133,9 +143,25 @@ export class SnapshotReader {
         progress?.(records)
       }
     }
+    const config = channelConfigFrom(this.info.channel, this.configIn(stored), provider)
+    return { config, configBlock: stored!.version.blockNumber }
+  }
+
+  /** Returns the lists of nodes at the snapshot's block. It reads the state only up to the config, so `check` must have passed before. */
+  async nodeLists(): Promise<NodeLists> {
+    let stored: StateEntry | undefined
+    for await (const batch of this.publicState()) {
+      stored = batch.find(isConfig)
+      if (stored !== undefined) break
+    }
+    const lists = listsIn(this.configIn(stored))
+    return this.storedLists?.sequence === lists.sequence ? withEarlierLists(lists, listsIn(this.storedLists)) : lists
+  }
+
+  private configIn(stored: StateEntry | undefined): Config {
     const config = stored && decoded(() => ConfigEnvelope.decode(stored.value).config)
-    if (stored === undefined || config === undefined) throw damaged(this.source, `${PUBLIC_STATE}.data`, 'has no channel config')
-    return { config: channelConfigFrom(this.info.channel, config, provider), configBlock: stored.version.blockNumber }
+    if (config === undefined) throw damaged(this.source, `${PUBLIC_STATE}.data`, 'has no channel config')
+    return config
   }
 
   private entries(kind: typeof PUBLIC_STATE | typeof PRIVATE_HASHES): AsyncIterable<StateEntry[]> {
@@ -174,6 +200,14 @@ export class SnapshotReader {
   }
 }
 
+function isConfig({ namespace, key }: StateEntry): boolean {
+  return namespace === CONFIG_NAMESPACE && key === CONFIG_KEY
+}
+
+function isMissing(error: unknown): boolean {
+  return ['ENOENT', 'DISK_NOT_FOUND'].includes((error as HeddleError | undefined)?.code ?? '')
+}
+
 async function* batches(data: RecordReader, count: number): AsyncIterable<Uint8Array[]> {
   for (let left = count; left > 0; ) {
     const records = await data.records(Math.min(left, BATCH_RECORDS))
@@ -186,21 +220,26 @@ async function* readFile(source: SnapshotSource, name: string): AsyncIterable<Ui
   try {
     yield* source.read(name)
   } catch (cause) {
-    const isMissing =
-      (cause as HeddleError).code === 'ENOENT' || (cause instanceof HeddleError && cause.code === 'DISK_NOT_FOUND')
-    const reason = isMissing ? `it has no file ${name}` : `${name} cannot be read: ${messageOf(cause)}`
+    const reason = isMissing(cause) ? `it has no file ${name}` : `${name} cannot be read: ${messageOf(cause)}`
     const message = `${source.place} is not a complete snapshot: ${reason}`
     throw new SnapshotError('SNAPSHOT_UNREADABLE', message, { folder: source.place, file: name }, { cause })
   }
 }
 
+async function readAll(source: SnapshotSource, name: string, maxBytes: number): Promise<Buffer> {
+  const chunks: Uint8Array[] = []
+  let bytes = 0
+  for await (const chunk of readFile(source, name)) {
+    chunks.push(chunk)
+    bytes += chunk.length
+    if (bytes > maxBytes) throw damaged(source, name, 'is too large')
+  }
+  return Buffer.concat(chunks)
+}
+
 /** Returns the object in a metadata file, and the file's hash. */
 async function readJson(source: SnapshotSource, name: string): Promise<[Readonly<Record<string, unknown>>, string]> {
-  let content = Buffer.alloc(0)
-  for await (const chunk of readFile(source, name)) {
-    content = Buffer.concat([content, chunk])
-    if (content.length > CHUNK_BYTES) throw damaged(source, name, 'is too large')
-  }
+  const content = await readAll(source, name, CHUNK_BYTES)
   try {
     return [{ ...JSON.parse(content.toString()) }, sha256Hex(content)]
   } catch {

@@ -1,4 +1,6 @@
 import { createHash } from 'node:crypto'
+import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { encodeLists, hasAllLists, listsIn } from '../../channel/config/listed-nodes.ts'
 import { isLocalNamespace } from '../../model/namespace.ts'
 import { varint } from '../../model/protobuf/varint.ts'
 import { sha256Hex } from '../../model/sha256.ts'
@@ -11,6 +13,7 @@ import {
   encodeEntry,
   encodeHashedNamespace,
   FORMAT_BYTE,
+  NODE_LISTS,
   RECORD_KINDS,
   SIGNABLE_METADATA,
   type SnapshotInfo,
@@ -20,6 +23,8 @@ import { writeFile } from './snapshot-files.ts'
 
 /** A ledger at the end of a block. It must not change while it is written. */
 export interface SnapshotContent extends Omit<SnapshotInfo, 'hash'> {
+  /** The config at that block. The state has it too, but without the lists of nodes from earlier configs. */
+  readonly config?: ChannelConfig
   /** The state, ordered by namespace and key. */
   readonly entries: AsyncIterable<StateEntry>
   /** Yields every transaction ID once, in batches, in byte order. It is called several times. */
@@ -66,7 +71,9 @@ export async function writeSnapshot(
   } finally {
     for (const file of files) await file.close()
   }
-  const { channel, block, blockHash, previousBlockHash, commitHash } = content
+  const { channel, block, blockHash, previousBlockHash, commitHash, config } = content
+  if (config !== undefined && !hasAllLists(listsIn(config.config)))
+    await writeFile(disk, `${folder}/${NODE_LISTS}`, [encodeLists(config)])
   const signable = json({
     channel_name: channel,
     last_block_number: block,

@@ -2,6 +2,7 @@ import { fileDisk } from '../../adapters/disk/file-disk.ts'
 import { X509IdentityProvider } from '../../adapters/identity/x509-identity-provider.ts'
 import { InlineSignaturePool } from '../../adapters/signature-pool/inline-signature-pool.ts'
 import { lastConfigOf } from '../../channel/block/block-metadata.ts'
+import { withListsFromChain } from '../../channel/config/earlier-lists.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { awaitAll } from '../../concurrency/await-all.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
@@ -116,7 +117,8 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
       }))
       orderers.push({ name, disk: node.disk, stores, read, height: 0, ...end })
     }
-    const block = orderers.toSorted((a, b) => b.height - a.height)[0]!.configBlock ?? genesis
+    const longest = orderers.toSorted((a, b) => b.height - a.height)[0]!
+    const block = longest.configBlock ?? genesis
     if (block === undefined) throw impossible(`this machine has no block of channel ${channel}`)
     const channelConfig = configOf(block)
     const { consensusType } = channelConfig.ordering
@@ -130,7 +132,9 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
       throw impossible(
         `orderers cannot ask Fabric's peers for later blocks; run \`peer channel getinfo\` on every peer of ${channel}, and give the greatest height with --peer-height`,
       )
-    const nodes = nodesOf(channelConfig)
+    const withLists = (store: BlockStore) =>
+      withListsFromChain(channelConfig, { height: () => block.number + 1, block: async (number) => store.get(number) })
+    const nodes = nodesOf((await longest.read(withLists)) ?? channelConfig)
     const known = new Set([
       ...nodes.flatMap(({ name, mspId }) => [name, `@${mspId}`]),
       ...configured,

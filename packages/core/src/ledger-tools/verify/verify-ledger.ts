@@ -3,6 +3,7 @@ import { MemoryStateDB } from '../../adapters/state-db/memory/memory-state-db.ts
 import { blockSignatures, checkBlockSignatures } from '../../channel/block/block-acceptance.ts'
 import { BlockRefused } from '../../channel/block/errors.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { withEarlierLists } from '../../channel/config/listed-nodes.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { ChannelError } from '../../channel/errors.ts'
 import { commitHash, commitHashMetadata, commitHashOf } from '../../flow/commit/commit-hash.ts'
@@ -127,6 +128,7 @@ export class LedgerVerifier {
       blockHash: hexOf(this.lastHash),
       previousBlockHash: hexOf(this.previousHash),
       commitHash: hexOf(this.hash),
+      config: this.config!,
       entries: this.state.entries(),
       transactionIds: () => [txIds],
     }
@@ -209,7 +211,7 @@ export class LedgerVerifier {
     await restoreState(base, this.state)
     for await (const txIds of base.transactionIds()) for (const txId of txIds) this.txIds.add(txId)
     this.validator = new BlockValidator(config.channel, provider)
-    this.config = config
+    this.config = withEarlierLists(config, await base.nodeLists())
     this.lastConfig = configBlock
     this.height = this.firstBlock = block + 1
     this.lastHash = Buffer.from(blockHash, 'hex')

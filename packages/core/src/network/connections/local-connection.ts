@@ -23,7 +23,7 @@ export function localConnection(deps: ConnectionDeps, channel: string, hasAllNod
       // After an update with an unknown outcome, the orderers may have a config that no peer has committed yet.
       const config = nodes.latestConfig(channel)
       if (config === undefined) throw noneRunning(scope, 'peer', channel)
-      return config
+      return deps.directory.withLists(config)
     },
     async *configBlocksAfter({ sequence }) {
       const [newest] = chains().sort((a, b) => b.height() - a.height())

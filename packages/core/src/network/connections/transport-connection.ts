@@ -52,6 +52,11 @@ export function transportConnection(deps: ConnectionDeps, channel: string): Netw
 
   async function config(): Promise<ChannelConfig> {
     while ((await nextConfig(known())) !== undefined);
+    for (
+      let from = directory.gapAfter(channel);
+      from !== undefined;
+      from = (await nextConfig(from)) && directory.gapAfter(channel)
+    );
     return known()
   }
 

@@ -51,9 +51,11 @@ export function checkMembership(config: ChannelConfig, own: OrganizationBundle, 
       throw new ConsortiumError('CONSORTIUM_CHANGED_MEMBER', message, { channel, path: group.path })
   }
   const listed = new Set(groups.flatMap(({ nodes }) => nodes.map(({ name }) => name)))
+  const { application, orderer } = config.organizations
+  const isComplete = !isShared && ![...application, ...orderer].some((each) => each.mspId === mspId && each.isListUnknown)
   const hasCrls = groups.every(({ msp }) => hasRevocationsOf(ownMsp, msp!))
   return [
-    ...own.nodes.filter(({ name }) => !isShared && !listed.has(name)).map(({ name }) => `the block does not list ${name}`),
+    ...own.nodes.filter(({ name }) => isComplete && !listed.has(name)).map(({ name }) => `the block does not list ${name}`),
     // A channel from Fabric may have such policies by the organization's own choice.
     ...groups.flatMap((group) => widenedPolicy(config, group) ?? []).map((policy) => `the block gives ${own.name} ${policy}`),
     ...(hasCrls ? [] : [`the block lacks the latest CRL of ${own.name}; add it with a config update`]),

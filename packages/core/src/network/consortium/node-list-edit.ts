@@ -1,10 +1,13 @@
+import { isDeepStrictEqual } from 'node:util'
 import { readChannelConfig } from '../../admin/check-config-edit.ts'
-import { type ListedNode } from '../../channel/config/channel-config.ts'
-import { endpointsOf } from '../../channel/config/listed-nodes.ts'
+import type { ChannelConfig, ListedNode, ListingOrganization } from '../../channel/config/channel-config.ts'
+import { endpointsOf, mergeAddresses } from '../../channel/config/listed-nodes.ts'
+import { readConfigBlock } from '../../channel/config/load-config.ts'
 import { groupNameOf } from '../../channel/config/msp-ids.ts'
 import { setAnchorPeers, setEndpoints, setNodes } from '../../channel/update/edit-config.ts'
 import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
+import type { Address } from '../../model/address.ts'
 import type { Config } from '../../model/messages/configtx.ts'
 import { compareUtf8 } from '../../model/utf8.ts'
 import { fabricSettings } from '../../node/shared-channel.ts'
@@ -16,6 +19,7 @@ import { chooseOrganization, nodeCertificates } from './export-bundle.ts'
 /**
  * Returns an edit for `channel.update` that publishes an organization's peers and orderers, with their addresses and certificates, as
  * the configuration and its prepared data folder have them. If the nodes have no addresses, it sets only the anchor peers and endpoints.
+ * It keeps the anchor peers and endpoints that another tool has added. The edit takes the earlier lists from its second argument.
  * On a channel that Fabric has founded or shares, it only adds and updates: the organization may have nodes that this folder does not know.
  * The update needs only that organization's administrator.
  *
@@ -27,7 +31,7 @@ export async function nodeListEdit(
   network: NetworkConfig,
   channel: string,
   organization?: string,
-): Promise<(config: Config) => Config> {
+): Promise<(config: Config, current?: ChannelConfig) => Config> {
   const { name, group, mspId } = chooseOrganization(network, organization)
   const chosen = nodesOnChannel(network, channel)
   const { folder, nodes } = network
@@ -36,38 +40,58 @@ export async function nodeListEdit(
   const genesis = folder === undefined ? undefined : await findGenesis(folder, channel)
   // Imported nodes keep their separate folders after the last of Fabric's has gone.
   const isShared = [network, { ...network, fabric: {} }].some((each) => fabricSettings(each, channel, genesis) !== undefined)
-  const list = (config: Config, section: 'application' | 'orderer', at: string, own: readonly ListedNode[]): Config => {
-    if (!isShared) return setNodes(config, section, at, own)
-    const before = readChannelConfig(channel, config).organizations[section].find((each) => each.name === at)!
-    const others = before.nodes.filter((node) => !own.some((each) => each.name === node.name))
-    const edited = setNodes(
-      config,
-      section,
-      at,
-      [...others, ...own].sort((a, b) => compareUtf8(a.name, b.name)),
-    )
-    if ('endpoints' in before) return setEndpoints(edited, at, [...new Set([...before.endpoints, ...endpointsOf(own)])])
-    return setAnchorPeers(
-      edited,
-      at,
-      before.anchorPeers.length > 0 ? before.anchorPeers : own.flatMap(({ service }) => service ?? []),
-    )
-  }
-  return (config) => {
+  return (config, current) => {
     const [ofPeers, ofOrderers] = (['Application', 'Orderer'] as const).map((section) =>
       groupNameOf(config, section, { mspId, group }),
     )
     if (ofPeers === undefined && ofOrderers === undefined)
       throw new NetworkError('NETWORK_UNKNOWN_NAME', `${name} is not a member of channel ${channel}`, { name, channel })
+    const { organizations } = readChannelConfig(channel, config, current)
+    const founded = genesis && readChannelConfig(channel, readConfigBlock(genesis).config).organizations
+    const [peers, firstPeers] = [organizations, founded].map((all) => all?.application.find((each) => each.name === ofPeers))
+    const [orderers, firstOrderers] = [organizations, founded].map((all) => all?.orderer.find((each) => each.name === ofOrderers))
     let edited = config
-    if (ofPeers !== undefined)
-      edited = certificateOf
-        ? list(edited, 'application', ofPeers, listedNodes(chosen, name, 'peer', certificateOf))
-        : setAnchorPeers(edited, ofPeers, anchorPeers)
-    if (ofOrderers !== undefined)
-      edited = certificateOf
-        ? list(edited, 'orderer', ofOrderers, listedNodes(chosen, name, 'orderer', certificateOf))
-        : setEndpoints(edited, ofOrderers, endpoints)
+    /** Lists the organization's nodes of one role, if they have addresses, and returns those that this folder has. */
+    const list = (role: 'peer' | 'orderer', before: ListingOrganization): readonly ListedNode[] => {
+      if (certificateOf === undefined) return []
+      const own = listedNodes(chosen, name, role, certificateOf)
+      const others = before.nodes.filter((node) => !own.some((each) => each.name === node.name))
+      const all = isShared ? [...others, ...own].sort((a, b) => compareUtf8(a.name, b.name)) : own
+      edited = setNodes(edited, role === 'peer' ? 'application' : 'orderer', before.name, all, before.nodes)
+      return own
+    }
+    // The anchor peers of a shared channel are for Fabric's gossip, and any of its addresses may belong to Fabric's nodes.
+    const isAdding = isShared && certificateOf !== undefined
+    const isUnlisted = (listing: ListingOrganization | undefined) => certificateOf === undefined || listing?.nodes.length === 0
+    if (peers !== undefined) {
+      const services = list('peer', peers).flatMap(({ service }) => service ?? [])
+      const replaced = replaceOwn(peers.anchorPeers, firstPeers?.anchorPeers, anchorPeers, isUnlisted(firstPeers))
+      if (isAdding) edited = setAnchorPeers(edited, peers.name, peers.anchorPeers.length > 0 ? peers.anchorPeers : services)
+      else if (isUnlisted(peers)) edited = setAnchorPeers(edited, peers.name, replaced)
+    }
+    if (orderers !== undefined) {
+      const own = list('orderer', orderers)
+      const replaced = replaceOwn(orderers.endpoints, firstOrderers?.endpoints, endpoints, isUnlisted(firstOrderers))
+      if (isAdding) edited = setEndpoints(edited, orderers.name, [...new Set([...orderers.endpoints, ...endpointsOf(own)])])
+      else if (isUnlisted(orderers)) edited = setEndpoints(edited, orderers.name, replaced)
+    }
     return edited
   }
+}
+
+/**
+ * Replaces Heddle's addresses where no list of nodes shows which they are. They are those of the genesis block or the new ones, if the
+ * channel has all of these.
+ *
+ * @param hadNoList whether Heddle has written addresses without a list. Failing the above, these are the first, because tools append theirs.
+ */
+function replaceOwn<T extends string | Address>(
+  current: readonly T[],
+  founded: readonly T[] | undefined,
+  next: readonly T[],
+  hadNoList: boolean,
+): T[] {
+  const isPresent = (all: readonly T[] = []): boolean =>
+    all.length > 0 && all.every((address) => current.some((each) => isDeepStrictEqual(each, address)))
+  return mergeAddresses(current, [founded, next].find(isPresent) ?? current.slice(0, hadNoList ? next.length : 0), next)
 }

@@ -2,6 +2,7 @@ import { realClock } from '../../adapters/environment/clock.ts'
 import type { MigrationConnection, TrustedStatus } from '../../admin/migration/connection.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { bftQuorum } from '../../channel/config/consenters.ts'
+import { hasAllLists } from '../../channel/config/listed-nodes.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import type { BroadcastEndpoint } from '../../client/orderers/broadcast-endpoint.ts'
 import type { OrderingSetup } from '../../compose/plugins/ordering-setup.ts'
@@ -12,6 +13,7 @@ import type { EnvelopeView } from '../../model/envelope-view.ts'
 import { Config } from '../../model/messages/configtx.ts'
 import { NodeError } from '../../node/errors.ts'
 import { remoteTakeover } from '../../node/orderer/takeover.ts'
+import { pullConfigs } from '../../node/rpc/config-history.ts'
 import { RemoteOrderer } from '../../node/rpc/orderer-over-transport.ts'
 import type { Member } from '../../pki/identities.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -66,7 +68,7 @@ export class ChannelOrderers implements MigrationConnection {
     const [trusted] = claims.filter(({ same }) => same.length > faults).sort((a, b) => b.config.sequence - a.config.sequence)
     if (trusted !== undefined) {
       if (areOwn) deps.directory.follow(trusted.config)
-      return { ...trusted.same[faults]!, config: trusted.config }
+      return { ...trusted.same[faults]!, config: await this.withLists(trusted.config, names) }
     }
     const own = areOwn ? ' that this organization runs' : ''
     const message =
@@ -118,6 +120,20 @@ export class ChannelOrderers implements MigrationConnection {
 
   assertOpen(): void {
     this.deps.scope.assertOpen()
+  }
+
+  /** An orderer reports only the config itself, which may lack a list of nodes that an earlier config block has. */
+  private async withLists(config: ChannelConfig, orderers: readonly string[]): Promise<ChannelConfig> {
+    const { channel, provider } = this
+    const { directory, gateways, topology } = this.deps
+    const pull = (to: string, signal: AbortSignal) =>
+      gateways.asAnyOf(this.administrators(), (transport) =>
+        pullConfigs({ transport, directory, provider }, { to, channel }, signal),
+      )
+    const pullAll = (signal: AbortSignal) => Promise.allSettled(orderers.map(async (to) => pull(to, signal)))
+    if (topology.isDistributed && !hasAllLists(directory.withLists(config)))
+      await withTimeout(realClock(this.clock), MIGRATION_STATUS_TIMEOUT_MS, pullAll, { hold: true })
+    return directory.withLists(config)
   }
 
   private decode(config: Uint8Array): ChannelConfig | undefined {

@@ -264,7 +264,7 @@ export class OrdererChannels {
     if (block.number === 0) return config
     const isOther = ({ role, identity }: LedgerNode): boolean =>
       role === 'orderer' && consenterKey(identity) !== consenterKey(components.signer.identity)
-    if (this.deps.orderers().length === 1 && !nodesOf(config).some(isOther))
+    if (this.deps.orderers().length === 1 && !nodesOf(this.deps.directory.withLists(config)).some(isOther))
       throw unsuited(`there is no other orderer from which to fetch the blocks before block ${block.number}`)
     if (components.blockStores.remove === undefined)
       throw unsuited('its block store cannot remove blocks that fail verification; join with the genesis block')

@@ -1,5 +1,6 @@
 import { legacyApprovals } from '../../adapters/private-data/legacy-approvals.ts'
 import { withSnapshots } from '../../adapters/state-db/snapshots/with-snapshots.ts'
+import { withListsFromChain } from '../../channel/config/earlier-lists.ts'
 import { yieldToEventLoop } from '../../concurrency/yield.ts'
 import { PeerLedgerError } from '../../flow/commit/errors.ts'
 import { assertSupportsSnapshots, PeerLedger, type PeerLedgerDeps } from '../../flow/commit/peer-ledger.ts'
@@ -82,8 +83,10 @@ export async function committerOptions(
   { readJoinBlock, attempts }: LedgerOrigin,
 ): Promise<CommitterOptions> {
   const joinBlock = await readJoinBlock?.()
+  const chain = { height: () => ledger.height, block: (number: number) => intactBlock(ledger, number) }
+  const base = async () => (await retainedSnapshot(disk, ledger.channel))?.nodeLists()
   return {
-    config: await ledger.config(provider),
+    config: await withListsFromChain(await ledger.config(provider), chain, base),
     configBlock: await lastConfigBlock(ledger),
     joinBlock,
     attempts,

@@ -1,5 +1,6 @@
 import { applyNamedIndex } from '../../adapters/state-db/rich-query/named-index.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { encodeLists } from '../../channel/config/listed-nodes.ts'
 import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
 import { limitMessage, rwsetLimit } from '../../flow/validate/reached-limits.ts'
 import { inject, injectable } from '../../injection.ts'
@@ -156,6 +157,7 @@ export class PeerChannel {
       get config() {
         return committer.config
       },
+      nodeLists: () => encodeLists(committer.config),
       snapshot: () => ledger.snapshot(),
       hasTransaction: (txId) => ledger.hasTransaction(txId),
       chaincode: (definition) => {

@@ -30,7 +30,8 @@ export interface ConfigPullDeps {
 }
 
 /**
- * Gives the directory the config blocks that another node has beyond its newest config.
+ * Gives the directory the config blocks that another node has beyond its newest config, and then the older ones that it needs for the
+ * lists of nodes.
  *
  * @param address the caller's own, if it is a node
  * @throws TransportError; the error of a block that fails verification
@@ -42,13 +43,14 @@ export async function pullConfigs(
   address?: Address,
 ): Promise<void> {
   const { to, channel } = route
-  for (let current = directory.config(channel); current !== undefined; current = directory.config(channel)) {
-    const isNeeded = (): boolean => directory.config(channel) === current
-    const next = await fetchNextConfig({ transport, provider, address, isNeeded }, to, current, signal)
-    if (!isNeeded()) continue
-    if (next === undefined) return
-    directory.follow(next.config)
-  }
+  for (const start of [() => directory.config(channel), () => directory.gapAfter(channel)])
+    for (let current = start(); current !== undefined; current = start()) {
+      const isNeeded = (): boolean => start() === current
+      const next = await fetchNextConfig({ transport, provider, address, isNeeded }, to, current, signal)
+      if (!isNeeded()) continue
+      if (next === undefined) break
+      directory.follow(next.config)
+    }
 }
 
 /** A config block that was verified against the config before it. */

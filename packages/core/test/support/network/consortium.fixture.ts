@@ -85,9 +85,9 @@ export class Member {
     return exportBundle(this.config)
   }
 
-  async start(): Promise<void> {
+  async start(config = this.config): Promise<void> {
     await this.stop()
-    this.running = await startNetwork(this.config)
+    this.running = await startNetwork(config)
   }
 
   async stop(): Promise<void> {

@@ -70,6 +70,9 @@ export class ConfigChaincode implements SystemChaincode {
         const { configBytes } = this.channel('unknown channel ID', argument, 'cscc/GetChannelConfig', checkAccess).config
         return configBytes === undefined ? failure(500, 'the configuration is not available') : success(configBytes)
       }
+      // Heddle's addition. A client cannot read the lists from the config blocks if the peer has pruned them.
+      case 'GetNodeLists':
+        return success(this.channel('unknown channel ID', argument, 'cscc/GetChannelConfig', checkAccess).nodeLists?.())
       // Heddle's addition. Its arguments are the channel and the fingerprint of the change.
       case 'AcceptMspChange':
         return acceptMspChange(this.channel('unknown channel ID', argument, 'cscc/AcceptMspChange', checkAccess), args[2])

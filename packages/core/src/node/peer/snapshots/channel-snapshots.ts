@@ -205,7 +205,9 @@ export class ChannelSnapshots {
     const { writeFolder } = await import('../../../flow/snapshot/snapshot-files.ts')
     const { writeSnapshot } = await import('../../../flow/snapshot/snapshot-writer.ts')
     const { hash } = await this.tracking('writing', (report) => {
-      const fill = (temporary: string) => ledger.withContent((content) => writeSnapshot(disk, temporary, content, report))
+      const { config } = this.committer
+      const fill = (temporary: string) =>
+        ledger.withContent((content) => writeSnapshot(disk, temporary, { ...content, config }, report))
       return writeFolder(disk, folder, fill, this.folder('temp'))
     })
     this.logger.info({ block, hash, folder: disk.realPath(folder) }, 'snapshot complete')
