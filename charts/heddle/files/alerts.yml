@@ -33,7 +33,7 @@ groups:
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.node }} cannot reach any orderer of {{ $labels.channel }}' }
       - alert: HeddleNodeFailed
-        expr: heddle_node_problem{problem=~"halted|authority_failed|block_damaged|certificate_expired|diverged|stalled"} == 1
+        expr: heddle_node_problem{problem=~"disk_full|halted|authority_failed|block_damaged|certificate_expired|diverged|stalled"} == 1
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.node }} needs an operator: {{ $labels.problem }}' }
       - alert: HeddleNodeNotReady
@@ -56,6 +56,16 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations: { summary: 'The {{ $labels.kind }} certificate of {{ $labels.node }} expires within 14 days' }
+      - alert: HeddleDiskLow
+        expr: heddle_disk_free_bytes / heddle_disk_size_bytes < 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: 'The disk of {{ $labels.node }} has only {{ $value | humanizePercentage }} of its space left' }
+      - alert: HeddleDiskFillingUp
+        expr: predict_linear(heddle_disk_free_bytes[6h], 86400) < 0 and heddle_disk_free_bytes / heddle_disk_size_bytes < 0.5
+        for: 30m
+        labels: { severity: warning }
+        annotations: { summary: 'At the current rate, the disk of {{ $labels.node }} will be full within a day' }
       - alert: HeddlePrivateDataMissing
         expr: heddle_private_data_missing{chaincode!="_lifecycle"} > 0
         for: 5m

@@ -1,5 +1,6 @@
 import { isAbsolute } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { noMetrics } from '../adapters/environment/metrics.ts'
 import type { Overrides } from '../compose/container.ts'
 import { Tokens } from '../compose/tokens.ts'
 import type {
@@ -185,6 +186,16 @@ async function watchHealth(
     observers: () => [...nodes.peers.values(), ...nodes.orderers.values()].flatMap(({ observers }) => observers),
     certificates: () => services.renewals?.expiries ?? [],
   })
+  if (config.folder !== undefined && environment.metrics !== noMetrics) {
+    const { exportLedgerSizes } = await import('./health/ledger-sizes.ts')
+    const folders = () =>
+      [...nodes.peers.values(), ...nodes.orderers.values()].map(({ name, disk }) => ({ name, folder: disk.folder! }))
+    const stopped = new AbortController()
+    scope.own('ledger sizes', () => stopped.abort())
+    exportLedgerSizes(folders, environment, stopped.signal).catch((err: unknown) =>
+      environment.logger.error({ err }, 'failed to measure the ledgers'),
+    )
+  }
   if (operations === undefined) return health
   const { serveOperations } = await import('./operations-server.ts')
   const channels = () =>

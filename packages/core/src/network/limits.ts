@@ -30,3 +30,6 @@ export const OPERATIONS_REQUEST_TIMEOUT_MS = 10_000
 
 /** The time allowed for an orderer to report its chain. */
 export const MIGRATION_STATUS_TIMEOUT_MS = 2_000
+
+/** After it has measured its ledgers, a process pauses this many times as long as that took. */
+export const LEDGER_SIZE_PAUSE_FACTOR = 100

@@ -33,6 +33,11 @@ export interface NodeStatus<C> {
   readonly starting?: string
   /** Present while the node retries a call to a backend. It names the call and its last error. */
   readonly notReadyReason?: string
+  /** The bytes that the node can still write to the file system of its ledgers, and the size of that. Absent in memory. */
+  readonly freeBytes?: number
+  readonly totalBytes?: number
+  /** Present while the node lacks disk space. It resumes by itself when there is room. */
+  readonly isDiskFull?: true
   readonly channels: readonly C[]
 }
 
@@ -345,6 +350,11 @@ export class Orderer {
   }
 }
 
-function readinessOf({ starting, notReadyReason }: PeerSupervisor | OrdererSupervisor) {
-  return { ...(starting !== undefined && { starting }), ...(notReadyReason !== undefined && { notReadyReason }) }
+function readinessOf({ starting, notReadyReason, disk }: PeerSupervisor | OrdererSupervisor) {
+  return {
+    ...(starting !== undefined && { starting }),
+    ...(notReadyReason !== undefined && { notReadyReason }),
+    ...disk.space,
+    ...(disk.isFull && { isDiskFull: true as const }),
+  }
 }

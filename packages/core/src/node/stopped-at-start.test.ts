@@ -33,6 +33,7 @@ function peerWith(dissemination: unknown): PeerNode {
     dissemination as Dissemination,
     new Map(),
     { isOutage: false },
+    { isFull: false },
   )
 }
 

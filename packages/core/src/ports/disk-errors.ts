@@ -7,7 +7,7 @@ export class DiskError extends errorFamily('DiskError', {
   DISK_SHORT_READ: { duty: 'tell-operator', meaning: 'The file ends before the requested range.' },
   DISK_FULL: {
     duty: 'tell-operator',
-    meaning: 'The disk is full, and nothing was written. Free some space and restart the node.',
+    meaning: 'The disk is full, and nothing was written. Free some space. A running peer or orderer then resumes by itself.',
   },
   DISK_DENIED: {
     duty: 'tell-operator',
@@ -27,7 +27,15 @@ export class DiskError extends errorFamily('DiskError', {
 
 /** LevelDB passes on the system's message but not its error code. */
 function isFullMessage(message: string): boolean {
-  return /No space left on device|Disk quota exceeded/.test(message)
+  return /No space left on device|Disk quota exceeded|File too large/.test(message)
+}
+
+/** Returns whether an error, or any of its causes, reports a lack of space. */
+export function isDiskFull(error: unknown): boolean {
+  if (!(error instanceof Error)) return false
+  const { code = '', cause, message } = error as NodeJS.ErrnoException
+  if (['DISK_FULL', 'ENOSPC', 'EDQUOT', 'EFBIG'].includes(code)) return true
+  return cause instanceof Error ? isDiskFull(cause) : isFullMessage(message)
 }
 
 function isDeniedMessage(message: string): boolean {
@@ -55,7 +63,7 @@ export function diskError(error: unknown, action: string, path: string): DiskErr
   const code =
     system === 'ENOENT'
       ? 'DISK_NOT_FOUND'
-      : system === 'ENOSPC' || system === 'EDQUOT' || system === 'EFBIG' || isFullMessage((error as Error).message)
+      : isDiskFull(error)
         ? 'DISK_FULL'
         : system === 'EACCES' || system === 'EPERM' || system === 'EROFS' || isDeniedMessage((error as Error).message)
           ? 'DISK_DENIED'

@@ -104,6 +104,9 @@ export const OWNER_FILE = 'owner'
 /** The file that exists from the start of a peer to its clean stop, relative to its folder. */
 export const RUNNING_FILE = 'running'
 
+/** The file that a node writes and removes at once, to learn whether its full disk has room again. */
+export const SPACE_PROBE_FILE = 'space-probe'
+
 /** The options of the ordering plugins, in the data folder or, if that is read-only, in an orderer's. */
 export const ORDERING_OPTIONS_FILE = 'ordering-options.json'
 

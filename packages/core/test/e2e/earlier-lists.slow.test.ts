@@ -1,8 +1,9 @@
 // Fabric's tools drop the lists of nodes from the values that they edit. Solo has no consenters, so only a list says where its orderer is.
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { configEdits, createNetwork, joinChannel, nodeListEdit, resolveConfig, startNetwork } from '@heddle/core'
-import { applicationOrganizationOf } from '@heddle/core/host'
+import { applicationOrganizationOf, captureNode, restoreNode } from '@heddle/core/host'
 import { expect, it } from 'vitest'
 import { NODE_LISTS } from '../../src/flow/snapshot/format.ts'
 import { editAnchorPeers, editEndpoints } from '../support/channel/fabric-tools.fixture.ts'
@@ -15,7 +16,7 @@ const sellersPeers = ({ network }: Member) =>
     .config.organizations.application.find(({ name }) => name === 'Seller')!
     .nodes.map(({ name }) => name)
 
-it('a list stays current for nodes that restart, prune or join later, and for clients', async () => {
+it('a list stays current for nodes that restart, prune, restore or join later, and for clients', async () => {
   await using consortium = await Consortium.create('solo')
   const buyer = await consortium.member('Buyer', 'peer0')
   const seller = await consortium.member('Seller', 'peer0', 'orderer0')
@@ -41,6 +42,16 @@ it('a list stays current for nodes that restart, prune or join later, and for cl
   const snapshots = buyer.network.peers[0]!.snapshots(CHANNEL)
   await snapshots.create()
   await snapshots.prune()
+  await buyer.start()
+  expect(sellersPeers(buyer)).toEqual(['peer1.seller'])
+  await buyer.stop()
+  const backup = await captureNode(buyer.config, 'peer0.buyer', { withKeys: true })
+  const files = await Array.fromAsync(backup.files, async (file) => ({
+    ...file,
+    content: Readable.from(await Array.fromAsync(file.content)),
+  }))
+  await rm(join(buyer.config.folder!, 'nodes', 'peer0.buyer'), { recursive: true })
+  await restoreNode(buyer.config, backup.info, Readable.from(files))
   await buyer.start()
   expect(sellersPeers(buyer)).toEqual(['peer1.seller'])
   await seller.start()

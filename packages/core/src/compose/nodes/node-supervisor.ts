@@ -4,6 +4,7 @@ import { RetrierToken } from '../../concurrency/retrier.ts'
 import { ConfigError } from '../../config/errors.ts'
 import { HeddleError } from '../../model/errors.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
+import { DiskWatch, DiskWatchToken } from '../../node/disk-watch.ts'
 import { NodeError } from '../../node/errors.ts'
 import { NodeLifecycle } from '../../node/node-lifecycle.ts'
 import type { ChannelObserver } from '../../node/status/channel-observer.ts'
@@ -12,6 +13,7 @@ import { delegateTls, signerOf } from '../../pki/external-key.ts'
 import type { Member } from '../../pki/identities.ts'
 import { type Signer } from '../../ports/identity.ts'
 import type { Transport } from '../../ports/transport.ts'
+import { DataFolder } from '../../storage/data-folder.ts'
 import type { Container, NodeScope } from '../container.ts'
 import { Context } from '../context.ts'
 import { RotatingSignerToken } from '../node.ts'
@@ -25,6 +27,7 @@ import { NodeDepsToken } from './node-deps.ts'
 export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D extends NodeDeps = NodeDeps> {
   readonly name: string
   readonly mspId: string
+  readonly disk: DiskWatch
   protected readonly deps: D
   protected readonly lifecycle: NodeLifecycle
   protected readonly channelScopes = new Map<string, Scope>()
@@ -48,6 +51,9 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
     this.info = { name, role, mspId: member.mspId }
     this.credentials = member
     this.lifecycle = new NodeLifecycle(name)
+    const { folder } = deps.scope.get(Context.Config)
+    const environment = { clock: deps.scope.get(Tokens.Clock), logger: deps.scope.get(Tokens.Logger).child({ node: name }) }
+    this.disk = new DiskWatch(folder === undefined ? undefined : new DataFolder(folder).node(name), environment)
   }
 
   /** Calls `openScope` and `ownNode`, starts the node, sets `current` and opens the channels. */
@@ -119,12 +125,28 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   }
 
   stop(): Promise<void> {
+    this.disk.cancel()
     return this.lifecycle.stop(() => this.shutDown())
+  }
+
+  /**
+   * Restarts the node when there is room again, if a channel has halted for lack of disk space.
+   *
+   * @param scope the node's when it opened the channel
+   */
+  protected onHalt(scope: Scope, error: unknown): void {
+    if (this.scope !== scope) return
+    void this.disk.resumeAfter(error, scope.get(Tokens.Disk), async (signal) => {
+      // A store whose write has failed may fail to close too.
+      await this.lifecycle.stop(() => this.shutDown()).catch(() => {})
+      if (!signal.aborted) await this.start()
+    })
   }
 
   protected async openScope(scope: Scope, providers: readonly Provider[]): Promise<void> {
     const { member, info } = this
     scope.set(Tokens.NodeName, this.name).set(Context.Node, info).set(Context.Member, member).set(NodeDepsToken, this.deps)
+    scope.set(DiskWatchToken, this.disk)
     await scope.open(providers, (container) => {
       this.addServices(container, scope, 'node')
       return this.deps.overrides.node?.(container, info)
@@ -193,9 +215,12 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
     const scope = new Scope('node', this.name, network)
     this.scope = scope
     this.startingScope = scope
-    this.activity = 'starting its plugins'
     this.channelScopes.clear()
     try {
+      this.activity = 'waiting for disk space'
+      await this.disk.waitForRoom()
+      scope.assertOpen()
+      this.activity = 'starting its plugins'
       await keepAlive(network.get(Tokens.Clock), this.run(scope))
     } catch (error) {
       await this.shutDown().catch(() => {})

@@ -9,6 +9,7 @@ import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { OrderingHostToken } from '../../flow/order/ordering-host.ts'
 import { type RecoveryOptions } from '../../flow/order/recovery/channel-recovery.ts'
 import type { ChannelRecord } from '../../node/channel-record.ts'
+import { DiskWatchToken } from '../../node/disk-watch.ts'
 import { OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
 import { openRecovery, readImport, writeRecovery } from '../../node/orderer/recovery-file.ts'
 import { LocalTakeover } from '../../node/orderer/takeover.ts'
@@ -172,9 +173,10 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
       NodeDepsToken,
       Environment,
       IdentityProvider,
+      DiskWatchToken,
     ],
     {
-      create: (host, { identity }, consenters, migration, self, { directory, tlsKeyOf }, environment, provider) =>
+      create: (host, { identity }, consenters, migration, self, { directory, tlsKeyOf }, environment, provider, disk) =>
         new ChannelObserver({
           channel: host.channel,
           self,
@@ -189,7 +191,7 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
             const known = consensusIdentity(ordering, identity(), tlsKeyOf(self.name))
             return {
               identity: identity(),
-              problem: reportedProblem(status, false),
+              problem: reportedProblem(status, false, disk.isFull),
               isLeader: status.consensus.role === 'leader',
               isFollower: !(migration.runs(ordering.consensusType) && consenters.isConsenter(ordering, known)),
             }

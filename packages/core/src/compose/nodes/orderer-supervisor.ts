@@ -1,7 +1,7 @@
 import { type ChannelConfig } from '../../channel/config/channel-config.ts'
 import { privateKeyFingerprint } from '../../channel/config/raft-consenters.ts'
 import type { TakeoverEndpoint } from '../../flow/order/migration/takeover-check.ts'
-import type { OrderingHost } from '../../flow/order/ordering-host.ts'
+import { type OrderingHost, OrderingHostToken } from '../../flow/order/ordering-host.ts'
 import { OrdererChannels } from '../../node/orderer/orderer-channels.ts'
 import { type OrdererNode, OrdererNodeToken } from '../../node/orderer/orderer-node.ts'
 import type { OrdererComponents } from '../../node/orderer/participation.ts'
@@ -81,6 +81,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
 
   /** Simulates a crash: the node notifies no other node and writes nothing more to its disk. */
   kill(): Promise<void> {
+    this.disk.cancel()
     return this.lifecycle.stop(async () => {
       if (this.scope === undefined) return
       this.deps.scope.get(Context.Resources).disks.sever(this.name)
@@ -106,6 +107,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
       blockStores: scope.get(Tokens.BlockStoreProvider),
       consenter: scope.get(Tokens.Consenter),
       assertOpen: () => scope.assertOpen(),
+      onHalt: (error) => this.onHalt(scope, error),
     }
     this.current = node
     await this.channels.start(this.components)
@@ -147,6 +149,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
     })
     try {
       await this.openChannelScope(scope, channel, [...ORDERER_CHANNEL_INPUTS, ...ORDERER_CHANNEL_PROVIDERS])
+      scope.get(OrderingHostToken).failed.catch(components.onHalt)
       await scope.add(ORDERER_CHANNEL_SERVING)
     } catch (error) {
       // The node was stopped meanwhile, and that stop missed the components that were created since.

@@ -10,7 +10,7 @@ import type { ChaincodePreloader } from '../../node/peer/chaincode/chaincode-pre
 import { DeathWatchToken } from '../../node/peer/deaths/death-watch.ts'
 import { type PeerAdministration, PeerAdministrationToken } from '../../node/peer/endorser-options.ts'
 import { LedgerOriginToken } from '../../node/peer/open-ledger.ts'
-import type { PeerChannel } from '../../node/peer/peer-channel.ts'
+import { type PeerChannel, PeerChannelToken } from '../../node/peer/peer-channel.ts'
 import { type PeerNode, PeerNodeToken } from '../../node/peer/peer-node.ts'
 import type { PeerHost } from '../../node/peer/service-plugins/peer-host.ts'
 import type { JoinBySnapshotOptions, LedgerSnapshot } from '../../node/peer/snapshots/ledger-snapshot.ts'
@@ -196,6 +196,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     })
     try {
       await this.openChannelScope(scope, channel, [...PEER_CHANNEL_INPUTS, ...PEER_CHANNEL_PROVIDERS])
+      scope.get(PeerChannelToken).committer.failed.catch((error: unknown) => this.onHalt(parent, error))
       await scope.add(PEER_CHANNEL_SERVING)
     } catch (error) {
       if (this.scope === parent) this.channelScopes.delete(channel)

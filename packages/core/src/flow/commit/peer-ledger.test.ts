@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { plainChannel, plainDefinition } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { definitionWrites, type Plan, transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
@@ -139,6 +139,19 @@ describe('commit', () => {
     await expect(add(ledger, transaction(put('a', '1')))).rejects.toMatchObject({ code: 'PEER_LEDGER_COMMIT_FAILED' })
     await expect(add(ledger, transaction(put('b', '1')))).rejects.toMatchObject({ code: 'PEER_LEDGER_COMMIT_FAILED' })
     expect(ledger.height).toBe(2)
+  })
+
+  it('fails when the disk is too full for a write between two blocks', async () => {
+    const given = stores()
+    const ledger = await started(given)
+    const full = new Error('IO error: 000003.log: No space left on device')
+    ledger.onFailure = vi.fn()
+    vi.spyOn(given.state, 'commit').mockRejectedValueOnce(full)
+    const write = { namespace: 'a', key: 'b', value: undefined, metadata: undefined, version: { blockNumber: 0, txNumber: 0 } }
+    // biome-ignore lint/complexity/useLiteralKeys: only reconciliation and erasure call it
+    await expect(ledger['amend']([write])).rejects.toBe(full)
+    expect(ledger.onFailure).toHaveBeenCalledWith(full)
+    await expect(add(ledger, transaction(put('a', '1')))).rejects.toBe(full)
   })
 
   it('expires private data with the longest allowed hash, also for a validator that has already read it', async () => {

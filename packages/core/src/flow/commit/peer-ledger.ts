@@ -9,12 +9,13 @@ import { BlockMetadataIndex } from '../../model/messages/common.ts'
 import { ConfigEnvelope } from '../../model/messages/configtx.ts'
 import type { BlockStore, TransactionLocation } from '../../ports/block-store.ts'
 import type { Clock } from '../../ports/clock.ts'
+import { isDiskFull } from '../../ports/disk-errors.ts'
 import type { HistoryEntry, HistoryOptions, HistoryStore } from '../../ports/history.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { Logger } from '../../ports/logger.ts'
 import type { PrivateDataStore } from '../../ports/private-data.ts'
-import type { Height, StateDB, StateSnapshot } from '../../ports/state-db.ts'
+import type { Height, StateDB, StateSnapshot, StateWrite } from '../../ports/state-db.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import { PrivateLedger } from '../private-data/private-ledger.ts'
 import { SnapshotError } from '../snapshot/errors.ts'
@@ -87,6 +88,8 @@ export class PeerLedger {
   readonly state: StateDB
   /** @internal */
   readonly privateData: PrivateLedger
+  /** @internal Called when a write between two blocks has failed, after which the ledger accepts no further blocks. */
+  onFailure: ((error: Error) => void) | undefined
   private readonly historyStore: HistoryStore | undefined
   private readonly logger: Logger
   private readonly stateWriter: StateWriter
@@ -110,7 +113,7 @@ export class PeerLedger {
       clock: parts.clock,
       logger: parts.logger,
       height: () => this.next,
-      amend: (writes) => this.stateMutex.run(async () => this.stateWriter.amend(await writes())),
+      amend: (writes) => this.stateMutex.run(async () => this.amend(await writes())),
     })
     this.stateWriter = new StateWriter(parts.state, this.privateData)
   }
@@ -289,6 +292,18 @@ export class PeerLedger {
     // wrapper turns a synchronous throw into a rejection, and its first `await` lets the state's commit start first.
     const history = async () => historyStore.commit(block.number, await inSlices(historyWrites(block)))
     await awaitAll([state, history()])
+  }
+
+  /** A full disk may leave half a record in LevelDB's log, which would hide later ones. Only opening the database again repairs that. */
+  private async amend(writes: readonly StateWrite[]): Promise<void> {
+    if (this.failure !== undefined) throw this.failure
+    await this.stateWriter.amend(writes).catch((error: Error) => {
+      if (isDiskFull(error)) {
+        this.failure = error
+        this.onFailure?.(error)
+      }
+      throw error
+    })
   }
 
   private commitState(block: Block, updates: UpdateBatch): Promise<void> {

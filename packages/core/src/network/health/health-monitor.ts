@@ -92,8 +92,13 @@ export class HealthMonitor {
 
   /** Returns the current problems, and updates the log and the metric. */
   check(): readonly Problem[] {
-    const { status, certificates, clock } = this.deps
+    const { status, certificates, clock, metrics } = this.deps
     const network = status()
+    for (const { name: node, freeBytes, totalBytes } of [...network.peers, ...network.orderers]) {
+      if (freeBytes === undefined || totalBytes === undefined) continue
+      metrics.gauge('heddle_disk_free_bytes', "The free space on the file system of a node's ledgers.", { node }).set(freeBytes)
+      metrics.gauge('heddle_disk_size_bytes', "The size of the file system of a node's ledgers.", { node }).set(totalBytes)
+    }
     const observed = this.deps.observers().flatMap((observer) => this.assessments.get(observer) ?? [])
     const problems = [
       ...statusProblems(network),

@@ -6,6 +6,7 @@ import type { NetworkStatus } from '../network.ts'
 /** The values of the label `problem` of the metric, which docs/guides/monitor-a-network.md explains. */
 export const PROBLEM_KINDS = [
   'authority_failed',
+  'disk_full',
   'halted',
   'stopped',
   'starting',
@@ -48,7 +49,8 @@ export function statusProblems({ peers, orderers, authorities }: NetworkStatus):
         const reason = `channel ${channel} is catching up: it has ${height} of ${catchingUp.ordered} blocks`
         found.push({ kind: 'catching_up', node, channel, reason })
       }
-  for (const { name: node, running, starting, notReadyReason, channels } of [...peers, ...orderers]) {
+  for (const { name: node, running, starting, notReadyReason, isDiskFull, channels } of [...peers, ...orderers]) {
+    if (isDiskFull) found.push({ kind: 'disk_full', node, reason: `the disk of ${node} is full; it resumes when there is room` })
     if (starting !== undefined) found.push({ kind: 'starting', node, reason: `${node} is ${starting}` })
     else if (!running) found.push({ kind: 'stopped', node, reason: `${node} is not running` })
     if (notReadyReason !== undefined) found.push({ kind: 'backend_unavailable', node, reason: notReadyReason })
@@ -60,7 +62,8 @@ export function statusProblems({ peers, orderers, authorities }: NetworkStatus):
           channel,
           reason: `channel ${channel} is in maintenance mode; ${maintenanceRemedy(channel)}`,
         })
-      if (halted !== undefined)
+      // A halt asks for a restart, which cannot succeed on a full disk.
+      if (halted !== undefined && !isDiskFull)
         found.push({
           kind: 'halted',
           node,

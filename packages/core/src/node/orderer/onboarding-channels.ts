@@ -78,6 +78,7 @@ export class OnboardingChannels {
         if (signal.aborted) return
         entry.failed = true
         logger.error({ err, block: joinBlock.number }, 'failed to join channel')
+        components.onHalt(err)
         if (err instanceof HeddleError && JOIN_REJECTIONS.has(err.code)) await this.deps.onRejected(channel, signal)
       })
       .catch((err: unknown) => logger.error({ err }, 'failed to remove the data of a rejected channel'))

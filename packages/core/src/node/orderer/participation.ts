@@ -27,4 +27,6 @@ export interface OrdererComponents {
   readonly consenter: Consenter
   /** @throws NetworkError NETWORK_STOPPED once the orderer has been stopped, even if it was started again */
   assertOpen(): void
+  /** Reports the error that has ended the work on a channel. */
+  readonly onHalt: (error: unknown) => void
 }

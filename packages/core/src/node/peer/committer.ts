@@ -1,6 +1,7 @@
 import { acceptBlock, isConfigBlock, verifyBlockAfter } from '../../channel/block/block-acceptance.ts'
 import { BlockRefused } from '../../channel/block/errors.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { handled } from '../../concurrency/handled.ts'
 import { keepAlive } from '../../concurrency/keep-alive.ts'
 import { Mutex } from '../../concurrency/mutex.ts'
 import { type Retrier, RetrierToken } from '../../concurrency/retrier.ts'
@@ -17,6 +18,7 @@ import type { Block } from '../../model/block.ts'
 import { HeddleError, isTransient, messageOf } from '../../model/errors.ts'
 import { DecodeError } from '../../model/protobuf/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
+import { isDiskFull } from '../../ports/disk-errors.ts'
 import type { BlockVerdict, VerificationResult, VerifyBlockOptions } from '../../ports/dissemination.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
@@ -84,6 +86,9 @@ export class Committer {
   /** Accepted blocks that are not committed yet, oldest first. */
   private readonly queue: Pending[] = []
   private readonly stopping = new AbortController()
+  private readonly halting = Promise.withResolvers<never>()
+  /** Rejects when the channel halts. */
+  readonly failed = handled(this.halting.promise)
   private current: { readonly config: ChannelConfig; readonly blockNumber: number }
   private acceptedHeight: number
   private acceptedHash: Uint8Array
@@ -110,6 +115,7 @@ export class Committer {
     this.current = { config: options.config, blockNumber: options.configBlock }
     this.acceptedHeight = ledger.height
     this.acceptedHash = ledger.blocks.lastHash ?? new Uint8Array(0)
+    ledger.onFailure = (error) => this.halt(error)
     try {
       if (options.storedAtJoin !== undefined) checkJoinBlock(channel, options.joinBlock, options.storedAtJoin)
     } catch (error) {
@@ -246,12 +252,16 @@ export class Committer {
     const failure = keepsCode ? cause : new NodeError('PEER_CHANNEL_HALTED', message, { channel, node, block }, { cause })
     this.endedBy = failure
     this.options.attempts?.withdraw()
-    this.logger.fatal({ err: cause, block }, 'channel halted; fix the cause and restart the node')
+    this.logger.fatal(
+      { err: cause, block },
+      isDiskFull(cause) ? 'channel halted until the disk has room' : 'channel halted; fix the cause and restart the node',
+    )
     this.metrics.halted()
     this.queue.length = 0
     this.progress.wake()
     this.tail.close(failure)
     this.notifier.close(failure)
+    this.halting.reject(failure)
     return failure
   }
 

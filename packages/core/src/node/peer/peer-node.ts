@@ -11,6 +11,7 @@ import type { Environment } from '../../ports/environment.ts'
 import type { Signer } from '../../ports/identity.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import type { EndorserEndpoint } from '../directory.ts'
+import { type DiskWatch, DiskWatchToken } from '../disk-watch.ts'
 import { notRunning } from '../errors.ts'
 import { type PeerState, type PublicEndpoint, signedPeerState } from '../peer-state.ts'
 import { reportedProblem } from '../status/node-progress.ts'
@@ -54,6 +55,7 @@ export class PeerNode {
     @inject(PortTokens.Dissemination) private readonly dissemination: Dissemination,
     @inject(EndorserChannelsToken) private readonly views: Map<string, EndorserChannel>,
     @inject(RetrierToken) private readonly retrier: Pick<Retrier, 'isOutage'>,
+    @inject(DiskWatchToken) private readonly disk: Pick<DiskWatch, 'isFull'>,
   ) {
     this.mspId = signer.mspId
     this.clock = clock
@@ -154,7 +156,7 @@ export class PeerNode {
   /** Returns what the peer tells other members about its worst problem on a channel; empty if it has none. */
   problem(channel: string): string {
     const joined = this.joined.get(channel)
-    return joined === undefined ? '' : reportedProblem(joined.status(), this.retrier.isOutage)
+    return joined === undefined ? '' : reportedProblem(joined.status(), this.retrier.isOutage, this.disk.isFull)
   }
 
   private async signedState(channel: string): Promise<PeerState | undefined> {

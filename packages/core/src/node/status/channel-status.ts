@@ -54,6 +54,7 @@ export type FindingKind =
   | 'certificate_expired'
   | 'listed_certificate_invalid'
   | 'no_response'
+  | 'disk_full'
   | 'halted'
   | 'block_damaged'
   | 'backend_unavailable'

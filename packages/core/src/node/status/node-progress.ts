@@ -18,6 +18,7 @@ export interface NodeProgress {
 
 /** The words for each problem that a node reports, the worst first. Nodes of other releases rely on them. */
 export const REPORTED_PROBLEMS = {
+  disk_full: 'disk full',
   halted: 'halted',
   block_damaged: 'damaged block',
   backend_unavailable: 'waiting for its database',
@@ -38,7 +39,8 @@ export interface ChannelCondition {
 }
 
 /** Returns what a node tells other members about its worst problem. Error messages stay private, since they name paths and backends. */
-export function reportedProblem(channel: ChannelCondition, isBackendDown: boolean): string {
+export function reportedProblem(channel: ChannelCondition, isBackendDown: boolean, isDiskFull = false): string {
+  if (isDiskFull) return REPORTED_PROBLEMS.disk_full
   if (channel.halted !== undefined) return `${REPORTED_PROBLEMS.halted} (${channel.halted.code})`
   if (channel.damage !== undefined) return REPORTED_PROBLEMS.block_damaged
   if (isBackendDown) return REPORTED_PROBLEMS.backend_unavailable

@@ -21,6 +21,8 @@ export function remedyFor(kind: Exclude<FindingKind, 'diverged'>, channel: strin
       return 'renew the certificate with `heddle node prepare`, and restart the node'
     case 'listed_certificate_invalid':
       return `run \`heddle node prepare\` and \`${update} --addresses ORGANIZATION\` at its organization`
+    case 'disk_full':
+      return 'enlarge its disk, or remove files that are not in its ledgers; the node then continues by itself'
     case 'halted':
       if (node.problem?.includes('VALIDATION_DIFFERS_FROM_FABRIC')) return "it cannot pass that block; use one of Fabric's peers"
       if (node.problem?.includes('PEER_BLOCK_FATAL'))

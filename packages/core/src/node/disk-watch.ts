@@ -1,0 +1,115 @@
+// A write that fails for lack of space halts its channel, like any failed write. Every store recovers from that when it is opened again,
+// as it does after a crash. So no writer retries: the node restarts itself once there is room.
+
+import { join } from 'node:path'
+import { type DiskSpace, spaceAt } from '../adapters/disk/disk-usage.ts'
+import { backoffDelay } from '../concurrency/backoff.ts'
+import { sleep } from '../concurrency/sleep.ts'
+import type { Disk } from '../ports/disk.ts'
+import { isDiskFull } from '../ports/disk-errors.ts'
+import type { Environment } from '../ports/environment.ts'
+import { coreToken } from '../ports/tokens.ts'
+import { LEDGERS_FOLDER, SPACE_PROBE_FILE } from '../storage/data-folder.ts'
+import { DISK_CHECK_MS, DISK_RESTART_MAX_BACKOFF_MS, MIN_FREE_BYTES } from './limits.ts'
+
+export const DiskWatchToken = coreToken<DiskWatch>('DiskWatch')
+
+/** Tells whether a node has room on its disk, and resumes the node when it has room again. It outlives restarts of the node. */
+export class DiskWatch {
+  private stopped = new AbortController()
+  /** Whether the node is waiting for its restart because of its disk. */
+  private lacksRoom = false
+  private isResuming = false
+  private isRestartDue = false
+  private restarts = 0
+  /** The monotonic time of the last restart. */
+  private restartedAt = 0
+
+  /** @param folder the node's; undefined in memory */
+  constructor(
+    readonly folder: string | undefined,
+    private readonly environment: Pick<Environment, 'clock' | 'logger'>,
+  ) {}
+
+  /** The space for the node's ledgers now; undefined if that is not known. */
+  get space(): DiskSpace | undefined {
+    const { folder } = this
+    return folder === undefined ? undefined : (spaceAt(join(folder, LEDGERS_FOLDER)) ?? spaceAt(folder))
+  }
+
+  /** Whether a write has failed for lack of space and the node has not resumed yet, or the next write is about to fail. */
+  get isFull(): boolean {
+    return this.lacksRoom || this.isLow
+  }
+
+  private get isLow(): boolean {
+    return (this.space?.freeBytes ?? MIN_FREE_BYTES) < MIN_FREE_BYTES
+  }
+
+  /** Resolves when there is room for a start, or `cancel` is called. */
+  async waitForRoom(): Promise<void> {
+    const { clock, logger } = this.environment
+    const { signal } = this.stopped
+    if (this.isLow) logger.error({ ...this.space }, 'the disk is full; the node starts when there is room')
+    while (this.isLow && !signal.aborted) await sleep(clock, DISK_CHECK_MS, signal, true)
+  }
+
+  /**
+   * Takes note of the error that halted a channel. If that is a lack of space, it calls `restart` once there is room, and again until that
+   * succeeds. It never rejects.
+   *
+   * @param restart gets a signal that aborts if the node must stay stopped
+   */
+  async resumeAfter(error: unknown, disk: Disk, restart: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    if (!isDiskFull(error)) return
+    this.lacksRoom = this.isRestartDue = true
+    if (this.isResuming) return
+    this.isResuming = true
+    const { clock, logger } = this.environment
+    const { signal } = this.stopped
+    logger.error({ ...this.space }, 'the disk is full; the node restarts by itself when there is room')
+    while (this.isRestartDue && !signal.aborted) {
+      // The room may be enough for the probe, but not for the block that failed.
+      if (clock.monotonic() - this.restartedAt > 2 * DISK_RESTART_MAX_BACKOFF_MS) this.restarts = 0
+      await sleep(clock, backoffDelay(this.restarts, DISK_CHECK_MS, DISK_RESTART_MAX_BACKOFF_MS), signal, true)
+      if (signal.aborted || this.isLow || !(await canWrite(disk)) || signal.aborted) continue
+      logger.warn({ ...this.space }, 'the disk has room again; restarting the node')
+      this.isRestartDue = false
+      await restart(signal).catch((err: unknown) => {
+        if (signal.aborted) return
+        logger.error({ err }, 'failed to restart the node; trying again')
+        this.isRestartDue = true
+        this.lacksRoom = isDiskFull(err)
+      })
+      this.restarts++
+      this.restartedAt = clock.monotonic()
+    }
+    if (!signal.aborted) this.lacksRoom = this.isResuming = false
+  }
+
+  /** Ends all waiting, because the node is being stopped on purpose. */
+  cancel(): void {
+    this.stopped.abort()
+    this.stopped = new AbortController()
+    this.lacksRoom = this.isResuming = false
+  }
+}
+
+/** Only a write reveals a quota, or the state of a disk that is not a folder of this machine. */
+async function canWrite(disk: Disk): Promise<boolean> {
+  try {
+    const file = await disk.open(SPACE_PROBE_FILE, { create: true })
+    try {
+      await file.append([new Uint8Array(MIN_FREE_BYTES)])
+      await file.datasync()
+    } finally {
+      await file.close()
+    }
+    return true
+  } catch (error) {
+    // The restart reports any other error.
+    return !isDiskFull(error)
+  } finally {
+    await disk.remove(SPACE_PROBE_FILE).catch(() => {})
+  }
+}
