@@ -39,6 +39,8 @@ export interface Trap {
   seen: number
   /** The operation that was hit, or undefined until then. */
   hit: string | undefined
+  /** Whether the node has started again since the hit. */
+  isRestarted?: boolean
 }
 
 /**
@@ -63,6 +65,7 @@ export class Machine {
   }
 
   boot(): Disk {
+    if (this.trap?.hit !== undefined) this.trap.isRestarted = true
     const { disk } = this
     let dead = false
     const off = (): DiskError => new DiskError('DISK_FAILED', 'the machine is off')

@@ -46,10 +46,9 @@ it('a list stays current for nodes that restart, prune, restore or join later, a
   expect(sellersPeers(buyer)).toEqual(['peer1.seller'])
   await buyer.stop()
   const backup = await captureNode(buyer.config, 'peer0.buyer', { withKeys: true })
-  const files = await Array.fromAsync(backup.files, async (file) => ({
-    ...file,
-    content: Readable.from(await Array.fromAsync(file.content)),
-  }))
+  const files = []
+  for await (const file of backup.files)
+    files.push({ ...file, content: Readable.from(await Readable.from(file.content).toArray()) })
   await rm(join(buyer.config.folder!, 'nodes', 'peer0.buyer'), { recursive: true })
   await restoreNode(buyer.config, backup.info, Readable.from(files))
   await buyer.start()

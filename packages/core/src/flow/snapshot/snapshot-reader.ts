@@ -3,7 +3,7 @@ import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { listsIn, type NodeLists, withEarlierLists } from '../../channel/config/listed-nodes.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { isChannelName } from '../../channel/config/names.ts'
-import { type HeddleError, messageOf } from '../../model/errors.ts'
+import { HeddleError, messageOf } from '../../model/errors.ts'
 import { Config, ConfigEnvelope } from '../../model/messages/configtx.ts'
 import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
 import { sha256Hex } from '../../model/sha256.ts'
@@ -76,12 +76,10 @@ export class SnapshotReader {
     const pairs = RECORD_KINDS.filter((kind) => isHash(hashes.get(`${kind}.data`)) && isHash(hashes.get(`${kind}.metadata`)))
     if (hashes.size !== 2 * pairs.length || !pairs.includes(PUBLIC_STATE)) throw invalid('list of files')
     hashes.set(SIGNABLE_METADATA, hash).set(ADDITIONAL_METADATA, additionalHash)
-    const lists = await readAll(source, NODE_LISTS, MAX_RECORD_BYTES).catch((error: SnapshotError): undefined => {
-      if (!isMissing(error.cause)) throw error
-    })
+    // Most snapshots have no such file, and a peer that cannot use it gets the lists from other nodes.
+    const lists = await readAll(source, NODE_LISTS, MAX_RECORD_BYTES).catch(() => undefined)
     const storedLists = lists && decoded(() => Config.decode(lists))
-    if (lists !== undefined && storedLists === undefined) throw invalid('encoding', NODE_LISTS)
-    if (lists !== undefined) hashes.set(NODE_LISTS, sha256Hex(lists))
+    if (storedLists !== undefined) hashes.set(NODE_LISTS, sha256Hex(lists!))
     return new SnapshotReader(source, { channel, block, blockHash, previousBlockHash, commitHash, hash }, hashes, storedLists)
   }
 
@@ -204,10 +202,6 @@ function isConfig({ namespace, key }: StateEntry): boolean {
   return namespace === CONFIG_NAMESPACE && key === CONFIG_KEY
 }
 
-function isMissing(error: unknown): boolean {
-  return ['ENOENT', 'DISK_NOT_FOUND'].includes((error as HeddleError | undefined)?.code ?? '')
-}
-
 async function* batches(data: RecordReader, count: number): AsyncIterable<Uint8Array[]> {
   for (let left = count; left > 0; ) {
     const records = await data.records(Math.min(left, BATCH_RECORDS))
@@ -220,7 +214,9 @@ async function* readFile(source: SnapshotSource, name: string): AsyncIterable<Ui
   try {
     yield* source.read(name)
   } catch (cause) {
-    const reason = isMissing(cause) ? `it has no file ${name}` : `${name} cannot be read: ${messageOf(cause)}`
+    const isMissing =
+      (cause as HeddleError).code === 'ENOENT' || (cause instanceof HeddleError && cause.code === 'DISK_NOT_FOUND')
+    const reason = isMissing ? `it has no file ${name}` : `${name} cannot be read: ${messageOf(cause)}`
     const message = `${source.place} is not a complete snapshot: ${reason}`
     throw new SnapshotError('SNAPSHOT_UNREADABLE', message, { folder: source.place, file: name }, { cause })
   }

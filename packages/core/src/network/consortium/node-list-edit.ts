@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import { readChannelConfig } from '../../admin/check-config-edit.ts'
 import type { ChannelConfig, ListedNode, ListingOrganization } from '../../channel/config/channel-config.ts'
-import { endpointsOf, mergeAddresses } from '../../channel/config/listed-nodes.ts'
+import { endpointsOf, hasList, mergeAddresses } from '../../channel/config/listed-nodes.ts'
 import { readConfigBlock } from '../../channel/config/load-config.ts'
 import { groupNameOf } from '../../channel/config/msp-ids.ts'
 import { setAnchorPeers, setEndpoints, setNodes } from '../../channel/update/edit-config.ts'
+import { groupAt } from '../../channel/update/edit-tree.ts'
 import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import type { Address } from '../../model/address.ts'
@@ -62,16 +63,32 @@ export async function nodeListEdit(
     }
     // The anchor peers of a shared channel are for Fabric's gossip, and any of its addresses may belong to Fabric's nodes.
     const isAdding = isShared && certificateOf !== undefined
-    const isUnlisted = (listing: ListingOrganization | undefined) => certificateOf === undefined || listing?.nodes.length === 0
+    const isUnlisted = ({ nodes: listed }: ListingOrganization): boolean => certificateOf === undefined || listed.length === 0
+    // A member that was admitted later without a list got its addresses from another tool.
+    const hadNoList = (section: string, value: 'AnchorPeers' | 'Endpoints', now: ListingOrganization, first?: object): boolean =>
+      certificateOf === undefined ||
+      (first !== undefined &&
+        !now.isListUnknown &&
+        !hasList(groupAt(config.channelGroup!, `/Channel/${section}/${now.name}`), value))
     if (peers !== undefined) {
       const services = list('peer', peers).flatMap(({ service }) => service ?? [])
-      const replaced = replaceOwn(peers.anchorPeers, firstPeers?.anchorPeers, anchorPeers, isUnlisted(firstPeers))
+      const replaced = replaceOwn(
+        peers.anchorPeers,
+        firstPeers?.anchorPeers,
+        anchorPeers,
+        hadNoList('Application', 'AnchorPeers', peers, firstPeers),
+      )
       if (isAdding) edited = setAnchorPeers(edited, peers.name, peers.anchorPeers.length > 0 ? peers.anchorPeers : services)
       else if (isUnlisted(peers)) edited = setAnchorPeers(edited, peers.name, replaced)
     }
     if (orderers !== undefined) {
       const own = list('orderer', orderers)
-      const replaced = replaceOwn(orderers.endpoints, firstOrderers?.endpoints, endpoints, isUnlisted(firstOrderers))
+      const replaced = replaceOwn(
+        orderers.endpoints,
+        firstOrderers?.endpoints,
+        endpoints,
+        hadNoList('Orderer', 'Endpoints', orderers, firstOrderers),
+      )
       if (isAdding) edited = setEndpoints(edited, orderers.name, [...new Set([...orderers.endpoints, ...endpointsOf(own)])])
       else if (isUnlisted(orderers)) edited = setEndpoints(edited, orderers.name, replaced)
     }

@@ -11,7 +11,7 @@ function openUnreadable(damage?: string) {
     height: 5,
     blocks: { damage, get: () => Promise.reject(failure) },
     state: { get: async () => ({ version: { blockNumber: 0 } }) },
-    config: async () => ({}),
+    config: async () => ({ organizations: { application: [], orderer: [] } }),
   }
   const args = [ledger, {}, { disk: { realPath: () => undefined } }, {}, { readJoinBlock: async () => joinBlock }]
   return committerOptions(...(args as unknown as Parameters<typeof committerOptions>))
