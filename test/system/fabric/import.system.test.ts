@@ -146,6 +146,13 @@ it('settings that are not taken over are reported', async () => {
   expect(warnings).toEqual([expect.stringContaining('chaincode.executetimeout is 300s')])
 })
 
+it('an admin listener that gains mutual TLS is reported', async () => {
+  peer = network.orderers[0]!
+  const warning = expect.stringContaining('now requires mutual TLS')
+  expect((await run({ dryRun: true })).warnings).toContainEqual(warning)
+  expect((await run({ dryRun: true, env: { ORDERER_ADMIN_TLS_ENABLED: 'true' } })).warnings).not.toContainEqual(warning)
+})
+
 it('a block that the source was writing when it was killed is left out', async () => {
   writeChain(blocks, Buffer.of(100, blocks.length, 32))
   expect(await run()).toMatchObject(whole())

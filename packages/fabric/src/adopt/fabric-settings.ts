@@ -23,6 +23,8 @@ export interface FabricSettings {
   readonly isHidden?: boolean
   readonly clusterListen?: string | undefined
   readonly admin?: string | undefined
+  /** Whether the admin listener has no TLS. */
+  readonly isAdminPlain?: boolean
   readonly operations: string | undefined
   readonly bootstrap?: readonly string[]
   readonly addressOverrides?: Readonly<Record<string, string>>
@@ -118,6 +120,7 @@ export async function readFabricSettings(
       listen: listener('General'),
       clusterListen: Number(text('General.Cluster.ListenPort')) > 0 ? listener('General.Cluster') : undefined,
       admin: text('Admin.ListenAddress') || undefined,
+      isAdminPlain: !flag('Admin.TLS.Enabled'),
     }
   }
   const overrides = (inFile('peer.deliveryclient.addressOverrides') ?? []) as readonly {

@@ -262,7 +262,7 @@ function withTlsAuthorities(own: Credentials, channels: readonly KnownChannel[])
 }
 
 function warningsOf(
-  { isHidden, usesCouchDb, data, dropped }: FabricSettings,
+  { isHidden, usesCouchDb, data, dropped, admin, isAdminPlain }: FabricSettings,
   channels: ImportReport['channels'],
   types: ReadonlySet<string>,
 ): string[] {
@@ -270,6 +270,9 @@ function warningsOf(
   const hasLegacy = existsSync(join(data, 'chaincodes')) && readdirSync(join(data, 'chaincodes')).length > 0
   return [
     ...dropped,
+    admin !== undefined &&
+      isAdminPlain === true &&
+      `the admin listener at ${admin} had no TLS, and now requires mutual TLS; give osnadmin --ca-file, and an administrator's --client-cert and --client-key`,
     (types.has('golang') || types.has('java')) &&
       "Go and Java packages run only with their toolchains and 'processChaincode: { options: { unconfined: true } }'",
     unknown.length > 0 && `packages of type ${unknown.join(', ')} need an external builder, and will not run`,
