@@ -36,6 +36,23 @@ const careless = defineChaincode({
     throw new Error('no')
   },
   swallow: (stub) => stub.invokeChaincode('careless', ['now'], '').then(String, () => 'ignored'),
+  day: (stub) => stub.getDateTimestamp().getDate(),
+  midnight: () => new Date(2030, 0, 1).toISOString(),
+  parsed: () => Date.parse('2030-01-01T00:00'),
+  text: (stub) => stub.putState('k', `${stub.getDateTimestamp()}`),
+  zoned: (stub) => stub.getDateTimestamp().toLocaleString('en-US'),
+  amount: () => (1234.5).toLocaleString(),
+  sorted: () => ['z', 'ä'].sort((a, b) => a.localeCompare(b)),
+  lower: () => 'I'.toLocaleLowerCase(),
+  collated: () => new Intl.Collator().compare('a', 'A'),
+  explicit: (stub) => [
+    stub.getDateTimestamp().toLocaleString('de-DE', { timeZone: 'Asia/Tokyo' }),
+    stub.getDateTimestamp().getUTCDate(),
+    new Date('2030-01-01'),
+    new Date(2030, 0, 1).getDate(),
+    new Intl.NumberFormat('en-US').format(1234.5),
+    'a'.localeCompare('b'),
+  ],
   isDate: () => new Date(0).constructor === Date,
   optional: (_stub, needed, other = 'default') => `${needed} ${other}`,
 })
@@ -76,6 +93,15 @@ describe('a test network with one endorser', () => {
     expect([...years]).toEqual([0])
     expect(log).toHaveBeenCalledOnce()
     expect([Date, Date.now, Math.random]).toEqual(globals)
+  })
+
+  it.each(['day', 'midnight', 'parsed', 'text', 'zoned', 'amount', 'sorted', 'lower', 'collated'])(
+    "refuses %s, which depends on the machine's time zone or locale",
+    (name) => expect(contract.submit(name)).rejects.toThrow(/debugging\.test\.ts:\d+:\d+; use the UTC methods/),
+  )
+
+  it('accepts a result that is the same in every time zone and locale', async () => {
+    expect(String(await contract.submit('explicit'))).toContain('1,234.5')
   })
 
   it('keeps the constructor of dates', async () => {

@@ -15,8 +15,8 @@ export interface Run {
 const MAX_NAMED_SOURCES = 3
 
 /**
- * Runs an invocation twice more, as endorsers with other clocks and random numbers would. They get the answers that the ledger gave to the
- * first run, so they change nothing.
+ * Runs an invocation twice more, as endorsers with other clocks, random numbers, time zones and locales would. They get the answers that the
+ * ledger gave to the first run, so they change nothing.
  *
  * @throws ChaincodeError CHAINCODE_NOT_DETERMINISTIC if one of them would sign another result
  */
@@ -33,11 +33,14 @@ export async function checkDeterminism(
     const difference = differenceOf(first, { calls: recorder.end(), response })
     if (difference === undefined) continue
     const { chaincode, args } = invocation
-    const sources = [...perturbation.sources].slice(0, MAX_NAMED_SOURCES)
+    const advise = (sources: ReadonlySet<string>, advice: string) =>
+      sources.size === 0 ? [] : [`It calls ${[...sources].slice(0, MAX_NAMED_SOURCES).join(', and ')}; ${advice}`]
     const cause =
-      sources.length > 0
-        ? `It calls ${sources.join(', and ')}; use the transaction's time or ID instead`
-        : 'Look for a variable that outlives the call, a value that is computed when the module loads, or random bytes'
+      [
+        ...advise(perturbation.sources, "use the transaction's time or ID instead"),
+        ...advise(perturbation.regionSources, "use the UTC methods, or name the time zone and locale, instead of the machine's"),
+      ].join('. ') ||
+      'Look for a variable that outlives the call, a value that is computed when the module loads, or random bytes'
     const message = `'${show(args[0])}' of chaincode ${chaincode} is not deterministic: ${difference}. ${cause}`
     throw new ChaincodeError('CHAINCODE_NOT_DETERMINISTIC', message, { chaincode })
   }

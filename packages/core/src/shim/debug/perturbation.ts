@@ -1,11 +1,19 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { captureSite, lineOf } from './call-site.ts'
+import { intercept, replace } from './intercept.ts'
+import { dateArguments, interceptRegion, type Region, type RegionOf } from './region.ts'
 
 /** Forty years and a little, so that every field of a date changes and any realistic deadline is crossed. */
 const CLOCK_SHIFT_MS = Date.UTC(2010, 4, 10, 12, 31, 31, 501)
 /** Later numbers are uniform again, so that a loop that draws until it likes the number ends. */
 const EXTREME_DRAWS = 16
 const EXTREME_RANGE = 1e-6
+/**
+ * The zones are more than a day apart, so at any time one of them has another date than the machine. The locales differ from each other and
+ * from English in their digits, separators, order of letters and rules for case.
+ */
+const EAST: Region = { timeZone: '+13:45', locale: 'tr-TR' }
+const WEST: Region = { timeZone: '-10:30', locale: 'sv-SE-u-kf-upper-nu-arab' }
 const MAX_NOTED_READS = 100
 const CONSOLE_METHODS = ['log', 'info', 'debug', 'warn', 'error'] as const
 
@@ -14,12 +22,14 @@ let running = 0
 let restorers: (() => void)[] = []
 
 /**
- * Runs code with a shifted clock, extreme random numbers and a silent console. The globals are replaced only while some such code runs, and
- * behave as usual for all other code.
+ * Runs code with a shifted clock, extreme random numbers, another time zone and locale, and a silent console. The globals are replaced only
+ * while some such code runs, and behave as usual for all other code.
  */
 export class Perturbation {
-  /** What the code read, and where. */
+  /** Where the code read the clock or a random number. */
   readonly sources = new Set<string>()
+  /** Where it used the default time zone or locale. */
+  readonly regionSources = new Set<string>()
   private readonly direction: 1 | -1
   private reads = 0
   private draws = 0
@@ -54,22 +64,29 @@ export class Perturbation {
     return (this.direction > 0 ? 1 - 2 * EXTREME_RANGE : 0) + uniform * EXTREME_RANGE
   }
 
-  private note(source: string): void {
+  region(source: string): Region {
+    this.note(source, this.regionSources)
+    return this.direction > 0 ? EAST : WEST
+  }
+
+  private note(source: string, sources = this.sources): void {
     const line = ++this.reads > MAX_NOTED_READS ? undefined : lineOf(captureSite())
-    if (line !== undefined) this.sources.add(`${source} at ${line}`)
+    if (line !== undefined) sources.add(`${source} at ${line}`)
   }
 }
 
 function install(): (() => void)[] {
   const { now } = Date
   const shifted = (source: string) => current.getStore()?.time(source, now())
+  const regionOf: RegionOf = (source) => current.getStore()?.region(source)
   return [
+    ...interceptRegion(regionOf),
     intercept(Date, 'now', { apply: (real) => shifted('Date.now()') ?? real() }),
     intercept(globalThis, 'Date', {
       apply: (Real) => new Real(shifted('Date()') ?? now()).toString(),
       construct(Real, args, newTarget) {
         const time = args.length === 0 ? shifted('new Date()') : undefined
-        return Reflect.construct(Real, time === undefined ? args : [time], newTarget)
+        return Reflect.construct(Real, time === undefined ? dateArguments(args, 'new Date()', regionOf) : [time], newTarget)
       },
     }),
     replace(Date.prototype, 'constructor', Date),
@@ -78,15 +95,4 @@ function install(): (() => void)[] {
       intercept(console, name, { apply: (real, self, args) => (current.getStore() ? undefined : real.apply(self, args)) }),
     ),
   ]
-}
-
-function intercept<T extends object, K extends keyof T>(owner: T, name: K, traps: ProxyHandler<T[K] & object>): () => void {
-  return replace(owner, name, new Proxy(owner[name] as T[K] & object, traps))
-}
-
-/** Returns the function that restores the member, unless a test has replaced it meanwhile, as with fake timers. */
-function replace(owner: object, name: PropertyKey, value: unknown): () => void {
-  const real: unknown = Reflect.get(owner, name)
-  Reflect.set(owner, name, value)
-  return () => void (Reflect.get(owner, name) === value && Reflect.set(owner, name, real))
 }
