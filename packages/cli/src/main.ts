@@ -2,12 +2,17 @@
 import module from 'node:module'
 import process from 'node:process'
 import { exitSoon, watchPipes } from './exit.ts'
-import { restartWithSmallerHeap } from './network/engine.ts'
+import { setUpProcess } from './network/engine.ts'
 import { installedNode, isSupportedVersion, reexecute } from './node-version.ts'
 import { terminal } from './output.ts'
 
 if (isSupportedVersion(process.versions.node)) {
-  if (process.argv[2] === 'node' && process.argv[3] === 'start') restartWithSmallerHeap()
+  const [command, subcommand] = process.argv.slice(2)
+  const startsNodes = command === 'node' && subcommand === 'start'
+  if (!setUpProcess(startsNodes) && (startsNodes || command === 'up' || command === 'dev'))
+    terminal.log(
+      "warning: chaincode modules see this machine's locale instead of en-US; change it, for example with LC_ALL=C.UTF-8",
+    )
   // The compile cache speeds up the next start. Chaincode threads find it through the environment variable.
   const { directory } = module.enableCompileCache()
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE ??= directory

@@ -6,13 +6,23 @@ const REPORT = 'data:text/javascript,console.log(JSON.stringify([process.pid,pro
 
 /** Returns the first option of each Node instance that a command runs in. All must have the process ID that was spawned. */
 async function starts(args: readonly string[], { execArgv = [], ...options }: NodeOptions = {}): Promise<string[]> {
-  const child = Child.node('heddle', MAIN, [...args, '--help'], { ...options, execArgv: [...execArgv, '--import', REPORT] })
+  const child = Child.node('heddle', MAIN, [...args, '--help'], {
+    ...options,
+    env: { LC_ALL: 'C.UTF-8', ...options.env },
+    execArgv: [...execArgv, '--import', REPORT],
+  })
   const output = await child.output()
   expect(output).toContain(`Usage: heddle ${args.join(' ')}`)
   const reports = output.match(/^\[\d+,.*\]$/gm)!.map((line) => JSON.parse(line) as [number, string])
   for (const [pid] of reports) expect(pid).toBe(child.pid)
   return reports.map(([, option]) => option)
 }
+
+it('another locale takes one restart, which also makes the young generation smaller', async () => {
+  const env = { LC_ALL: 'de_DE.UTF-8' }
+  expect(await starts(['status'], { env })).toEqual(['--import', '--import'])
+  expect(await starts(['node', 'start'], { env })).toEqual(['--import', '--max-semi-space-size=16'])
+})
 
 describe('the young generation', () => {
   it('is made smaller for `node start`, in the same process', async () => {

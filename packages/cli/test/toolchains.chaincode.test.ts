@@ -126,6 +126,7 @@ it('builds Java chaincode with Maven, and runs an installed jar as a separate us
   await folder.heddle('submit', 'built', 'put', 'a', 'one')
   expect(await folder.heddle('query', 'built', 'get', 'a')).toBe('one')
   await expect.poll(up.stderr).toContain('[built Org1MSP] storing a\n')
+  expect(await folder.heddle('query', 'built', 'region')).toBe('en_US Etc/UTC')
   const keystore = join(folder.path, 'data/organizations/peerOrganizations/org1/peers/peer0.org1/msp/keystore')
   const key = join(keystore, (await readdir(keystore))[0]!)
   expect(await folder.heddle('query', 'built', 'canRead', key)).toBe('true')

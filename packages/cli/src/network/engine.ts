@@ -21,6 +21,9 @@ const FLAGS = [
 /** Heaps are sized when their thread starts, so this affects only workers, which keep little alive. */
 const WORKER_SEMI_SPACE = '--max-semi-space-size=4'
 
+/** Node takes this locale as `en-US`. */
+const LOCALE = 'C.UTF-8'
+
 const isNode24OrLater = (): boolean => Number.parseInt(process.versions.node, 10) >= 24
 
 /** Returns whether the user has set a flag, on the command line or in NODE_OPTIONS. */
@@ -37,13 +40,22 @@ export function setUpEngine(): void {
 }
 
 /**
- * Replaces this process by one with a smaller young generation. The process ID and the standard streams stay the same. It
- * returns if that is unnecessary or impossible.
+ * Gives this process the time zone and locale of Fabric's chaincode containers, because chaincode may run in it or in its threads. Node
+ * reads the locale and the size of the young generation only at its start, so this may replace the process by a new one. The process ID
+ * and the standard streams stay the same.
+ *
+ * @param wantsSmallerHeap whether the young generation should shrink too
+ * @returns whether the locale is right. Windows takes it from the user's settings.
  */
-export function restartWithSmallerHeap(): void {
+export function setUpProcess(wantsSmallerHeap: boolean): boolean {
+  const { execPath, execArgv, argv, env } = process
+  const isLocaleRight = new Intl.Collator().resolvedOptions().locale === 'en-US'
+  const flags = wantsSmallerHeap && isNode24OrLater() && !isGiven(SEMI_SPACE) ? [SEMI_SPACE] : []
+  const needsRestart = flags.length > 0 || (!isLocaleRight && env.LC_ALL !== LOCALE)
+  env.TZ = 'UTC'
+  if (!isLocaleRight) env.LC_ALL = LOCALE
   // An IPC channel would not survive, and the permission model may forbid the call.
   const isPossible = process.platform !== 'win32' && process.send === undefined && process.permission === undefined
-  if (!isPossible || !isNode24OrLater() || isGiven(SEMI_SPACE)) return
-  const { execPath, execArgv, argv } = process
-  process.execve?.(execPath, [execPath, SEMI_SPACE, ...execArgv, ...argv.slice(1)], process.env)
+  if (needsRestart && isPossible) process.execve?.(execPath, [execPath, ...flags, ...execArgv, ...argv.slice(1)], env)
+  return isLocaleRight
 }

@@ -11,6 +11,9 @@ const FOR_BUILDS =
 /** The variables that point into the home folder of the peer's user. */
 const PERSONAL = /^(HOME|XDG_CACHE_HOME|NPM_CONFIG_(CACHE|USERCONFIG)|GO(PATH|CACHE|MODCACHE|ENV)|GRADLE_USER_HOME)$/i
 
+/** Fabric's containers run in UTC. Those for Go and Node.js set no locale, which Node.js takes as `en-US`, as it does this one. */
+const REGION = { TZ: 'UTC', LANG: 'C.UTF-8' }
+
 function inherited(isWanted: (name: string) => boolean): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => isWanted(name)))
 }
@@ -21,18 +24,18 @@ function inherited(isWanted: (name: string) => boolean): NodeJS.ProcessEnv {
  * @param home the home folder of a separate user
  */
 export function buildEnvironment({ development, env }: ProcessOptions, home: string | undefined): NodeJS.ProcessEnv {
-  if (development) return { ...process.env, ...env }
+  if (development) return { ...inherited((name) => !name.startsWith('LC_')), ...REGION, ...env }
   const own = inherited((name) => BASIC.test(name) || (FOR_BUILDS.test(name) && (home === undefined || !PERSONAL.test(name))))
   // The JVM ignores HOME.
   const separate = home === undefined ? {} : { HOME: home, JAVA_TOOL_OPTIONS: `-Duser.home="${home}"` }
-  return { ...own, LANG: 'C.UTF-8', ...separate, ...env }
+  return { ...own, ...REGION, ...separate, ...env }
 }
 
 /** Returns the environment that Fabric gives to a chaincode (core/container/dockercontroller), without TLS. */
 export function chaincodeEnvironment(id: string, mspId: string): NodeJS.ProcessEnv {
   return {
     ...inherited((name) => BASIC.test(name)),
-    LANG: 'C.UTF-8',
+    ...REGION,
     CORE_CHAINCODE_ID_NAME: id,
     CORE_PEER_LOCALMSPID: mspId,
     CORE_PEER_TLS_ENABLED: 'false',

@@ -7,6 +7,9 @@ import type { BuildContext, Builder } from '../builder.ts'
 /** The main class of the contract API, which Fabric uses for a chaincode that consists of several jars. */
 const CONTRACT_ROUTER = 'org.hyperledger.fabric.contract.ContractRouter'
 
+/** The javaenv image has the locale en_US.UTF-8. LANG cannot select it on a machine where it is not installed. */
+const REGION = ['-Duser.language=en', '-Duser.country=US', '-Dfile.encoding=UTF-8', '-Duser.timezone=Etc/UTC']
+
 /**
  * Builds Java chaincode as Fabric's javaenv image does: a Gradle or Maven project into one jar with its dependencies,
  * and a folder of jars not at all. The jars are copied, because the next build replaces them while this one is running.
@@ -32,7 +35,7 @@ export const javaBuilder: Builder = {
     const home = options.env.JAVA_HOME ?? process.env.JAVA_HOME
     const jars = await jarsIn(output, false)
     const main = jars.length === 1 ? ['-jar', jars[0]!] : ['-cp', jars.join(delimiter), CONTRACT_ROUTER]
-    return { command: home ? join(home, 'bin', 'java') : 'java', args: main, cwd: folder, transport: 'grpc' }
+    return { command: home ? join(home, 'bin', 'java') : 'java', args: [...REGION, ...main], cwd: folder, transport: 'grpc' }
   },
 }
 

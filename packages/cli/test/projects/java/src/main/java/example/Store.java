@@ -25,4 +25,9 @@ public final class Store implements ContractInterface {
     public boolean canRead(final Context context, final String path) {
         return new java.io.File(path).canRead();
     }
+
+    @Transaction(intent = Transaction.TYPE.EVALUATE)
+    public String region(final Context context) {
+        return java.util.Locale.getDefault() + " " + java.util.TimeZone.getDefault().getID();
+    }
 }
