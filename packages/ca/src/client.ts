@@ -5,6 +5,7 @@ import {
   type AuthorityClient,
   presentedCertificate,
   type RenewalRequest,
+  readSigningRequest,
   signerOfKey,
 } from '@heddle/core/plugin/certificate-authority'
 import { CaServiceError } from './errors.ts'
@@ -20,11 +21,11 @@ export class AuthorityOverHttps implements AuthorityClient {
   }
 
   async reenroll(renewal: RenewalRequest, signal?: AbortSignal): Promise<string> {
-    const { certificate, request, purpose, hosts } = renewal
+    const { certificate, request, purpose, hosts, replaces } = renewal
     const result = await this.post('/api/v1/reenroll', renewal, signal, {
       certificate_request: request,
       caname: this.address.name,
-      ...(purpose === 'tls' ? { profile: 'tls' } : {}),
+      ...(purpose === 'tls' ? { profile: 'tls', replaces } : {}),
       ...(hosts === undefined ? {} : { hosts }),
     })
     const encoded = (result as { Cert?: unknown } | undefined)?.Cert
@@ -35,7 +36,9 @@ export class AuthorityOverHttps implements AuthorityClient {
     } catch (cause) {
       throw new CaServiceError('CA_SERVICE_BAD_ANSWER', `${this.name} returned no certificate`, {}, { cause })
     }
-    if (issued.commonName !== presentedCertificate(certificate).commonName)
+    // The TLS certificate of a node from cryptogen has the name that it requests.
+    const names = [presentedCertificate(certificate), readSigningRequest(request)].map(({ commonName }) => commonName)
+    if (!names.includes(issued.commonName))
       throw new CaServiceError('CA_SERVICE_BAD_ANSWER', `${this.name} returned a certificate for '${issued.commonName}'`, {})
     return pem
   }

@@ -4,6 +4,7 @@ import {
   type AuthorityHost,
   type AuthorityServer,
   type IssuedCertificate,
+  isRenewalDue,
   presentedCertificate,
 } from '@heddle/core/plugin/certificate-authority'
 import type { Timer } from '@heddle/core/plugin/utilities'
@@ -159,7 +160,7 @@ async function restrictToOwner(disk: AuthorityHost['environment']['disk'], path:
   if (real !== undefined) await chmod(real, 0o600)
 }
 
-/** The listener's certificate. The TLS CA issues it at each start and again when a third of its lifetime remains. */
+/** The listener's certificate. The TLS CA issues it at each start and again whenever it is due. */
 class ListenerCertificate {
   private readonly host: AuthorityHost
   private readonly settings: Settings
@@ -181,8 +182,7 @@ class ListenerCertificate {
   startRenewal(rotate: (tls: ListenerTls) => void): void {
     const { clock, logger } = this.host.environment
     this.timer = clock.setTimer(CERTIFICATE_CHECK_INTERVAL_MS, () => {
-      const { notBefore, notAfter } = this.issued.certificate
-      if (clock.now() > notAfter - (notAfter - notBefore) / 3) {
+      if (isRenewalDue(this.issued.certificate, clock.now())) {
         try {
           this.issued = this.issue()
           rotate(this.issued.tls)

@@ -124,7 +124,7 @@ describe('a network with a CA service', () => {
     // The CA's machine still has the first certificate, because the node renewed by itself.
     await rm(authoritys, { recursive: true })
     await cp(join(folder, 'first'), authoritys, { recursive: true })
-    await (await createNetwork(options)).stop()
+    await prepareNetwork(resolveConfig(options, { from: 'code', base: import.meta.url }), { clock: after(250) })
     expect(await readMspFolder(folderOf, 'Org1MSP')).toEqual(renewed)
   })
 

@@ -182,11 +182,14 @@ describe('node certificates', () => {
     const { authority: keys } = authority.organization('Org1')
     const metrics = new MemoryMetrics()
     const wrong: ((request: string) => string)[] = [
-      // The bad certificates have the client role, another key, or no later expiry.
+      // The bad certificates have the client role, another key, no later expiry, a start in the future, or another subject.
       (request) => keys.renew({ enrollmentId: 'peer0.org1', role: 'client' }, { request }).certificate,
       () => keys.renew({ enrollmentId: 'peer0.org1', role: 'peer' }, { request: newKeyFor('peer0.org1').request }).certificate,
       (request) => keys.renew({ enrollmentId: 'peer0.org1', role: 'peer' }, { request, lifetime: DAY }).certificate,
       (request) => keys.renew({ enrollmentId: 'peer1.org1', role: 'peer' }, { request }).certificate,
+      (request) =>
+        keys.renew({ enrollmentId: 'peer0.org1', role: 'peer' }, { request, notBefore: clock.now() + DAY }).certificate,
+      (request) => keys.renew({ enrollmentId: 'peer0.org1', role: 'peer', affiliation: 'other' }, { request }).certificate,
     ]
     let asked = 0
     const certificateAuthority = definePlugin<'certificateAuthority'>({
@@ -201,7 +204,8 @@ describe('node certificates', () => {
     await start({ ...options, certificateAuthority, only: ['peer0.org1'], metrics })
     const before = await certificateOf('peer0.org1')
     await pass(250)
-    expect(asked).toBeGreaterThanOrEqual(wrong.length)
+    // After another subject, the node stops asking.
+    expect(asked).toBe(wrong.length)
     expect(await certificateOf('peer0.org1')).toBe(before)
     const labels = { node: 'peer0.org1', kind: 'member', outcome: 'renewed' }
     expect(metrics.value('heddle_certificate_renewals_total', labels)).toBeUndefined()

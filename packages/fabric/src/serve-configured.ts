@@ -29,8 +29,7 @@ export async function serveConfigured(
   for (const { name, mspId } of [...network.peers, ...network.orderers]) {
     const service = serviceOf(name)
     if (service === undefined) continue
-    if (certificates !== undefined)
-      listeners.set(name, await ServiceCertificate.open(network, certificates, service, mspId, options.now))
+    if (certificates !== undefined) listeners.set(name, await ServiceCertificate.open(network, certificates, service, mspId))
     else if (service.mutualTls)
       throw new ServiceError('SERVICE_BAD_CERTIFICATE', `${name}: mutual TLS needs a folder for keys; set storage.folder`, {
         node: name,
@@ -56,7 +55,7 @@ export async function serveConfigured(
       kind: 'tls',
       current: () => String(listener.tls.certificate),
       async reload() {
-        if (await listener.reload(serviceOf(node)!.address.host, (options.now ?? Date.now)())) services.rotate(node, listener.tls)
+        if (await listener.reload(serviceOf(node)!.address.host)) services.rotate(node, listener.tls)
       },
       async renew(signal) {
         await listener.renew(signal)
@@ -107,7 +106,6 @@ class ServiceCertificate {
     certificates: NetworkCertificates,
     service: Service,
     mspId: string,
-    now: () => number = Date.now,
   ): Promise<ServiceCertificate> {
     const { name } = service
     const { organizations, orderers } = network.config
@@ -123,21 +121,21 @@ class ServiceCertificate {
       ...(clientAuthorities === undefined ? {} : { clientAuthorities }),
     })
     const stored = await files.read()
+    if (stored !== undefined) found.use(stored.key, stored.certificate)
+    const fits = stored !== undefined && files.fits(stored.certificate, advertisedHosts(service), authority)
     // A certificate that is merely close to expiry is renewed once the node is running.
-    if (stored !== undefined && files.isValid(stored, advertisedHosts(service), authority, now(), 0))
-      found.use(stored.key, stored.certificate)
-    else
+    if (!fits || found.timingOf(stored.certificate) !== 'valid')
       await found.renew().catch((error: unknown) => {
+        if (stored === undefined || found.timingOf(stored.certificate) === 'expired') throw error
         // The certificate of a CA that is out of reach only has to be valid for the advertised host.
         const isOutOfReach = error instanceof NetworkError && error.code === 'NETWORK_NOT_HERE'
-        if (!isOutOfReach || stored === undefined || !files.isValid(stored, [service.address.host], undefined, now(), 0))
-          throw error
-        found.use(stored.key, stored.certificate)
+        // One that is not valid yet is kept, because the clock may be behind. The node reports it, and keeps trying to renew it.
+        if (!fits && !(isOutOfReach && files.fits(stored.certificate, [service.address.host], undefined))) throw error
       })
     if (stored !== undefined && found.tls.certificate !== stored.certificate)
       network.logger.warn(
         { node: name, folder },
-        "replaced a TLS certificate that was expired, lacked a host name or was not from the organization's TLS CA",
+        "replaced a TLS certificate that was not valid now, lacked a host name or was not from the organization's TLS CA",
       )
     return found
   }
@@ -150,11 +148,10 @@ class ServiceCertificate {
   async renew(signal?: AbortSignal): Promise<void> {
     const { node, hosts, files, trust } = this
     const { privateKey, request } = newKeyFor(node)
-    const certificate = await this.certificates.certifyTls(node, request, hosts, signal)
-    const issued = presentedCertificate(certificate)
-    const matches =
-      issued.belongsTo(privateKey) && files.isValid({ key: privateKey, certificate }, hosts, trust.authority, issued.notBefore, 1)
-    if (!matches) {
+    const old = this.current && String(this.current.certificate)
+    const replaces = old !== undefined && files.fits(old, [], trust.authority) ? old : undefined
+    const certificate = await this.certificates.certifyTls(node, request, hosts, signal, replaces)
+    if (!presentedCertificate(certificate).belongsTo(privateKey) || !files.fits(certificate, hosts, trust.authority)) {
       const message = `the CA issued ${node} a certificate that does not match its key, its host names or its root certificate`
       throw new ServiceError('SERVICE_BAD_CERTIFICATE', message, { node })
     }
@@ -163,20 +160,27 @@ class ServiceCertificate {
   }
 
   /** Returns whether the files have another certificate, which is then in use. */
-  async reload(host: string, now: number): Promise<boolean> {
+  async reload(host: string): Promise<boolean> {
     const { node, files, trust, current } = this
     const stored = await files.read()
     if (stored?.certificate === current!.certificate) return false
     // Clients that trust the organization's root would refuse a certificate from another CA.
-    const isFromRoot = files.isValid({ key: '', certificate: String(current!.certificate) }, [], trust.authority, 0, 0)
-    if (stored === undefined || !files.isValid(stored, [host], isFromRoot ? trust.authority : undefined, now, 0))
+    const isFromRoot = files.fits(String(current!.certificate), [], trust.authority)
+    const fits = stored !== undefined && files.fits(stored.certificate, [host], isFromRoot ? trust.authority : undefined)
+    if (!fits || this.timingOf(stored.certificate) !== 'valid')
       throw new ServiceError(
         'SERVICE_BAD_CERTIFICATE',
-        `server.crt of ${node} is expired, or is not for its key, its CA and ${host}`,
+        `server.crt of ${node} is not valid now, or is not for its key, its CA and ${host}`,
         { node },
       )
     this.use(stored.key, stored.certificate)
     return true
+  }
+
+  private timingOf(certificate: string): 'early' | 'valid' | 'expired' {
+    const { validFrom, validTo } = new X509Certificate(certificate)
+    const now = this.certificates.now()
+    return now < Date.parse(validFrom) ? 'early' : now > Date.parse(validTo) ? 'expired' : 'valid'
   }
 
   private use(key: string, certificate: string): void {

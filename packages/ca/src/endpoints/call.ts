@@ -114,9 +114,10 @@ export class Call {
    * Authenticates the caller by its token.
    *
    * @param tls also accepts a TLS certificate, which is safe only if the request is for another TLS certificate
+   * @param early also accepts a certificate that is not valid yet
    * @throws Failure 401
    */
-  byToken({ tls = false, expired = false } = {}): Caller {
+  byToken({ tls = false, early = false, expired = false } = {}): Caller & { readonly presented: PresentedCertificate } {
     const { request, context } = this
     const { authorization } = request
     if (authorization === '') throw noAuthorization()
@@ -124,14 +125,14 @@ export class Call {
     const presented = verifyToken(authorization, request, context.settings.legacyTokens)
     const entry = this.issued(presented, tls)
     const now = context.clock.now()
-    if (now < presented.notBefore || (now > presented.notAfter && !expired))
+    if ((now < presented.notBefore && !early) || (now > presented.notAfter && !expired))
       throw unauthenticated(Code.CERTIFICATE_EXPIRED, `the certificate of '${entry.id}' has expired or is not yet valid`)
     if (entry.revokedAt !== undefined)
       throw unauthenticated(Code.CERTIFICATE_REVOKED, `the certificate of '${entry.id}' is revoked`)
     const identity = context.registry.identities.get(entry.id)
     if (identity === undefined) throw unauthenticated(Code.GETTING_USER, `identity '${entry.id}' has been removed`)
     if (identity.revoked) throw unauthenticated(Code.REVOKED_ID, `'${entry.id}' is revoked`)
-    return { identity, certificate: entry }
+    return { identity, certificate: entry, presented }
   }
 
   /**
@@ -147,7 +148,8 @@ export class Call {
     if (authority === undefined || presented.isAuthority)
       throw unauthenticated(Code.UNTRUSTED_CERTIFICATE, 'the certificate in the token is from another CA')
     const entry = registry.certificate(authority.aki, normalizeHex(presented.serialNumber))
-    if (entry === undefined || entry.id !== presented.commonName)
+    // The common name says nothing more: that of a member from cryptogen differs from its enrollment ID.
+    if (entry === undefined)
       throw unauthenticated(Code.CERTIFICATE_NOT_FOUND, 'the certificate in the token is not in the registry')
     return entry
   }

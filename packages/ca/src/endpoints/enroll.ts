@@ -3,6 +3,8 @@ import {
   CaError,
   type CertificateContent,
   type CertificationRequest,
+  type PresentedCertificate,
+  presentedCertificate,
   readSigningRequest,
 } from '@heddle/core/plugin/certificate-authority'
 import type { Authority } from '../authorities.ts'
@@ -14,6 +16,7 @@ import type { Fields } from './body.ts'
 import type { CaContext, Call } from './call.ts'
 import { describe } from './info.ts'
 import type { Reply } from './reply.ts'
+import { subjectToKeep, unitsOf } from './subject.ts'
 
 /** POST enroll: issues a certificate to a caller that presents its secret. */
 export async function enroll(call: Call): Promise<Reply> {
@@ -28,11 +31,18 @@ export async function enroll(call: Call): Promise<Reply> {
   return enrollment.grant(current, [{ t: 'identity', v: { ...current, enrolments: current.enrolments + 1 } }])
 }
 
-/** POST reenroll: issues a certificate to a caller that presents a valid one. */
+/** POST reenroll: issues a certificate to a caller that presents a valid one, or one that was issued under a clock that was ahead. */
 export async function reenroll(call: Call): Promise<Reply> {
   const wantsTls = purposeOf(call) === 'tls'
-  const { identity, certificate } = call.byToken({ tls: wantsTls, expired: call.context.settings.reenrollExpired })
-  return new EnrollmentRequest(call).grant(identity, [], certificate)
+  const { authorities, clock } = call.context
+  // If the CA's own certificate is not valid yet either, it is this clock that is wrong.
+  const early = clock.now() >= presentedCertificate(authorities.members.certificate).notBefore
+  const { identity, certificate, presented } = call.byToken({
+    tls: wantsTls,
+    early,
+    expired: call.context.settings.reenrollExpired,
+  })
+  return new EnrollmentRequest(call).grant(identity, [], certificate, presented)
 }
 
 type Purpose = CertificateContent['purpose']
@@ -63,14 +73,20 @@ class EnrollmentRequest {
   }
 
   /**
-   * Issues the certificate and records it atomically with `changes`. `proof` is the certificate that authenticated the
-   * caller, if any.
+   * Issues the certificate and records it atomically with `changes`. `proof` is the entry of the certificate `presented`, which
+   * authenticated the caller, if any.
    */
-  async grant(identity: Identity, changes: readonly Change[], proof?: CertificateEntry): Promise<Reply> {
+  async grant(
+    identity: Identity,
+    changes: readonly Change[],
+    proof?: CertificateEntry,
+    presented?: PresentedCertificate,
+  ): Promise<Reply> {
     const { context, purpose, request } = this
     const { authorities, registry, settings } = context
     const subject = this.body.object('subject')
-    if (request.commonName !== identity.id || (subject !== undefined && subject.text('cn') !== identity.id))
+    const ownNames = [identity.id, presented?.commonName]
+    if (!ownNames.includes(request.commonName) || (subject !== undefined && !ownNames.includes(subject.text('cn'))))
       throw new Failure(403, Code.COMMON_NAME, 'The CSR subject common name must equal the enrollment ID')
     if ((request.wantsAuthority || purpose === 'authority') && !isTrue(identity, Hf.INTERMEDIATE_CA))
       throw forbidden(Code.MISSING_ATTRIBUTE, `'${identity.id}' does not have '${Hf.INTERMEDIATE_CA}'`)
@@ -79,9 +95,11 @@ class EnrollmentRequest {
     const attributes = purpose === 'authority' ? undefined : this.attributes(identity)
     const authority: Authority = purpose === 'tls' ? authorities.tls : authorities.members
     this.checkCount(identity, authority)
+    const requested = { ...this.names(subject), organizationalUnits: unitsOf(identity), commonName: identity.id }
+    const kept = presented && subjectToKeep(context, identity, purpose, presented, this.body.text('replaces', MAX_CSR_LENGTH))
     const { certificate, serialNumber, notAfter } = issue(authority, request, {
       purpose,
-      subject: { ...this.names(subject), organizationalUnits: unitsOf(identity), commonName: identity.id },
+      subject: kept ?? requested,
       hosts,
       ...(attributes === undefined ? {} : { attributes }),
       lifetime: settings.lifetimes[purpose],
@@ -122,7 +140,7 @@ class EnrollmentRequest {
    * Returns country, state, locality and organization from the body's subject, or else from the CSR. Organizational
    * units come only from the registry.
    */
-  private names(subject: Fields | undefined): CertificateContent['subject'] {
+  private names(subject: Fields | undefined) {
     const given = (subject?.list('names', 20) ?? []) as readonly unknown[]
     const first = (field: string): string | undefined => {
       for (const each of given) {
@@ -146,7 +164,6 @@ class EnrollmentRequest {
       state: part('ST', '2.5.4.8'),
       locality: part('L', '2.5.4.7'),
       organization: part('O', '2.5.4.10'),
-      commonName: '',
     }
   }
 
@@ -209,11 +226,6 @@ function checkLengths({ subjectParts }: CertificationRequest): void {
 function tooLong(type: string, text: string): Failure {
   const message = `CSR input validation failed: '${text.slice(0, 20)}...' (${type}) exceeds the maximum character limit of ${LIMITS[type]}`
   return new Failure(400, Code.CSR_INPUT, message)
-}
-
-/** The first unit identifies the role, and the affiliation segments follow. */
-function unitsOf({ type, affiliation }: Identity): string[] {
-  return [type, ...affiliation.split('.')].filter((unit) => unit !== '')
 }
 
 function readRequest(body: Fields): CertificationRequest {

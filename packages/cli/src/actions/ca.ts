@@ -110,10 +110,15 @@ export async function renew(name: string, options: AuthorityOptions, output: Out
   const { identity, caName } = options
   if (identity === undefined)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--identity is required: the MSP folder of ${name} to renew`)
-  const { privateKey, request } = newKeyFor(name)
-  const body = { certificate_request: request, ...(caName === undefined ? {} : { caname: caName }) }
-  const certificate = decoded((await callService(await serviceOf(options), 'POST', 'reenroll', 'token', body)).Cert)
+  const service = await serviceOf(options)
   const folder = resolve(identity)
+  const old = presentedCertificate((await readMspFolder(folder, 'MSP')).certificate!)
+  // The service refuses the name if the folder is that of another identity.
+  const { privateKey, request } = newKeyFor(old.commonName === name ? old.subject : name)
+  const body = { certificate_request: request, ...(caName === undefined ? {} : { caname: caName }) }
+  const certificate = decoded((await callService(service, 'POST', 'reenroll', 'token', body)).Cert)
+  if (!old.hasSameOwner(certificate))
+    output.log(`warning: the CA gave ${name} another subject or issuer, so contracts now see it as another owner`)
   await replaceMspIdentity(folder, { certificate, privateKey })
   printCertificate('renewed', name, certificate, folder, options, output)
 }

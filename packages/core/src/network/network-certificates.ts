@@ -20,9 +20,12 @@ export interface NetworkCertificates {
    * Obtains a TLS certificate (PEM) for a CSR (PEM) from the CA of the node's organization, either in the data folder
    * or through its service.
    *
-   * @throws NetworkError NETWORK_NOT_HERE, NETWORK_UNKNOWN_NAME; any error of the CA service
+   * @param replaces the node's current TLS certificate (PEM), whose subject is kept if the same CA issued it
+   * @throws NetworkError NETWORK_NOT_HERE, NETWORK_UNKNOWN_NAME, NETWORK_BAD_CERTIFICATE; any error of the CA service
    */
-  certifyTls(node: string, request: string, hosts: readonly string[], signal?: AbortSignal): Promise<string>
+  certifyTls(node: string, request: string, hosts: readonly string[], signal?: AbortSignal, replaces?: string): Promise<string>
+  /** Returns the time by which certificates are issued and judged, in milliseconds since 1970. */
+  now(): number
   /** Returns an organization's TLS root certificate (PEM), if this machine has it. */
   tlsRoot(organization: string): Promise<string | undefined>
   /**

@@ -3,7 +3,7 @@ import { tlsAuthoritiesOf } from '../channel/config/tls-authorities.ts'
 import { mayHaveRole } from '../channel/policy/roles.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
 import { type NewKey, newKeyFor, requestFor } from '../pki/ca/own-key.ts'
-import { presentedCertificate } from '../pki/ca/presented-certificate.ts'
+import { isRenewalDue, presentedCertificate } from '../pki/ca/presented-certificate.ts'
 import { type CertificateExpiry, CertificateRenewal, type RenewalDeps } from '../pki/certificate-renewal.ts'
 import { hasForeignCaKey } from '../pki/existing-material.ts'
 import { delegateTls, requestWith } from '../pki/external-key.ts'
@@ -30,6 +30,8 @@ export interface RenewableNode {
 }
 
 const NO_SIGNER = 'a Signer override holds its key; replace the certificate in its MSP folder and in that signer'
+const OTHER_OWNER =
+  'its CA now gives it another subject or issuer; enroll the node again if that is intended, or else correct the CA and restart the node'
 const NO_CA_SERVICE =
   'the CA of its organization is not on this machine and has no service; run `heddle node prepare` where it is, and copy the folder of the node here'
 
@@ -91,15 +93,27 @@ export class NodeRenewals implements NetworkCertificates {
     return organizations.store.hasAuthority(this.organizationOf(mspId)) || config.authorities.some((each) => each.mspId === mspId)
   }
 
-  async certifyTls(node: string, request: string, hosts: readonly string[], signal?: AbortSignal): Promise<string> {
+  async certifyTls(
+    node: string,
+    request: string,
+    hosts: readonly string[],
+    signal?: AbortSignal,
+    replaces?: string,
+  ): Promise<string> {
     const member = this.memberOf(node)
     const storedTls = await this.localTlsCa(this.organizationOf(member.mspId))
     if (storedTls !== undefined) {
-      const { certificate } = storedTls.authority.issueTls(node, hosts, { request })
+      const { certificate } = storedTls.authority.issueTls(node, hosts, { request, replaces })
       await storedTls.save()
       return certificate
     }
-    return this.reenroll(member, { request, purpose: 'tls', hosts }, signal)
+    const certificate = await this.reenroll(member, { request, purpose: 'tls', hosts, replaces }, signal)
+    this.checkValidNow(member, certificate)
+    return certificate
+  }
+
+  now(): number {
+    return this.deps.environment.clock.now()
   }
 
   async tlsRoot(organization: string): Promise<string | undefined> {
@@ -167,7 +181,15 @@ export class NodeRenewals implements NetworkCertificates {
         ? await this.reenroll(member, { request, purpose: 'member' }, signal)
         : await this.issueHere(member, request)
     const next: Member = { ...member, certificate, privateKey, identity: serializeIdentity(mspId, certificate) }
-    this.check(member, next, presentedCertificate(member.certificate).notAfter)
+    this.check(member, next)
+    const [before, issued] = [presentedCertificate(member.certificate), presentedCertificate(certificate)]
+    if (!issued.hasSameOwner(member.certificate)) {
+      // Asking again would only use up the certificates that a CA service allows one identity.
+      this.pinned.set(member.certificate, OTHER_OWNER)
+      throw rejected(member, OTHER_OWNER)
+    }
+    if (issued.notAfter <= before.notAfter && before.notBefore <= this.now())
+      throw rejected(member, 'it does not last longer than the old one')
     // The certificate is persisted before it is used, so that a crash leaves the node with either the old or the new one.
     await this.install(node, next, () => this.deps.organizations.store.persist(next))
   }
@@ -176,12 +198,10 @@ export class NodeRenewals implements NetworkCertificates {
     const { member } = node
     const next = { ...member, ...(await this.deps.organizations.store.reread!(member)) }
     if (next.certificate === member.certificate) return
-    const { publicKey, notBefore, notAfter } = presentedCertificate(next.certificate)
-    const now = this.deps.environment.clock.now()
-    if (now < notBefore || now > notAfter) throw rejected(member, 'it is not valid now')
+    const { publicKey } = presentedCertificate(next.certificate)
     if (member.role === 'orderer' && publicKey !== presentedCertificate(member.certificate).publicKey)
       throw rejected(member, 'an orderer takes a new key only when it starts')
-    this.check(member, next, 0)
+    this.check(member, next)
     await this.install(node, next)
   }
 
@@ -202,7 +222,8 @@ export class NodeRenewals implements NetworkCertificates {
   }
 
   /** @throws NetworkError NETWORK_BAD_CERTIFICATE if the current certificate is revoked */
-  private async issueHere({ name, mspId, role, certificate }: Member, request: string): Promise<string> {
+  private async issueHere(member: Member, request: string): Promise<string> {
+    const { name, mspId, certificate } = member
     const { store } = this.deps.organizations
     const checked = (issuer: OrganizationIdentities): OrganizationIdentities => {
       if (!issuer.isRevoked(certificate)) return issuer
@@ -210,20 +231,19 @@ export class NodeRenewals implements NetworkCertificates {
       throw new NetworkError('NETWORK_BAD_CERTIFICATE', message, { node: name })
     }
     const organization = this.organizationOf(mspId)
-    const issued = await store.withAuthority(organization, (issuer) =>
-      checked(issuer).authority.renew({ enrollmentId: name, role }, { request }),
-    )
+    const issued = await store.withAuthority(organization, (issuer) => checked(issuer).reissue(member, { request }))
     // A revocation that was saved before the new certificate does not cover it.
     await store.withAuthority(organization, checked)
     return issued.certificate
   }
 
   private async nextKey(member: Member): Promise<NewKey> {
-    const { name, role, privateKey, isKeyExternal } = member
+    const { role, privateKey, isKeyExternal } = member
+    const { subject } = presentedCertificate(member.certificate)
     if (isKeyExternal === true) return { privateKey, request: await requestWith(member, this.deps.organizations.signer(member)) }
     // An orderer keeps its key, because a channel configuration may identify it by that key, even one of a channel that
     // it has not joined yet.
-    return role === 'orderer' ? { privateKey, request: requestFor(name, privateKey) } : newKeyFor(name)
+    return role === 'orderer' ? { privateKey, request: requestFor(subject, privateKey) } : newKeyFor(subject)
   }
 
   /**
@@ -231,14 +251,14 @@ export class NodeRenewals implements NetworkCertificates {
    *
    * @throws NetworkError NETWORK_BAD_CERTIFICATE
    */
-  private check(old: Member, next: Member, oldEnd: number): void {
+  private check(old: Member, next: Member): void {
+    this.checkValidNow(old, next.certificate)
     const before = presentedCertificate(old.certificate)
     const issued = presentedCertificate(next.certificate)
     const refuse = (why: string, cause?: unknown) => rejected(old, why, cause)
     const isOwnKey = old.isKeyExternal === true ? issued.publicKey === before.publicKey : issued.belongsTo(next.privateKey)
     if (!isOwnKey) throw refuse('it is for another key')
     if (issued.commonName !== before.commonName) throw refuse(`it was issued to '${issued.commonName}'`)
-    if (issued.notAfter <= oldEnd) throw refuse('it does not last longer than the old one')
     const { provider } = this.deps.organizations
     const identities = this.deps.organizations.get(this.organizationOf(next.mspId))
     try {
@@ -250,9 +270,14 @@ export class NodeRenewals implements NetworkCertificates {
     throw refuse(`it does not have the ${next.role} role`)
   }
 
+  private checkValidNow(member: Member, certificate: string): void {
+    if (isRenewalDue(presentedCertificate(certificate), this.now(), 0))
+      throw rejected(member, "it is not valid now; compare this machine's clock with that of the CA")
+  }
+
   private async reenroll(
     member: Member,
-    request: Pick<RenewalRequest, 'request' | 'purpose' | 'hosts'>,
+    request: Pick<RenewalRequest, 'request' | 'purpose' | 'hosts' | 'replaces'>,
     signal?: AbortSignal,
   ): Promise<string> {
     const { mspId, certificate, privateKey, isKeyExternal } = member

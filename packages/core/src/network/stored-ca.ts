@@ -13,7 +13,7 @@ import type { Enrollment, EnrollmentRole } from '../pki/ca/certification.ts'
 import { CaError } from '../pki/ca/errors.ts'
 import { writeMspFolder } from '../pki/ca/msp-folder.ts'
 import { listFolder } from '../pki/existing-material.ts'
-import type { Member, MemberOptions, OrganizationIdentities } from '../pki/identities.ts'
+import { differenceOf, type Member, type MemberOptions, type OrganizationIdentities } from '../pki/identities.ts'
 import { openIdentities } from '../pki/local-identity-store.ts'
 import { OrganizationFolder, readJson } from '../pki/organization-folder.ts'
 import { organizationPath } from '../pki/organization-path.ts'
@@ -186,7 +186,10 @@ function storedCa(
         ...(attributes === undefined ? {} : { attributes }),
         ...(affiliation === undefined ? {} : { affiliation }),
       }
-      const issued = identities.authority.issue(registration, { request })
+      const known = identities.find(name)
+      // A member that brings a key of its own remains the same owner, unless its role or affiliation changes.
+      const isRenewal = known !== undefined && differenceOf(known, { role, affiliation: affiliation ?? '' }) === undefined
+      const issued = identities.authority.issue(registration, { request, replaces: isRenewal ? known.certificate : undefined })
       await save()
       return issued
     },

@@ -108,7 +108,7 @@ export async function importAuthorities(path: string, organization: string, adop
   if (ca === undefined || tlsCa === undefined) return
   const certificates = adopted.members.map(({ name, certificate }) => ({ name, ...presentedCertificate(certificate) }))
   const issued = Object.fromEntries(certificates.map(({ name, serialNumber }) => [serialNumber, name]))
-  // A renewed certificate keeps its common name, by which other nodes know the member.
+  // A member that is enrolled again keeps its common name, by which other nodes know it.
   const subjects = { commonNames: Object.fromEntries(certificates.map(({ name, commonName }) => [name, commonName])) }
   const folders = memberFolders(path, organization)
   const members = adopted.members.map(({ name, role }) => ({

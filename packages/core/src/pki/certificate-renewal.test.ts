@@ -115,6 +115,27 @@ describe('CertificateRenewal', () => {
     expect(renewedAt).toEqual([])
   })
 
+  it('renews within seconds after a clock that was ahead has been corrected', async () => {
+    const { clock, renewal, renewedAt, pass } = setup()
+    clock.setTime(FIXTURE_NOW + 250 * DAY)
+    renewal.start()
+    await renewal.settled
+    clock.setTime(FIXTURE_NOW)
+    await pass(60_000, 10_000)
+    expect(renewedAt).toEqual([250, expect.closeTo(0)])
+    await renewal.stop()
+  })
+
+  it('does not keep asking a CA whose new certificates are due by this clock', async () => {
+    const { clock, renewal, warnings, pass, value } = setup({ renew: async () => {} })
+    clock.setTime(FIXTURE_NOW + 250 * DAY)
+    renewal.start()
+    await pass(20 * DAY)
+    expect(value('renewed')).toBe(1)
+    expect(warnings).toEqual([expect.stringContaining('already due')])
+    await renewal.stop()
+  })
+
   it('renews promptly after the wall clock jumps', async () => {
     const { clock, renewal, renewedAt, pass } = setup()
     renewal.start()

@@ -5,14 +5,17 @@ import type { Clock, Timer } from '../ports/clock.ts'
 import type { Logger } from '../ports/logger.ts'
 import type { Metrics } from '../ports/metrics.ts'
 import type { Random } from '../ports/random.ts'
-import { presentedCertificate } from './ca/presented-certificate.ts'
+import { isRenewalDue, presentedCertificate } from './ca/presented-certificate.ts'
 
-/** The longest time between two checks. The wall clock may jump, and timers cannot span months. */
-const CHECK_INTERVAL_MS = 3600 * 1000
-/** How often the files are read again. A watcher would miss changes on network disks, and the links that Kubernetes swaps. */
-const RELOAD_INTERVAL_MS = 10_000
-/** The backoff doubles after each failure, up to the check interval. */
+/**
+ * How often the files and the wall clock are read again. A watcher would miss changes on network disks, and the links that Kubernetes
+ * swaps. A timer for the due time would miss that a wrong clock has been corrected.
+ */
+const CHECK_INTERVAL_MS = 10_000
+/** The backoff doubles after each failure. */
 const INITIAL_BACKOFF_MS = 30_000
+const MAX_BACKOFF_MS = 3600 * 1000
+const DAY_MS = 24 * 3600 * 1000
 /** A renewal starts early by up to this fraction of the renewal window, so that nodes created together do not renew together. */
 const JITTER = 0.1
 
@@ -37,13 +40,14 @@ export interface RenewalDeps {
   readonly pinned?: () => string | undefined
 }
 
-/** When a node's certificate expires. */
+/** When a node's certificate is valid. */
 export interface CertificateExpiry extends Pick<RenewalDeps, 'node' | 'kind'> {
   /** In milliseconds since 1970. */
+  readonly notBefore: number
   readonly notAfter: number
 }
 
-/** Renews a certificate when a given fraction of its lifetime remains. Failures are logged and retried. */
+/** Renews a certificate that is not valid now, or of whose lifetime only a given fraction remains. Failures are logged and retried. */
 export class CertificateRenewal {
   private readonly deps: RenewalDeps
   private readonly stopping = new AbortController()
@@ -54,10 +58,11 @@ export class CertificateRenewal {
   /** A reload during a renewal would bring the old certificate back. */
   private readonly mutex = new Mutex()
   private failures = 0
+  /** The monotonic time before which there is no further attempt. */
+  private retryAt = Number.NEGATIVE_INFINITY
   /** Chosen again for each certificate. */
   private jitter: number
-  private warnedAt = Number.NEGATIVE_INFINITY
-  private parsed: { readonly pem: string; readonly notAfter: number } | undefined
+  private parsed: { readonly pem: string; readonly expiry: CertificateExpiry } | undefined
 
   constructor(deps: RenewalDeps) {
     this.deps = deps
@@ -65,7 +70,7 @@ export class CertificateRenewal {
   }
 
   start(): void {
-    this.check()
+    this.running = this.check()
     this.scheduleReload()
   }
 
@@ -86,61 +91,72 @@ export class CertificateRenewal {
   get expiry(): CertificateExpiry {
     const { node, kind, current } = this.deps
     const pem = current()
-    if (this.parsed?.pem !== pem) this.parsed = { pem, notAfter: presentedCertificate(pem).notAfter }
-    return { node, kind, notAfter: this.parsed.notAfter }
-  }
-
-  private check(): void {
-    if (this.stopping.signal.aborted) return
-    const { clock, share, current } = this.deps
-    const { notBefore, notAfter } = presentedCertificate(current())
-    this.recordExpiry(notAfter)
-    const windowMs = (notAfter - notBefore) * share
-    const due = notAfter - windowMs * (1 + JITTER * this.jitter)
-    const now = clock.now()
-    if (now < due) this.schedule(due - now)
-    else if (!this.isPinned(notAfter, now)) this.running = this.mutex.run(() => this.renew(notAfter, windowMs))
-  }
-
-  private isPinned(notAfter: number, now: number): boolean {
-    const { pinned, logger, node } = this.deps
-    const reason = pinned?.()
-    if (reason === undefined) return false
-    // Warns only once a day, because an operator has to act.
-    if (now - this.warnedAt >= 24 * CHECK_INTERVAL_MS) {
-      this.warnedAt = now
-      logger.warn({ node, notAfter: new Date(notAfter).toISOString(), reason }, 'certificate must be renewed manually')
+    if (this.parsed?.pem !== pem) {
+      const { notBefore, notAfter } = presentedCertificate(pem)
+      this.parsed = { pem, expiry: { node, kind, notBefore, notAfter } }
     }
-    this.schedule(CHECK_INTERVAL_MS)
-    return true
+    return this.parsed.expiry
   }
 
-  private async renew(notAfter: number, windowMs: number): Promise<void> {
-    const { clock, random, logger, node, kind, renew, current } = this.deps
+  private get isDue(): boolean {
+    const { clock, share } = this.deps
+    // With a share near 1, the full jitter would make every new certificate due.
+    return isRenewalDue(this.expiry, clock.now(), share + JITTER * this.jitter * Math.min(share, 1 - share))
+  }
+
+  private get logFields(): object {
+    const { notBefore, notAfter, ...names } = this.expiry
+    return { ...names, notBefore: new Date(notBefore).toISOString(), notAfter: new Date(notAfter).toISOString() }
+  }
+
+  private async check(): Promise<void> {
+    const { clock } = this.deps
+    if (this.isDue && clock.monotonic() >= this.retryAt) await this.mutex.run(() => this.renew())
+    this.recordExpiry(this.expiry.notAfter)
+    if (this.stopping.signal.aborted) return
+    this.timer = clock.setTimer(CHECK_INTERVAL_MS, () => {
+      // Deferred, so that a manual clock that jumps by a year causes one check instead of millions.
+      this.running = Promise.resolve().then(() => this.check())
+    })
+  }
+
+  private async renew(): Promise<void> {
+    const { clock, random, logger, share, renew, pinned } = this.deps
+    // A reload may have come first.
+    if (this.stopping.signal.aborted || !this.isDue) return
+    const reason = pinned?.()
+    if (reason !== undefined) {
+      // Warns only once a day, because an operator has to act.
+      this.retryAt = clock.monotonic() + DAY_MS
+      return logger.warn({ ...this.logFields, reason }, 'certificate must be renewed manually')
+    }
     try {
       await renew(this.stopping.signal)
       this.failures = 0
       this.jitter = random.float()
       this.count('renewed')
-      const until = new Date(presentedCertificate(current()).notAfter).toISOString()
-      logger.info({ node, kind, notAfter: until }, 'a certificate was renewed')
-      this.schedule(0)
+      logger.info(this.logFields, 'a certificate was renewed')
+      if (!this.isDue) return
+      // Asking again at once would use up the certificates that a CA service allows one identity.
+      this.retryAt = clock.monotonic() + (this.expiry.notAfter - clock.now()) / 2
+      logger.warn(
+        this.logFields,
+        "the new certificate is already due for renewal; compare this machine's clock with that of the CA",
+      )
     } catch (err) {
       if (this.stopping.signal.aborted) return
-      const backoff = backoffDelay(this.failures, INITIAL_BACKOFF_MS, CHECK_INTERVAL_MS)
-      this.failures++
+      this.retryAt = clock.monotonic() + withJitter(backoffDelay(this.failures++, INITIAL_BACKOFF_MS, MAX_BACKOFF_MS), random)
       this.count('failed')
-      const left = notAfter - clock.now()
-      const level = left < windowMs / 4 ? 'error' : 'warn'
-      const fields = { err, node, kind, failures: this.failures, daysLeft: Math.floor(left / (24 * CHECK_INTERVAL_MS)) }
-      logger[level](fields, 'failed to renew certificate')
-      this.schedule(withJitter(backoff, random))
+      const { expiry, failures } = this
+      const level = isRenewalDue(expiry, clock.now(), share / 4) ? 'error' : 'warn'
+      const daysLeft = Math.floor((expiry.notAfter - clock.now()) / DAY_MS)
+      logger[level]({ err, ...this.logFields, failures, daysLeft }, 'failed to renew certificate')
     }
   }
 
   private scheduleReload(): void {
     if (this.stopping.signal.aborted || this.deps.reload === undefined) return
-    this.reloadTimer = this.deps.clock.setTimer(RELOAD_INTERVAL_MS, () => void this.mutex.run(() => this.reload()))
+    this.reloadTimer = this.deps.clock.setTimer(CHECK_INTERVAL_MS, () => void this.mutex.run(() => this.reload()))
   }
 
   private async reload(): Promise<void> {
@@ -151,16 +167,10 @@ export class CertificateRenewal {
       logger.warn({ node, kind, reason }, 'the stored certificate cannot be used; keeping the current one')
     this.reloadProblem = reason
     if (current() !== before) {
-      logger.info({ node, kind, notAfter: new Date(this.expiry.notAfter).toISOString() }, 'a replaced certificate was loaded')
-      this.schedule(0)
+      logger.info(this.logFields, 'a replaced certificate was loaded')
+      this.retryAt = Number.NEGATIVE_INFINITY
     }
     this.scheduleReload()
-  }
-
-  private schedule(delay: number): void {
-    if (this.stopping.signal.aborted) return
-    this.timer?.cancel()
-    this.timer = this.deps.clock.setTimer(Math.min(delay, CHECK_INTERVAL_MS), () => this.check())
   }
 
   private recordExpiry(notAfter: number): void {

@@ -21,7 +21,7 @@ const TEMPORARY_LIFETIME_MS = 2 * 3_600_000
 
 /**
  * Returns a user's TLS client certificate. If the data folder has the key of the organization's TLS CA, a certificate that is missing or
- * in the last third of its lifetime is issued again. Only the administrator's is then stored, because an orderer's admin listener may
+ * due for renewal is issued again. Only the administrator's is then stored, because an orderer's admin listener may
  * accept every certificate of that CA.
  *
  * @returns undefined if the folder has neither a certificate nor the key of the CA
@@ -44,12 +44,14 @@ export async function openClientTls(
     const parsed = await readCertificate(join(path, 'client.crt'))
     // A certificate from another CA was installed by the operator and is left alone.
     if (parsed?.isIssuedBy(authority.certificate) !== true) return stored
-    const { notBefore, notAfter } = parsed
-    if (parsed.belongsTo(stored.key) && notAfter - environment.clock.now() > (notAfter - notBefore) / 3) return stored
+    if (parsed.belongsTo(stored.key) && !authority.shouldRenew(stored.certificate)) return stored
   }
   const isAdministrator = name === `Admin@${organization.toLowerCase()}`
   // The CA is not saved: a running process may own it, and TLS certificates are not revoked.
-  const issued = authority.issueTls(name, [], isAdministrator ? {} : { lifetime: TEMPORARY_LIFETIME_MS })
+  const issued = authority.issueTls(name, [], {
+    replaces: stored?.certificate,
+    ...(isAdministrator ? {} : { lifetime: TEMPORARY_LIFETIME_MS }),
+  })
   if (isAdministrator) {
     await writeFileAtomic(join(path, 'ca.crt'), authority.certificate)
     await writeFileAtomic(join(path, 'client.key'), issued.privateKey!, 0o600)

@@ -63,10 +63,10 @@ export async function delegateTls({ name, certificate }: Member, signer: Signer,
   return { certificates: encodePem('CERTIFICATE', delegated), privateKey: encodePem('PRIVATE KEY', crypto.exportPrivateKey(key)) }
 }
 
-/** Creates a CSR (PEM) for the key of a member's certificate. */
-export async function requestWith({ name, certificate }: Member, signer: Signer): Promise<string> {
-  const publicKey = Buffer.from(presentedCertificate(certificate).publicKey, 'hex')
-  const encode = (sign: encoding.SignTbs) => encoding.encodeSigningRequest({ commonName: name }, publicKey, sign)
+/** Creates a CSR (PEM) for the subject and key of a member's certificate. */
+export async function requestWith({ certificate }: Member, signer: Signer): Promise<string> {
+  const { subject, publicKey } = presentedCertificate(certificate)
+  const encode = (sign: encoding.SignTbs) => encoding.encodeSigningRequest(subject, Buffer.from(publicKey, 'hex'), sign)
   // The encoder is synchronous, so a first pass finds the bytes to sign.
   let signed: Uint8Array = new Uint8Array(0)
   encode((tbs) => (signed = tbs))

@@ -12,7 +12,7 @@ import type { ExternalKeys } from '../ports/identity.ts'
 import { NetworkError } from '../ports/network-errors.ts'
 import type { Random } from '../ports/random.ts'
 import { CertificateAuthority } from './ca/certificate-authority.ts'
-import type { AuthorityOptions, EnrollmentRole } from './ca/certification.ts'
+import type { AuthorityOptions, Enrollment, EnrollmentOptions, EnrollmentRole } from './ca/certification.ts'
 import { type MspDefinition, mspConfig } from './ca/msp-definition.ts'
 import { presentedCertificate } from './ca/presented-certificate.ts'
 import { NamedRandomStreams } from './named-random-streams.ts'
@@ -83,7 +83,7 @@ function isStringRecord(value: unknown): boolean {
 }
 
 /** Returns the affiliation and the custom attributes in a member's certificate. */
-function certificateFields({ certificate }: Member): { affiliation: string; attributes: Readonly<Record<string, string>> } {
+function certificateFields(certificate: string): { affiliation: string; attributes: Readonly<Record<string, string>> } {
   const written = fabricAttributes(parseCertificate(pemBlock(certificate).bytes))
   const { 'hf.Affiliation': affiliation = '', 'hf.EnrollmentID': _id, 'hf.Type': _type, ...attributes } = written
   return { affiliation, attributes }
@@ -93,10 +93,10 @@ function certificateFields({ certificate }: Member): { affiliation: string; attr
  * Describes how a member differs from the given options, or returns undefined if it does not. Omitted options match
  * anything.
  */
-function differenceOf(member: Member, { role, attributes, affiliation }: MemberOptions): string | undefined {
+export function differenceOf(member: Member, { role, attributes, affiliation }: MemberOptions): string | undefined {
   if (role !== undefined && role !== member.role) return `as ${member.role}, not as ${role}`
   if (attributes === undefined && affiliation === undefined) return undefined
-  const written = certificateFields(member)
+  const written = certificateFields(member.certificate)
   if (affiliation !== undefined && affiliation !== written.affiliation)
     return `with the affiliation '${written.affiliation}', not '${affiliation}'`
   const wanted = Object.entries(attributes ?? written.attributes)
@@ -291,29 +291,34 @@ export class OrganizationIdentities {
   }
 
   /**
-   * Issues a new key and certificate with the same content. The old certificate stays valid until it expires or is
-   * revoked. An external key is kept.
+   * Gives a member a new key and certificate. The old certificate stays valid until it expires or is revoked. An external key is kept.
    *
-   * @throws NetworkError NETWORK_NOT_HERE
+   * @throws as {@link OrganizationIdentities.reissue}
    */
   renew(member: Member): Member {
-    const { name, role } = member
-    const { affiliation, attributes } = certificateFields(member)
-    const registration = { enrollmentId: name, role, affiliation, attributes }
-    const options = member.isKeyExternal === true ? sameKey(member.certificate) : {}
-    const { certificate, privateKey = '' } = this.random.during(name, () => this.authority.renew(registration, options))
+    const { certificate, privateKey = '' } = this.reissue(
+      member,
+      member.isKeyExternal === true ? sameKey(member.certificate) : {},
+    )
     return this.add({ ...member, certificate, privateKey, identity: serializeIdentity(this.mspId, certificate) })
   }
 
   /**
-   * Returns whether a certificate (PEM) is due for renewal: less than the given fraction of its lifetime remains, it is
-   * not revoked, and the CA can issue one that lasts longer.
+   * Issues a certificate with the subject, issuer and attributes of a member's, for the given key or else for a new one.
+   *
+   * @throws NetworkError NETWORK_NOT_HERE; CaError CA_EXPIRED, CA_UNKNOWN_CERTIFICATE
    */
-  needsRenewal(certificate: string, now: number, share: number): boolean {
-    const { notBefore, notAfter } = presentedCertificate(certificate)
-    const end = presentedCertificate(this.authority.certificate).notAfter
-    const isNearEnd = now > notAfter - (notAfter - notBefore) * share
-    return isNearEnd && notAfter < end && now < end && !this.isRevoked(certificate)
+  reissue(
+    { name, role, certificate }: Pick<Member, 'name' | 'role' | 'certificate'>,
+    key: Pick<EnrollmentOptions, 'request' | 'publicKey'>,
+  ): Enrollment {
+    const registration = { enrollmentId: name, role, ...certificateFields(certificate) }
+    return this.random.during(name, () => this.authority.renew(registration, { ...key, replaces: certificate }))
+  }
+
+  /** Returns whether a certificate (PEM) is not revoked, and {@link CertificateAuthority.shouldRenew} holds. */
+  needsRenewal(certificate: string, share: number): boolean {
+    return this.authority.shouldRenew(certificate, share) && !this.isRevoked(certificate)
   }
 
   /** Returns whether a certificate (PEM) was revoked, either here or through the CA service. */

@@ -18,6 +18,7 @@ export async function openIdentities(
   const files = folder === undefined ? undefined : await import('./organization-folder.ts')
   const ledgers = folder === undefined ? undefined : await import('./stored-genesis.ts')
   let founders: Promise<ReadonlySet<string>> | undefined
+  const share = config.certificates.renewBeforeFraction
 
   const openOrganization = async (
     kind: 'peer' | 'orderer',
@@ -38,7 +39,7 @@ export async function openIdentities(
         return (await founders).has(mspId)
       })
       if (identities === undefined) await organizationFolder.checkUnused(name, nodes)
-      else await renewUsers(identities, organizationFolder, environment.clock.now(), config.certificates.renewBeforeFraction)
+      else await renewUsers(identities, organizationFolder, share)
       folders.set(name, organizationFolder)
     }
     if (identities === undefined) {
@@ -99,7 +100,10 @@ export async function openIdentities(
     hasAuthority: (name) => organizations.get(name)?.hasCaKey === true,
     async withAuthority(name, issue) {
       const issued = issue(organizations.get(name)!)
-      await folders.get(name)?.save(organizations.get(name)!)
+      const organizationFolder = folders.get(name)
+      await organizationFolder?.save(organizations.get(name)!)
+      // If the clock was wrong at the start and has been corrected since, the users need a renewal as the node does.
+      if (organizationFolder !== undefined) await renewUsers(organizations.get(name)!, organizationFolder, share)
       return issued
     },
     save: async () => {

@@ -1,4 +1,3 @@
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { writeFileAtomic } from '../adapters/disk/write-file.ts'
 import type { NetworkConfig } from '../config/definition.ts'
@@ -14,11 +13,10 @@ import { coversHost } from './adopted-nodes.ts'
 import type { EnrollmentRole } from './ca/certification.ts'
 import type { MspDefinition } from './ca/msp-definition.ts'
 import { readMspFolder, replaceMspIdentity, writeMspFolder } from './ca/msp-folder.ts'
-import { requestFor } from './ca/own-key.ts'
 import { presentedCertificate } from './ca/presented-certificate.ts'
 import { checkMspOwner, readCertificate } from './existing-material.ts'
 import { type Member, type OrganizationIdentities, sameKey } from './identities.ts'
-import { checkKeyPair, memberKey, readJson } from './organization-folder.ts'
+import { checkKeyPair, memberKey, readJson, readText } from './organization-folder.ts'
 import { readRenewed, writeRenewed } from './renewed-keys.ts'
 import { readGenesis } from './stored-genesis.ts'
 import { hasAuthority, openTlsAuthority, tlsRoots } from './tls-authority.ts'
@@ -51,7 +49,7 @@ export interface PublicMembers {
 
 /**
  * Writes what nodes need to run in separate processes: `public/` for all machines, and `nodes/NAME/msp` with a node's
- * key for that node's machine only. Node certificates that have expired or soon will are renewed with the same key.
+ * key for that node's machine only. Node certificates that are not valid now or expire soon are renewed with the same key.
  *
  * @param save persists the CAs
  */
@@ -79,14 +77,13 @@ export async function writePrepared(
         continue
       }
       const path = new DataFolder(folder).msp(name)
-      const renewed = await readRenewedIdentity(path, identities, first, isKeyExternal)
+      const renewed = await readRenewedIdentity(path, identities, first, isKeyExternal, environment.clock.now())
       await writeMspFolder(path, definition)
       let own = renewed ?? { certificate: first, privateKey }
       // This also replaces a previous key, which may have leaked.
       if (renewed === undefined) await replaceMspIdentity(path, own)
-      if (identities.needsRenewal(own.certificate, environment.clock.now(), config.certificates.renewBeforeFraction)) {
-        const key = own.privateKey === '' ? sameKey(own.certificate) : { request: requestFor(name, own.privateKey) }
-        own = { ...own, certificate: identities.authority.renew({ enrollmentId: name, role }, key).certificate }
+      if (identities.needsRenewal(own.certificate, config.certificates.renewBeforeFraction)) {
+        own = { ...own, certificate: identities.reissue({ name, role, ...own }, sameKey(own.certificate)).certificate }
         // The CA is saved first, so that it can revoke the new certificate.
         await save()
         await replaceMspIdentity(path, own)
@@ -127,28 +124,20 @@ async function writeTls(
     for (const service of services) {
       const node = service.name
       const path = new DataFolder(folder).tls(node)
+      const found = await readCertificate(join(path, 'server.crt'))
       // A certificate from another CA was installed by the operator and is left alone.
-      if ((await readCertificate(join(path, 'server.crt')))?.isIssuedBy(authority.certificate) === false) continue
+      if (found?.isIssuedBy(authority.certificate) === false) continue
       // The CA certificate may have been renewed even if the node's certificate is unchanged.
       await writeFileAtomic(join(path, 'ca.crt'), authority.certificate)
-      if (await hasUsableTlsCertificate(path, advertisedHosts(service), environment.clock.now())) continue
-      const { certificate, privateKey } = authority.issueTls(node, serviceHosts(service))
+      const replaces = found && (await readText(join(path, 'server.crt')))
+      // The certificate of a node that has moved lacks the new address.
+      const hasHosts = replaces !== undefined && advertisedHosts(service).every((host) => coversHost(replaces, host))
+      if (hasHosts && !authority.shouldRenew(replaces)) continue
+      const { certificate, privateKey } = authority.issueTls(node, serviceHosts(service), { replaces })
       await save()
       await writeFileAtomic(join(path, 'server.key'), privateKey!, 0o600)
       await writeFileAtomic(join(path, 'server.crt'), certificate)
     }
-  }
-}
-
-/** Returns whether a folder has a certificate for all these hosts with more than a third of its lifetime left. */
-async function hasUsableTlsCertificate(path: string, hosts: readonly string[], now: number): Promise<boolean> {
-  try {
-    const pem = await readFile(join(path, 'server.crt'), 'utf8')
-    const { notBefore, notAfter } = presentedCertificate(pem)
-    // The certificate of a node that has moved lacks the new address.
-    return hosts.every((host) => coversHost(pem, host)) && notAfter - now > (notAfter - notBefore) / 3
-  } catch {
-    return false
   }
 }
 
@@ -161,6 +150,7 @@ async function readRenewedIdentity(
   identities: OrganizationIdentities,
   first: string,
   isKeyExternal: boolean,
+  now: number,
 ): Promise<{ readonly certificate: string; readonly privateKey: string } | undefined> {
   try {
     const { certificate, privateKey, definition } = await readMspFolder(path, identities.mspId)
@@ -168,7 +158,7 @@ async function readRenewedIdentity(
     checkKeyPair(path, certificate, privateKey, authoritiesOf(definition))
     const isRevoked = identities.isRevoked(certificate)
     // If exactly one of the two is revoked, the other is used regardless of expiry.
-    if (isRevoked === identities.isRevoked(first) ? notAfterOf(certificate) <= notAfterOf(first) : isRevoked) return undefined
+    if (isRevoked === identities.isRevoked(first) ? rankOf(certificate, now) <= rankOf(first, now) : isRevoked) return undefined
     return { certificate, ...memberKey(privateKey) }
   } catch {
     // An unreadable identity is written again.
@@ -176,8 +166,10 @@ async function readRenewedIdentity(
   }
 }
 
-function notAfterOf(certificate: string): number {
-  return presentedCertificate(certificate).notAfter
+/** The later a certificate expires, the higher it ranks. One that is not valid yet ranks below all that have been valid. */
+function rankOf(certificate: string, now: number): number {
+  const { notBefore, notAfter } = presentedCertificate(certificate)
+  return now < notBefore ? notAfter - Number.MAX_SAFE_INTEGER : notAfter
 }
 
 /** Replaces the certificate and key in a node's folder. */

@@ -91,7 +91,7 @@ export async function openPreparedIdentities(
           await organizationFolder.save(identities)
           // Nothing else renews the users of such a folder, so this includes all that would expire before the node's next renewal.
           const share = config.certificates.renewBeforeFraction
-          await renewUsers(identities, organizationFolder, environment.clock.now(), Math.max(share, 1 - share))
+          await renewUsers(identities, organizationFolder, Math.max(share, 1 - share))
           return issued
         } finally {
           await lock.release()

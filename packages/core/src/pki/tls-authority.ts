@@ -64,7 +64,9 @@ export async function openTlsAuthority(
     },
     path,
     renew() {
-      authority = authority.renewed()
+      // This also repairs a CA that was created under a clock that was ahead. An enrollment CA cannot be repaired so: the channels would
+      // refuse every certificate that starts before the CA certificate that they know, the administrator's included.
+      authority = authority.renewed(undefined, true)
       return found.save()
     },
     async save() {

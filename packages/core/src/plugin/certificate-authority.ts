@@ -7,7 +7,7 @@ export { CertificateAuthority } from '../pki/ca/certificate-authority.ts'
 export type { CertificateContent, IssuedCertificate } from '../pki/ca/certification.ts'
 export { CaError } from '../pki/ca/errors.ts'
 export { type NewKey, newKeyFor, signerOfKey } from '../pki/ca/own-key.ts'
-export { type PresentedCertificate, presentedCertificate } from '../pki/ca/presented-certificate.ts'
+export { isRenewalDue, type PresentedCertificate, presentedCertificate } from '../pki/ca/presented-certificate.ts'
 export { type CertificationRequest, readSigningRequest } from '../pki/ca/signing-request.ts'
 export type {
   AuthorityAddress,

@@ -111,7 +111,7 @@ export interface AuthorityAddress extends AuthorityEndpoint {
 
 /** A request to renew a certificate. */
 export interface RenewalRequest {
-  /** A currently valid certificate (PEM) of the requester. `privateKey` is its key (PKCS#8 PEM). */
+  /** An unexpired certificate (PEM) of the requester. `privateKey` is its key (PKCS#8 PEM). */
   readonly certificate: string
   readonly privateKey: string
   /** Signs for a requester with an external key, whose `privateKey` is empty. */
@@ -121,6 +121,8 @@ export interface RenewalRequest {
   /** `member` requests an enrollment certificate; `tls` requests a certificate from the TLS CA. */
   readonly purpose: 'member' | 'tls'
   readonly hosts?: readonly string[]
+  /** For `tls`, the TLS certificate (PEM) to renew. The new one keeps its subject, as an enrollment certificate keeps that of `certificate`. */
+  readonly replaces?: string | undefined
 }
 
 /** A connection from a member to its organization's CA. */

@@ -31,17 +31,10 @@ export class CertificateFiles {
     }
   }
 
-  /** Returns whether a certificate was issued by the CA, covers all hosts, and remains valid for at least `marginMs`. */
-  isValid(
-    { certificate }: KeyPair,
-    hosts: readonly string[],
-    authority: string | undefined,
-    now: number,
-    marginMs: number,
-  ): boolean {
+  /** Returns whether a certificate was issued by the CA and covers all hosts. */
+  fits(certificate: string, hosts: readonly string[], authority: string | undefined): boolean {
     const parsed = new X509Certificate(certificate)
     if (authority !== undefined && !parsed.verify(new X509Certificate(authority).publicKey)) return false
-    if (Date.parse(parsed.validTo) - now < marginMs) return false
     return hosts.every((host) => (isAddress(host) ? parsed.checkIP(host) : parsed.checkHost(host)) !== undefined)
   }
 
@@ -49,7 +42,7 @@ export class CertificateFiles {
     if (await writeRenewed(this.folder, (await this.file('server.crt')) ?? '', { key, certificate })) return
     // What another CA has issued cannot be issued again from here.
     const previous = await this.read().catch(() => undefined)
-    if (previous !== undefined && !this.isValid(previous, [], authority, 0, 0)) {
+    if (previous !== undefined && !this.fits(previous.certificate, [], authority)) {
       await writeFileAtomic(join(this.folder, 'server.key.replaced'), previous.key, 0o600)
       await writeFileAtomic(join(this.folder, 'server.crt.replaced'), previous.certificate)
     }

@@ -5,8 +5,8 @@ import { ServiceError } from '../errors.ts'
 import { CertificateFiles } from './certificate-files.ts'
 import type { ServerTls } from './listener-tls.ts'
 
-/** A certificate is reissued when less than this time remains before it expires. */
-const RENEW_BEFORE_MS = 30 * 24 * 3600 * 1000
+/** A certificate is reissued when less than this fraction of its lifetime remains, which is 30 days of a year. */
+const RENEW_BEFORE_FRACTION = 30 / 365
 
 /**
  * The TLS certificates of an organization's nodes, in the layout of Fabric's test network: `tlsca/tlsca.ORG-cert.pem`,
@@ -53,8 +53,9 @@ export class TlsFolder {
     const files = new CertificateFiles(join(this.stored.path, this.nodes, node, 'tls'))
     const authority = this.authorityCertificate
     const found = await files.read()
-    if (found !== undefined && files.isValid(found, hosts, authority, Date.now(), RENEW_BEFORE_MS)) return { ...found, authority }
-    const issued = this.stored.authority.issueTls(node, hosts)
+    const fits = found !== undefined && files.fits(found.certificate, hosts, authority)
+    if (fits && !this.stored.authority.shouldRenew(found.certificate, RENEW_BEFORE_FRACTION)) return { ...found, authority }
+    const issued = this.stored.authority.issueTls(node, hosts, { replaces: found?.certificate })
     await this.stored.save()
     const pair = { key: issued.privateKey!, certificate: issued.certificate }
     await files.write(pair, authority)

@@ -15,6 +15,7 @@ function monitored(awaitsOrderers = false) {
   const logger = { child: () => logger, warn: log('warn'), error: log('error') } as unknown as Logger
   const world = {
     notReadyReason: undefined as string | undefined,
+    notBefore: 0,
     notAfter: Number.MAX_SAFE_INTEGER,
     orderers: { a: 'up', b: 'up' } as Record<string, 'up' | 'down' | 'silent'>,
     height: 0,
@@ -47,7 +48,7 @@ function monitored(awaitsOrderers = false) {
     awaitsOrderers,
     peerChannels: () => [channel],
     observers: () => world.observers,
-    certificates: () => [{ node: 'peer', kind: 'tls', notAfter: world.notAfter }],
+    certificates: () => [{ node: 'peer', kind: 'tls', notBefore: world.notBefore, notAfter: world.notAfter }],
   })
   monitor.start()
   async function rounds(count: number, ms = HEALTH_CHECK_INTERVAL_MS): Promise<void> {
@@ -115,6 +116,16 @@ describe('HealthMonitor', () => {
     world.notAfter = clock.now() + year
     await rounds(1)
     expect(lines).toEqual(['error certificate_expired', 'warn certificate_expired'])
+  })
+
+  it('reports a certificate that is not valid yet', () => {
+    const { world, lines, monitor, gauge } = monitored()
+    world.notBefore = Date.UTC(2040, 0)
+    expect(monitor.check()).toMatchObject([
+      { reason: 'the tls certificate of peer is not valid before 2040-01-01T00:00:00.000Z' },
+    ])
+    expect(gauge('certificate_expired', 'peer', '')).toBe(1)
+    expect(lines).toEqual(['error certificate_expired'])
   })
 
   it('probes no more after it has stopped', async () => {

@@ -40,7 +40,7 @@ const LOGGED: Partial<Record<ProblemKind, { readonly afterMs: number; readonly m
   diverged: { afterMs: 0, message: 'node has another chain or commit hash than the other nodes' },
   stalled: { afterMs: 0, message: 'node lacks blocks and does not get them' },
   not_consenter: { afterMs: 10_000, message: 'orderer is a consenter in the channel config, but takes no part in consensus' },
-  certificate_expired: { afterMs: 0, message: 'certificate has expired and is rejected by others; renew it' },
+  certificate_expired: { afterMs: 0, message: 'certificate has expired or is not valid yet; check the clock, and renew it' },
 }
 
 interface OpenProblem {

@@ -88,13 +88,15 @@ export function observedProblems({ channel, observer, ownFindings }: ChannelStat
   }))
 }
 
-/** Returns a problem for each certificate that has expired at `now`, in milliseconds since 1970. */
+/** Returns a problem for each certificate that is not valid at `now`, in milliseconds since 1970. */
 export function certificateProblems(certificates: readonly CertificateExpiry[], now: number): Problem[] {
-  return certificates
-    .filter(({ notAfter }) => notAfter < now)
-    .map(({ node, kind, notAfter }) => ({
+  return certificates.flatMap(({ node, kind, notBefore, notAfter }) => {
+    const problem = (state: string, time: number): Problem => ({
       kind: 'certificate_expired',
       node,
-      reason: `the ${kind} certificate of ${node} expired at ${new Date(notAfter).toISOString()}`,
-    }))
+      reason: `the ${kind} certificate of ${node} ${state} ${new Date(time).toISOString()}`,
+    })
+    if (now < notBefore) return problem('is not valid before', notBefore)
+    return notAfter < now ? problem('expired at', notAfter) : []
+  })
 }

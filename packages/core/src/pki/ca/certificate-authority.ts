@@ -6,6 +6,7 @@ import type { CertificateSubjects, RegistryEntry } from '../../ports/certificate
 import type { CryptoProvider } from '../../ports/crypto-provider.ts'
 import { type AuthorityKey, authorityKey, keyId, newKey } from './authority-key.ts'
 import * as encoding from './certificate-encoding.ts'
+import { authorityExtensions, checkedValidity, EXTENSIONS, floorToSeconds } from './certificate-profiles.ts'
 import type {
   AuthorityEnvironment,
   AuthorityOptions,
@@ -18,7 +19,7 @@ import type {
 } from './certification.ts'
 import { CaError } from './errors.ts'
 import { checkRole } from './msp-definition.ts'
-import { presentedCertificate } from './presented-certificate.ts'
+import { isRenewalDue, type PresentedCertificate, presentedCertificate } from './presented-certificate.ts'
 import { type CertificationRequest, readSigningRequest } from './signing-request.ts'
 
 const HOUR_MS = 3_600_000
@@ -73,7 +74,7 @@ export class CertificateAuthority {
       // Taken from the certificate, which another tool may have created.
       const { notBefore, notAfter, subject, subjectKeyId } = parseCertificate(pemBlock(record.certificate).bytes)
       this.keyId = subjectKeyId ?? keyId(point)
-      this.subject = encoding.decodeName(subject.raw)
+      this.subject = encoding.encodeName(subject.raw)
       this.notBefore = notBefore
       this.notAfter = notAfter
       this.formerEnd = record.formerEnd
@@ -122,22 +123,25 @@ export class CertificateAuthority {
   }
 
   /**
-   * Returns this root CA with a new certificate that has the same name, key and start of validity. Everything that the
-   * CA has signed remains valid under the new certificate.
+   * Returns this root CA with a new certificate that has the same name and key. Its validity includes that of the current one, so
+   * everything that the CA has signed remains valid.
    *
+   * @param mayStartEarlier makes a certificate that is not valid yet start now
    * @throws CaError CA_BAD_ARGUMENT for an intermediate CA or an invalid lifetime
    */
-  renewed(lifetime = 15 * YEAR_MS): CertificateAuthority {
+  renewed(lifetime = 15 * YEAR_MS, mayStartEarlier = false): CertificateAuthority {
     if (this.parent !== undefined) throw new CaError('CA_BAD_ARGUMENT', `${this.commonName} is not a root CA`)
     const { maxPathLength } = parseCertificate(pemBlock(this.certificate).bytes)
+    const now = floorToSeconds(this.environment.clock.now())
+    const notBefore = mayStartEarlier ? Math.min(this.notBefore, now - HOUR_MS) : this.notBefore
     const { raw } = this.sign({
       subject: this.subject,
       publicKey: this.#key.point,
-      ...checkedValidity(this.notBefore, floorToSeconds(this.environment.clock.now()) + lifetime),
+      ...checkedValidity(notBefore, Math.max(this.notAfter, now + lifetime)),
       extensions: authorityExtensions(maxPathLength, this.keyId, this.keyId),
     })
     // After a second renewal, channels may still know only the first certificate.
-    const isFormerNeeded = Number.isFinite(this.latestStartUnderFormerCa(this.environment.clock.now()))
+    const isFormerNeeded = Number.isFinite(this.latestStartUnderFormerCa(now))
     const formerEnd = isFormerNeeded ? this.formerEnd : this.notAfter
     return CertificateAuthority.restoreRoot(
       { ...this.record(), certificate: encodePem('CERTIFICATE', raw), formerEnd },
@@ -198,17 +202,33 @@ export class CertificateAuthority {
   }
 
   /**
-   * Issues another certificate to a member, for the key of a CSR or for a new key.
+   * Issues another certificate to a member, for the key of a CSR or for a new key. Pass the current certificate as `replaces`, so that the
+   * member remains the same owner.
    *
-   * @throws CaError CA_BAD_REQUEST, CA_EXPIRED
+   * @throws CaError CA_BAD_REQUEST, CA_EXPIRED; CA_UNKNOWN_CERTIFICATE if another CA issued `replaces`
    */
   renew(registration: Registration, options: EnrollmentOptions = {}): Enrollment {
     return this.issueMember(registration, this.keyFor(options), options)
   }
 
-  /** Issues a TLS server and client certificate with subject alternative names. Use a separate CA for TLS, as Fabric does. */
+  /**
+   * Returns whether a certificate (PEM) is due for renewal, and this CA can issue a better one: one that is valid now, or lasts longer.
+   *
+   * @param share the fraction of the lifetime that remains when renewal is due. Default: a third.
+   */
+  shouldRenew(certificate: string, share?: number): boolean {
+    const now = this.environment.clock.now()
+    const old = presentedCertificate(certificate)
+    const canImprove = this.notBefore <= now && now < this.notAfter && (now < old.notBefore || old.notAfter < this.notAfter)
+    return canImprove && isRenewalDue(old, now, share)
+  }
+
+  /**
+   * Issues a TLS server and client certificate with subject alternative names. Use a separate CA for TLS, as Fabric does. If another CA
+   * issued `replaces`, this is no renewal, and the subject is a new one.
+   */
   issueTls(commonName: string, hosts: readonly string[], options: Omit<EnrollmentOptions, 'hosts'> = {}): Enrollment {
-    const subject = encoding.encodeName({ organization: this.organization, commonName })
+    const subject = encoding.encodeName(this.toRenew(options)?.subject ?? { organization: this.organization, commonName })
     const usage = KeyUsage.DIGITAL_SIGNATURE | KeyUsage.KEY_ENCIPHERMENT
     return this.issueCertificate(commonName, subject, this.keyFor(options), options, [
       encoding.keyUsage(usage),
@@ -357,8 +377,7 @@ export class CertificateAuthority {
 
   private validity(lifetime: number, from?: number): { readonly notBefore: number; readonly notAfter: number } {
     const now = this.environment.clock.now()
-    if (now > this.notAfter)
-      throw new CaError('CA_EXPIRED', `the certificate of ${this.commonName} has expired`, { notAfter: this.notAfter })
+    if (now > this.notAfter) throw this.notValidNow()
     const start = from ?? now - HOUR_MS
     const notBefore = Math.max(floorToSeconds(Math.min(start, this.latestStartUnderFormerCa(now))), this.notBefore)
     return checkedValidity(notBefore, Math.min(Math.max(floorToSeconds(start), this.notBefore) + lifetime, this.notAfter))
@@ -374,18 +393,37 @@ export class CertificateAuthority {
     return end === undefined || now - end > YEAR_MS ? Number.POSITIVE_INFINITY : end - HOUR_MS
   }
 
+  /** Returns the certificate that is being replaced, if this CA issued it. */
+  private toRenew({ replaces }: EnrollmentOptions): PresentedCertificate | undefined {
+    const previous = replaces === undefined ? undefined : presentedCertificate(replaces)
+    if (previous?.isIssuedBy(this.certificate) !== true) return undefined
+    // The new certificate would not be valid either. Most likely the clock is behind, and the old one is good.
+    if (this.environment.clock.now() < this.notBefore) throw this.notValidNow()
+    return previous
+  }
+
+  private notValidNow(): CaError {
+    const { commonName, notBefore, notAfter, environment } = this
+    const [from, until, now] = [notBefore, notAfter, environment.clock.now()].map((time) => new Date(time).toISOString())
+    const message = `the certificate of ${commonName} is valid from ${from} until ${until}, but the clock shows ${now}; correct the clock, or renew the CA`
+    return new CaError('CA_EXPIRED', message, { notBefore, notAfter })
+  }
+
   private issueMember(registration: Registration, key: MemberKey, options: EnrollmentOptions): Enrollment {
     const { enrollmentId, role, affiliation = '' } = registration
     checkRole(role)
     const units = [role, ...affiliation.split('.').filter((part) => part !== ''), ...(registration.organizationalUnits ?? [])]
     const { members, commonNames = {} } = this.subjects ?? {}
-    const commonName = Object.hasOwn(commonNames, enrollmentId) ? commonNames[enrollmentId]! : enrollmentId
-    const subject = encoding.encodeName({
-      organization: this.organization,
-      ...members,
-      organizationalUnits: units,
-      commonName,
-    })
+    const previous = this.toRenew(options)
+    if (previous === undefined && options.replaces !== undefined) {
+      const message = `${this.commonName} did not issue the certificate of ${enrollmentId}, so a renewal would change its owner; renew it at its own CA`
+      throw new CaError('CA_UNKNOWN_CERTIFICATE', message, { enrollmentId })
+    }
+    const commonName =
+      previous?.commonName ?? (Object.hasOwn(commonNames, enrollmentId) ? commonNames[enrollmentId]! : enrollmentId)
+    const subject = encoding.encodeName(
+      previous?.subject ?? { organization: this.organization, ...members, organizationalUnits: units, commonName },
+    )
     const attributes = {
       ...registration.attributes,
       'hf.Affiliation': affiliation,
@@ -441,40 +479,7 @@ export class CertificateAuthority {
   }
 }
 
-const EXTENSIONS: Readonly<Record<CertificateContent['purpose'], () => Extension[]>> = {
-  member: () => [encoding.keyUsage(KeyUsage.DIGITAL_SIGNATURE)],
-  tls: () => [
-    encoding.keyUsage(KeyUsage.DIGITAL_SIGNATURE | KeyUsage.KEY_ENCIPHERMENT | KeyUsage.KEY_AGREEMENT),
-    encoding.extendedKeyUsage(Oid.SERVER_AUTH, Oid.CLIENT_AUTH),
-  ],
-  authority: () => [encoding.keyUsage(KeyUsage.DIGITAL_SIGNATURE | KeyUsage.CERT_SIGN | KeyUsage.CRL_SIGN)],
-}
-
-function authorityExtensions(maxPathLength: number | undefined, own: Uint8Array, issuer: Uint8Array): Extension[] {
-  return [
-    encoding.keyUsage(KeyUsage.DIGITAL_SIGNATURE | KeyUsage.CERT_SIGN | KeyUsage.CRL_SIGN),
-    encoding.basicConstraints(true, maxPathLength),
-    encoding.subjectKeyId(own),
-    encoding.authorityKeyId(issuer),
-  ]
-}
-
 interface MemberKey {
   readonly point: Uint8Array
   readonly pkcs8: Uint8Array | undefined
-}
-
-/** The latest time that a certificate can express. It means "no expiry" (RFC 5280, 4.1.2.5). */
-const MAX_NOT_AFTER = Date.UTC(9999, 11, 31, 23, 59, 59)
-
-function checkedValidity(notBefore: number, end: number): { readonly notBefore: number; readonly notAfter: number } {
-  const notAfter = Math.min(end, MAX_NOT_AFTER)
-  // The negation also catches NaN.
-  if (!(notAfter > notBefore))
-    throw new CaError('CA_BAD_ARGUMENT', 'the certificate would expire before it becomes valid', { notBefore, notAfter })
-  return { notBefore, notAfter }
-}
-
-function floorToSeconds(milliseconds: number): number {
-  return Math.floor(milliseconds / 1000) * 1000
 }

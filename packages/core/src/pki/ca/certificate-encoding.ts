@@ -70,8 +70,13 @@ function keyInfo(point: Uint8Array): SubjectPublicKeyInfo {
   return new SubjectPublicKeyInfo({ algorithm: KEY_ALGORITHM, subjectPublicKey: bufferOf(point) })
 }
 
-/** @throws CaError CA_BAD_ARGUMENT if a value is not a well-formed string */
-export function encodeName(name: SubjectName): Name {
+/**
+ * Returns a name as the encoder takes it. A name in DER keeps its bytes, and thus its order and string types.
+ *
+ * @throws CaError CA_BAD_ARGUMENT if a value is not a well-formed string
+ */
+export function encodeName(name: SubjectName | Uint8Array): Name {
+  if (name instanceof Uint8Array) return parseDer(name, Name, 'name')
   const part = (type: string, text: string): RelativeDistinguishedName => {
     checkText(text)
     return new RelativeDistinguishedName([new AttributeTypeAndValue({ type, value: new AttributeValue({ utf8String: text }) })])
@@ -89,11 +94,6 @@ export function encodeName(name: SubjectName): Name {
     ...(name.organizationalUnits ?? []).map((unit) => part('2.5.4.11', unit)),
     part('2.5.4.3', name.commonName),
   ])
-}
-
-/** Returns the name in DER as the encoder takes it, with its string types unchanged. */
-export function decodeName(der: Uint8Array): Name {
-  return parseDer(der, Name, 'name')
 }
 
 /** X.509 v3 certificate (RFC 5280, 4.1). */
@@ -156,7 +156,7 @@ export function encodeRevocationList(list: RevocationListToSign, sign: SignTbs):
 }
 
 /** PKCS#10 request (RFC 2986). */
-export function encodeSigningRequest(subject: SubjectName, publicKey: Uint8Array, sign: SignTbs): Uint8Array {
+export function encodeSigningRequest(subject: SubjectName | Uint8Array, publicKey: Uint8Array, sign: SignTbs): Uint8Array {
   const certificationRequestInfo = new CertificationRequestInfo({
     subject: encodeName(subject),
     subjectPKInfo: keyInfo(publicKey),

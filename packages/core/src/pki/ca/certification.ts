@@ -62,6 +62,8 @@ export interface EnrollmentOptions {
   readonly notBefore?: number
   /** Host names and addresses for the certificate. */
   readonly hosts?: readonly string[]
+  /** The certificate (PEM) that the new one renews. Its subject is kept byte for byte, because contracts know an owner by it. */
+  readonly replaces?: string | undefined
 }
 
 /** A certificate and, if the CA generated it, its key. */
@@ -81,7 +83,8 @@ export interface CertificateContent {
    * intermediate CA that cannot create further CAs.
    */
   readonly purpose: 'member' | 'tls' | 'authority'
-  readonly subject: SubjectName
+  /** A renewal passes the DER of the previous subject, which is kept byte for byte. */
+  readonly subject: SubjectName | Uint8Array
   readonly hosts?: readonly string[]
   /** The complete content of Fabric's attribute extension. If absent, the extension is omitted. */
   readonly attributes?: Readonly<Record<string, string>>

@@ -16,13 +16,16 @@ export class CaError extends errorFamily('CaError', {
     meaning:
       'The requested certificate is invalid, for example because of an unknown role, an empty validity period or a malformed host. The message gives the reason.',
   },
-  CA_UNKNOWN_CERTIFICATE: { duty: 'fix-input', meaning: 'This CA did not issue a certificate with that serial number.' },
+  CA_UNKNOWN_CERTIFICATE: { duty: 'fix-input', meaning: 'This CA did not issue the certificate that it should revoke or renew.' },
   CA_BAD_CERTIFICATE: {
     duty: 'fix-input',
     meaning: 'The certificate cannot be parsed. Provide one X.509 certificate in PEM format.',
   },
   CA_PATH_LENGTH: { duty: 'fix-config', meaning: 'The path length constraint of this CA does not allow the intermediate CA.' },
-  CA_EXPIRED: { duty: 'tell-operator', meaning: 'The CA certificate has expired, so the CA cannot issue certificates.' },
+  CA_EXPIRED: {
+    duty: 'tell-operator',
+    meaning: 'The CA certificate has expired or is not valid yet, so the CA cannot issue a valid certificate. Check the clock.',
+  },
   CA_BAD_FOLDER: {
     duty: 'fix-config',
     meaning: 'A file in the MSP folder is missing or unreadable. The message names it.',

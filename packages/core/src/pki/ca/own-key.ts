@@ -7,17 +7,21 @@ import { signingRequest } from './signing-request.ts'
 export interface NewKey {
   /** PKCS#8 PEM. */
   readonly privateKey: string
-  /** A PKCS#10 CSR (PEM) that contains only the common name. */
+  /** A PKCS#10 CSR (PEM) that contains only the subject. */
   readonly request: string
 }
 
-/** Generates a P-256 key and a CSR with the given common name. */
-export function newKeyFor(commonName: string, crypto?: CryptoChoice): NewKey {
+/**
+ * Generates a P-256 key and a CSR for it.
+ *
+ * @param name a common name, or the `subject` of the certificate to renew, because some CAs take the subject from the CSR
+ */
+export function newKeyFor(name: string | Uint8Array, crypto?: CryptoChoice): NewKey {
   const provider = cryptoProvider(crypto)
   const key = provider.generateKeyPair()
   return {
     privateKey: encodePem('PRIVATE KEY', provider.exportPrivateKey(key)),
-    request: signingRequest(commonName, key, provider),
+    request: signingRequest(name, key, provider),
   }
 }
 
@@ -26,9 +30,9 @@ export function newKeyFor(commonName: string, crypto?: CryptoChoice): NewKey {
  *
  * @throws CryptoError CRYPTO_BAD_KEY
  */
-export function requestFor(commonName: string, privateKey: string, crypto?: CryptoChoice): string {
+export function requestFor(name: string | Uint8Array, privateKey: string, crypto?: CryptoChoice): string {
   const provider = cryptoProvider(crypto)
-  return signingRequest(commonName, provider.importPrivateKey(privateKeyFromPem(privateKey)), provider)
+  return signingRequest(name, provider.importPrivateKey(privateKeyFromPem(privateKey)), provider)
 }
 
 /**

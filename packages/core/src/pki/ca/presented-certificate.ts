@@ -7,7 +7,10 @@ import { CaError } from './errors.ts'
 
 /** A parsed certificate that has not been validated. */
 export interface PresentedCertificate {
+  /** DER. */
+  readonly subject: Uint8Array
   readonly commonName: string
+  readonly organizationalUnits: readonly string[]
   /** Hex, lower case. */
   readonly serialNumber: string
   /** Hexadecimal, or empty if the certificate lacks the extension. */
@@ -27,6 +30,8 @@ export interface PresentedCertificate {
   belongsTo(privateKey: string): boolean
   /** Returns whether this certificate was signed by the CA with the given certificate (PEM). */
   isIssuedBy(authority: string): boolean
+  /** Returns whether another certificate (PEM) has the same subject and issuer, of which chaincode makes a client's ID. */
+  hasSameOwner(other: string): boolean
 }
 
 /**
@@ -39,7 +44,9 @@ export function presentedCertificate(pem: string, crypto?: CryptoChoice): Presen
   const certificate = read(pem)
   const { notBefore, notAfter, isCA, raw, serialNumber } = certificate
   return {
+    subject: certificate.subject.raw,
     commonName: certificate.subject.commonName,
+    organizationalUnits: certificate.subject.organizationalUnits,
     serialNumber,
     authorityKeyId: hex(certificate.authorityKeyId),
     subjectKeyId: hex(certificate.subjectKeyId),
@@ -68,7 +75,21 @@ export function presentedCertificate(pem: string, crypto?: CryptoChoice): Presen
         verifySignedBy(certificate, issuer.publicKey, provider)
       )
     },
+    hasSameOwner: (other) =>
+      (['subject', 'issuer'] as const).every((name) => Buffer.compare(read(other)[name].raw, certificate[name].raw) === 0),
   }
+}
+
+/**
+ * Returns whether a certificate is due for renewal at `now`, in milliseconds since 1970: it is not valid yet, as after a renewal under a
+ * wrong clock, or no more than the fraction `share` of its lifetime remains.
+ */
+export function isRenewalDue(
+  { notBefore, notAfter }: Pick<PresentedCertificate, 'notBefore' | 'notAfter'>,
+  now: number,
+  share = 1 / 3,
+): boolean {
+  return now < notBefore || now >= notAfter - (notAfter - notBefore) * share
 }
 
 function read(pem: string): Certificate {

@@ -38,8 +38,9 @@ export function readSigningRequest(pem: string, crypto?: CryptoChoice): Certific
   }
 }
 
-/** Creates a PKCS#10 CSR (PEM). */
-export function signingRequest(commonName: string, key: PrivateKey, crypto: CryptoProvider): string {
-  const request = encoding.encodeSigningRequest({ commonName }, key.publicKey.raw, (tbs) => crypto.sign(key, tbs))
+/** Creates a PKCS#10 CSR (PEM) for a common name, or for a whole subject in DER. */
+export function signingRequest(name: string | Uint8Array, key: PrivateKey, crypto: CryptoProvider): string {
+  const subject = typeof name === 'string' ? { commonName: name } : name
+  const request = encoding.encodeSigningRequest(subject, key.publicKey.raw, (tbs) => crypto.sign(key, tbs))
   return encodePem('CERTIFICATE REQUEST', request)
 }
