@@ -193,6 +193,19 @@ describe('one start under a wrong clock', () => {
     )
   })
 
+  it('that created the CAs is undone for TLS by renewing them', async () => {
+    const config = await configure()
+    days = 300
+    await run(config)
+    days = 0
+    const authorities = await openStoredCas(config)
+    for (const name of ['Org1', 'Orderer']) await authorities.get(name).renewAuthority()
+    await authorities.release()
+    expect(notValidNow('**/tls')).not.toEqual([])
+    await run(config)
+    expect(notValidNow('**/tls')).toEqual([])
+  })
+
   it('is undone by preparing the network, which then changes nothing more', async () => {
     const config = await established(undefined)
     days = 300
