@@ -182,17 +182,23 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
       create: committerOptions,
     },
   ),
-  useFactory(TrustedMspsToken, [CommitterOptionsToken, PeerLedgerToken, Tokens.IdentityProvider, Environment], {
-    create: (options, ledger, provider, { disk, logger }) =>
-      TrustedMsps.open({
-        ...options,
-        ledger,
-        provider,
-        disk,
-        logger: logger.child({ subsystem: 'private-data', channel: ledger.channel }),
-      }),
-    stop,
-  }),
+  useFactory(
+    TrustedMspsToken,
+    [CommitterOptionsToken, PeerLedgerToken, Tokens.IdentityProvider, Environment, LedgerOriginToken],
+    {
+      create: (options, ledger, provider, { disk, logger }, { genesis, createBase }) =>
+        TrustedMsps.open({
+          ...options,
+          // Joining by a snapshot sets the starting point. Pruning must not move it.
+          anchors: createBase === undefined ? [genesis ?? [], options.joinBlock ?? []].flat() : [],
+          ledger,
+          provider,
+          disk,
+          logger: logger.child({ subsystem: 'private-data', channel: ledger.channel }),
+        }),
+      stop,
+    },
+  ),
   useClass(Tokens.Committer, Committer),
   useClass(ChannelSnapshotsToken, ChannelSnapshots),
 

@@ -380,6 +380,20 @@ describe('what a peer trusts', () => {
     await expect(scene.network.peer(VICTIM).start()).rejects.toMatchObject({ code: 'NETWORK_DATA_CORRUPT' })
   })
 
+  it('does not take a change in the pruned blocks for trusted if the folder has no record', async () => {
+    const folder = await temporaryFolder()
+    const scene = await Scene.start(folder)
+    await scene.update(replaceGroup('Victim', addMallory))
+    await scene.update(replaceGroup('Victim'))
+    const snapshots = scene.network.peer(VICTIM).snapshots('main')
+    await snapshots.create()
+    expect(await snapshots.prune()).toBeGreaterThan(0)
+    await scene.network.stop()
+    await rm(fileOf(folder, VICTIM))
+    await scene.open()
+    expect(scene.changes(VICTIM)).toEqual(FOREIGN_ROOT)
+  })
+
   it('starts from the snapshot by which it joins', async () => {
     const scene = await Scene.start()
     const joinNow = async (name: string) =>

@@ -18,6 +18,8 @@ export interface ConfiguredLedger {
   readonly provider: IdentityProvider
   readonly config: ChannelConfig
   readonly configBlock: number
+  /** Config blocks that the peer has from its administrator, oldest first. They precede a base snapshot, which may be of any later block. */
+  readonly anchors?: readonly Block[]
 }
 
 /** A config, with the block and the update that led to it if the peer has them. */
@@ -51,7 +53,7 @@ export function* configsIn(
  * leaves a gap.
  */
 export async function* pastConfigs(
-  { ledger, disk, provider, config, configBlock }: ConfiguredLedger,
+  { ledger, disk, provider, config, configBlock, anchors = [] }: ConfiguredLedger,
   since: number,
 ): AsyncGenerator<ConfigStep> {
   const numbers = [configBlock]
@@ -61,6 +63,8 @@ export async function* pastConfigs(
     if (found === undefined) break
     numbers.push(found)
   }
+  if (sequence > since)
+    for (const block of anchors) if (block.number < ledger.first) yield* configsIn(block, flagsOf(block), config, provider)
   if (sequence > since && numbers.at(-1)! > (ledger.base?.block ?? 0)) {
     const base = await retainedSnapshot(disk, ledger.channel)
     if (base === undefined) numbers.push(0)

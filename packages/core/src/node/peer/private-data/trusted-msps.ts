@@ -203,7 +203,7 @@ async function readRecord(disk: Disk, path: string): Promise<TrustRecord | undef
   } catch {
     // Reported below.
   }
-  const message = `a peer's ${path} is damaged or of a newer release; take it from a backup, or delete it so that the peer derives it from its blocks`
+  const message = `a peer's ${path} is damaged or of a newer release; take it from a backup, or delete it so that the peer derives it from its blocks; a pruned peer then trusts the members that were admitted in the pruned blocks as its base snapshot has them`
   throw new NetworkError('NETWORK_DATA_CORRUPT', message, { path })
 }
 
