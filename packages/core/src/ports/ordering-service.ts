@@ -236,7 +236,7 @@ export interface SubmissionChecker {
    * size and cost, but trusts that orderer to have verified the signature. A Byzantine fault tolerant plugin must use `verify` instead.
    *
    * @param isConfig whether the envelope is said to be a config envelope, which must still pass `verify`
-   * @throws OrderError
+   * @throws OrderError, which is ORDER_DUPLICATE_TRANSACTION if the chain already has the transaction
    */
   forwarded(envelope: Uint8Array, isConfig: boolean, configSequence: number): Submission
   /**

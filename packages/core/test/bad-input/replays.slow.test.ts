@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Network } from '@heddle/core'
+import { EnvelopeView, type Network, type Orderer } from '@heddle/core'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { BlockFileStore } from '../../src/adapters/block-store/block-file-store.ts'
 import { LevelBlockIndex } from '../../src/adapters/block-store/level-index.ts'
@@ -126,4 +126,23 @@ describe.each(['solo', 'raft'])('under %s', (ordering) => {
     await restart()
     expect(await broadcast(envelope)).toMatchObject(ordered)
   })
+})
+
+it.each(['raft', 'kafka'])('an orderer that is catching up does not order copies again: %s', async (ordering) => {
+  await using network = await startNetwork({ ordering, orderers: 3 })
+  const victim = await member(network, 'Org1', 'victim')
+  const submit = (orderer: Orderer, envelope: Uint8Array) =>
+    vi.waitFor(() => orderer.api.broadcast('main', new EnvelopeView(envelope)), { timeout: 60_000 })
+  const lagging = network.orderers.findLast((each) => each.status().channels[0]!.consensus.role !== 'leader')!
+  const other = network.orderers.find(({ name }) => name !== lagging.name)!
+  await lagging.stop()
+  const envelopes = Array.from({ length: 60 }, () => signedEnvelope(victim, payloadOf(victim.identity, Buffer.alloc(50_000))))
+  const blocks: number[] = []
+  for (const envelope of envelopes) blocks.push((await submit(other, envelope)).blockNumber)
+  await lagging.start()
+  const answers = await Promise.all(envelopes.map((envelope) => submit(lagging, envelope)))
+  expect(answers.map(({ blockNumber }) => blockNumber)).toEqual(blocks)
+  const next = await submit(lagging, signedEnvelope(victim, payloadOf(victim.identity, Buffer.from('new'))))
+  expect(next.blockNumber).toBe(blocks.at(-1)! + 1)
+  expect((await lagging.api.block('main', next.blockNumber))?.data).toHaveLength(1)
 })

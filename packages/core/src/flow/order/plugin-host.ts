@@ -1,4 +1,5 @@
 import { consenterNode } from '../../channel/config/consenters.ts'
+import { handled } from '../../concurrency/handled.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type {
@@ -23,7 +24,9 @@ import type { Recovery } from '../../ports/recovery.ts'
 import { BatchCutter } from './block-cutter.ts'
 import type { CatchUp } from './catch-up.ts'
 import { type CompareChainsDeps, compareChains } from './compare-chains.ts'
+import { OrderError } from './errors.ts'
 import type { FurthestPeerFinder } from './furthest-peer.ts'
+import { replayKey } from './ordered-envelopes.ts'
 import type { ChannelRecovery } from './recovery/channel-recovery.ts'
 import { submissionOf } from './submission.ts'
 import { type VerifyBatchDeps, verifyBatch } from './verify-batch.ts'
@@ -110,6 +113,11 @@ export class PluginHost implements ChannelHost {
     else {
       filters.assertNormal(envelope)
       filters.assertAffordable(chain.config, envelope)
+      // The other orderer has looked only in its own chain, which may be far behind. A store that cannot answer at once is not awaited.
+      const txId = chain.envelopes.findKnown([replayKey(envelope)])
+      if (txId instanceof Promise) void handled(txId)
+      else if (txId !== undefined)
+        throw new OrderError('ORDER_DUPLICATE_TRANSACTION', `transaction ${txId} is already ordered`, { txId })
     }
     return submissionOf(envelope, configSequence)
   }

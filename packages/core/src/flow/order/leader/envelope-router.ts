@@ -215,7 +215,8 @@ export class EnvelopeRouter {
       submission = this.deps.host.forwarded(bytes, isConfig, configSequence)
     } catch (error) {
       if (!(error instanceof OrderError)) throw error
-      this.receiver.reject(origin, error.code, error.message)
+      // The follower answers a copy when it catches up with the original's block.
+      if (error.code !== 'ORDER_DUPLICATE_TRANSACTION') this.receiver.reject(origin, error.code, error.message)
       return true
     }
     return this.intake.accept({ submission, isConfig, own: undefined, origin })

@@ -80,6 +80,9 @@ export class LogOrdering implements OrderingService {
   private resuming: Promise<void> | undefined
   /** Why the last read failed, until a later one makes progress or stays open. */
   private readFailure: { readonly reason: string; readonly until: number } | undefined
+  /** The submissions that wait until this orderer has read the records from before its start. Undefined once it has. */
+  private early: Waiter[] | undefined
+  private isMarkerQueued = false
   private readLoop: Promise<void> = Promise.resolve()
   private records: LogProducer | undefined
   private log: OrderedLog | undefined
@@ -98,6 +101,8 @@ export class LogOrdering implements OrderingService {
     this.consumed = this.cursorAt(deps.host.tip)
     this.producer = deps.host.environment.random.bytes(PRODUCER_BYTES)
     this.chain = chainIdOf(deps.host.genesisHash)
+    // Only other orderers can have written records that this one has not built into blocks.
+    if (deps.host.members.length > 1) this.early = []
     this.failed = this.failure.promise
     this.failed.catch(() => {})
     this.pacer = new BatchPacer({
@@ -208,9 +213,43 @@ export class LogOrdering implements OrderingService {
       waiter.reject(new OrderError('ORDER_UNAVAILABLE', 'the orderer is not started'))
       return
     }
+    if (this.early !== undefined) {
+      this.awaitMarker(this.early, waiter)
+      return
+    }
     const own = new OwnRecord(++this.serial, this.host.tip.number + 1, waiter, this.own)
     this.own.set(own.serial, own)
     this.records.push(own)
+  }
+
+  /**
+   * Holds a submission until a marker has come back from the log. An orderer that is still reading old records cannot tell a copy from
+   * a new envelope, and a record cannot be taken back. The marker is a request to cut block 0, which every reader ignores.
+   */
+  private awaitMarker(early: Waiter[], waiter: Waiter): void {
+    early.push(waiter)
+    if (this.isMarkerQueued) return
+    this.isMarkerQueued = true
+    this.pushCutRequest(
+      0,
+      () => (this.isMarkerQueued = false),
+      (error) => {
+        this.isMarkerQueued = false
+        // None of the envelopes was appended, whatever became of the marker.
+        for (const { reject } of early.splice(0)) reject(new OrderError('ORDER_UNAVAILABLE', error.message, {}, { cause: error }))
+      },
+    )
+  }
+
+  private releaseEarly(): void {
+    const { early = [] } = this
+    this.early = undefined
+    // The lookups take turns, which keeps the envelopes in order.
+    for (const waiter of early)
+      this.host.blockOf(waiter.submission.envelope).then((blockNumber) => {
+        if (blockNumber === undefined) this.produce(waiter)
+        else waiter.resolve({ blockNumber, isCopy: true })
+      }, waiter.reject)
   }
 
   private async resume(signal: AbortSignal): Promise<void> {
@@ -284,6 +323,7 @@ export class LogOrdering implements OrderingService {
     const error = new OrderError('ORDER_OUTCOME_UNKNOWN', reason)
     for (const own of this.own.values()) own.reject(error)
     this.own.clear()
+    for (const { reject } of this.early?.splice(0) ?? []) reject(error)
     for (const { own } of this.cutter.cut()) own?.reject(error)
     this.ownPending = 0
     this.cutRequestedFor = -1
@@ -313,6 +353,7 @@ export class LogOrdering implements OrderingService {
     }
     if (record.class === RecordClass.TIME_TO_CUT) {
       if (record.blockNumber === this.host.tip.number + 1) this.cut()
+      if (this.early !== undefined && record.isBy(this.producer)) this.releaseEarly()
       return
     }
     const { configSequence, cutAfter } = record
@@ -459,6 +500,14 @@ export class LogOrdering implements OrderingService {
     const blockNumber = this.host.tip.number + 1
     this.cutRequestedFor = blockNumber
     this.cutRequests++
+    const failed = (): void => {
+      this.cutRequestedFor = -1
+      if (!this.abort.signal.aborted) this.scheduleCut()
+    }
+    this.pushCutRequest(blockNumber, () => {}, failed)
+  }
+
+  private pushCutRequest(blockNumber: number, appended: () => void, failed: (error: OrderError) => void): void {
     this.records?.push({
       class: RecordClass.TIME_TO_CUT,
       serial: 0,
@@ -467,11 +516,8 @@ export class LogOrdering implements OrderingService {
       cost: 0,
       blockNumber,
       isAbandoned: () => false,
-      appended: () => {},
-      failed: () => {
-        this.cutRequestedFor = -1
-        if (!this.abort.signal.aborted) this.scheduleCut()
-      },
+      appended,
+      failed,
     })
   }
 
