@@ -214,7 +214,8 @@ export class LogOrdering implements OrderingService {
       return
     }
     if (this.early !== undefined) {
-      this.awaitMarker(this.early, waiter)
+      this.early.push(waiter)
+      this.appendMarker()
       return
     }
     const own = new OwnRecord(++this.serial, this.host.tip.number + 1, waiter, this.own)
@@ -223,11 +224,10 @@ export class LogOrdering implements OrderingService {
   }
 
   /**
-   * Holds a submission until a marker has come back from the log. An orderer that is still reading old records cannot tell a copy from
+   * Appends the marker for which the first submissions wait. An orderer that is still reading old records cannot tell a copy from
    * a new envelope, and a record cannot be taken back. The marker is a request to cut block 0, which every reader ignores.
    */
-  private awaitMarker(early: Waiter[], waiter: Waiter): void {
-    early.push(waiter)
+  private appendMarker(): void {
     if (this.isMarkerQueued) return
     this.isMarkerQueued = true
     this.pushCutRequest(
@@ -236,13 +236,14 @@ export class LogOrdering implements OrderingService {
       (error) => {
         this.isMarkerQueued = false
         // None of the envelopes was appended, whatever became of the marker.
-        for (const { reject } of early.splice(0)) reject(new OrderError('ORDER_UNAVAILABLE', error.message, {}, { cause: error }))
+        for (const { reject } of this.early?.splice(0) ?? [])
+          reject(new OrderError('ORDER_UNAVAILABLE', error.message, {}, { cause: error }))
       },
     )
   }
 
   private releaseEarly(): void {
-    const { early = [] } = this
+    const early = this.early?.splice(0) ?? []
     this.early = undefined
     // The lookups take turns, which keeps the envelopes in order.
     for (const waiter of early)
