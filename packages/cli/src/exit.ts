@@ -31,10 +31,10 @@ export function statusOf({ code, duty }: { readonly code: string; readonly duty:
   return Exit.FAILED
 }
 
-/** Ends a command that has failed once its output is written. gRPC would keep the process alive while a handshake with a hung node lasts. */
-export function exitSoon(status: number): void {
+/** Ends a command once its output is written. gRPC would keep the process alive while a handshake with a hung node lasts. */
+export function exitSoon(status: number, delayMs = EXIT_DELAY_MS): void {
   process.exitCode = status
-  process.stdout.write('', () => process.stderr.write('', () => setTimeout(() => process.exit(), EXIT_DELAY_MS).unref()))
+  process.stdout.write('', () => process.stderr.write('', () => setTimeout(() => process.exit(), delayMs).unref()))
 }
 
 let atBrokenPipe: (() => void) | undefined

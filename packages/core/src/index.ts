@@ -177,14 +177,19 @@ export type { ServiceProgress, ServiceStatus } from './node/peer/service-plugins
 export type { ChannelSnapshots } from './node/peer/snapshots/channel-snapshots.ts'
 export type { JoinBySnapshotOptions, LedgerSnapshot, SnapshotProgress } from './node/peer/snapshots/ledger-snapshot.ts'
 export type {
+  Advice,
   AssessedNode,
   ChainAgreement,
+  ChaincodeStatus,
   ChannelFinding,
   ChannelNode,
   ChannelStatus,
   FindingKind,
   MspChange,
+  NodeDetails,
+  StatusCaller,
 } from './node/status/channel-status.ts'
+export type { RemedyStep } from './node/status/remedy-steps.ts'
 export { type BundleNode, type OrganizationBundle, parseBundle, readBundle } from './pki/bundle.ts'
 export { CertificateAuthority } from './pki/ca/certificate-authority.ts'
 export type { SubjectName } from './pki/ca/certificate-encoding.ts'

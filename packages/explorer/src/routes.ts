@@ -48,7 +48,8 @@ export function explorerRoutes(app: FastifyInstance, { callerOf, activity, users
     const { peer } = caller
     const { channel } = request.params
     caller.inspect(channel, 'qscc/GetChainInfo')
-    return { status: await peer?.status(channel), activity: peer && activity.of(peer, channel) }
+    const status = await peer?.status(channel, { mspId: caller.identity?.mspId ?? '' })
+    return { status, activity: peer && activity.of(peer, channel) }
   })
 
   app.get<InChannel>('/channels/:channel/conflicts', hidden, async (request) =>

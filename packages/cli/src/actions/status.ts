@@ -1,14 +1,10 @@
 import process from 'node:process'
-import { type AssessedNode, type ChannelConfig, type ChannelStatus, loadConfigFile } from '@heddle/core'
-import { blockSignerProblems, describeOrderers, readChannelConfig } from '@heddle/core/host'
-import { Config } from '@heddle/core/model'
+import type { Advice, AssessedNode, ChannelFinding, ChannelStatus, RemedyStep } from '@heddle/core'
+import { blockSignerProblems, commandStep, describeAdvice, whileStopped } from '@heddle/core/host'
 import { CONFIG } from '../commands/options.ts'
 import { Exit } from '../exit.ts'
-import { STATUS_TIMEOUT_MS } from '../limits.ts'
-import { type ClientOptions, connectTo } from '../network/client.ts'
-import { loadNetwork } from '../network/load-network.ts'
-import { statusAt } from '../network/peer-status.ts'
-import { channelOf, organizationOf } from '../network/selection.ts'
+import type { ClientOptions } from '../network/client.ts'
+import { type ChannelView, viewOf } from '../network/status-view.ts'
 import { type Output, printable, quoted, table } from '../output.ts'
 
 export interface StatusOptions extends ClientOptions {
@@ -20,110 +16,140 @@ const DAY_MS = 86_400_000
 const EXPIRY_WARNING_DAYS = 30
 const CLAIMED = ' (claimed)'
 
+type Finding = Omit<ChannelFinding, 'kind' | 'remedy'> & { readonly kind: string }
+
+/** What holds if no peer answers. */
+const NO_STATUS = { observer: undefined, height: 0, canCommit: false, chaincodes: [], caveats: [], nodesAgree: true, nodes: [] }
+
 /** Shows whether a channel can commit and its nodes agree, as a peer sees it, or an orderer if the organization has no peer. */
 export async function status(options: StatusOptions, output: Output): Promise<void> {
-  const view = await viewOf(options)
-  const { channel, observer, height, canCommit, nodesAgree } = view.status
-  const findings = [...view.status.findings, ...mspFindings(view, options)]
-  const nodes = view.status.nodes.toSorted(
+  report(await viewOf(options), options, output)
+}
+
+/** Prints a view, and sets the exit status. */
+export function report(view: ChannelView, options: StatusOptions, output: Output): void {
+  const { channel, peer, failure, status = NO_STATUS } = view
+  const { observer, height, canCommit, chaincodes, nodesAgree } = status
+  const complete = <T extends Advice>(advice: T) => withConfig(advice, options.config)
+  const findings = [...failureFindings(view), ...(view.status?.findings ?? []), ...mspFindings(view)].map(complete)
+  const caveats = [
+    ...(failure && view.status ? [`only with --peer ${peer}, since commands ask ${failure.peer} by default`] : []),
+    ...status.caveats,
+  ]
+  const nodes = status.nodes.toSorted(
     (a, b) => a.role.localeCompare(b.role) || a.name.localeCompare(b.name, 'en', { numeric: true }),
   )
   const now = Date.now()
-  const warnings = [...view.warnings, ...nodeWarnings(view.status, now)]
+  const warnings = warningsOf(view, now).map((steps) => complete({ steps }).remedy)
   if (findings.length > 0) process.exitCode = Exit.FAILED
   if (options.json === true) {
     const leader = nodes.find(({ isLeader }) => isLeader)?.name ?? null
-    const summary = { healthy: findings.length === 0, canCommit, nodesAgree, height, leader }
-    return output.json({
-      peer: view.peer,
-      observer: observer ?? null,
-      channel,
-      ...summary,
-      nodes: nodes.map(jsonOf),
-      findings,
-      warnings,
-    })
+    const summary = { healthy: findings.length === 0, canCommit, chaincodes, caveats, nodesAgree, height, leader }
+    output.json({ peer, observer: observer ?? null, channel, ...summary, nodes: nodes.map(jsonOf), findings, warnings })
+    return
   }
   const rows = nodes.map((node) => [
     node.name,
     node.isLeader ? `${node.role} (leader)` : node.isFollower === true ? `${node.role} (follower)` : node.role,
-    node.mspId,
+    printable(node.mspId),
     String(node.height ?? '-'),
     String(node.behind ?? '-'),
     expiryOf(node) === null ? '-' : `${expiryOf(node)!.slice(0, 10)} (${Math.trunc((node.expiresAt! - now) / DAY_MS)} days)`,
     node.problem === undefined ? 'ok' : printable(node.problem) + (node.isClaim ? CLAIMED : ''),
   ])
-  output.print(`channel ${channel} at height ${height}, as seen by ${observer ?? 'this command'}\n`)
-  output.print(table([['node', 'role', 'organization', 'height', 'behind', 'certificate expires', 'state'], ...rows]))
-  output.print(`can commit: ${canCommit ? 'yes' : 'no'}\nnodes agree: ${agreementOf(view.status)}\n`)
-  for (const { nodes, problem, remedy, isClaim } of findings)
-    output.print(`problem: ${printable(`${nodes.join(', ')}: ${problem}${isClaim ? CLAIMED : ''}; ${remedy}`)}\n`)
+  if (view.status !== undefined) {
+    output.print(`channel ${channel} at height ${height}, as seen by ${observer ?? 'this command'}\n`)
+    output.print(table([['node', 'role', 'organization', 'height', 'behind', 'certificate expires', 'state'], ...rows]))
+  }
+  output.print(`can commit: ${printable(verdictOf({ canCommit, chaincodes, caveats }))}\nnodes agree: ${agreementOf(status)}\n`)
+  for (const { nodes, problem, reason, remedy, isClaim } of findings) {
+    const what = `${problem}${isClaim ? CLAIMED : ''}${reason === undefined ? '' : ` (${reason})`}`
+    output.print(`problem: ${printable(`${nodes.join(', ')}: ${what}; ${remedy}`)}\n`)
+  }
   for (const warning of warnings) output.print(`warning: ${printable(warning)}\n`)
 }
 
-interface ChannelView {
-  readonly peer: string | null
-  readonly status: ChannelStatus
-  readonly warnings: readonly string[]
+/** A plain yes means that everything was checked, and that every chaincode and collection can commit. */
+function verdictOf({ canCommit, chaincodes, caveats }: Pick<ChannelStatus, 'canCommit' | 'chaincodes' | 'caveats'>): string {
+  if (!canCommit) return 'no'
+  const failing = chaincodes.flatMap(({ name, canCommit, collections }) =>
+    canCommit ? collections.flatMap((each) => (each.canCommit ? [] : `${name}/${each.name}`)) : name,
+  )
+  const limits = [...(failing.length === 0 ? [] : [`not ${failing.join(', ')}`]), ...caveats]
+  return `${failing.length === 0 ? 'yes' : 'partly'}${limits.length === 0 ? '' : `, but ${limits.join('; ')}`}`
 }
 
-async function viewOf(options: StatusOptions): Promise<ChannelView> {
-  const network = await loadConfigFile(options.config)
-  if (
-    options.peer === undefined &&
-    network.nodes.length > 0 &&
-    organizationOf(network, options.organization).kind === 'orderer'
-  ) {
-    const { status, config } = await describeOrderers(await loadNetwork(options.config), channelOf(network, options.channel))
-    return { peer: null, status, warnings: configWarnings(config) }
-  }
-  using client = await connectTo(options)
-  const { peer, channel } = client
-  // The channel's ACLs may keep the config from this user.
-  const warnings = client
-    .readPeer('', 'cscc', 'GetChannelConfig', channel, STATUS_TIMEOUT_MS)
-    .then((config) => configWarnings(readChannelConfig(channel, Config.decode(config))))
-    .catch((error: Error) => [`cannot check who may sign blocks: ${error.message}`])
-  return { peer, status: await statusAt(client), warnings: await warnings }
+/** Adds the user's --config to each command, and renders the advice again. */
+function withConfig<T extends Advice>(advice: T, config: string): T & { readonly remedy: string } {
+  const add = (step: RemedyStep): RemedyStep =>
+    'run' in step && config !== CONFIG[2] ? { ...step, run: [...step.run, '--config', config] } : step
+  const completed = { ...advice, steps: advice.steps.map(add), alternative: advice.alternative?.map(add) }
+  return { ...completed, remedy: describeAdvice(completed, quoted) }
+}
+
+/** Returns a finding for the peer that has not answered the command, unless the peer that has answered reports the same. */
+function failureFindings({ failure, status }: ChannelView): Finding[] {
+  if (failure === undefined) return []
+  const { peer, isClockWrong, reason } = failure
+  const kind = isClockWrong ? 'wrong_clock' : 'no_response'
+  if (status?.findings.some((each) => each.kind === kind && each.nodes.includes(peer))) return []
+  const steps = isClockWrong
+    ? [{ note: 'compare the clock of its machine with that of this one, and set the one that is wrong' }]
+    : [{ start: [peer] }, { note: 'if it is running, it hangs or the connection from this machine is broken' }]
+  return [{ kind, nodes: [peer], problem: isClockWrong ? 'wrong clock' : 'no response', reason, steps, isClaim: false }]
 }
 
 /** The command does not contain the MSP ID, which other organizations choose. The fingerprint covers it. */
-function mspFindings({ peer, status: { channel, mspChanges = [] } }: ChannelView, { config }: StatusOptions) {
+function mspFindings({ peer, channel, status }: ChannelView): Finding[] {
   if (peer === null) return []
-  const target = ['--peer', peer, '--channel', channel, ...(config === CONFIG[2] ? [] : ['--config', config])]
-  return mspChanges.map(({ mspId, fingerprint, fields }) => ({
+  return (status?.mspChanges ?? []).map(({ mspId, fingerprint, fields }) => ({
     kind: 'msp_changed',
     nodes: [peer],
     problem: `a change of ${mspId} (${fields.join(', ') || 'its definition'}) that its administrators did not sign awaits acceptance, and gives no access to private data`,
-    remedy: `if that member confirms what \`heddle channel inspect\` shows for it, run \`heddle private-data accept ${[fingerprint, ...target].map(quoted).join(' ')}\``,
+    steps: [
+      commandStep('channel inspect', { peer, channel }),
+      { note: 'go on only if that member confirms what this shows for it' },
+      commandStep(`private-data accept ${fingerprint}`, { peer, channel }),
+    ],
     isClaim: false,
   }))
 }
 
-function configWarnings(config: ChannelConfig): readonly string[] {
-  const remedy = `run \`heddle channel update --channel ${config.channel} --block-signers\``
-  return blockSignerProblems(config).map((problem) => `${problem}; ${remedy}`)
+/** Returns each warning as a note, followed by what to do. */
+function warningsOf({ channel, config, status }: ChannelView, now: number): RemedyStep[][] {
+  const { nodes = [], observer } = status ?? {}
+  const own = nodes.find(({ name }) => name === observer)?.mspId
+  const warnings: RemedyStep[][] = []
+  const warn = (note: string, ...steps: RemedyStep[]) => warnings.push([{ note }, ...steps])
+  if (config instanceof Error) warn(`cannot check who may sign blocks: ${config.message}`)
+  else
+    for (const problem of config ? blockSignerProblems(config) : [])
+      warn(problem, commandStep('channel update', { channel, 'block-signers': true }))
+  for (const { name, mspId, expiresAt = Infinity, isFollower, isConsenter, missingPrivateData = [] } of nodes) {
+    if (expiresAt >= now && expiresAt < now + EXPIRY_WARNING_DAYS * DAY_MS)
+      warn(
+        `the certificate of ${name} expires within ${EXPIRY_WARNING_DAYS} days`,
+        commandStep('node prepare', {}, name),
+        ...whileStopped([name]),
+      )
+    if (isFollower === true && isConsenter === false)
+      warn(
+        `${name} follows the chain; go on only if it should be a consenter`,
+        commandStep('channel update', { channel, add: name }),
+      )
+    if (missingPrivateData.length > 0)
+      warn(
+        `${name} lacks private data of ${missingPrivateData.join(', ')}, and keeps asking the other members for it`,
+        ...(mspId === own ? [commandStep('private-data missing', { peer: name, channel })] : []),
+      )
+  }
+  return warnings
 }
 
-function nodeWarnings({ channel, nodes }: ChannelStatus, now: number): string[] {
-  return nodes.flatMap(({ name, expiresAt = Infinity, isFollower, isConsenter }) => [
-    ...(expiresAt >= now && expiresAt < now + EXPIRY_WARNING_DAYS * DAY_MS
-      ? [
-          `the certificate of ${name} expires within ${EXPIRY_WARNING_DAYS} days; renew it with \`heddle node prepare\`, and restart the node`,
-        ]
-      : []),
-    ...(isFollower === true && isConsenter === false
-      ? [
-          `${name} follows the chain and is not a consenter; \`heddle channel update --channel ${channel} --add ${name}\` makes it one`,
-        ]
-      : []),
-  ])
-}
-
-function agreementOf({ nodesAgree, nodes }: ChannelStatus): string {
+function agreementOf({ nodesAgree, nodes }: Pick<ChannelStatus, 'nodesAgree' | 'nodes'>): string {
   if (!nodesAgree) return 'no'
   const unknown = nodes.filter(({ chain }) => chain === undefined).map(({ name }) => name)
-  if (unknown.length >= Math.max(nodes.length - 1, 1)) return 'unknown'
+  if (nodes.length === 0 || unknown.length >= Math.max(nodes.length - 1, 1)) return 'unknown'
   return unknown.length === 0 ? 'yes' : `yes, but not compared: ${unknown.join(', ')}`
 }
 
@@ -135,6 +161,21 @@ function expiryOf({ expiresAt }: AssessedNode): string | null {
 /** Unknown values are null, so that the output always has the same keys. */
 function jsonOf(node: AssessedNode) {
   const { name, role, mspId, isLeader, isFollower = false, isClaim } = node
-  const { height = null, behind = null, chain = null, problem = null } = node
-  return { name, role, mspId, isLeader, isFollower, height, behind, expires: expiryOf(node), chain, problem, isClaim }
+  const { height = null, behind = null, chain = null, problem = null, reason = null, clockOffset = null, recovery = null } = node
+  return {
+    name,
+    role,
+    mspId,
+    isLeader,
+    isFollower,
+    height,
+    behind,
+    expires: expiryOf(node),
+    clockOffset,
+    chain,
+    problem,
+    reason,
+    recovery,
+    isClaim,
+  }
 }

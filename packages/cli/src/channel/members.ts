@@ -134,9 +134,11 @@ export async function withAddressesOf(
   current: ChannelConfig,
   network: NetworkConfig,
 ): Promise<Config> {
-  const names = organizationsOf(network).map((each) => each.name)
-  if (!names.includes(name)) throw unknownChoice('addresses', name, names)
-  return (await nodeListEdit(network, current.channel, name))(config, current)
+  const all = organizationsOf(network)
+  const names = all.map((each) => each.name)
+  const found = names.includes(name) ? name : all.find(({ mspId }) => mspId === name)?.name
+  if (found === undefined) throw unknownChoice('addresses', name, names)
+  return (await nodeListEdit(network, current.channel, found))(config, current)
 }
 
 /** Returns the orderer organizations whose addresses in the channel differ from those in network.yaml. */

@@ -51,7 +51,11 @@ export function channelCommand(program: Command, output: Output): void {
       collect,
     )
     .option('--authority <organization>', 'apply the CA certificates written by `ca renew-authority`', collect)
-    .option('--addresses <organization>', "publish an organization's peers and orderers as network.yaml has them", collect)
+    .option(
+      '--addresses <organization>',
+      'publish the peers and orderers of an organization, by name or MSP ID, as network.yaml has them',
+      collect,
+    )
     .option(
       '--add <name>',
       'add an organization from its bundle file or from network.yaml, or an orderer as a Raft or BFT consenter',

@@ -1,5 +1,5 @@
 import type { ChannelNode, ChannelStatus } from '@heddle/core'
-import { assessChannel } from '@heddle/core/host'
+import { assessChannel, knownProblem } from '@heddle/core/host'
 import { CommandError } from '../errors.ts'
 import { STATUS_TIMEOUT_MS } from '../limits.ts'
 import type { NetworkClient } from './client.ts'
@@ -9,13 +9,27 @@ export async function statusAt({ readPeer, channel, peer, mspId }: NetworkClient
   const read = async (name: string) =>
     JSON.parse(Buffer.from(await readPeer(channel, 'qscc', name, channel, STATUS_TIMEOUT_MS)).toString())
   try {
-    return await read('GetChannelStatus')
+    return currentStatus(await read('GetChannelStatus'), mspId)
   } catch (error) {
     if (!(error instanceof CommandError && error.message.includes('GetChannelStatus not found'))) throw error
     // A peer of release 0.2 lists the nodes, but compares no chains.
     const nodes: readonly ChannelNode[] = await read('GetChannelNodes')
     return assessChannel({ channel, observer: peer, mspId, bft: undefined, nodes }, Date.now())
   }
+}
+
+/** Assesses the nodes again if the status comes from release 0.3, whose advice may be unsafe and is only text. */
+export function currentStatus(status: ChannelStatus, callerMspId: string): ChannelStatus {
+  if (Object.hasOwn(status, 'caveats')) return status
+  const { channel, observer, canCommit } = status
+  const mspId = status.nodes.find(({ name }) => name === observer)?.mspId ?? callerMspId
+  // That release has replaced what a node reports by what it has concluded.
+  const nodes = status.nodes.map((node) => ({
+    ...node,
+    problem: knownProblem(node.problem ?? '') === node.problem ? node.problem : undefined,
+  }))
+  const again = assessChannel({ channel, observer, mspId, bft: undefined, nodes }, Date.now())
+  return { ...status, ...again, canCommit: canCommit && again.canCommit }
 }
 
 /** Returns whether the orderers tell a peer that its channel is in maintenance mode. It is false for a peer without that status, such as Fabric's. */

@@ -166,6 +166,7 @@ export class BftOrdering implements OrderingService {
       height: state?.height ?? host.tip.number + 1,
       round: state?.round ?? 0,
       quorum: host.config.quorum,
+      hasLostState: this.state === 'serving' && this.ownId !== undefined && state === undefined,
       pending: this.pool.size,
       buffered: this.link.buffered,
       members: host.config.consenters.map(({ id, host }) => ({

@@ -9,7 +9,7 @@ export class RaftError extends errorFamily('RaftError', {
   RAFT_LOG_BEHIND_CHAIN: {
     duty: 'tell-operator',
     meaning:
-      "The Raft logs of a majority of consenters are older than this node's blocks, for example after restoring only the Raft folders. Stop the orderers and restore the newer Raft folders. If they are lost, run `heddle channel recover`.",
+      "The Raft logs of a majority of consenters are older than this node's blocks, for example after restoring only the Raft folders. Stop the orderers and restore the newer Raft folders. If they are lost, see 'Recover from a lost majority' in the guide 'Back up and recover'.",
   },
   RAFT_BAD_OPTIONS: {
     duty: 'fix-config',

@@ -184,6 +184,8 @@ export class RaftOrdering implements LeaderDriver {
       snapshotIndex: core?.snapshotIndex ?? 0,
       silent: this.silent?.reason ?? core?.silent ?? (this.recovery === undefined ? 'no' : 'recovering'),
       needsReadmission: this.own !== undefined && this.retired !== false,
+      // A committed entry is in the logs of a majority, so a majority whose logs end before the chain has lost entries.
+      hasLostState: core !== undefined && core.lastIndex < core.applied,
       changing: core?.changing ?? false,
       members: this.consenters.consenters.map(({ id, host }) => ({
         id,

@@ -121,11 +121,8 @@ export class LogRecovery {
       if (outcome !== undefined) return signal.aborted ? undefined : outcome
       if (waited < RECOVERY_WARNING_TIMEOUTS * options.electionTimeout || ownId() === 0 || logged === this.reason) continue
       logged = this.reason
-      // While the channel has a leader, config updates still commit, and the orderers cancel a majority recovery.
-      const remedy = this.hasLeader
-        ? 'remove them from the channel, and add them again once this orderer is ready'
-        : 'run `heddle channel recover` for all remaining orderers'
-      logger.warn({}, `${logged}; if they are lost or were restored too, ${remedy}`)
+      // Silence may be a partition, so only a view of all nodes can tell what is safe.
+      logger.warn({}, `${logged}; \`heddle status --channel ${host.channel}\` shows why, and how to continue`)
     }
     return undefined
   }

@@ -83,7 +83,8 @@ export class NodeRegistry {
       // Orderers that derive blocks from a log may still be rebuilding them.
       if (now > height) since = clock.monotonic()
       else if (clock.monotonic() - since > ORDERER_RECOVERY_TIMEOUT_MS) {
-        const message = `channel ${channel}: the peers have ${committed} blocks, the orderers ${now}; run \`heddle channel recover --channel ${channel}\`, after which the orderers fetch the missing blocks from the peers; if their plugin keeps a log elsewhere, as Kafka does, replace that log as its documentation says`
+        const nodes = [...this.orderers.values()].flatMap((each) => (each.host(channel) ? ` --node ${each.name}` : [])).join('')
+        const message = `channel ${channel}: the peers have ${committed} blocks, the orderers ${now}; run \`heddle channel recover --channel ${channel}${nodes}\`, after which the orderers fetch the missing blocks from the peers; if their plugin keeps a log elsewhere, as Kafka does, replace that log as its documentation says`
         throw new NetworkError('NETWORK_ORDERERS_BEHIND', message, { channel, peers: committed, orderers: now })
       }
       height = now

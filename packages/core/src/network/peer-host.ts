@@ -40,7 +40,7 @@ export function peerHost(deps: PeerHostDeps, peer: PeerSupervisor): PeerHost {
       return membership!.satisfies(identity, rolePrincipal(mspId, MSPRoleType.ADMIN))
     },
     mspIdsOf: (certificate) => mspIdsOf(organizations, certificate),
-    status: (channel) => peer.status(channel),
+    status: (channel, caller) => peer.status(channel, caller),
     nodes: async (channel) => (await peer.status(channel)).nodes,
   }
 }

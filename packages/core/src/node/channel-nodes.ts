@@ -154,8 +154,13 @@ export function unchangedMsps({ config, organizations }: ChannelConfig): string[
   })
 }
 
+/** Returns the certificate in a SerializedIdentity, or undefined if it has none. */
+export function certificateIn(identity: Uint8Array): ReturnType<typeof readable> {
+  return readable(Buffer.from(SerializedIdentity.decode(identity).idBytes).toString())
+}
+
 function publicKeyOf(identity: Uint8Array): string | undefined {
-  return readable(Buffer.from(SerializedIdentity.decode(identity).idBytes).toString())?.publicKey
+  return certificateIn(identity)?.publicKey
 }
 
 function readable(certificate: string): ReturnType<typeof presentedCertificate> | undefined {

@@ -12,8 +12,18 @@ export const HEIGHT_POLL_INTERVAL_MS = 2_000
 /** The height reported by an orderer that is now down is discarded after this long without a commit. */
 export const STALE_HEIGHT_TIMEOUT_MS = 30_000
 
-/** How long the nodes of a channel have to report their progress and to show their blocks, when its status is assessed. */
-export const OBSERVATION_TIMEOUT_MS = 2_000
+/**
+ * How long the nodes of a channel have to report their progress and to show their blocks, when its status is assessed. It is half of the
+ * three seconds in which `heddle status` answers although a node hangs.
+ */
+export const OBSERVATION_TIMEOUT_MS = 1_500
+
+/** For how long a node tells others which nodes did not respond to it. The health monitor asks again every five seconds. */
+export const OBSERVATION_LIFETIME_MS = 10_000
+
+/** The most names in one list, and the longest reason, that a node reports about itself. */
+export const MAX_REPORTED_NAMES = 64
+export const MAX_REASON_CHARS = 500
 
 /** A node that lacks blocks and commits none for this long is stalled. A failover or a large block takes less. */
 export const STALLED_AFTER_MS = 30_000

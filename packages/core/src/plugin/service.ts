@@ -16,11 +16,16 @@ export type {
   ServiceStatus,
 } from '../node/peer/service-plugins/service.ts'
 export type {
+  Advice,
   AssessedNode,
   ChainAgreement,
+  ChaincodeStatus,
   ChannelFinding,
   ChannelNode,
   ChannelStatus,
   FindingKind,
+  NodeDetails,
+  StatusCaller,
 } from '../node/status/channel-status.ts'
+export type { RemedyStep } from '../node/status/remedy-steps.ts'
 export { definePlugin, type PluginContext, type PluginFactory } from '../ports/plugin.ts'

@@ -404,8 +404,9 @@ export interface OrderingService extends Lifecycle {
    */
   adopted(tip: Tip, block: Block, durable: Promise<void>): void
   /**
-   * Returns JSON data for operators. `heddle status` understands two fields: `role: 'leader'`, and `needsReadmission: true` for a
-   * consenter that takes no part until a config update removes it and another adds it.
+   * Returns JSON data for operators. `heddle status` understands three fields: `role: 'leader'`, `needsReadmission: true` for a
+   * consenter that takes no part until a config update removes it and another adds it, and `hasLostState: true` for one that knows that it
+   * has lost blocks or votes. It advises a recovery only if too many consenters report one of the last two.
    */
   status(): Readonly<Record<string, unknown>>
   /**

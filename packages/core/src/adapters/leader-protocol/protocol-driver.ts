@@ -134,15 +134,23 @@ export class ProtocolDriver implements LeaderDriver {
 
   leaderless(): void {
     const waitingFor = this.probe?.waitingFor ?? []
-    const advice =
-      'start them; if their data is destroyed, give their names to `heddle channel recover --lost` at all other members'
+    const advice = 'start them, or restore the connection to them'
     if (waitingFor.length > 0) this.logger.warn({ waitingFor }, `consensus starts once all members have answered; ${advice}`)
   }
 
   status(): Readonly<Record<string, unknown>> {
     if (!this.isConsenter) return { role: 'none' }
     const own = this.state === 'running' ? this.protocol!.status?.() : { waitingFor: this.probe?.waitingFor ?? [] }
-    return { lastIndex: this.sequence.position.index, ...own, ...(this.probe?.isExcluded && { needsReadmission: true }) }
+    const { admitted, state } = this.store.stored
+    // A member of a new channel has no state either, but it has no blocks.
+    const isLost =
+      admitted === undefined ? this.probe !== undefined && this.host.tip.number > this.host.genesisNumber : admitted.isLost
+    return {
+      lastIndex: this.sequence.position.index,
+      ...own,
+      ...(this.probe?.isExcluded && { needsReadmission: true }),
+      ...(isLost && state === undefined && { hasLostState: true }),
+    }
   }
 
   private get isStopped(): boolean {

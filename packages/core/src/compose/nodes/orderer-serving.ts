@@ -3,6 +3,7 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { ConfigChain } from '../../channel/config/config-history.ts'
 import { consensusIdentity } from '../../channel/config/raft-consenters.ts'
+import { PROPOSAL_TIME_WINDOW_MS } from '../../flow/endorse/limits.ts'
 import { ChainSupportToken, OrderingOptionsToken } from '../../flow/order/chain-support.ts'
 import type { TakeoverEndpoint } from '../../flow/order/migration/takeover-check.ts'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
@@ -20,7 +21,7 @@ import { serveBroadcast } from '../../node/rpc/orderer-over-transport.ts'
 import { progressAsker, serveProgress } from '../../node/rpc/progress-over-transport.ts'
 import { serveStatus } from '../../node/rpc/status-over-transport.ts'
 import { ChannelObserver, ChannelObserverToken } from '../../node/status/channel-observer.ts'
-import { reportedProblem } from '../../node/status/node-progress.ts'
+import { reportedProblem, reportedReason } from '../../node/status/node-progress.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import { Context } from '../context.ts'
 import { ordererNames } from '../plugins/ordering-setup.ts'
@@ -173,16 +174,29 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
       NodeDepsToken,
       Environment,
       IdentityProvider,
+      ChainSupportToken,
       DiskWatchToken,
     ],
     {
-      create: (host, { identity }, consenters, migration, self, { directory, tlsKeyOf }, environment, provider, disk) =>
+      create: (
+        host,
+        { identity },
+        consenters,
+        migration,
+        self,
+        { directory, tlsKeyOf, fabricOf },
+        environment,
+        provider,
+        support,
+        disk,
+      ) =>
         new ChannelObserver({
           channel: host.channel,
           self,
           environment,
           provider,
           directory,
+          isSharedWithFabric: fabricOf(host.channel) !== undefined,
           ask: progressAsker(environment.transport, host.channel),
           chain: chainOf(host),
           report() {
@@ -194,6 +208,13 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
               problem: reportedProblem(status, false, disk.isFull),
               isLeader: status.consensus.role === 'leader',
               isFollower: !(migration.runs(ordering.consensusType) && consenters.isConsenter(ordering, known)),
+              details: {
+                reason: reportedReason(status),
+                timeWindow: PROPOSAL_TIME_WINDOW_MS,
+                recovery: status.recovery,
+                hasLostState: support.recovery.isRestored || status.consensus.hasLostState === true,
+                hasExternalLog: consenters.capabilitiesOf(ordering.consensusType)?.externalLog,
+              },
             }
           },
         }),

@@ -6,16 +6,19 @@ import { peerAddress } from '../../config/node-address.ts'
 import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '../../flow/order/furthest-peer.ts'
 import type { Address } from '../../model/address.ts'
 import type { ConsenterLookup } from '../../node/consenter-nodes.ts'
+import { MAX_REPORTED_NAMES } from '../../node/limits.ts'
 import { BlockSourcesToken } from '../../node/peer/dissemination-host.ts'
+import { EndorsementForecaster } from '../../node/peer/gateway/endorsement-forecast.ts'
 import { HoldLimitsToken } from '../../node/peer/holds/key-holds.ts'
 import type { PeerChannel } from '../../node/peer/peer-channel.ts'
 import { PeerChannelToken } from '../../node/peer/peer-channel.ts'
 import { PeerNodeToken } from '../../node/peer/peer-node.ts'
 import { serveEndorser, withdrawEndorser } from '../../node/rpc/endorser-over-transport.ts'
 import { serveGateway, withdrawGateway } from '../../node/rpc/gateway-over-transport.ts'
-import { progressAsker, serveProgress } from '../../node/rpc/progress-over-transport.ts'
+import { chaincodeAsker, progressAsker, serveProgress } from '../../node/rpc/progress-over-transport.ts'
 import type { RemoteNodes } from '../../node/rpc/remote-nodes.ts'
 import { ChannelObserver, ChannelObserverToken } from '../../node/status/channel-observer.ts'
+import { REPORTED_PROBLEMS } from '../../node/status/node-progress.ts'
 import type { DeliverEndpoint, NodeDirectory } from '../../ports/dissemination.ts'
 import { coreToken } from '../../ports/tokens.ts'
 import type { Transport } from '../../ports/transport.ts'
@@ -121,19 +124,40 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
       return () => stopServingOrderers(transport, name)
     },
   ),
-  useFactory(ChannelObserverToken, [ChannelName, PeerChannelToken, PeerNodeToken, NodeDepsToken, IdentityProvider], {
-    create: (channel, { committer, ledger, environment }, node, { directory }, provider) =>
-      new ChannelObserver({
+  useFactory(ChannelObserverToken, [PeerChannelToken, PeerNodeToken, NodeDepsToken, IdentityProvider, Config], {
+    create(peer, node, deps, provider, { limits }) {
+      const { channel, ledger, environment, privateData } = peer
+      const forecaster = new EndorsementForecaster(peer)
+      const askChaincodes = chaincodeAsker(environment.transport, channel)
+      return new ChannelObserver({
         channel,
         self: { name: node.name, mspId: node.mspId, role: 'peer' },
         environment,
         provider,
-        directory,
+        directory: deps.directory,
+        isSharedWithFabric: deps.fabricOf(channel) !== undefined,
         ask: progressAsker(environment.transport, channel),
-        chain: chainOf({ committer, ledger }),
+        chain: chainOf(peer),
         base: () => ledger.base,
-        report: () => ({ identity: node.identity, problem: node.problem(channel), isLeader: false, isFollower: false }),
-      }),
+        report: () => ({
+          identity: node.identity,
+          problem: node.alive ? node.problem(channel) : REPORTED_PROBLEMS.starting,
+          isLeader: false,
+          isFollower: false,
+          details: {
+            reason: node.reason(channel),
+            timeWindow: limits.proposalTimeWindow,
+            missingPrivateData: privateData.incomplete.slice(0, MAX_REPORTED_NAMES),
+          },
+        }),
+        gateway: {
+          observe: () => forecaster.observe(),
+          chaincodesOf: async (name, signal) =>
+            name === node.name ? (await node.state(channel))?.chaincodes : askChaincodes(name, signal),
+          isLocal: (name) => deps.isLocal(name),
+        },
+      })
+    },
     stop: (observer) => observer.stop(),
   }),
   useStep('ServeProgress', [Tokens.Transport, ChannelObserverToken], serveProgress),

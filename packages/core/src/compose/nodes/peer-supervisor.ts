@@ -15,7 +15,7 @@ import { type PeerNode, PeerNodeToken } from '../../node/peer/peer-node.ts'
 import type { PeerHost } from '../../node/peer/service-plugins/peer-host.ts'
 import type { JoinBySnapshotOptions, LedgerSnapshot } from '../../node/peer/snapshots/ledger-snapshot.ts'
 import type { PublicEndpoint } from '../../node/peer-state.ts'
-import type { ChannelStatus } from '../../node/status/channel-status.ts'
+import type { ChannelStatus, StatusCaller } from '../../node/status/channel-status.ts'
 import type { Member, OrganizationIdentities } from '../../pki/identities.ts'
 import type { IdentityProvider, Membership } from '../../ports/identity.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
@@ -80,10 +80,10 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
   }
 
   /** @throws NodeError NODE_STOPPED if the peer does not serve the channel now */
-  async status(channel: string): Promise<ChannelStatus> {
+  async status(channel: string, caller?: StatusCaller): Promise<ChannelStatus> {
     const observer = this.observers.find((each) => each.channel === channel)
     if (observer === undefined) throw notRunning('peer', this.name)
-    return { ...(await observer.status()), mspChanges: this.channel(channel)?.privateData.trust.changes ?? [] }
+    return { ...(await observer.status(caller)), mspChanges: this.channel(channel)?.privateData.trust.changes ?? [] }
   }
 
   /** Records where the peer serves clients. It also applies after a restart. */
@@ -128,7 +128,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
       join: (genesis) => this.joinByGenesis(genesis),
       joinBySnapshot: (folder, options) => this.joinBySnapshot(folder, options),
       startJoinBySnapshot: (folder) => continueInBackground(scope, this.joinBySnapshot(folder, {})),
-      status: (channel) => this.status(channel),
+      status: (channel, caller) => this.status(channel, caller),
       joining: () => this.snapshotJoins.joining,
     }
     scope.set(PeerAdministrationToken, this.administration)

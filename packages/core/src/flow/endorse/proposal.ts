@@ -75,6 +75,11 @@ export function parseProposalParts(proposalBytes: Uint8Array, signature: Uint8Ar
   return checked(() => parse(proposalBytes, signature, undefined))
 }
 
+/** Returns whether an endorser accepts a proposal whose timestamp differs from its clock by this many milliseconds. */
+export function isInTimeWindow(offsetMs: number, windowMs: number): boolean {
+  return Math.abs(offsetMs) <= windowMs
+}
+
 /**
  * Checks the time that the client states, on which chaincode relies for deadlines (CVE-2024-45244). A missing timestamp
  * counts as 1970.
@@ -85,7 +90,7 @@ export function parseProposalParts(proposalBytes: Uint8Array, signature: Uint8Ar
 export function checkTimestamp({ timestamp: { seconds, nanos } }: ParsedProposal, now: number, windowMs: number): void {
   const offsetMs = seconds * 1000 + nanos / 1e6 - now
   const isWellFormed = nanos >= 0 && nanos < 1e9
-  if (isWellFormed && Math.abs(offsetMs) <= windowMs) return
+  if (isWellFormed && isInTimeWindow(offsetMs, windowMs)) return
   const offset = `${Math.round(Math.abs(offsetMs))} ms ${offsetMs < 0 ? 'behind' : 'ahead of'} the peer's clock`
   const reason = isWellFormed ? `is ${offset}, and limits.proposalTimeWindow allows ${windowMs} ms` : `has ${nanos} nanoseconds`
   throw new EndorserError('ENDORSER_BAD_TIMESTAMP', `the proposal's timestamp ${reason}`, { offsetMs, limit: windowMs })

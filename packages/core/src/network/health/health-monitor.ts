@@ -125,6 +125,12 @@ export class HealthMonitor {
       this.assessments.set(observer, status)
       const canCommit = '1 if the channel can commit transactions as far as the node can tell, and 0 if not.'
       metrics.gauge('heddle_channel_can_commit', canCommit, { node, channel }).set(Number(status.canCommit))
+      for (const { name: chaincode, collections, ...own } of status.chaincodes)
+        for (const { name: collection, canCommit } of [{ name: '', ...own }, ...collections]) {
+          const help =
+            '1 if transactions of the chaincode, or those that write to its collection, can commit through the peer, and 0 if not.'
+          metrics.gauge('heddle_chaincode_can_commit', help, { node, channel, chaincode, collection }).set(Number(canCommit))
+        }
       const diverged = status.nodes.filter((each) => differenceOf(each) !== undefined)
       for (const evidence of ['trusted', 'claimed']) {
         const help = 'The nodes that have another block or commit hash than this node.'

@@ -42,22 +42,25 @@ export class ChannelOrderers implements MigrationConnection {
     this.closed = deps.gateways.closed
   }
 
-  async statuses(names = this.scheme.allOrderers(this.channel)): Promise<ReadonlyMap<string, OrdererChainStatus>> {
+  async statuses(
+    names = this.scheme.allOrderers(this.channel),
+    timeoutMs = MIGRATION_STATUS_TIMEOUT_MS,
+  ): Promise<ReadonlyMap<string, OrdererChainStatus>> {
     const statuses = new Map<string, OrdererChainStatus>()
     const askAll = (signal: AbortSignal) =>
       Promise.allSettled(names.map(async (name) => statuses.set(name, await this.takeover(name).status(signal))))
-    await withTimeout(realClock(this.clock), MIGRATION_STATUS_TIMEOUT_MS, askAll, { hold: true })
+    await withTimeout(realClock(this.clock), timeoutMs, askAll, { hold: true })
     return statuses
   }
 
   /** If any orderer says that the channel is a BFT channel, f + 1 must agree, unless all are the administrator's own. */
-  async latest(): Promise<TrustedStatus> {
+  async latest(timeoutMs?: number): Promise<TrustedStatus> {
     const { channel, deps } = this
     const { hasOnlyOwnOrderers: areOwn } = this.scheme
     const names = ordererNames(deps.setups)
     // Without a key, every request would look like an orderer that does not respond.
     if (names.length === 0 || !names.every((name) => deps.nodes.orderers.has(name))) this.administrators()
-    const groups = Map.groupBy([...(await this.statuses(names)).values()], ({ config, epoch, isJustHandedOver }) =>
+    const groups = Map.groupBy([...(await this.statuses(names, timeoutMs)).values()], ({ config, epoch, isJustHandedOver }) =>
       [epoch, isJustHandedOver, Buffer.from(config).toString('latin1')].join(),
     )
     const claims = [...groups.values()].flatMap((same) => {

@@ -14,7 +14,7 @@ import type { Block } from '../../model/block.ts'
 import type { Environment } from '../../ports/environment.ts'
 import type { Membership, Signer } from '../../ports/identity.ts'
 import { coreToken } from '../../ports/tokens.ts'
-import type { ChannelStatus } from '../status/channel-status.ts'
+import type { ChannelStatus, StatusCaller } from '../status/channel-status.ts'
 import type { ChaincodeRegistry } from './chaincode/chaincode-registry.ts'
 import { checkStaysInSandbox } from './chaincode/recorded-settings.ts'
 import type { JoinBySnapshotOptions, SnapshotProgress } from './snapshots/ledger-snapshot.ts'
@@ -30,7 +30,7 @@ export interface PeerAdministration {
   /** Like `joinBySnapshot`, but a long join continues in the background, where a failure is logged. */
   startJoinBySnapshot(folder: string): Promise<void>
   /** Finds out whether a channel can commit and its nodes agree. */
-  status(channel: string): Promise<ChannelStatus>
+  status(channel: string, caller?: StatusCaller): Promise<ChannelStatus>
   /** Returns the join by snapshot that is in progress. */
   joining(): { readonly folder: string; readonly progress: SnapshotProgress | undefined } | undefined
 }
@@ -59,7 +59,7 @@ export function endorserOptions(
         (approval) => checkStaysInSandbox(disk, registry, approval),
       ),
       new LegacyChaincode(),
-      new LedgerChaincode(channel, (name) => administration.status(name)),
+      new LedgerChaincode(channel, (name, caller) => administration.status(name, caller)),
       new StateChaincode(channel),
       new ConfigChaincode({
         all,

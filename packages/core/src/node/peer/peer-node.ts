@@ -1,6 +1,7 @@
 import { type Retrier, RetrierToken } from '../../concurrency/retrier.ts'
 import { type Endorser, EndorserToken } from '../../flow/endorse/endorser.ts'
 import type { EndorserChannel, RunningDefinition } from '../../flow/endorse/endorser-channel.ts'
+import { RunningDefinitions } from '../../flow/endorse/running-definitions.ts'
 import { approvedDefinitions } from '../../flow/lifecycle/packages/package-references.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { ProposalResponse } from '../../model/messages/proposal-response.ts'
@@ -14,13 +15,15 @@ import type { EndorserEndpoint } from '../directory.ts'
 import { type DiskWatch, DiskWatchToken } from '../disk-watch.ts'
 import { notRunning } from '../errors.ts'
 import { type PeerState, type PublicEndpoint, signedPeerState } from '../peer-state.ts'
-import { reportedProblem } from '../status/node-progress.ts'
+import { reportedProblem, reportedReason } from '../status/node-progress.ts'
 import type { PeerChannel } from './peer-channel.ts'
 
 interface CachedState {
   readonly endpoint: PublicEndpoint | undefined
   readonly identity: Uint8Array
   readonly definitions: readonly RunningDefinition[]
+  /** Saves most reads after a block that has changed no definition. */
+  readonly known: RunningDefinitions
   readonly state: PeerState
 }
 
@@ -54,7 +57,7 @@ export class PeerNode {
     @inject(EndorserToken) private readonly endorser: Endorser,
     @inject(PortTokens.Dissemination) private readonly dissemination: Dissemination,
     @inject(EndorserChannelsToken) private readonly views: Map<string, EndorserChannel>,
-    @inject(RetrierToken) private readonly retrier: Pick<Retrier, 'isOutage'>,
+    @inject(RetrierToken) private readonly retrier: Pick<Retrier, 'isOutage' | 'notReadyReason'>,
     @inject(DiskWatchToken) private readonly disk: Pick<DiskWatch, 'isFull'>,
   ) {
     this.mspId = signer.mspId
@@ -159,21 +162,30 @@ export class PeerNode {
     return joined === undefined ? '' : reportedProblem(joined.status(), this.retrier.isOutage, this.disk.isFull)
   }
 
+  /** Returns what the peer tells its own organization about that problem. */
+  reason(channel: string): string | undefined {
+    const joined = this.joined.get(channel)
+    return joined && reportedReason(joined.status(), this.retrier.notReadyReason)
+  }
+
   private async signedState(channel: string): Promise<PeerState | undefined> {
     const view = this.views.get(channel)
     const height = this.joined.get(channel)?.committed
     if (!this.running || view === undefined || height === undefined) return undefined
     const { publicEndpoint: endpoint, identity } = this
     const cached = this.states.get(channel)
-    // Definitions and approvals change only with blocks, but code can be installed at any time.
-    const definitions = cached?.state.height === height ? cached.definitions : await approvedDefinitions(view, this.mspId)
+    // Definitions and approvals change only with blocks, but code can be installed at any time. That may also reveal which package an
+    // approval names, if the peer has only its hash.
+    const isCurrent = cached?.state.height === height && cached.definitions.every((each) => view.chaincode(each) !== undefined)
+    const known = cached?.known ?? new RunningDefinitions(channel, this.mspId)
+    const definitions = isCurrent ? cached.definitions : await approvedDefinitions(view, this.mspId, known)
     const own = definitions.filter((definition) => view.chaincode(definition) !== undefined)
     const facts = { height, chaincodes: [LIFECYCLE_CHAINCODE, ...own.map(({ name, version }) => ({ name, version }))] }
     const isSame = cached?.state.height === height && cached.state.chaincodes.length === facts.chaincodes.length
     if (cached !== undefined && isSame && cached.endpoint === endpoint && cached.identity === identity) return cached.state
     const times = { started: this.started, now: this.clock.now() }
     const state = await signedPeerState({ ...facts, channel, endpoint }, this.signer, times)
-    this.states.set(channel, { endpoint, identity, definitions, state })
+    this.states.set(channel, { endpoint, identity, definitions, known, state })
     return state
   }
 

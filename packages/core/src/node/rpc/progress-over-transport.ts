@@ -1,9 +1,11 @@
 import { HeddleError } from '../../model/errors.ts'
-import { bool, bytes, string, uint64 } from '../../model/protobuf/field.ts'
-import { message } from '../../model/protobuf/message.ts'
-import type { Transport } from '../../ports/transport.ts'
+import { SerializedIdentity } from '../../model/messages/identities.ts'
+import { decoded } from '../../model/protobuf/errors.ts'
+import { bool, bytes, embed, repeated, string, uint64 } from '../../model/protobuf/field.ts'
+import { type Infer, message } from '../../model/protobuf/message.ts'
+import type { RemoteNode, Transport } from '../../ports/transport.ts'
 import type { DirectoryNode } from '../network-directory.ts'
-import { statedIdentity } from '../peer-state.ts'
+import { type PeerState, statedIdentity } from '../peer-state.ts'
 import { knownProblem, type NodeProgress } from '../status/node-progress.ts'
 import { askPeerState } from './endorser-over-transport.ts'
 
@@ -11,6 +13,23 @@ import { askPeerState } from './endorser-over-transport.ts'
 const SERVICE = 'orderer-progress'
 const NONE = new Uint8Array(0)
 
+const Recovery = message('heddle.RecoveryStatus', {
+  cause: string(1),
+  lost: repeated(string(2)),
+  waitingFor: repeated(string(3)),
+  needsHeight: bool(4),
+  claim: embed(5, message('heddle.HeightClaim', { node: string(1), height: uint64(2) })),
+})
+const Details = message('heddle.NodeDetails', {
+  time: uint64(1),
+  timeWindow: uint64(2),
+  reason: string(3),
+  round: embed(4, message('heddle.ObservationRound', { unreachable: repeated(string(1)) })),
+  missingPrivateData: repeated(string(5)),
+  recovery: embed(6, Recovery),
+  hasLostState: bool(7),
+  hasExternalLog: bool(8),
+})
 const Progress = message('heddle.NodeProgress', {
   height: uint64(1),
   isLeader: bool(2),
@@ -19,22 +38,33 @@ const Progress = message('heddle.NodeProgress', {
   isFollower: bool(5),
   blockHash: bytes(6),
   commitHash: bytes(7),
+  details: embed(8, Details),
 })
 
 /** Answers other nodes' requests for this one's progress, until the returned function is called. */
 export function serveProgress(
   transport: Pick<Transport, 'onRequest' | 'withdraw'>,
-  source: { readonly channel: string; progress(): Promise<NodeProgress> },
+  source: { readonly channel: string; progress(callerMspId: string): Promise<NodeProgress> },
 ): () => void {
-  transport.onRequest(SERVICE, source.channel, async () => Progress.encode(await source.progress()))
+  transport.onRequest(SERVICE, source.channel, async (from) => {
+    const { details, ...progress } = await source.progress(mspIdOf(from))
+    const round = details?.unreachable && { unreachable: details.unreachable }
+    return Progress.encode({ ...progress, details: details && { ...details, round } })
+  })
   return () => transport.withdraw(SERVICE, source.channel)
 }
 
-/** Returns a function that asks a node for its progress on a channel. Its result is undefined if there is no usable answer. */
+/** Returns the organization under which a caller has authenticated. */
+export function mspIdOf({ identity }: RemoteNode): string {
+  return decoded(() => SerializedIdentity.decode(identity).mspid) ?? ''
+}
+
+/** Returns a function that asks a node for its progress on a channel. If there is no usable answer, it calls `onFailure` and returns undefined. */
 export function progressAsker(transport: Transport, channel: string) {
   return async (
     { name: to, role }: Pick<DirectoryNode, 'name' | 'role'>,
     signal: AbortSignal,
+    onFailure?: (error: HeddleError) => void,
   ): Promise<NodeProgress | undefined> => {
     const askOlderPeer = async (error: unknown) => {
       if (!(role === 'peer' && error instanceof HeddleError && error.code === 'TRANSPORT_NO_SERVICE')) throw error
@@ -48,11 +78,39 @@ export function progressAsker(transport: Transport, channel: string) {
         .request({ to, service: SERVICE, channel }, NONE, signal)
         .then((answer) => Progress.decode(answer), askOlderPeer)
       if (progress === undefined) return undefined
-      const height = Math.min(Number(progress.height), Number.MAX_SAFE_INTEGER)
-      return { ...progress, height, problem: knownProblem(progress.problem) }
+      const { height, problem, details } = progress
+      return { ...progress, height: safe(height), problem: knownProblem(problem), details: details && detailsOf(details) }
     } catch (error) {
-      if (error instanceof HeddleError) return undefined
-      throw error
+      if (!(error instanceof HeddleError)) throw error
+      onFailure?.(error)
+      return undefined
     }
   }
+}
+
+/** Returns a function that asks a peer which chaincodes it runs, as discovery does. Its result is undefined if the peer does not say. */
+export function chaincodeAsker(transport: Transport, channel: string) {
+  return (to: string, signal: AbortSignal): Promise<PeerState['chaincodes'] | undefined> =>
+    askPeerState(transport, { to, channel }, signal).then(
+      (state) => state?.chaincodes,
+      (error: unknown) => (error instanceof HeddleError ? undefined : Promise.reject(error)),
+    )
+}
+
+function detailsOf({ time, timeWindow, round, recovery, ...rest }: Infer<typeof Details>): NodeProgress['details'] {
+  return {
+    ...rest,
+    time: safe(time),
+    timeWindow: safe(timeWindow),
+    unreachable: round?.unreachable,
+    recovery: recovery && {
+      ...recovery,
+      cause: recovery.cause === 'requested' || recovery.cause === 'restored' ? recovery.cause : 'empty',
+      claim: recovery.claim && { node: recovery.claim.node, height: safe(recovery.claim.height) },
+    },
+  }
+}
+
+function safe(value: number | bigint): number {
+  return Math.min(Number(value), Number.MAX_SAFE_INTEGER)
 }

@@ -6,14 +6,16 @@ import { OBSERVATION_TIMEOUT_MS } from '../limits.ts'
 import type { NetworkDirectory } from '../network-directory.ts'
 import { assessChannel } from '../status/assess-channel.ts'
 import { type ChannelObserver, nodeDescriber, observationOf } from '../status/channel-observer.ts'
-import type { ChannelStatus } from '../status/channel-status.ts'
-import { progressAsker } from './progress-over-transport.ts'
+import { type ChannelStatus, isSilent } from '../status/channel-status.ts'
+import { mspIdOf, progressAsker } from './progress-over-transport.ts'
 
 const SERVICE = 'channel-status'
 
 /** Serves an orderer's status to the channel's members, for organizations without a peer. Returns the function that withdraws it. */
 export function serveStatus(transport: Transport, observer: ChannelObserver): () => void {
-  transport.onRequest(SERVICE, observer.channel, async () => Buffer.from(JSON.stringify(await observer.status())))
+  transport.onRequest(SERVICE, observer.channel, async (from) =>
+    Buffer.from(JSON.stringify(await observer.status({ mspId: mspIdOf(from) }))),
+  )
   return () => transport.withdraw(SERVICE, observer.channel)
 }
 
@@ -28,20 +30,20 @@ export interface OrdererStatusRequest extends Pick<Environment, 'clock' | 'trans
 export async function statusFromOrderers(request: OrdererStatusRequest): Promise<ChannelStatus> {
   const { clock, transport, directory, config, mspId } = request
   const { channel } = config
-  const orderers = directory.orderers(channel)
   const view = async (to: string, signal: AbortSignal): Promise<ChannelStatus> =>
     JSON.parse(Buffer.from(await transport.request({ to, service: SERVICE, channel }, new Uint8Array(0), signal)).toString())
-  const own = orderers.filter((each) => each.mspId === mspId)
-  const found = await withTimeout(
-    clock,
-    2 * OBSERVATION_TIMEOUT_MS,
-    (signal) => Promise.any(own.map(({ name }) => view(name, signal))).catch(() => undefined),
-    { hold: true },
-  )
-  if (found !== undefined) return found
-  const describe = nodeDescriber(directory, config)
-  const ask = progressAsker(transport, channel)
-  const askAll = (signal: AbortSignal) => Promise.all(orderers.map(async (node) => describe(node, await ask(node, signal))))
-  const nodes = await withTimeout(clock, OBSERVATION_TIMEOUT_MS, askAll, { hold: true })
-  return assessChannel(observationOf(config, undefined, mspId, nodes), clock.now())
+  const describe = nodeDescriber({ ...request, ask: progressAsker(transport, channel) })
+  const askAll = async (signal: AbortSignal): Promise<ChannelStatus> => {
+    const asked = directory.orderers(channel).map(async (node) => {
+      // The request for the view is sent at once, but it is not awaited if the orderer hangs.
+      const own = node.mspId === mspId ? view(node.name, signal).catch(() => undefined) : undefined
+      const { described } = await withTimeout(clock, OBSERVATION_TIMEOUT_MS, (soon) => describe.ask(node, soon), { signal })
+      return { described, own: isSilent(described) ? undefined : await own }
+    })
+    const found = await Promise.any(asked.map(async (each) => (await each).own ?? Promise.reject())).catch(() => undefined)
+    if (found !== undefined) return found
+    const nodes = (await Promise.all(asked)).map(({ described }) => described)
+    return assessChannel(observationOf(config, undefined, mspId, nodes), clock.now(), { mspId, time: clock.now() })
+  }
+  return withTimeout(clock, 3 * OBSERVATION_TIMEOUT_MS, askAll, { hold: true })
 }

@@ -1,46 +1,175 @@
 // The assessment of a channel, which `heddle status`, the probes, the metrics and the explorer all show.
 
+import { PROPOSAL_TIME_WINDOW_MS } from '../../flow/endorse/limits.ts'
+import { isInTimeWindow } from '../../flow/endorse/proposal.ts'
 import { isFarBehind } from '../far-behind.ts'
-import type { ChannelFinding, ChannelNode, ChannelObservation, ChannelStatus, FindingKind } from './channel-status.ts'
-import { differenceOf, selfOf } from './channel-status.ts'
+import { chaincodeStatuses, endorsementFindings } from './assess-endorsement.ts'
+import type {
+  ChannelFinding,
+  ChannelNode,
+  ChannelObservation,
+  ChannelStatus,
+  EndorsementForecast,
+  FindingKind,
+  ForecastPeer,
+  StatusCaller,
+} from './channel-status.ts'
+import { differenceOf, isSilent, namesOf, orders, selfOf } from './channel-status.ts'
 import { REPORTED_PROBLEMS } from './node-progress.ts'
-import { divergenceRemedy, hasFoundFork, remedyFor } from './remedies.ts'
+import { areOrderersBehind, lostQuorum, quorumOf } from './recovery-advice.ts'
+import { adviceFor, hasFoundFork, type NodeFindingKind } from './remedies.ts'
+import { describeAdvice } from './remedy-steps.ts'
 
-type Finding = Omit<ChannelFinding, 'nodes'>
+/** One problem of one node. */
+interface Fault extends Pick<ChannelFinding, 'problem' | 'reason' | 'isClaim'> {
+  readonly kind: NodeFindingKind
+  readonly node: ChannelNode
+}
 
-/** The problems that leave a node able to order or commit. */
-const HARMLESS: ReadonlySet<FindingKind | undefined> = new Set([undefined, 'block_damaged'])
+/**
+ * The problems with which a node still orders, commits and endorses. Any other problem stops it. Validation ignores the dates of a
+ * certificate, and a node whose certificate the transport refuses does not respond.
+ */
+const HARMLESS: ReadonlySet<FindingKind> = new Set([
+  'block_damaged',
+  'certificate_expired',
+  'certificate_not_yet_valid',
+  'height_claimed',
+])
+/** The problems that keep a peer from endorsing, but not from committing. */
+const UNFIT_TO_ENDORSE: ReadonlySet<FindingKind> = new Set(['wrong_clock', 'certificate_invalid', 'listed_certificate_invalid'])
+/** The problems with which a peer still endorses, although its state may differ from that of the others. */
+const STALE: ReadonlySet<FindingKind> = new Set(['catching_up', 'stalled', 'no_orderer', 'maintenance', 'diverged'])
+
+/** Any other remedy is in vain while the nodes have different chains. Maintenance mode or a stall may end only once the channel orders. */
+const RANKS: Partial<Record<FindingKind, number>> = {
+  diverged: -2,
+  recovering: -1,
+  orderers_behind: -1,
+  state_lost: -1,
+  maintenance: 1,
+  stalled: 1,
+}
 
 /**
  * Derives the status of a channel from what a node has observed.
  *
- * @param now in milliseconds since 1970, for the certificates
+ * @param now the observer's clock, in milliseconds since 1970
+ * @param caller default: a client of the observer's organization
  */
-export function assessChannel(observation: ChannelObservation, now: number): ChannelStatus {
-  const { channel, observer, bft, nodes } = observation
+export function assessChannel(observed: ChannelObservation, now: number, caller?: StatusCaller): ChannelStatus {
+  const offset = caller?.time === undefined ? agreedClockOffset(observed.nodes) : caller.time - now
+  const isOwnCaller = (caller?.mspId ?? observed.mspId) === observed.mspId
+  const nodes = observed.nodes.map((node) => ({
+    ...node,
+    clockOffset: node.clockOffset === undefined ? undefined : node.clockOffset - offset,
+    reason: isOwnCaller || isSilent(node) ? node.reason : undefined,
+  }))
+  const observation = { ...observed, nodes }
+  const { channel, observer, gateway } = observation
+  const self = selfOf(observation)
   const height = believedHeight(observation)
-  const found = new Map(nodes.map((node) => [node, findingOf(node, observation, height, now)]))
-  const works = (node: ChannelNode): boolean => HARMLESS.has(found.get(node)?.kind)
-  const peers = nodes.filter(({ role, height }) => role === 'peer' && height !== undefined)
-  const consenters = nodes.filter(orders)
-  const lostBlocks = orderersBehind(observation)
-  const hasQuorum = consenters.filter(works).length >= (bft?.quorum ?? 1)
-  const findings = [...grouped(found), ...lostBlocks].sort((a, b) => rankOf(a) - rankOf(b))
-  if (!hasQuorum && findings.length === 0) findings.push(noConsenter(channel, nodes))
+  const faults = new Map<ChannelNode, Fault[]>(nodes.map((node) => [node, faultsOf(node, observation, height, now + offset)]))
+  const kindsOf = (node: ChannelNode) => faults.get(node)!.flatMap(({ kind }) => (HARMLESS.has(kind) ? [] : kind))
+  // An orderer ignores the time of a transaction, but refuses a client whose certificate has expired by its clock. The observer's
+  // certificate stands in for those of its clients.
+  const refusesClients = ({ role, clockOffset = 0 }: ChannelNode): boolean =>
+    role === 'orderer' && now + offset < (self?.expiresAt ?? 0) && now + offset + clockOffset >= self!.expiresAt!
+  const works = (node: ChannelNode): boolean => kindsOf(node).every((kind) => UNFIT_TO_ENDORSE.has(kind)) && !refusesClients(node)
+
+  const ready = nodes.filter((node) => orders(node) && works(node))
+  const canOrder = hasQuorum(observation, ready)
+  const common = channelFaults(observation, canOrder)
+  const peers = nodes.filter((node) => node.role === 'peer' && !isSilent(node))
+  // A gateway whose own peer has halted uses another in its process. An orderer need not be able to reach any peer.
+  const committers =
+    self?.role === 'peer' ? peers.filter((peer) => peer === self || (peer.isLocal && kindsOf(self).includes('halted'))) : peers
+  const canSubmit = canOrder && !isPaused(observation) && common.length === 0 && (peers.length === 0 || committers.some(works))
+  const endorsers = nodes.flatMap(({ identity, ...node }, i) =>
+    identity === undefined ? [] : { ...node, identity, condition: conditionOf(node, kindsOf(nodes[i]!)) },
+  )
+  const forecasts = gateway?.forecast(endorsers) ?? []
+  const chaincodes = chaincodeStatuses(forecasts, canSubmit)
+
+  const findings = [
+    ...grouped([...[...faults.values()].flat(), ...common], observation, canOrder),
+    ...endorsementFindings(forecasts, observer ?? ''),
+  ].sort((a, b) => (RANKS[a.kind] ?? 0) - (RANKS[b.kind] ?? 0))
+  if (!canOrder && findings.length === 0) findings.push(...grouped(noConsenter(nodes), observation, false))
   return {
     channel,
     observer,
     height,
-    // An orderer need not be able to reach any peer.
-    canCommit: hasQuorum && !isPaused(observation) && lostBlocks.length === 0 && (peers.length === 0 || peers.some(works)),
+    canCommit: chaincodes.length === 0 ? canSubmit : chaincodes.some(({ canCommit }) => canCommit),
+    chaincodes,
+    caveats: caveatsOf(observation, ready, forecasts),
     nodesAgree: !nodes.some((node) => differs(node) || hasFoundFork(node)),
-    nodes: nodes.map((node) => {
-      const { problem, isClaim = false } = (orders(node) ? lostBlocks[0] : undefined) ?? found.get(node) ?? {}
+    nodes: nodes.map((observedNode) => {
+      const { identity: _identity, chaincodes: _chaincodes, ...node } = observedNode
+      const { problem, isClaim = false } = faults.get(observedNode)![0] ?? common.find((each) => each.node === observedNode) ?? {}
       return { ...node, behind: node.height === undefined ? undefined : Math.max(0, height - node.height), problem, isClaim }
     }),
     findings,
-    ownFindings: ownFindings(observation, found),
+    ownFindings: ownFindings(observation, findings, faults),
   }
+}
+
+/** Returns by how much the median of the organizations' clocks is ahead of the observer's. Listing more nodes gains a member no weight. */
+function agreedClockOffset(nodes: readonly ChannelNode[]): number {
+  const median = (values: readonly number[]): number => {
+    const sorted = values.toSorted((a, b) => a - b)
+    const [low = 0, high = 0] = [sorted[(sorted.length - 1) >> 1], sorted[sorted.length >> 1]]
+    return Math.abs(low) <= Math.abs(high) ? low : high
+  }
+  const timed = nodes.filter(({ clockOffset }) => clockOffset !== undefined)
+  const organizations = [...Map.groupBy(timed, ({ mspId }) => mspId).values()]
+  return median(organizations.map((own) => median(own.map(({ clockOffset }) => clockOffset!))))
+}
+
+/**
+ * Whether the observer reaches enough ready consenters. One is enough unless they may lie, because it is ready only while it has a leader
+ * or its log. Under BFT, a consenter that only the observer cannot reach counts if f + 1 ready ones reach it.
+ */
+function hasQuorum({ nodes, bft }: ChannelObservation, ready: readonly ChannelNode[]): boolean {
+  if (bft === undefined) return ready.length > 0
+  const isReached = ({ name }: ChannelNode): boolean =>
+    ready.filter(({ unreachable }) => unreachable?.includes(name) === false).length > bft.faults
+  return ready.length + nodes.filter((node) => orders(node) && isSilent(node) && isReached(node)).length >= bft.quorum
+}
+
+function conditionOf({ isLocal }: ChannelNode, all: readonly FindingKind[]): ForecastPeer['condition'] {
+  // A gateway knows the peers of its own process by their current certificates.
+  const kinds = all.filter((kind) => !(isLocal && kind === 'listed_certificate_invalid'))
+  if (kinds.some((kind) => kind !== 'wrong_clock' && !STALE.has(kind))) return 'unavailable'
+  return kinds.includes('wrong_clock') ? 'refuses' : kinds.length > 0 ? 'stale' : 'ready'
+}
+
+function caveatsOf(
+  observation: ChannelObservation,
+  ready: readonly ChannelNode[],
+  forecasts: readonly EndorsementForecast[],
+): string[] {
+  const { nodes, gateway } = observation
+  const heard = nodes.filter((node) => !isSilent(node))
+  const about = (names: readonly string[], text: (list: string) => string) => (names.length === 0 ? [] : text(names.join(', ')))
+  const isPartial = ready.some(({ isConsenter }) => isConsenter) && ready.length < quorumOf(observation)
+  const unasked = heard.filter(({ role, chaincodes }) => gateway !== undefined && role === 'peer' && chaincodes === undefined)
+  const stale = new Set(forecasts.flatMap(({ canEndorse, peers }) => (canEndorse ? peers : [])))
+  return [
+    gateway === undefined ? 'endorsement was not checked, which takes a peer of this release that can read its state' : [],
+    gateway?.isComplete === false ? 'the channel has too many chaincodes or collections to check them all' : [],
+    about(namesOf(isPartial ? ready : []), (list) => `the quorum of orderers rests on the word of ${list}`),
+    about(
+      namesOf(heard.filter(({ clockOffset }) => clockOffset === undefined)),
+      (list) => `clocks and private data were not checked on ${list}, which run Fabric or an earlier release`,
+    ),
+    about(namesOf(unasked), (list) => `it is not known which chaincodes run on ${list}`),
+    about([...stale], (list) => `transactions need ${list}, whose state may be outdated`),
+    about(
+      namesOf(heard.filter((node) => node.missingPrivateData?.length)),
+      (list) => `transactions may fail if they read the private data that is missing on ${list}`,
+    ),
+  ].flat()
 }
 
 /**
@@ -56,16 +185,6 @@ export function believedHeight({ nodes, mspId, bft }: ChannelObservation): numbe
   return Math.max(own[0] ?? 0, reported[doubted] ?? 0)
 }
 
-/** Whether a node takes part in consensus. A follower cannot make itself one by saying so, if the config names the consenters. */
-function orders({ role, isFollower, isConsenter }: ChannelNode): boolean {
-  return role === 'orderer' && isFollower !== true && isConsenter !== false
-}
-
-/** Any other remedy is in vain while the nodes have different chains. Maintenance mode or a stall may end only once the channel orders. */
-function rankOf({ kind }: ChannelFinding): number {
-  return kind === 'diverged' ? -1 : kind === 'maintenance' || kind === 'stalled' ? 1 : 0
-}
-
 /** Whether the most advanced consenters are in maintenance mode. Those of release 0.2 do not say so, and look as if they could order. */
 function isPaused({ nodes, bft }: ChannelObservation): boolean {
   const consenters = nodes.filter(orders)
@@ -78,37 +197,73 @@ function differs(node: ChannelNode): boolean {
   return differenceOf(node) !== undefined
 }
 
-/** Returns the worst problem of a node. */
-function findingOf(node: ChannelNode, observation: ChannelObservation, height: number, now: number): Finding | undefined {
-  const { channel, mspId, nodes } = observation
-  const isForeign = node.mspId !== mspId
-  const finding = (kind: Exclude<FindingKind, 'diverged'>, problem: string, isClaim = isForeign): Finding => ({
-    kind,
-    problem,
-    remedy: remedyFor(kind, channel, node),
-    isClaim,
-  })
-  const { problem, expiresAt } = node
+/**
+ * Returns the problems of a node, the worst first.
+ *
+ * @param now the clients' clock
+ */
+function faultsOf(node: ChannelNode, observation: ChannelObservation, height: number, now: number): Fault[] {
+  const isForeign = node.mspId !== observation.mspId
+  const fault = (kind: NodeFindingKind, problem: string, isClaim = isForeign): Fault => ({ kind, node, problem, isClaim })
+  if (isSilent(node)) return [{ ...fault('no_response', 'no response', false), reason: node.reason }]
+  const { expiresAt = Infinity, validFrom = 0, clockOffset = 0, timeWindow = PROPOSAL_TIME_WINDOW_MS, recovery } = node
+  const minutes = Math.max(1, Math.round(Math.abs(clockOffset) / 60_000))
+  const main = mainFault(node, observation, height)
+  return [
+    main && { ...fault(main.kind, main.problem), ...main },
+    !isInTimeWindow(clockOffset, timeWindow) && {
+      ...fault('wrong_clock', 'wrong clock'),
+      reason: `about ${minutes} min ${clockOffset < 0 ? 'behind' : 'ahead'}`,
+    },
+    node.isCertificateInvalid && fault('certificate_invalid', 'certificate revoked or not accepted', false),
+    node.isListedCertificateInvalid &&
+      !node.isCertificateInvalid &&
+      fault('listed_certificate_invalid', 'listed with a revoked certificate', false),
+    expiresAt < now && fault('certificate_expired', 'certificate expired'),
+    validFrom > now && fault('certificate_not_yet_valid', 'certificate not yet valid'),
+    recovery?.claim &&
+      fault('height_claimed', `${recovery.claim.node} claims ${recovery.claim.height} blocks without proof`, true),
+  ].filter((each) => typeof each === 'object')
+}
+
+/** Returns the worst problem that a node has with the chain or with consensus. */
+function mainFault(
+  node: ChannelNode,
+  { mspId, nodes }: ChannelObservation,
+  height: number,
+): (Pick<Fault, 'kind' | 'problem'> & Partial<Fault>) | undefined {
+  const { problem, reason, recovery } = node
   const difference = differenceOf(node)
-  if (node.height === undefined) return finding('no_response', 'no response', false)
   if (difference !== undefined) {
     const what = difference.result === 'other-block' ? 'another chain' : 'another commit hash'
     return {
       kind: 'diverged',
       problem: difference.block === undefined ? what : `${what} from block ${difference.block} on`,
-      remedy: divergenceRemedy(observation, node),
-      isClaim: isForeign && !difference.isProved,
+      isClaim: node.mspId !== mspId && !difference.isProved,
     }
   }
-  if (expiresAt !== undefined && expiresAt < now) return finding('certificate_expired', 'certificate expired')
-  if (problem !== undefined) return finding(reportedKind(problem), problem)
-  if (node.isListedCertificateInvalid === true)
-    return finding('listed_certificate_invalid', 'listed with a revoked certificate', false)
-  if (node.isConsenter === true && node.isFollower === true) return finding('not_consenter', 'not a consenter')
+  if (problem === REPORTED_PROBLEMS.cannot_order && recovery !== undefined)
+    return { kind: 'recovering', problem: RECOVERING[recovery.cause], reason: reason ?? waitOf(recovery) }
+  const reported = problem === undefined ? undefined : { kind: reportedKind(problem), problem, reason }
+  if (reported !== undefined && !HARMLESS.has(reported.kind)) return reported
+  if (node.isConsenter === true && node.isFollower === true) return { kind: 'not_consenter', problem: 'not a consenter' }
+  const consenters = nodes.filter(orders)
   // Orderers send no blocks to peers during maintenance.
-  const isCutOff = node.role === 'peer' && nodes.some((each) => orders(each) && each.problem === REPORTED_PROBLEMS.maintenance)
-  if (node.isStalled === true && !isCutOff) return finding('stalled', 'stalled')
-  return isFarBehind(node.height, height) ? finding('catching_up', 'far behind') : undefined
+  if (node.role === 'peer' && consenters.some((each) => each.problem === REPORTED_PROBLEMS.maintenance)) return reported
+  const isCutOff = consenters.every(({ name }) => node.unreachable?.includes(name))
+  if (node.role === 'peer' && node.height! < height && isCutOff) return { kind: 'no_orderer', problem: 'reaches no orderer' }
+  if (node.isStalled === true) return { kind: 'stalled', problem: 'stalled' }
+  return isFarBehind(node.height!, height) ? { kind: 'catching_up', problem: 'far behind' } : reported
+}
+
+const RECOVERING = {
+  requested: 'recovering on request',
+  restored: 'recovering after a restore',
+  empty: 'recovering from an empty ledger',
+} as const
+
+function waitOf({ waitingFor, needsHeight }: NonNullable<ChannelNode['recovery']>): string {
+  return `it waits for ${needsHeight ? "the peers' height" : waitingFor.join(', ') || 'the other consenters'}`
 }
 
 function reportedKind(problem: string): keyof typeof REPORTED_PROBLEMS | 'other' {
@@ -116,67 +271,81 @@ function reportedKind(problem: string): keyof typeof REPORTED_PROBLEMS | 'other'
   return kinds.find((kind) => problem.startsWith(REPORTED_PROBLEMS[kind])) ?? 'other'
 }
 
-/** Joins the nodes that have the same problem. */
-function grouped(found: ReadonlyMap<ChannelNode, Finding | undefined>): ChannelFinding[] {
-  const all = [...found].flatMap(([{ name }, finding]) => (finding === undefined ? [] : { name, finding }))
-  return [...Map.groupBy(all, ({ finding }) => `${finding.problem}\n${finding.remedy}`).values()].map((same) => ({
-    ...same[0]!.finding,
-    nodes: same.map(({ name }) => name),
-    isClaim: same.every(({ finding }) => finding.isClaim),
+/** Returns what stops all transactions although no single node is to blame. */
+function channelFaults(observation: ChannelObservation, canOrder: boolean): Fault[] {
+  const { nodes, mspId, observer, gateway } = observation
+  const each = (some: readonly ChannelNode[], kind: NodeFindingKind, problem: string): Fault[] =>
+    some.map((node) => ({ kind, node, problem, isClaim: node.mspId !== mspId }))
+  if (gateway?.readOnlyReason !== undefined) return each([selfOf(observation)!], 'read_only', 'only follows the channel')
+  const consenters = nodes.filter(orders)
+  // The advice for a pending recovery covers these cases.
+  if (
+    consenters.some(({ recovery: r }) => r && (r.cause === 'requested' || r.needsHeight || r.waitingFor.length > 0)) &&
+    !canOrder
+  )
+    return []
+  // One that reports a problem may be fetching the blocks already.
+  const isIdle = ({ problem, isStalled }: ChannelNode): boolean => problem === undefined || isStalled === true
+  if (areOrderersBehind(observation) && consenters.every(isIdle))
+    return each(consenters, 'orderers_behind', `fewer blocks than ${observer}`)
+  return canOrder ? [] : each(lostQuorum(observation), 'state_lost', 'too many consenters have lost blocks or votes')
+}
+
+function noConsenter(nodes: readonly ChannelNode[]): Fault[] {
+  const orderers = nodes.filter(({ role }) => role === 'orderer')
+  const problem = 'too few take part in consensus'
+  return (orderers.length > 0 ? orderers : nodes.slice(0, 1)).map((node) => ({
+    kind: 'not_consenter',
+    node,
+    problem,
+    isClaim: false,
   }))
 }
 
-/** A peer gets only blocks that a consenter has stored, and it reads its own height before it asks them for theirs. */
-function orderersBehind(observation: ChannelObservation): ChannelFinding[] {
-  const { channel, nodes, mspId } = observation
-  const self = selfOf(observation)
-  const orderers = nodes.filter((node) => orders(node))
-  if (self?.role !== 'peer' || orderers.length === 0) return []
-  // One that reports a problem may be fetching the blocks already.
-  const lacks = (node: ChannelNode): boolean =>
-    node.height !== undefined && node.height < self.height! && node.problem === undefined && !differs(node)
-  if (!orderers.every(lacks)) return []
-  return [
-    {
-      kind: 'orderers_behind',
-      nodes: orderers.map(({ name }) => name),
-      problem: `fewer blocks than ${self.name}`,
-      remedy: remedyFor('orderers_behind', channel, self),
-      isClaim: orderers.every((node) => node.mspId !== mspId),
-    },
-  ]
-}
-
-function noConsenter(channel: string, nodes: readonly ChannelNode[]): ChannelFinding {
-  const orderers = nodes.filter(({ role }) => role === 'orderer')
-  return {
-    kind: 'not_consenter',
-    nodes: orderers.map(({ name }) => name),
-    problem: 'too few take part in consensus',
-    remedy: remedyFor('not_consenter', channel, orderers[0] ?? nodes[0]!),
-    isClaim: false,
+/** Joins the nodes that are alike in everything that their advice depends on. */
+function grouped(faults: readonly Fault[], observation: ChannelObservation, canOrder: boolean): ChannelFinding[] {
+  const keyOf = ({ kind, problem, reason, node }: Fault): string => {
+    const { role, chain, height, mspId, recovery, hasLostState } = node
+    const variant: Partial<Record<FindingKind, unknown>> = {
+      diverged: [role, chain, node.problem],
+      halted: [role, chain === undefined, height],
+      recovering: recovery,
+      cannot_order: hasLostState,
+      listed_certificate_invalid: mspId,
+    }
+    return JSON.stringify([problem, reason, variant[kind]])
   }
+  return [...Map.groupBy(faults, keyOf).values()].map((same) => {
+    const { kind, problem, reason } = same[0]!
+    const nodes = same.map(({ node }) => node)
+    const advice = adviceFor(kind, nodes, observation, canOrder)
+    const isClaim = same.every((each) => each.isClaim)
+    return { kind, nodes: namesOf(nodes), problem, reason, ...advice, remedy: describeAdvice(advice), isClaim }
+  })
 }
 
 function ownFindings(
   observation: ChannelObservation,
-  found: ReadonlyMap<ChannelNode, Finding | undefined>,
+  findings: readonly ChannelFinding[],
+  faults: ReadonlyMap<ChannelNode, readonly Fault[]>,
 ): ChannelStatus['ownFindings'] {
   const self = selfOf(observation)
   if (self === undefined) return []
   const { nodes } = observation
-  const own = found.get(self)
-  const findings: ChannelStatus['ownFindings'][number][] = []
+  const findingOf = (node: ChannelNode) =>
+    findings.find(({ kind, nodes }) => kind === faults.get(node)![0]?.kind && nodes.includes(node.name))
+  const own = findingOf(self)
+  const found: ChannelStatus['ownFindings'][number][] = []
   // What the node reports itself, it knows without the others.
   if (
-    (own?.kind === 'not_consenter' && self.problem === undefined) ||
+    (own?.kind === 'not_consenter' && self.problem !== REPORTED_PROBLEMS.not_consenter) ||
     (own?.kind === 'stalled' && nodes.some(({ chain }) => chain?.result === 'longer'))
   )
-    findings.push({ kind: own.kind, problem: own.problem, remedy: own.remedy })
-  const other = nodes.find((node) => differs(node) && !found.get(node)!.isClaim && standsAlone(self, node, nodes))
-  if (other === undefined) return findings
-  const { problem, remedy } = found.get(other)!
-  return [...findings, { kind: 'diverged', problem: `${other.name} has ${problem}`, remedy }]
+    found.push({ kind: own.kind, problem: own.problem, remedy: own.remedy })
+  const other = nodes.find((node) => differs(node) && !faults.get(node)![0]!.isClaim && standsAlone(self, node, nodes))
+  if (other === undefined) return found
+  const { problem, remedy } = findingOf(other)!
+  return [...found, { kind: 'diverged', problem: `${other.name} has ${problem}`, remedy }]
 }
 
 /**

@@ -1,3 +1,8 @@
+import type { RecoveryStatus } from '../../flow/order/recovery/channel-recovery.ts'
+import type { Identity } from '../../ports/identity.ts'
+import type { PeerState } from '../peer-state.ts'
+import type { RemedyStep } from './remedy-steps.ts'
+
 /** How the chain of a node relates to that of the observer. */
 export type ChainAgreement =
   /** `same`: they are equal as far as both go. `longer`: they are, and the node has proved a further block. */
@@ -11,8 +16,26 @@ export type ChainAgreement =
       readonly isProved: boolean
     }
 
+/** What a node says about itself beyond its height and its problem. Fabric's nodes and those of release 0.3 say none of it. */
+export interface NodeDetails {
+  /** Why it has its problem, or does not respond. A node's own words are shown only within its organization. */
+  readonly reason?: string | undefined
+  /** By how many milliseconds its clock may differ from that of a client. An orderer reports Fabric's default. */
+  readonly timeWindow?: number | undefined
+  /** The nodes that did not respond when it last assessed the channel. Undefined if it has not done so lately, or they are many. */
+  readonly unreachable?: readonly string[] | undefined
+  /** The collections in which a peer lacks values, as `CHAINCODE/COLLECTION`. Those of other organizations are not named. */
+  readonly missingPrivateData?: readonly string[] | undefined
+  /** The recovery that an orderer has not completed. */
+  readonly recovery?: RecoveryStatus | undefined
+  /** Whether an orderer knows that it has lost blocks or votes. */
+  readonly hasLostState?: boolean | undefined
+  /** Whether an orderer builds its blocks from a log in another system, such as Kafka. */
+  readonly hasExternalLog?: boolean | undefined
+}
+
 /** A peer or orderer of a channel, as another node sees it. */
-export interface ChannelNode {
+export interface ChannelNode extends NodeDetails {
   readonly name: string
   readonly mspId: string
   readonly role: 'peer' | 'orderer'
@@ -22,6 +45,14 @@ export interface ChannelNode {
   readonly isLeader: boolean
   /** When its enrollment certificate expires, in milliseconds since 1970. Undefined if it reports none that the channel accepts. */
   readonly expiresAt: number | undefined
+  /** When that certificate becomes valid. */
+  readonly validFrom?: number | undefined
+  /** Whether the channel rejects the certificate with which a peer signs, for example because it is revoked. */
+  readonly isCertificateInvalid?: boolean
+  /** By how many milliseconds its clock is ahead. Undefined if it does not report its time. */
+  readonly clockOffset?: number | undefined
+  /** Whether it runs in the observer's process. */
+  readonly isLocal?: boolean
   /** The worst problem that the node reports, in a few words, such as `cannot order`. */
   readonly problem: string | undefined
   /** Whether an orderer reports that it only follows the chain. */
@@ -36,6 +67,43 @@ export interface ChannelNode {
   readonly isStalled?: boolean
 }
 
+/** A node with what only the assessment needs. */
+export interface ObservedNode extends ChannelNode {
+  /** The identity with which a peer signs, or else the one that its organization lists. Undefined if the channel accepts neither. */
+  readonly identity?: Identity | undefined
+  /** The chaincodes that a peer runs. Undefined if it has not said. */
+  readonly chaincodes?: PeerState['chaincodes'] | undefined
+}
+
+/** A peer that may endorse. A `stale` one does so on a state that may be outdated, and one that `refuses` has a wrong clock. */
+export interface ForecastPeer extends ObservedNode {
+  readonly identity: Identity
+  readonly condition: 'ready' | 'stale' | 'refuses' | 'unavailable'
+}
+
+/** Whether a gateway would get the endorsements for a chaincode, or for a write to one of its collections. */
+export interface EndorsementForecast {
+  readonly chaincode: string
+  readonly collection: string | undefined
+  readonly canEndorse: boolean
+  /** If it would not, the peers that it misses. If it would, the stale peers that it cannot do without. */
+  readonly peers: readonly string[]
+  /** Those of `peers` that respond, but do not run the chaincode. */
+  readonly lackCode: readonly string[]
+  /** Set if one of `peers` reaches fewer than this many other members of the collection. */
+  readonly requiredPeerCount?: number | undefined
+}
+
+/** What a peer knows about the transactions that clients submit through its gateway. */
+export interface GatewayObservation {
+  /** Why the gateway takes no transactions at all. */
+  readonly readOnlyReason: string | undefined
+  /** Whether `forecast` covers all chaincodes and collections of the channel. */
+  readonly isComplete: boolean
+  /** Returns the forecast for each chaincode, followed by those for its collections. */
+  forecast(peers: readonly ForecastPeer[]): readonly EndorsementForecast[]
+}
+
 /** What one node has found out about a channel. */
 export interface ChannelObservation {
   readonly channel: string
@@ -45,16 +113,34 @@ export interface ChannelObservation {
   readonly mspId: string
   /** Under BFT ordering, how many consenters a block needs and how many may lie. Otherwise undefined. */
   readonly bft: { readonly quorum: number; readonly faults: number } | undefined
-  readonly nodes: readonly ChannelNode[]
+  /** Their clock offsets are relative to the observer's clock. */
+  readonly nodes: readonly ObservedNode[]
+  /** The MSP IDs of the organizations that may have peers. */
+  readonly members?: readonly string[]
+  readonly isSharedWithFabric?: boolean | undefined
+  /** Undefined unless the observer is a peer that could read the chaincode definitions. */
+  readonly gateway?: GatewayObservation | undefined
+}
+
+/** The client that asks for a status. */
+export interface StatusCaller {
+  /** Only the observer's organization learns the reasons of its nodes, which name paths and backends. */
+  readonly mspId: string
+  /** The client's clock, in milliseconds since 1970. Default: the time on which most organizations agree. */
+  readonly time?: number
 }
 
 /** The kinds of findings, which docs/guides/monitor-a-network.md explains. `other` is a problem that a later release reports. */
 export type FindingKind =
   | 'diverged'
   | 'certificate_expired'
+  | 'certificate_not_yet_valid'
+  | 'certificate_invalid'
+  | 'wrong_clock'
   | 'listed_certificate_invalid'
   | 'no_response'
   | 'disk_full'
+  | 'starting'
   | 'halted'
   | 'block_damaged'
   | 'backend_unavailable'
@@ -63,16 +149,32 @@ export type FindingKind =
   | 'not_consenter'
   | 'catching_up'
   | 'stalled'
+  | 'no_orderer'
+  | 'recovering'
+  | 'height_claimed'
   | 'orderers_behind'
+  | 'state_lost'
+  | 'cannot_endorse'
+  | 'read_only'
   | 'other'
 
+/** What an operator should do about a finding. */
+export interface Advice {
+  /** The recommended steps, in order. None deletes data. */
+  readonly steps: readonly RemedyStep[]
+  /** Steps to take instead, where the operator has a choice. */
+  readonly alternative?: readonly RemedyStep[] | undefined
+}
+
 /** Something that is wrong with a channel or some of its nodes. */
-export interface ChannelFinding {
+export interface ChannelFinding extends Advice {
   readonly kind: FindingKind
   readonly nodes: readonly string[]
   /** In a few words, such as `another chain from block 7 on`. */
   readonly problem: string
-  /** What an operator should do. */
+  /** The `reason` of these nodes. */
+  readonly reason?: string | undefined
+  /** The advice as text. */
   readonly remedy: string
   /** Whether it rests only on the word of other organizations' nodes. */
   readonly isClaim: boolean
@@ -97,6 +199,14 @@ export interface MspChange {
   readonly fields: readonly string[]
 }
 
+/** Whether the transactions of a chaincode would commit. */
+export interface ChaincodeStatus {
+  readonly name: string
+  readonly canCommit: boolean
+  /** The same for the transactions that write to each of its private data collections. */
+  readonly collections: readonly { readonly name: string; readonly canCommit: boolean }[]
+}
+
 /** Whether a channel can commit transactions and its nodes agree, as one node sees it. */
 export interface ChannelStatus {
   readonly channel: string
@@ -104,12 +214,19 @@ export interface ChannelStatus {
   readonly observer: string | undefined
   /** The greatest height that the observer has reason to believe. */
   readonly height: number
-  /** Whether enough consenters can order, and a peer can commit their blocks. */
+  /**
+   * Whether a transaction that a client submits through the observer would commit: it can be ordered, the observer can commit its block,
+   * and one of `chaincodes`, if there are any, can be endorsed.
+   */
   readonly canCommit: boolean
+  /** The answer for each chaincode that is defined on the channel. Only a peer's view has them. */
+  readonly chaincodes: readonly ChaincodeStatus[]
+  /** Why a transaction may fail although `canCommit` is true, such as what this view could not check. */
+  readonly caveats: readonly string[]
   /** False if a node has another block or commit hash than the observer. Nodes without `chain` were not compared. */
   readonly nodesAgree: boolean
   readonly nodes: readonly AssessedNode[]
-  /** Empty only if the channel can commit and its nodes agree. */
+  /** Empty only if every chaincode can commit and the nodes agree. */
   readonly findings: readonly ChannelFinding[]
   /** The changes that await acceptance by the observer's administrator. Absent unless the observer is a peer. */
   readonly mspChanges?: readonly MspChange[]
@@ -127,4 +244,17 @@ export function differenceOf({ chain }: ChannelNode): Extract<ChainAgreement, { 
 /** Returns the observer's description of itself. */
 export function selfOf({ nodes, observer }: ChannelObservation): ChannelNode | undefined {
   return nodes.find(({ name }) => name === observer)
+}
+
+/** Whether a node takes part in consensus. A follower cannot make itself one by saying so, if the config names the consenters. */
+export function orders({ role, isFollower, isConsenter }: ChannelNode): boolean {
+  return role === 'orderer' && isFollower !== true && isConsenter !== false
+}
+
+export function isSilent({ height }: ChannelNode): boolean {
+  return height === undefined
+}
+
+export function namesOf(nodes: readonly ChannelNode[]): string[] {
+  return nodes.map(({ name }) => name)
 }

@@ -1,5 +1,10 @@
 // What a peer or orderer tells the other members of a channel about itself. None of it is proved.
 
+import type { HeddleError } from '../../model/errors.ts'
+import { MAX_REASON_CHARS, MAX_REPORTED_NAMES } from '../limits.ts'
+import type { NodeDetails } from './channel-status.ts'
+import { isPlainWord } from './remedy-steps.ts'
+
 /** How far a node is on a channel. */
 export interface NodeProgress {
   readonly height: number
@@ -14,23 +19,26 @@ export interface NodeProgress {
   readonly blockHash: Uint8Array
   /** A peer's commit hash after that block. Empty if it does not say. */
   readonly commitHash: Uint8Array
+  /** `time` is its clock, in milliseconds since 1970. */
+  readonly details?: (NodeDetails & { readonly time: number }) | undefined
 }
 
 /** The words for each problem that a node reports, the worst first. Nodes of other releases rely on them. */
 export const REPORTED_PROBLEMS = {
   disk_full: 'disk full',
+  starting: 'starting',
   halted: 'halted',
-  block_damaged: 'damaged block',
   backend_unavailable: 'waiting for its database',
   not_consenter: 'must be added again',
   cannot_order: 'cannot order',
   maintenance: 'maintenance mode',
   catching_up: 'catching up',
+  block_damaged: 'damaged block',
 } as const
 
 /** The parts of a channel's status that can show a problem, on a peer or an orderer. */
 export interface ChannelCondition {
-  readonly halted: { readonly code: string } | undefined
+  readonly halted: { readonly code: string; readonly message: string } | undefined
   readonly damage: string | undefined
   readonly isMaintenance: boolean
   readonly notReadyReason?: string | undefined
@@ -42,16 +50,62 @@ export interface ChannelCondition {
 export function reportedProblem(channel: ChannelCondition, isBackendDown: boolean, isDiskFull = false): string {
   if (isDiskFull) return REPORTED_PROBLEMS.disk_full
   if (channel.halted !== undefined) return `${REPORTED_PROBLEMS.halted} (${channel.halted.code})`
-  if (channel.damage !== undefined) return REPORTED_PROBLEMS.block_damaged
   if (isBackendDown) return REPORTED_PROBLEMS.backend_unavailable
   if (channel.consensus?.needsReadmission === true) return REPORTED_PROBLEMS.not_consenter
   if (channel.notReadyReason !== undefined) return REPORTED_PROBLEMS.cannot_order
   if (channel.isMaintenance) return REPORTED_PROBLEMS.maintenance
-  return channel.catchingUp === undefined ? '' : REPORTED_PROBLEMS.catching_up
+  if (channel.catchingUp !== undefined) return REPORTED_PROBLEMS.catching_up
+  // A node works in spite of a damaged block, so that must not hide a problem that stops it.
+  return channel.damage === undefined ? '' : REPORTED_PROBLEMS.block_damaged
+}
+
+/** Returns the explanation of that problem, which a node gives to its own organization. */
+export function reportedReason(channel: ChannelCondition, backendReason?: string): string | undefined {
+  return channel.halted?.message ?? backendReason ?? channel.notReadyReason ?? channel.damage
 }
 
 /** Returns what may be shown of another node's problem. Operators read it beside its remedy, so no free text may get there. */
 export function knownProblem(problem: string): string {
   const isKnown = ['', ...Object.values(REPORTED_PROBLEMS)].includes(problem) || /^halted \(\w{1,50}\)$/.test(problem)
   return isKnown ? problem : 'an unknown problem'
+}
+
+/**
+ * Returns what may be shown of a node's details. Of another organization's text, only names that the observer knows remain.
+ *
+ * @param known the names of the channel's nodes, and `@MSPID` for each of its organizations
+ */
+export function knownDetails(details: NodeDetails, isOwn: boolean, known: ReadonlySet<string>): NodeDetails {
+  const { reason, timeWindow, unreachable, missingPrivateData = [], recovery, hasLostState, hasExternalLog } = details
+  const nameOf = (name: string): string => (known.has(name) || (isOwn && isPlainWord(name)) ? name : 'an unknown node')
+  const list = (names: readonly string[], shown = nameOf) => [...new Set(names.slice(0, MAX_REPORTED_NAMES).map(shown))]
+  return {
+    // A message may end in a command. The remedy has the complete one, so the message is cut before that clause.
+    reason: (isOwn && reason?.slice(0, MAX_REASON_CHARS).replace(/([;.] (?:(?![;.] )[^`])*)?`.*/s, '')) || undefined,
+    timeWindow,
+    unreachable: unreachable && list(unreachable),
+    missingPrivateData: list(missingPrivateData, (name) => (isOwn ? name : 'a collection')),
+    recovery: recovery && {
+      ...recovery,
+      lost: list(recovery.lost),
+      waitingFor: list(recovery.waitingFor),
+      claim: recovery.claim && { node: nameOf(recovery.claim.node), height: recovery.claim.height },
+    },
+    hasLostState,
+    hasExternalLog,
+  }
+}
+
+/** The words for the failures of a request that say more than silence does, by error code. */
+export const REFUSALS = {
+  TRANSPORT_PEER_REFUSED: 'its certificate is rejected',
+  TRANSPORT_REFUSED: 'it rejects the connection',
+  TRANSPORT_NO_SERVICE: 'it is starting, or has not joined the channel',
+} as const
+
+/** Returns why a node did not respond. The node may have chosen the error, so its message is not used. */
+export function silenceReason({ code, data: { reason } }: HeddleError): string | undefined {
+  if (!Object.hasOwn(REFUSALS, code)) return undefined
+  const cause = typeof reason === 'string' && /^[A-Z_]{1,40}$/.test(reason) ? `: ${reason}` : ''
+  return REFUSALS[code as keyof typeof REFUSALS] + cause
 }

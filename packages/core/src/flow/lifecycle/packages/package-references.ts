@@ -11,14 +11,15 @@ export type PackageReferences = Map<string, { readonly chaincodes: { readonly na
  * Returns the committed definitions of a channel that a peer's organization approved.
  *
  * @param mspId the organization of the peer
+ * @param definitions the cache of an earlier call
  */
 export async function approvedDefinitions(
   channel: Pick<EndorserChannel, 'name' | 'config' | 'snapshot' | 'packageIds'>,
   mspId: string,
+  definitions = new RunningDefinitions(channel.name, mspId),
 ): Promise<readonly EndorsementDefinition[]> {
   const simulator = new TransactionSimulator(await channel.snapshot(), { channel })
   try {
-    const definitions = new RunningDefinitions(channel.name, mspId)
     const found: EndorsementDefinition[] = []
     for (const name of await new DefinitionFlow(simulator, channel.config, mspId).names()) {
       try {

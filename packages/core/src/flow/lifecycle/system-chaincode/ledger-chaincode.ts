@@ -21,7 +21,18 @@ const ADDITIONS: ReadonlyMap<string, string> = new Map([
 /** The functions that load no block. GetChainInfo loads the last one. */
 const WITHOUT_BLOCK: ReadonlySet<string> = new Set(['GetMissingPrivateData', 'GetChannelNodes', 'GetChannelStatus'])
 
-type Query = (blocks: EndorserBlocks, argument: Uint8Array, channel: EndorserChannel) => Promise<Uint8Array | undefined>
+/** The client's organization, and its clock in milliseconds since 1970. */
+interface Caller {
+  readonly mspId: string
+  readonly time: number
+}
+
+type Query = (
+  blocks: EndorserBlocks,
+  argument: Uint8Array,
+  channel: EndorserChannel,
+  caller: Caller,
+) => Promise<Uint8Array | undefined>
 
 const QUERIES: ReadonlyMap<string, Query> = new Map<string, Query>([
   ['GetChainInfo', (blocks) => chainInfo(blocks)],
@@ -43,19 +54,19 @@ export class LedgerChaincode implements SystemChaincode {
   /** @param status returns the status of a channel as JSON data */
   constructor(
     channel: (name: string) => EndorserChannel | undefined,
-    status?: (channel: string) => Promise<{ readonly nodes: object }>,
+    status?: (channel: string, caller: Caller) => Promise<{ readonly nodes: object }>,
   ) {
     this.channel = channel
     this.queries = new Map(QUERIES)
-      .set('GetChannelStatus', async (_blocks, _argument, { name }) => json((await status?.(name)) ?? {}))
-      .set('GetChannelNodes', async (_blocks, _argument, { name }) => json((await status?.(name))?.nodes ?? []))
+      .set('GetChannelStatus', async (_blocks, _argument, { name }, caller) => json((await status?.(name, caller)) ?? {}))
+      .set('GetChannelNodes', async (_blocks, _argument, { name }, caller) => json((await status?.(name, caller))?.nodes ?? []))
   }
 
   isBulkRead([name = NONE]: readonly Uint8Array[]): boolean {
     return !WITHOUT_BLOCK.has(Buffer.from(name).toString())
   }
 
-  async invoke({ args, checkAccess }: SystemInvocation): Promise<ChaincodeResponse> {
+  async invoke({ args, checkAccess, creator, proposal }: SystemInvocation): Promise<ChaincodeResponse> {
     if (args.length < 2) return failure(500, `Incorrect number of arguments, ${args.length}`)
     const name = Buffer.from(args[0]!).toString()
     const channelId = Buffer.from(args[1]!).toString()
@@ -73,7 +84,11 @@ export class LedgerChaincode implements SystemChaincode {
       return failure(500, `access denied for [${name}][${channelId}]: [${error.message}]`)
     }
     const argument = args[2] ?? NONE
-    const found = await query(channel.blocks, argument, channel)
+    const { seconds, nanos } = proposal.timestamp
+    const found = await query(channel.blocks, argument, channel, {
+      mspId: creator.mspId,
+      time: seconds * 1000 + Math.floor(nanos / 1e6),
+    })
     if (found !== undefined) return success(found)
     const pruned = await prunedSubject(channel, name, argument)
     const hint = pruned === undefined ? '' : `: ${PrunedError.of(pruned, channel.blocks.first!).message}`

@@ -20,8 +20,11 @@ export interface Candidate {
  *
  * @returns undefined if no satisfying set was found
  */
-export function planEndorsers(policies: readonly Policy[], candidates: readonly Candidate[]): readonly Candidate[] | undefined {
-  const satisfies = (set: readonly Candidate[]): boolean => {
+export function planEndorsers<T extends Pick<Candidate, 'identity'>>(
+  policies: readonly Pick<Policy, 'evaluate'>[],
+  candidates: readonly T[],
+): readonly T[] | undefined {
+  const satisfies = (set: readonly T[]): boolean => {
     const identities = set.map(({ identity }) => identity)
     return policies.every((policy) => policy.evaluate(identities))
   }
@@ -38,7 +41,10 @@ export function planEndorsers(policies: readonly Policy[], candidates: readonly 
   return isEnough ? candidates : undefined
 }
 
-function reduced(policies: readonly Policy[], candidates: readonly Candidate[]): readonly Candidate[] {
+function reduced<T extends Pick<Candidate, 'identity'>>(
+  policies: readonly Pick<Policy, 'evaluate'>[],
+  candidates: readonly T[],
+): readonly T[] {
   const all = {
     evaluate: (identities: readonly Identity[]) => policies.every((policy) => policy.evaluate(identities)),
   }

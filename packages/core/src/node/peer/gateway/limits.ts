@@ -19,6 +19,10 @@ export const MAX_PLAN_ATTEMPTS = 5_000
  */
 export const MAX_UNLIKELY_PLAN_ATTEMPTS = 1_000
 
+/** How many chaincodes of a channel, and how many collections in all, its status checks. Members can define any number of them. */
+export const MAX_FORECAST_CHAINCODES = 100
+export const MAX_FORECAST_COLLECTIONS = 400
+
 /** How long the gateway waits for a lagging endorser. It matches the clients' default endorse timeout. */
 export const CATCH_UP_TIMEOUT_MS = DEFAULT_TIMEOUTS.endorse
 

@@ -75,7 +75,8 @@ export class GatewayPolicies {
     return { policies: [...policies], collections }
   }
 
-  private defined(state: StateReader, chaincode: string): Awaitable<DefinedChaincode | undefined> {
+  /** Returns a chaincode's definition with its policies, or undefined if none is committed under that name. */
+  defined(state: StateReader, chaincode: string): Awaitable<DefinedChaincode | undefined> {
     if (isLifecycle(chaincode)) return { policies: this.compiled.ofLifecycle(), definition: undefined }
     return andThen(state.get(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence')), (sequence) => {
       if (sequence === undefined) return undefined

@@ -2,7 +2,7 @@ import { pastCollections, touchesDefinitions } from '../../../flow/commit/collec
 import { findCollection, isCollectionMember, readCollection } from '../../../flow/private-data/collections.ts'
 import type { ValidatedBlock } from '../../../flow/validate/validated-block.ts'
 import type { Block } from '../../../model/block.ts'
-import { implicitCollectionOwner } from '../../../model/namespace.ts'
+import { implicitCollectionOwner, LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
 import type { Environment } from '../../../ports/environment.ts'
 import type { BlockWriteSet, PrivateWriteSet } from '../../../ports/private-data.ts'
 import { coreToken } from '../../../ports/tokens.ts'
@@ -77,6 +77,13 @@ export class PrivateDataService {
   /** Returns the gaps in the collections of which the peer's organization is a member. */
   missing(): Promise<MissingPrivateData[]> {
     return this.reconciler.missing()
+  }
+
+  /** The collections in which values were missing lately, as `CHAINCODE/COLLECTION`. A peer can do without those of `_lifecycle`. */
+  get incomplete(): readonly string[] {
+    return this.reconciler.knownGaps.flatMap(({ namespace, name }) =>
+      namespace === LIFECYCLE_NAMESPACE ? [] : `${namespace}/${name}`,
+    )
   }
 
   /**

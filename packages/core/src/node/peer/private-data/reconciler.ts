@@ -63,6 +63,11 @@ export class Reconciler {
     return reports.filter(({ transactions }) => transactions > 0)
   }
 
+  /** The collections that had gaps in the last round. Unlike `missing`, it reads nothing. */
+  get knownGaps(): readonly Collection[] {
+    return this.gaps.flatMap(({ collection, left }) => (left > 0 ? collection : []))
+  }
+
   async stop(): Promise<void> {
     this.stopping.abort()
     this.timer?.cancel()

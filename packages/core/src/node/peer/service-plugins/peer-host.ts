@@ -2,7 +2,7 @@ import type { GatewayConnection } from '../../../client/connection.ts'
 import type { Gateway } from '../../../client/gateway.ts'
 import type { ClientIdentity } from '../../../client/options.ts'
 import type { Environment } from '../../../ports/environment.ts'
-import type { ChannelNode, ChannelStatus } from '../../status/channel-status.ts'
+import type { ChannelNode, ChannelStatus, StatusCaller } from '../../status/channel-status.ts'
 import type { LedgerReader } from '../ledger-reader.ts'
 
 /** An administrator or client whose key is available in this process. */
@@ -31,11 +31,12 @@ export interface PeerHost {
   /** Returns the MSP IDs that accept a PEM certificate, among the organizations in this process's configuration. A channel may have others. */
   mspIdsOf(certificate: string): readonly string[]
   /**
-   * Finds out whether a channel can commit and its nodes agree. It waits at most two seconds for other nodes.
+   * Finds out whether a channel can commit and its nodes agree. It waits at most 1.5 s for other nodes.
    *
+   * @param caller the client that will see the result. Default: one of the peer's organization.
    * @throws NodeError NODE_STOPPED if the peer does not serve the channel now
    */
-  status(channel: string): Promise<ChannelStatus>
+  status(channel: string, caller?: StatusCaller): Promise<ChannelStatus>
   /** Returns the nodes of `status`. */
   nodes(channel: string): Promise<readonly ChannelNode[]>
 }

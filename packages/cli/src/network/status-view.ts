@@ -1,0 +1,76 @@
+// How `heddle status` gets the view of one node, although the node that it would ask first may hang.
+
+import { type ChannelConfig, type ChannelStatus, loadConfigFile, type NetworkConfig } from '@heddle/core'
+import { describeOrderers, readChannelConfig } from '@heddle/core/host'
+import { Config } from '@heddle/core/model'
+import { hasUsers } from '@heddle/fabric/grpc-client'
+import { CommandError } from '../errors.ts'
+import { MAX_STATUS_PEERS, STATUS_FIRST_ANSWER_TIMEOUT_MS, STATUS_TIMEOUT_MS } from '../limits.ts'
+import { type ClientOptions, connectTo } from './client.ts'
+import { loadNetwork } from './load-network.ts'
+import { currentStatus, statusAt } from './peer-status.ts'
+import { channelOf, organizationOf, organizationsOf } from './selection.ts'
+
+/** What the command has learned about a channel. */
+export interface ChannelView {
+  readonly channel: string
+  /** The peer whose view this is; null for that of an orderer. */
+  readonly peer: string | null
+  /** Undefined if no peer has answered. */
+  readonly status: ChannelStatus | undefined
+  /** The channel config, or why it could not be read. */
+  readonly config: ChannelConfig | Error | undefined
+  /** Set if the peer that commands use has not answered, so that a transaction would fail there too. */
+  readonly failure?: { readonly peer: string; readonly isClockWrong: boolean; readonly reason: string }
+}
+
+/** Returns the view of the selected peer. If that does not answer and the user has not named it, another peer's view replaces it. */
+export async function viewOf(options: ClientOptions): Promise<ChannelView> {
+  const network = await loadConfigFile(options.config)
+  const channel = channelOf(network, options.channel)
+  const { kind, mspId, name } = organizationOf(network, options.organization, options.peer)
+  if (options.peer === undefined && network.nodes.length > 0 && kind === 'orderer') {
+    const { status, config } = await describeOrderers(await loadNetwork(options.config), channel)
+    return { channel, peer: null, status: currentStatus(status, mspId), config }
+  }
+  const [peer, ...others] = options.peer === undefined ? defaultPeers(network, name, options) : [options.peer]
+  // They are asked at once, because each needs half of the command's time if a node hangs.
+  const spares = others.map((each) => viewAt({ ...options, peer: each }).catch(() => undefined))
+  try {
+    return await viewAt(options)
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error
+    const isClockWrong = error.message.includes('limits.proposalTimeWindow')
+    if (!isClockWrong && error.code !== 'COMMAND_UNREACHABLE') throw error
+    const view = (await Promise.all(spares)).find(Boolean) ?? { channel, peer: peer!, status: undefined, config: undefined }
+    return { ...view, failure: { peer: peer!, isClockWrong, reason: error.message } }
+  }
+}
+
+/** Returns the peers that serve clients: those of the organization, and then those of others whose users are in the data folder. */
+function defaultPeers(network: NetworkConfig, organization: string, options: ClientOptions): string[] {
+  const peersOf = (name: string) => network.organizations.find((each) => each.name === name)?.peers ?? []
+  const mayChange = options.organization === undefined && options.as === undefined
+  const others = organizationsOf(network).filter(({ kind, name }) => mayChange && hasUsers(network, kind, name))
+  const peers = new Set([organization, ...others.map(({ name }) => name)].flatMap(peersOf))
+  return [...peers].filter((peer) => network.services.some(({ name }) => name === peer)).slice(0, MAX_STATUS_PEERS)
+}
+
+/** @throws CommandError COMMAND_UNREACHABLE also if the peer hangs */
+async function viewAt(options: ClientOptions): Promise<ChannelView> {
+  const hung = Promise.withResolvers<never>()
+  const late = new CommandError('COMMAND_UNREACHABLE', `no answer within ${STATUS_FIRST_ANSWER_TIMEOUT_MS} ms`)
+  using timer = setTimeout(() => hung.reject(late), STATUS_FIRST_ANSWER_TIMEOUT_MS)
+  const ask = async (): Promise<ChannelView> => {
+    using client = await connectTo(options)
+    const { peer, channel } = client
+    // The peer answers this at once, if only to say that the channel's ACLs keep the config from this user.
+    const config = client
+      .readPeer('', 'cscc', 'GetChannelConfig', channel, STATUS_TIMEOUT_MS)
+      .finally(() => clearTimeout(timer))
+      .then((bytes) => readChannelConfig(channel, Config.decode(bytes)))
+      .catch((error: Error) => error)
+    return { channel, peer, status: await statusAt(client), config: await config }
+  }
+  return await Promise.race([ask(), hung.promise])
+}

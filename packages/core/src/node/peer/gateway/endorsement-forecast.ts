@@ -1,0 +1,145 @@
+import { chooseSigners } from '../../../channel/policy/choose-signers.ts'
+import type { Policy } from '../../../channel/policy/policy.ts'
+import { metadataKey, NAMESPACES } from '../../../flow/lifecycle/state-layout.ts'
+import { type Collection, collectionOf, isCollectionMember } from '../../../flow/private-data/collections.ts'
+import { LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
+import type { Identity } from '../../../ports/identity.ts'
+import type { EndorsementForecast, ForecastPeer, GatewayObservation } from '../../status/channel-status.ts'
+import { namesOf } from '../../status/channel-status.ts'
+import type { PeerChannel } from '../peer-channel.ts'
+import { planEndorsers } from './endorsement-plan.ts'
+import { MAX_FORECAST_CHAINCODES, MAX_FORECAST_COLLECTIONS, MAX_PLAN_ATTEMPTS } from './limits.ts'
+import { GatewayPolicies } from './policies.ts'
+
+/** What the transactions of a chaincode need, or those that write to one of its collections. */
+interface Requirement {
+  readonly chaincode: string
+  readonly version: string
+  readonly policy: Policy
+  readonly collection?: Collection
+}
+
+type ForecastChannel = Pick<PeerChannel, 'mspId' | 'config' | 'readOnlyReason'> & {
+  readonly ledger: Pick<PeerChannel['ledger'], 'state'>
+}
+
+/** Finds out, without a proposal, whether a peer's gateway would get the endorsements for each chaincode. It plans as the gateway does. */
+export class EndorsementForecaster {
+  private policies: GatewayPolicies | undefined
+  private reading: Promise<GatewayObservation> | undefined
+
+  constructor(private readonly peer: ForecastChannel) {}
+
+  /** Reads the chaincode definitions. Concurrent calls share one result, so reads do not pile up while the database is down. */
+  observe(): Promise<GatewayObservation> {
+    this.reading ??= this.read().finally(() => {
+      this.reading = undefined
+    })
+    return this.reading
+  }
+
+  private async read(): Promise<GatewayObservation> {
+    const { config, ledger, readOnlyReason } = this.peer
+    if (this.policies?.isBoundTo(config) !== true) this.policies = new GatewayPolicies(config)
+    const names = await this.chaincodeNames()
+    const requirements: Requirement[] = []
+    let room = MAX_FORECAST_COLLECTIONS
+    for (const chaincode of names.slice(0, MAX_FORECAST_CHAINCODES)) {
+      const { definition, policies } = (await this.policies.defined(ledger.state, chaincode)) ?? {}
+      if (definition === undefined || policies === undefined) continue
+      const { version, collections } = definition
+      requirements.push({ chaincode, version, policy: policies.chaincode })
+      for (const each of collections.slice(0, Math.max(room, 0)))
+        requirements.push({
+          chaincode,
+          version,
+          policy: policies.collection(each.name)!,
+          collection: collectionOf(chaincode, each),
+        })
+      room -= collections.length
+    }
+    // Each client that shares this observation asks for a forecast, and nearly all of them for the same one.
+    const known = new Map<string, readonly EndorsementForecast[]>()
+    const forecast: GatewayObservation['forecast'] = (peers) => {
+      const key = peers.map(({ condition }) => condition).join()
+      const budget = { evaluations: MAX_PLAN_ATTEMPTS }
+      if (!known.has(key))
+        known.set(
+          key,
+          requirements.map((each) => this.forecast(each, peers, budget)),
+        )
+      return known.get(key)!
+    }
+    return { readOnlyReason, isComplete: names.length <= MAX_FORECAST_CHAINCODES && room >= 0, forecast }
+  }
+
+  /** Stops once it has more than it checks. */
+  private async chaincodeNames(): Promise<string[]> {
+    const prefix = metadataKey(NAMESPACES, '')
+    const scan = this.peer.ledger.state.range(LIFECYCLE_NAMESPACE, prefix, `${prefix}\u007f`)
+    const names: string[] = []
+    try {
+      while (names.length <= MAX_FORECAST_CHAINCODES) {
+        const entries = await scan.next(MAX_FORECAST_CHAINCODES + 1)
+        if (entries.length === 0) break
+        names.push(...entries.map(({ key }) => key.slice(prefix.length)))
+      }
+      return names
+    } finally {
+      await scan.close()
+    }
+  }
+
+  /** @param budget for the search among subsets of the peers. Once it is spent, only all of them together are tried. */
+  private forecast(
+    { chaincode, version, policy, collection }: Requirement,
+    peers: readonly ForecastPeer[],
+    budget: { evaluations: number },
+  ): EndorsementForecast {
+    const { mspId: own, config } = this.peer
+    const identitiesOf = (some: readonly ForecastPeer[]) => some.map(({ identity }) => identity)
+    const metered = { evaluate: (identities: readonly Identity[]) => budget.evaluations-- > 0 && policy.evaluate(identities) }
+    const suffice = (some: readonly ForecastPeer[]): boolean =>
+      policy.evaluate(identitiesOf(some)) || (budget.evaluations > 0 && planEndorsers([metered], some) !== undefined)
+    const runs = ({ chaincodes }: ForecastPeer): boolean =>
+      chaincodes?.some((each) => each.name === chaincode && each.version === version) ?? true
+    const isUp = ({ condition }: ForecastPeer): boolean => condition !== 'unavailable'
+
+    const members = peers.filter(({ identity }) => collection && isCollectionMember(collection, identity, config.membership))
+    const stores = new Set(namesOf(members.filter(isUp)))
+    const canDistribute = ({ name, unreachable = [] }: ForecastPeer): boolean =>
+      stores.size - [name, ...unreachable].filter((each) => stores.has(each)).length >= (collection?.requiredPeerCount ?? 0)
+    const canEndorse = (peer: ForecastPeer): boolean =>
+      isUp(peer) && peer.condition !== 'refuses' && runs(peer) && canDistribute(peer)
+
+    // Private values come as transient data, which goes only to members, and first to the gateway's organization. Where the members
+    // could never suffice, clients must be using another way.
+    const isTransient = members.some(({ mspId }) => mspId === own) && suffice(members)
+    const eligible = isTransient ? members : peers
+    const usable = eligible.filter(canEndorse)
+    // The first organization that answers has the last word, even if it refuses.
+    const ownFirst = eligible.toSorted((a, b) => Number(b.mspId === own) - Number(a.mspId === own))
+    const first = isTransient ? own : ownFirst.find((peer) => peer.condition === 'refuses' || canEndorse(peer))?.mspId
+    const hasFirst = usable.some(({ mspId }) => mspId === first)
+    const result = { chaincode, collection: collection?.name, lackCode: [] }
+    if (hasFirst && suffice(usable)) {
+      const stale = usable.filter(({ condition }) => condition === 'stale')
+      const isNeeded = stale.length > 0 && !suffice(usable.filter((peer) => !stale.includes(peer)))
+      return { ...result, canEndorse: true, peers: isNeeded ? namesOf(stale) : [] }
+    }
+
+    const unusable = ownFirst.filter((peer) => !canEndorse(peer))
+    const chosen = chooseSigners(metered, identitiesOf([...usable, ...unusable]))
+    const isMissed = ({ identity, mspId }: ForecastPeer): boolean =>
+      (chosen?.includes(identity) ?? budget.evaluations <= 0) || (!hasFirst && mspId === first)
+    const missed = unusable.filter(isMissed)
+    const isShortOfStores = missed.some((peer) => isUp(peer) && !canDistribute(peer))
+    return {
+      ...result,
+      canEndorse: false,
+      peers: namesOf(missed),
+      lackCode: namesOf(missed.filter((peer) => isUp(peer) && !runs(peer))),
+      requiredPeerCount: isShortOfStores ? collection?.requiredPeerCount : undefined,
+    }
+  }
+}

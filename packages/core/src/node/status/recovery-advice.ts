@@ -1,0 +1,115 @@
+// The advice for orderers that have lost data or are recovering. A recovery is advised only on evidence of a loss. Silence is none: the
+// silent nodes may be ordering on the other side of a partition, and a recovery that only some orderers start keeps the channel down.
+
+import type { Advice, ChannelNode, ChannelObservation } from './channel-status.ts'
+import { differenceOf, isSilent, namesOf, orders, selfOf } from './channel-status.ts'
+import { REPORTED_PROBLEMS } from './node-progress.ts'
+import { commandStep, type RemedyStep, whileStopped } from './remedy-steps.ts'
+
+const GUIDE = 'see "Recover from a lost majority" in the guide "Back up and recover"'
+
+/** Returns how many consenters a block needs under BFT, or under a plugin with a majority rule. */
+export function quorumOf({ nodes, bft }: ChannelObservation): number {
+  return bft?.quorum ?? Math.floor(nodes.filter(orders).length / 2) + 1
+}
+
+/** Returns the consenters that say that they have lost blocks or votes, if the others are too few to order without them. */
+export function lostQuorum(observation: ChannelObservation): readonly ChannelNode[] {
+  const consenters = observation.nodes.filter(orders)
+  const lost = consenters.filter(({ problem, hasLostState }) => hasLostState || problem === REPORTED_PROBLEMS.not_consenter)
+  return consenters.length - lost.length < quorumOf(observation) ? lost : []
+}
+
+/** Whether every consenter lacks blocks that the observing peer has. It got them from one, and reads its height before it asks for theirs. */
+export function areOrderersBehind(observation: ChannelObservation): boolean {
+  const self = selfOf(observation)
+  const consenters = observation.nodes.filter(orders)
+  const lacks = (node: ChannelNode): boolean =>
+    !isSilent(node) && node.height! < self!.height! && differenceOf(node) === undefined
+  return self?.role === 'peer' && consenters.length > 0 && consenters.every(lacks)
+}
+
+/** Returns how the consenters continue after a loss of data. */
+export function lossSteps(observation: ChannelObservation): RemedyStep[] {
+  const consenters = observation.nodes.filter(orders)
+  if (consenters.every(({ hasExternalLog }) => hasExternalLog))
+    return [
+      { note: "wait while the orderers read their log; if it has lost records, replace it as the plugin's documentation says" },
+    ]
+  const silent = namesOf(consenters.filter(isSilent))
+  if (silent.length === 0) return recoverSteps(observation, namesOf(consenters))
+  return [{ note: `${silent.join(', ')} must respond before the channel can be recovered; if their data is destroyed, ${GUIDE}` }]
+}
+
+/**
+ * Returns the steps that make orderers recover. If the command needs the height of the peers and that is not known, a note replaces them.
+ *
+ * @param needsHeight whether the orderers cannot find that height out themselves
+ */
+export function recoverSteps(
+  observation: ChannelObservation,
+  orderers: readonly string[],
+  options: { readonly lost?: readonly string[]; readonly 'set-aside'?: number } = {},
+  needsHeight = observation.isSharedWithFabric === true,
+): RemedyStep[] {
+  const { channel } = observation
+  const height = needsHeight ? peerHeight(observation) : undefined
+  if (needsHeight && height === undefined) {
+    const task = `find out the greatest height that any peer of any organization has, which the recovery of ${orderers.join(', ')} needs`
+    return [
+      { note: `${task}${options['set-aside'] ? ` to set the blocks from ${options['set-aside']} on aside` : ''}; ${GUIDE}` },
+    ]
+  }
+  const commands = orderers.map((node) =>
+    commandStep('channel recover', { channel, node, ...options, 'peer-height': height }, node),
+  )
+  const check = { note: `make sure that no peer that is not listed here has more than ${height} blocks` }
+  return [...(needsHeight ? [check] : []), ...whileStopped(orderers, ...commands)]
+}
+
+/** Returns the greatest height of the peers, if each member has some, all respond, and none claims more than the observer's organization has. */
+function peerHeight({ nodes, mspId, members }: ChannelObservation): number | undefined {
+  const peers = nodes.filter(({ role }) => role === 'peer')
+  const height = Math.max(0, ...peers.map((peer) => (peer.mspId === mspId ? (peer.height ?? 0) : 0)))
+  const isEachSeen = members?.every((member) => peers.some((peer) => peer.mspId === member))
+  const claims = [...peers.map((peer) => peer.height ?? Infinity), ...nodes.map(({ recovery }) => recovery?.claim?.height ?? 0)]
+  return isEachSeen && height > 0 && claims.every((claim) => claim <= height) ? height : undefined
+}
+
+/** Returns how to end the recovery for which some orderers wait in the same way. */
+export function recoveryAdvice(observation: ChannelObservation, orderers: readonly ChannelNode[], canOrder: boolean): Advice {
+  const { channel, nodes } = observation
+  const { cause, lost, waitingFor, needsHeight } = orderers[0]!.recovery!
+  const requested = namesOf(nodes.filter(({ recovery }) => recovery?.cause === 'requested'))
+  const withdraw = requested.map((node) => commandStep('channel recover', { channel, node, cancel: true }, node))
+  const cancel = [{ note: 'cancel the recovery' }, ...whileStopped(requested, ...withdraw)]
+  const finish = (...steps: RemedyStep[]): Advice => ({ steps, alternative: cause === 'requested' ? cancel : undefined })
+  const isLost = ({ name, mspId }: ChannelNode): boolean => lost.includes(name) || lost.includes(`@${mspId}`)
+  const consenters = nodes.filter((node) => orders(node) && !isLost(node))
+
+  // Once the host has the longest chain, the plugin waits for the other consenters.
+  const awaited = waitingFor.length > 0 || needsHeight ? waitingFor : namesOf(consenters)
+  const down = namesOf(nodes.filter((node) => isSilent(node) && awaited.includes(node.name)))
+  const reconnect = { note: `make sure that ${(down.length > 0 ? down : awaited).join(', ')} can be reached from the orderers` }
+  if (down.length > 0) return finish({ start: down }, reconnect)
+  if (needsHeight) return finish(...recoverSteps(observation, namesOf(orderers), { lost }, true))
+  if (waitingFor.length > 0) return finish(reconnect)
+
+  const hasJoined = ({ recovery }: ChannelNode): boolean => recovery?.cause === 'requested' && `${recovery.lost}` === `${lost}`
+  const others = namesOf(consenters.filter((node) => !hasJoined(node)))
+  if (cause === 'requested' && !canOrder && others.length > 0) {
+    const join = [{ note: `let ${others.join(', ')} start the same recovery` }, ...recoverSteps(observation, others, { lost })]
+    const hasEvidence = lostQuorum(observation).length > 0 || areOrderersBehind(observation)
+    if (hasEvidence && lost.length === 0) return finish(...join)
+    const condition = lost.length === 0 ? 'orderers have lost data' : `${lost.join(', ')} will never run again`
+    return { steps: cancel, alternative: [{ note: `only if ${condition}, finish it` }, ...join] }
+  }
+  // Restored Raft consenters wait for each other, which ends when all but one have left the channel.
+  const [first, ...rest] = namesOf(
+    consenters.filter(({ recovery, hasLostState }) => hasLostState && recovery?.waitingFor.length === 0),
+  )
+  if (!canOrder || rest.length === 0)
+    return finish({ note: 'wait; it continues by itself once the other consenters have no problem' })
+  const update = (option: string) => rest.map((name) => commandStep('channel update', { channel, [option]: name }))
+  return finish(...update('remove'), { note: `wait until ${first} is ready` }, ...update('add'))
+}

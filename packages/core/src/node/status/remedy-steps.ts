@@ -1,0 +1,60 @@
+// Advice is data, from which its text is rendered. A person and a program therefore follow the same steps.
+
+/** One step of a remedy. */
+export type RemedyStep =
+  /** Stop these nodes. */
+  | { readonly stop: readonly string[] }
+  /** Start those of these nodes that are not running. */
+  | { readonly start: readonly string[] }
+  /** Run `heddle` with these arguments. With `at`, the command needs the data folder of that node. */
+  | { readonly run: readonly string[]; readonly at?: string | undefined }
+  /** Something that takes a person, such as a check, a decision or a wait. */
+  | { readonly note: string }
+
+/** Whether a name may be part of a command. Organizations choose names, so it must mean nothing to a shell or an option parser. */
+export function isPlainWord(word: string): boolean {
+  return /^[\w@][\w@.:%-]{0,499}$/.test(word)
+}
+
+/**
+ * Returns the step that runs a command, or a note in its place if a value is not a plain word.
+ *
+ * @param command its name, such as `channel recover`
+ * @param options by name. `true` is a flag, a list repeats the option, and an undefined value is left out.
+ */
+export function commandStep(
+  command: string,
+  options: Readonly<Record<string, string | number | true | readonly string[] | undefined>> = {},
+  at?: string,
+): RemedyStep {
+  const given = Object.entries(options).flatMap(([name, values = []]) => [values].flat().map((value) => ({ name, value })))
+  if (!given.every(({ value }) => isPlainWord(String(value))))
+    return { note: `the command "${command}" is not shown, because it would contain an unknown or unusual name` }
+  const words = given.flatMap(({ name, value }) => (value === true ? `--${name}` : [`--${name}`, String(value)]))
+  return { run: [...command.split(' '), ...words], at }
+}
+
+/** Returns the steps that stop nodes, do something meanwhile, and start them again. */
+export function whileStopped(nodes: readonly string[], ...steps: readonly RemedyStep[]): RemedyStep[] {
+  return [{ stop: nodes }, ...steps, { start: nodes }]
+}
+
+/**
+ * Returns advice as text, with each command between backticks.
+ *
+ * @param quote prepares an argument for a shell. Those that `commandStep` returns need no quotes.
+ */
+export function describeAdvice(
+  { steps, alternative }: { readonly steps: readonly RemedyStep[]; readonly alternative?: readonly RemedyStep[] | undefined },
+  quote = (word: string): string => word,
+): string {
+  const describe = (step: RemedyStep): string => {
+    if ('stop' in step) return `stop ${step.stop.join(', ')}`
+    if ('start' in step) return `start ${step.start.join(', ')}`
+    if ('note' in step) return step.note
+    return `run \`heddle ${step.run.map(quote).join(' ')}\`${step.at === undefined ? '' : ` on the machine of ${step.at}`}`
+  }
+  return [steps, ...(alternative === undefined ? [] : [alternative])]
+    .map((each) => each.map(describe).join('; '))
+    .join('. Or else, ')
+}
