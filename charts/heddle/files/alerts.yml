@@ -13,6 +13,11 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.channel }} cannot commit, as {{ $labels.node }} sees it; run heddle status' }
+      - alert: HeddleChaincodeCannotCommit
+        expr: heddle_chaincode_can_commit == 0 and on (node, channel) heddle_channel_can_commit == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: '{{ $labels.chaincode }} {{ $labels.collection }} cannot commit on {{ $labels.channel }} through {{ $labels.node }}; run heddle status' }
       - alert: HeddleChannelDiverged
         expr: heddle_channel_diverged_nodes{evidence="trusted"} > 0
         labels: { severity: critical }

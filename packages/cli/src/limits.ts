@@ -7,7 +7,7 @@ export const NODE_REQUEST_TIMEOUT_MS = 15_000
 /** A peer answers for the status of a channel once the other nodes have had 1.5 s. */
 export const STATUS_TIMEOUT_MS = 8_000
 /** `heddle status` gives up on a peer that has answered nothing in this time, so that it ends within three seconds. */
-export const STATUS_FIRST_ANSWER_TIMEOUT_MS = 1_750
+export const STATUS_FIRST_ANSWER_TIMEOUT_MS = 1_500
 /** How many peers `heddle status` asks at once, in case the first does not answer. */
 export const MAX_STATUS_PEERS = 3
 /** The timeout of a query to the peer that `--peer` names. The peer applies its own invocation timeout first. */

@@ -1,4 +1,6 @@
+import { once } from 'node:events'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import process from 'node:process'
@@ -6,7 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { loadConfigFile, type Network, pinoLogger, prepareNetwork, startNetwork, systemClock } from '@heddle/core'
 import { serveConfigured } from '@heddle/fabric'
 import { freePorts } from '@heddle/testkit'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { run } from '../src/program.ts'
 
 const ORDERERS = ['orderer0.orderer', 'orderer1.orderer']
@@ -24,7 +26,7 @@ const skewed = { ...systemClock, now: () => systemClock.now() + skewMs }
 async function heddle(...args: string[]) {
   const printed: string[] = []
   const values: Record<string, unknown>[] = []
-  const returned = await run([...args, '--config', join(folder, 'network.yaml')], {
+  const returned = await run([...args, ...(args.includes('--config') ? [] : ['--config', join(folder, 'network.yaml')])], {
     print: (text) => void printed.push(String(text)),
     json: (value) => void values.push(JSON.parse(JSON.stringify(value))),
     log: (line) => void printed.push(line),
@@ -94,6 +96,55 @@ it('shows the heights, the leader and the certificates of nodes in other process
   await expect
     .poll(async () => (await heddle('status')).out, EVENTUALLY)
     .toMatch(/^orderer[01]\.orderer +orderer \(leader\) +OrdererMSP +\d+ +0 +20\d\d-\d\d-\d\d \(36\d days\) +ok$/m)
+})
+
+it('exports the answer for each chaincode', { timeout: 120_000 }, async () => {
+  const metric = /^heddle_chaincode_can_commit\{(?=.*chaincode="kv").*\} 1$/m
+  await expect.poll(async () => (await get('peer0.org1', '/metrics')).text(), EVENTUALLY).toMatch(metric)
+})
+
+it('asks another peer if the default one hangs, and answers no if that one was named', { timeout: 120_000 }, async () => {
+  const sockets: Socket[] = []
+  const hanging = createServer((socket) => void sockets.push(socket.on('error', () => {})))
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy()
+    hanging.close()
+  })
+  await once(hanging.listen(0, '127.0.0.1'), 'listening')
+  const definition = JSON.parse(await readFile(join(folder, 'network.yaml'), 'utf8'))
+  definition.services['peer0.org1'] = `127.0.0.1:${(hanging.address() as AddressInfo).port}`
+  const file = join(folder, 'hanging.yaml')
+  await writeFile(file, JSON.stringify(definition))
+  const findings = [{ kind: 'no_response', nodes: ['peer0.org1'] }]
+  await expect
+    .poll(() => heddle('status', '--json', '--config', file), EVENTUALLY)
+    .toMatchObject({ status: 1, json: { observer: 'peer1.org1', canCommit: true, findings } })
+  const named = await heddle('status', '--peer', 'peer0.org1', '--config', file)
+  expect(named).toMatchObject({
+    status: 1,
+    out: expect.stringMatching(/^can commit: no\nnodes agree: unknown\nproblem: peer0.org1/),
+  })
+})
+
+it('answers no if the peer refuses the time of the command', { timeout: 120_000 }, async () => {
+  skewMs = -3_600_000
+  onTestFinished(() => {
+    skewMs = 0
+  })
+  const findings = [{ kind: 'wrong_clock', nodes: ['peer1.org1'] }]
+  for (const [peer, canCommit] of [
+    ['peer1.org1', false],
+    ['peer0.org1', true],
+  ] as const)
+    await expect
+      .poll(() => heddle('status', '--json', '--peer', peer), EVENTUALLY)
+      .toMatchObject({ status: 1, json: { canCommit, findings } })
+})
+
+it("does not answer a plain yes from an orderer's view", { timeout: 120_000 }, async () => {
+  await expect
+    .poll(async () => (await heddle('status', '--organization', 'Orderer')).out, EVENTUALLY)
+    .toMatch(/as seen by orderer.*^can commit: yes, but endorsement was not checked/ms)
 })
 
 it('reports a damaged block once it is read', { timeout: 120_000 }, async () => {

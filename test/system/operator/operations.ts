@@ -53,7 +53,7 @@ async function backUp(world: World, { name }: Node): Promise<Backup> {
 }
 
 /** Stops the orderers, tells them to recover, and starts them in any order. */
-export function recover(world: World, rng: Rng, before?: () => Promise<void>): Promise<'inapplicable' | undefined> {
+function recover(world: World, rng: Rng, before?: () => Promise<void>): Promise<'inapplicable' | undefined> {
   const { network } = world
   return world.offline(rng.shuffle([...network.orderers]), async () => {
     await before?.()
@@ -73,7 +73,7 @@ export async function readmit(world: World, { name, mspId }: Orderer): Promise<v
   await admit(world, { name, mspId })
 }
 
-export async function admit(world: World, { name, mspId }: Pick<Orderer, 'name' | 'mspId'>): Promise<void> {
+async function admit(world: World, { name, mspId }: Pick<Orderer, 'name' | 'mspId'>): Promise<void> {
   const { identity } = world.network.organization('Orderer').identity(name)
   await world.channel.update((config) => addConsenter(config, { name, mspId, identity }))
 }

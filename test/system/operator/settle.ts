@@ -6,7 +6,7 @@ import { recoverChannel } from '@heddle/core/host'
 import type { Rng } from '@heddle/testkit/simulator'
 import { HALT_TIMEOUT_MS, Halt } from '../support/halt.ts'
 import type { Load } from './load.ts'
-import { admit, readmit, recover, upgrade } from './operations.ts'
+import { readmit, upgrade } from './operations.ts'
 import { CHAINCODE, CHANNEL, type World } from './world.ts'
 
 const POLL_INTERVAL_MS = 200
@@ -51,7 +51,7 @@ export async function settle(world: World, load: Load, rng: Rng): Promise<void> 
       if (hasChosenChain && failure?.includes(`chaincode ${CHAINCODE} not found`)) await upgrade(world)
       if (failure !== undefined && ++failedCommits >= COMMIT_ATTEMPTS) throw new Halt('status', `status is ok, but ${failure}`)
     }
-    const remedies = status.findings.flatMap((finding) => remediesFor(finding, status, world, rng))
+    const remedies = status.findings.flatMap((finding) => remediesFor(finding, world, rng))
     for (const name of since.keys()) if (!remedies.some((each) => each.name === name)) since.delete(name)
     for (const { name } of remedies) since.set(name, since.get(name) ?? performance.now())
     const due = remedies.find(({ name, mayPass }) => !mayPass || performance.now() - since.get(name)! > GRACE_MS)
@@ -78,41 +78,41 @@ async function statusOf(world: World): Promise<ChannelStatus | undefined> {
   return peer!.host.status(CHANNEL).catch((error: unknown) => (error instanceof HeddleError ? undefined : Promise.reject(error)))
 }
 
-/** Reads a remedy as an operator would. Without a command, the operator waits. */
-function remediesFor({ nodes, remedy }: ChannelFinding, status: ChannelStatus, world: World, rng: Rng): Remedy[] {
+/** Carries out the steps of a remedy. Of its notes, the operator acts on those that name a task, and otherwise waits. */
+function remediesFor({ nodes, steps, remedy }: ChannelFinding, world: World, rng: Rng): Remedy[] {
   const { network, channel } = world
-  const [, block] = /--set-aside (\d+)/.exec(remedy) ?? []
-  const named = [...remedy.matchAll(/--node (\S+)/g)].map(([, name]) => name!)
-  const recovery: Remedy = { name: 'recover', mayPass: true, run: () => recover(world, rng) }
-  const stopped = nodes.flatMap((name) => world.node(name) ?? []).filter(({ name, running }) => !running && !world.isBusy(name))
-  if (remedy.startsWith('start it')) return stopped.map((node) => ({ name: 'start', run: () => world.startNode(node) }))
-  if (block !== undefined) return [{ name: 'set aside', run: () => setAside(world, named, Number(block)) }]
+  const commands = steps.flatMap((step) => ('run' in step ? [step.run] : []))
+  const valuesOf = (option: string) =>
+    commands.flatMap((words) => (words.includes(option) ? words[words.indexOf(option) + 1]! : []))
+  const has = (word: string): boolean => commands.some((words) => words.includes(word))
+  const stopping = steps.flatMap((step) => ('stop' in step ? step.stop : [])).map((name) => world.node(name))
+  const starting = steps.flatMap((step) => ('start' in step ? step.start : [])).flatMap((name) => world.node(name) ?? [])
+  const orderers = valuesOf('--node')
+  if (has('--set-aside')) return [{ name: 'set aside', run: () => setAside(world, orderers, Number(valuesOf('--set-aside')[0])) }]
+  if (has('recover')) {
+    const [peerHeight] = valuesOf('--peer-height').map(Number)
+    const lost = has('--cancel') ? undefined : valuesOf('--lost')
+    const request = async (): Promise<void> => {
+      await recoverChannel(network.config, CHANNEL, { orderers, lost, peerHeight, confirm: async () => {} })
+      if (lost !== undefined) world.warned(orderers)
+    }
+    return [{ name: lost ? 'recover' : 'cancel', mayPass: true, run: () => world.offline(rng.shuffle(stopping), request) }]
+  }
+  if (has('--abort')) {
+    const finish = (error: unknown) =>
+      error instanceof HeddleError ? channel.migrate({ timeout: GRACE_MS }) : Promise.reject(error)
+    return world.isIdle ? [{ name: 'abort', run: () => channel.migrate({ abort: true, timeout: GRACE_MS }).catch(finish) }] : []
+  }
+  if (has('--remove')) return [{ name: 'readmit', run: () => readmit(world, network.orderer(valuesOf('--remove')[0]!)) }]
+  if (stopping.length > 0) return [{ name: 'restart', run: () => world.offline(stopping, async () => {}) }]
   if (remedy.includes('its log names the first block')) {
     const [, from] = /--set-aside (\d+)/.exec(network.orderer(nodes[0]!).status().channels[0]?.halted?.message ?? '') ?? []
     return from === undefined ? [] : [{ name: 'set aside', run: () => setAside(world, nodes.slice(0, 1), Number(from)) }]
   }
   if (remedy.startsWith('agree with')) return [{ name: 'choose a chain', run: () => chooseChain(world) }]
-  if (remedy.includes('--abort')) {
-    const finish = (error: unknown) =>
-      error instanceof HeddleError ? channel.migrate({ timeout: GRACE_MS }) : Promise.reject(error)
-    return world.isIdle ? [{ name: 'abort', run: () => channel.migrate({ abort: true, timeout: GRACE_MS }).catch(finish) }] : []
-  }
-  if (remedy.includes('--remove'))
-    return [status.canCommit ? { name: 'readmit', run: () => readmit(world, network.orderer(nodes[0]!)) } : recovery]
-  if (remedy.includes('--add')) return [{ name: 'admit', run: () => admit(world, network.orderer(nodes[0]!)) }]
-  if (remedy.includes('heddle channel recover')) return [recovery]
-  if (remedy.includes('restart it'))
-    return [
-      {
-        name: 'restart',
-        run: () =>
-          world.offline(
-            nodes.map((name) => world.node(name)),
-            async () => {},
-          ),
-      },
-    ]
-  return []
+  return starting
+    .filter(({ name, running }) => !running && !world.isBusy(name))
+    .map((node) => ({ name: 'start', run: () => world.startNode(node) }))
 }
 
 function setAside(world: World, orderers: readonly string[], from: number): Promise<unknown> {

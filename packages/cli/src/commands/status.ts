@@ -8,7 +8,7 @@ export function statusCommand(program: Command, output: Output): void {
   withClient(program.command('status'))
     .summary('show whether a running channel can commit, and whether its nodes agree')
     .description(
-      'show whether a channel can commit and its nodes agree, as one peer sees it, with the remedy for each problem; exits with 1 if it finds one',
+      'show whether transactions through one peer would commit and the nodes of its channel agree, with the remedy for each problem; exits with 1 if it finds one',
     )
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle status', 'heddle status --peer peer0.org2 --channel trade --json'))

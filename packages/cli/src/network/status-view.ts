@@ -11,6 +11,8 @@ import { loadNetwork } from './load-network.ts'
 import { currentStatus, statusAt } from './peer-status.ts'
 import { channelOf, organizationOf, organizationsOf } from './selection.ts'
 
+const TICKS = 15
+
 /** What the command has learned about a channel. */
 export interface ChannelView {
   readonly channel: string
@@ -60,14 +62,16 @@ function defaultPeers(network: NetworkConfig, organization: string, options: Cli
 async function viewAt(options: ClientOptions): Promise<ChannelView> {
   const hung = Promise.withResolvers<never>()
   const late = new CommandError('COMMAND_UNREACHABLE', `no answer within ${STATUS_FIRST_ANSWER_TIMEOUT_MS} ms`)
-  using timer = setTimeout(() => hung.reject(late), STATUS_FIRST_ANSWER_TIMEOUT_MS)
+  // The time is counted in ticks, so that a pause of this process does not pass for silence of the peer.
+  let ticks = 0
+  using timer = setInterval(() => ++ticks >= TICKS && hung.reject(late), STATUS_FIRST_ANSWER_TIMEOUT_MS / TICKS)
   const ask = async (): Promise<ChannelView> => {
     using client = await connectTo(options)
     const { peer, channel } = client
     // The peer answers this at once, if only to say that the channel's ACLs keep the config from this user.
     const config = client
       .readPeer('', 'cscc', 'GetChannelConfig', channel, STATUS_TIMEOUT_MS)
-      .finally(() => clearTimeout(timer))
+      .finally(() => clearInterval(timer))
       .then((bytes) => readChannelConfig(channel, Config.decode(bytes)))
       .catch((error: Error) => error)
     return { channel, peer, status: await statusAt(client), config: await config }

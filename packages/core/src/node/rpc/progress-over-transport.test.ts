@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { serializeIdentity } from '../../model/messages/identities.ts'
 import { InProcessHub } from '../../testing.ts'
 import { encodePeerState } from '../peer-state.ts'
 import { progressAsker, serveProgress } from './progress-over-transport.ts'
@@ -33,4 +34,19 @@ it('asks a peer of release 0.2, which does not report its progress, for its stat
   const ask = (role: 'peer' | 'orderer') => progressAsker(client!, 'main')({ name: 'a', role }, new AbortController().signal)
   expect(await ask('peer')).toMatchObject({ height: 7, problem: '', blockHash: NONE })
   expect(await ask('orderer')).toBeUndefined()
+})
+
+it('passes on the details of a node, and tells it the organization that asks', async () => {
+  const hub = new InProcessHub()
+  const [server, client] = ['a', 'b'].map((name) => hub.connect({ name, identity: serializeIdentity(`${name}MSP`, '') }))
+  for (const each of [server, client]) await each!.start()
+  const claim = { node: 'p', height: 9 }
+  const recovery = { cause: 'restored', lost: ['x'], waitingFor: ['y'], needsHeight: true, claim } as const
+  const details = { time: 1e12, timeWindow: 5, unreachable: [], missingPrivateData: ['c/d'], recovery, hasLostState: true }
+  serveProgress(server!, {
+    channel: 'main',
+    progress: async (reason) => ({ ...PROGRESS, problem: '', details: { ...details, reason } }),
+  })
+  const progress = await progressAsker(client!, 'main')({ name: 'a', role: 'orderer' }, new AbortController().signal)
+  expect(progress?.details).toEqual({ ...details, reason: 'bMSP', hasExternalLog: false })
 })

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { assessChannel } from './assess-channel.ts'
-import type { ChannelNode, ChannelObservation } from './channel-status.ts'
-import { reportedProblem } from './node-progress.ts'
+import type { ChannelNode, ChannelObservation, ChannelStatus, StatusCaller } from './channel-status.ts'
+import { knownDetails, REPORTED_PROBLEMS, reportedProblem } from './node-progress.ts'
 
 const FORK = { result: 'other-block', block: 7, isProved: true } as const
 const OTHER_COMMIT = { result: 'other-commit', block: 7, isProved: false } as const
@@ -10,7 +10,11 @@ const DOWN = { height: undefined, chain: undefined }
 const BFT = { bft: { quorum: 3, faults: 1 } }
 
 /** A node's name is its role and number, a dot, and its MSP ID. The observer is `peer0.own` unless `more` names another. */
-function assess(changes: Record<string, Partial<ChannelNode>> = {}, more: Partial<ChannelObservation> = {}) {
+function assess(
+  changes: Record<string, Partial<ChannelNode>> = {},
+  more: Partial<ChannelObservation> = {},
+  caller?: StatusCaller,
+) {
   const names = ['peer0.own', 'peer0.a', 'orderer0.own', 'orderer0.a', 'orderer0.b', 'orderer0.c']
   const nodes = [...new Set([...names, ...Object.keys(changes)])].map(
     (name): ChannelNode => ({
@@ -22,15 +26,35 @@ function assess(changes: Record<string, Partial<ChannelNode>> = {}, more: Partia
       expiresAt: 2000,
       problem: undefined,
       chain: { result: 'same' },
+      clockOffset: 0,
       ...(name.startsWith('orderer') && { isConsenter: true }),
       ...changes[name],
     }),
   )
-  return assessChannel({ channel: 'main', observer: 'peer0.own', mspId: 'own', bft: undefined, nodes, ...more }, 1000)
+  return assessChannel({ channel: 'main', observer: 'peer0.own', mspId: 'own', bft: undefined, nodes, ...more }, 1000, caller)
 }
 
 const orderers = (change: Partial<ChannelNode>) =>
   Object.fromEntries(['own', 'a', 'b', 'c'].map((each) => [`orderer0.${each}`, change]))
+
+const ORDERERS = Object.keys(orderers({}))
+const LEADERLESS = { problem: 'cannot order' }
+const actions = (steps: readonly object[] = []) => steps.filter((step) => !('note' in step))
+const recover = (at: string, ...options: string[]) => ({
+  run: ['channel', 'recover', '--channel', 'main', '--node', at, ...options],
+  at,
+})
+const recoverAll = (names: string[], ...options: string[]) => [
+  { stop: names },
+  ...names.map((name) => recover(name, ...options)),
+  { start: names },
+]
+const recovering = (recovery: Partial<ChannelNode['recovery']> = {}): Partial<ChannelNode> => ({
+  ...LEADERLESS,
+  hasLostState: recovery.cause === 'restored',
+  recovery: { cause: 'requested', lost: [], waitingFor: [], needsHeight: false, ...recovery },
+})
+const advice = ({ findings }: ChannelStatus): string => findings.map(({ remedy }) => remedy).join()
 
 describe('whether a channel can commit', () => {
   it('has no findings if all is well', () => {
@@ -79,10 +103,42 @@ describe('whether a channel can commit', () => {
     expect(findings).toMatchObject([{ remedy: expect.stringContaining('--addresses') }])
   })
 
-  it('needs a peer that can commit', () => {
+  it('needs the observing peer to commit, unless it has halted and its gateway has another in the same process', () => {
     const waiting = { problem: 'waiting for its database' }
-    expect(assess({ 'peer0.own': waiting })).toMatchObject({ canCommit: true, findings: [{ kind: 'backend_unavailable' }] })
-    expect(assess({ 'peer0.own': waiting, 'peer0.a': DOWN }).canCommit).toBe(false)
+    expect(assess({ 'peer0.own': waiting })).toMatchObject({ canCommit: false, findings: [{ kind: 'backend_unavailable' }] })
+    expect(assess({ 'peer0.own': waiting }, { observer: 'orderer0.own' }).canCommit).toBe(true)
+    expect(assess({ 'peer0.own': { problem: 'halted (X)' } }).canCommit).toBe(false)
+    expect(assess({ 'peer0.own': { problem: 'halted (X)' }, 'peer0.a': { isLocal: true } }).canCommit).toBe(true)
+  })
+
+  it.each(Object.entries(REPORTED_PROBLEMS))('counts no orderer that reports %s, except for a damaged block', (kind, problem) => {
+    expect(assess(orderers({ problem })).canCommit).toBe(kind === 'block_damaged')
+  })
+
+  it('does not let a damaged block hide a lost quorum', () => {
+    const condition = { halted: undefined, damage: 'block 3', isMaintenance: false, notReadyReason: 'there is no leader' }
+    expect(assess(orderers({ problem: reportedProblem(condition, false) })).canCommit).toBe(false)
+  })
+
+  it('counts a BFT consenter that it cannot reach if f + 1 ready ones reach it, and says so', () => {
+    const partial = { ...orderers({ unreachable: [] }), 'orderer0.a': DOWN, 'orderer0.b': DOWN }
+    expect(assess(partial, BFT)).toMatchObject({
+      canCommit: true,
+      caveats: expect.arrayContaining(['the quorum of orderers rests on the word of orderer0.own, orderer0.c']),
+    })
+    expect(assess({ ...partial, 'orderer0.c': { unreachable: ['orderer0.a', 'orderer0.b'] } }, BFT).canCommit).toBe(false)
+  })
+
+  it('says what it could not check', () => {
+    expect(assess({ 'peer0.a': { clockOffset: undefined } }).caveats).toEqual([
+      expect.stringContaining('endorsement was not checked'),
+      expect.stringContaining('not checked on peer0.a '),
+    ])
+  })
+
+  it('cannot through a peer that only follows the channel', () => {
+    const gateway = { readOnlyReason: 'it follows', isComplete: true, forecast: () => [] }
+    expect(assess({}, { gateway })).toMatchObject({ canCommit: false, findings: [{ kind: 'read_only', nodes: ['peer0.own'] }] })
   })
 
   it('cannot if every orderer lacks blocks of the peer', () => {
@@ -93,15 +149,21 @@ describe('whether a channel can commit', () => {
   })
 
   it.each([
-    [{ isFollower: true }, 'not_consenter', 'restart it'],
+    [{ isFollower: true }, 'not_consenter', 'stop orderer0.a; start orderer0.a'],
     [{ problem: 'must be added again' }, 'not_consenter', '--remove orderer0.a'],
-    [{ problem: 'must be added again', isConsenter: undefined }, 'not_consenter', 'channel migrate'],
+    [{ problem: 'must be added again', isConsenter: undefined }, 'not_consenter', 'migrating'],
     [{ problem: 'halted (ORDER_CHAIN_DIVERGED)' }, 'halted', 'repair the orderers that have that'],
-    [{ problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: undefined }, 'halted', '--set-aside'],
-    [{ problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: { ...FORK, isProved: false } }, 'diverged', '--set-aside'],
+    [{ problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: undefined }, 'halted', 'its log names the first block'],
+    [
+      { problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: { ...FORK, isProved: false } },
+      'diverged',
+      'its log names the first block',
+    ],
     [{ problem: 'a problem of a later release' }, 'other', 'log'],
     [{ expiresAt: 999 }, 'certificate_expired', 'node prepare'],
-    [{ isStalled: true }, 'stalled', 'restart it'],
+    [{ isStalled: true }, 'stalled', 'stop orderer0.a; start orderer0.a'],
+    [{ validFrom: 1001 }, 'certificate_not_yet_valid', 'node prepare'],
+    [{ clockOffset: -901_000 }, 'wrong_clock', 'set the clock'],
   ])('reports an orderer with %j', (change, kind, remedy) => {
     const findings = [{ kind, nodes: ['orderer0.a'], isClaim: true, remedy: expect.stringContaining(remedy) }]
     expect(assess({ 'orderer0.a': change })).toMatchObject({ canCommit: true, findings, ownFindings: [] })
@@ -154,9 +216,11 @@ describe('nodes that disagree', () => {
     for (const { findings } of views) expect(findings).toMatchObject([{ remedy: expect.stringMatching(/^agree with/) }])
   })
 
-  it('name all orderers that have the other chain in one command', () => {
-    const remedy = expect.stringContaining('main --node orderer0.a --node orderer0.b --set-aside 7')
-    expect(assess({ 'orderer0.a': { chain: FORK }, 'orderer0.b': { chain: FORK } }).findings).toMatchObject([{ remedy }])
+  it('stop all orderers that have the other chain together', () => {
+    const names = ['orderer0.a', 'orderer0.b']
+    const commands = names.map((name) => recover(name, '--set-aside', '7'))
+    const { findings } = assess({ 'orderer0.a': { chain: FORK }, 'orderer0.b': { chain: FORK } })
+    expect(findings.map(({ steps }) => actions(steps))).toEqual([[{ stop: names }, ...commands, { start: names }]])
   })
 
   it('make a peer unready only if no consenter has its chain at that block', () => {
@@ -186,4 +250,151 @@ describe('nodes that disagree', () => {
       }
     },
   )
+})
+
+describe('clocks', () => {
+  const HOUR = { clockOffset: 3_600_000 }
+  const wrong = (...args: Parameters<typeof assess>) =>
+    assess(...args).findings.flatMap(({ kind, nodes }) => (kind === 'wrong_clock' ? nodes : []))
+  const others = Object.fromEntries(['peer0.a', 'orderer0.a', 'orderer0.b', 'orderer0.c'].map((name) => [name, HOUR]))
+
+  it("are judged by the client's, or else by that of most organizations", () => {
+    expect(wrong(others)).toEqual(['peer0.own', 'orderer0.own'])
+    expect(wrong(others, {}, { mspId: 'own', time: 1000 })).toEqual(Object.keys(others))
+  })
+
+  it('give a member no more weight for more nodes', () => {
+    const many = Object.fromEntries(Array.from({ length: 9 }, (_, i) => [`peer${i}.a`, HOUR]))
+    expect(wrong(many)).toEqual(Object.keys(many))
+  })
+
+  it("may differ by the node's own window", () => {
+    expect(wrong({ 'peer0.a': { ...HOUR, timeWindow: HOUR.clockOffset } })).toEqual([])
+  })
+
+  it('stop an orderer only if certificates have expired by its clock', () => {
+    const ahead = (clockOffset: number) =>
+      assess({ ...orderers({ clockOffset }), 'peer0.own': { expiresAt: 1e8 } }, {}, { mspId: 'own', time: 1000 })
+    expect([ahead(1e7).canCommit, ahead(1e9).canCommit]).toEqual([true, false])
+  })
+})
+
+describe('the reason of a node', () => {
+  const known = new Set(['peer0.a', '@a'])
+
+  it('is shown only to callers of its organization', () => {
+    const halted = { 'peer0.own': { problem: 'halted (X)', reason: '/data is read-only' } }
+    expect(assess(halted).findings).toMatchObject([{ reason: '/data is read-only' }])
+    expect(JSON.stringify(assess(halted, {}, { mspId: 'a' }))).not.toContain('/data')
+  })
+
+  it.each([
+    ['there is no leader', 'there is no leader'],
+    ['it died at block 3. Give it more memory, run `heddle node retry`, and restart it', 'it died at block 3'],
+    ['it waits for peer0.a; it was restored; stop it, and run `heddle channel recover`', 'it waits for peer0.a; it was restored'],
+  ])('%j is shown without a command', (reason, shown) => {
+    expect(knownDetails({ reason }, true, known).reason).toBe(shown)
+  })
+
+  it('has nothing but known names if it comes from another organization', () => {
+    const names = ['peer0.a', 'EVIL']
+    const recovery = {
+      cause: 'requested',
+      lost: ['@a', 'EVIL'],
+      waitingFor: names,
+      needsHeight: true,
+      claim: { node: 'EVIL', height: 1 },
+    } as const
+    const shown = knownDetails({ reason: 'EVIL', unreachable: names, missingPrivateData: names, recovery }, false, known)
+    expect(JSON.stringify(shown)).not.toContain('EVIL')
+    expect(shown.recovery).toMatchObject({ lost: ['@a', 'an unknown node'], waitingFor: ['peer0.a', 'an unknown node'] })
+  })
+})
+
+describe('a recovery', () => {
+  const LOST = { problem: 'must be added again' }
+  const MEMBERS = { members: ['own', 'a'] }
+
+  it.each([
+    ['a partition', { ...orderers(LEADERLESS), 'orderer0.a': DOWN, 'orderer0.b': DOWN }],
+    ['a partition among the orderers', orderers({ ...LEADERLESS, unreachable: ['orderer0.a', 'orderer0.b'] })],
+    ['orderers of release 0.3 that cannot order', orderers({ ...LEADERLESS, clockOffset: undefined })],
+    ['a stall', { 'orderer0.a': { isStalled: true } }],
+    ['a loss that the others can bear', { ...orderers(LEADERLESS), 'orderer0.a': LOST, 'orderer0.b': DOWN }],
+    ['a loss while a consenter is silent', { ...orderers(LOST), 'orderer0.a': DOWN }],
+    ['a new channel', orderers(recovering({ cause: 'empty' }))],
+    ['orderers that read their log again', orderers({ height: 9, hasExternalLog: true })],
+  ])('is not advised for %s', (_, changes) => {
+    for (const more of [{}, BFT]) expect(advice(assess(changes, more))).not.toContain('channel recover')
+  })
+
+  it.each([
+    ['lost logs', { ...orderers(LEADERLESS), 'orderer0.a': LOST, 'orderer0.b': LOST }],
+    ['restored orderers', orderers(recovering({ cause: 'restored' }))],
+    ['lost votes', orderers({ ...LEADERLESS, hasLostState: true })],
+    ['orderers that are behind the peer', orderers({ height: 9 })],
+  ])('is advised first for %s', (_, changes) => {
+    for (const more of [{}, BFT]) expect(actions(assess(changes, more).findings[0]!.steps)).toEqual(recoverAll(ORDERERS))
+  })
+
+  it('is better canceled if only some have started it, and nothing was lost', () => {
+    const half = { ...orderers(LEADERLESS), 'orderer0.own': recovering(), 'orderer0.a': recovering() }
+    const [waiting, others] = assess(half).findings
+    expect(waiting).toMatchObject({ kind: 'recovering', nodes: ORDERERS.slice(0, 2) })
+    expect(actions(waiting!.steps)).toEqual(recoverAll(ORDERERS.slice(0, 2), '--cancel'))
+    expect(actions(waiting!.alternative)).toEqual(recoverAll(ORDERERS.slice(2)))
+    expect(others).toMatchObject({ kind: 'cannot_order', remedy: 'solve the problem of orderer0.own, orderer0.a first' })
+  })
+
+  it('is better finished if too many have lost data, unless it gives up nodes', () => {
+    const first = (lost: string[]) =>
+      assess({ ...orderers(LOST), 'orderer0.own': recovering({ lost }), ...(lost.length > 0 && { 'orderer0.c': DOWN }) })
+        .findings[0]!
+    expect(actions(first([]).steps)).toEqual(recoverAll(ORDERERS.slice(1)))
+    expect(actions(first([]).alternative)).toEqual(recoverAll(['orderer0.own'], '--cancel'))
+    expect(actions(first(['@c']).steps)).toEqual(recoverAll(['orderer0.own'], '--cancel'))
+    expect(actions(first(['@c']).alternative)).toEqual(recoverAll(['orderer0.a', 'orderer0.b'], '--lost', '@c'))
+  })
+
+  it('is better canceled if it gives up a consenter that responds', () => {
+    const { findings } = assess({ ...orderers(recovering({ lost: ['orderer0.c'] })), 'orderer0.c': LEADERLESS })
+    expect(actions(findings[0]!.steps)).toEqual(recoverAll(ORDERERS.slice(0, 3), '--cancel'))
+  })
+
+  it('first needs the nodes that it waits for', () => {
+    const waiting = recovering({ cause: 'empty', waitingFor: ['peer0.a'], needsHeight: true })
+    expect(actions(assess({ ...orderers(waiting), 'peer0.a': DOWN }).findings[0]!.steps)).toEqual([{ start: ['peer0.a'] }])
+  })
+
+  it("gets the peers' height only if the observer has seen all of them, and has that height", () => {
+    const waiting = orderers(recovering({ cause: 'empty', needsHeight: true }))
+    const steps = (changes: Parameters<typeof assess>[0], more = MEMBERS) =>
+      actions(assess({ ...waiting, ...changes }, more).findings[0]!.steps)
+    expect(steps({})).toEqual(recoverAll(ORDERERS, '--peer-height', '10'))
+    expect(steps({ 'peer0.a': DOWN })).toEqual([])
+    expect(steps({ 'peer0.a': { height: 1e9 } })).toEqual([])
+    expect(steps({}, { members: ['own', 'a', 'b'] })).toEqual([])
+    expect(steps(orderers(recovering({ cause: 'empty', needsHeight: true, claim: { node: 'x', height: 11 } })))).toEqual([])
+  })
+
+  it("has the peers' height on a channel that is shared with Fabric", () => {
+    const { findings } = assess(orderers({ height: 9 }), { ...MEMBERS, isSharedWithFabric: true })
+    expect(actions(findings[0]!.steps)).toEqual(recoverAll(ORDERERS, '--peer-height', '10'))
+  })
+
+  it('reports a height that a node has only claimed', () => {
+    const { findings } = assess({ 'orderer0.own': recovering({ claim: { node: 'peer0.a', height: 99 } }) })
+    expect(findings).toContainEqual(
+      expect.objectContaining({ kind: 'height_claimed', problem: 'peer0.a claims 99 blocks without proof' }),
+    )
+  })
+
+  it("keeps a node off only on the word of the observer's organization", () => {
+    const stepsIf = (orderer: string) =>
+      assess({ [orderer]: recovering({ lost: ['peer0.a'] }), 'peer0.a': DOWN }).findings.find(
+        ({ kind }) => kind === 'no_response',
+      )!.steps
+    expect(actions(stepsIf('orderer0.own'))).toEqual([])
+    expect(actions(stepsIf('orderer0.b'))).toEqual([{ start: ['peer0.a'] }])
+  })
 })

@@ -43,10 +43,10 @@ const STALE: ReadonlySet<FindingKind> = new Set(['catching_up', 'stalled', 'no_o
 
 /** Any other remedy is in vain while the nodes have different chains. Maintenance mode or a stall may end only once the channel orders. */
 const RANKS: Partial<Record<FindingKind, number>> = {
-  diverged: -2,
+  diverged: -3,
+  orderers_behind: -2,
+  state_lost: -2,
   recovering: -1,
-  orderers_behind: -1,
-  state_lost: -1,
   maintenance: 1,
   stalled: 1,
 }
@@ -161,7 +161,7 @@ function caveatsOf(
     about(namesOf(isPartial ? ready : []), (list) => `the quorum of orderers rests on the word of ${list}`),
     about(
       namesOf(heard.filter(({ clockOffset }) => clockOffset === undefined)),
-      (list) => `clocks and private data were not checked on ${list}, which run Fabric or an earlier release`,
+      (list) => `clocks and private data were not checked on ${list} (Fabric and release 0.3 do not report them)`,
     ),
     about(namesOf(unasked), (list) => `it is not known which chaincodes run on ${list}`),
     about([...stale], (list) => `transactions need ${list}, whose state may be outdated`),
@@ -307,7 +307,7 @@ function grouped(faults: readonly Fault[], observation: ChannelObservation, canO
   const keyOf = ({ kind, problem, reason, node }: Fault): string => {
     const { role, chain, height, mspId, recovery, hasLostState } = node
     const variant: Partial<Record<FindingKind, unknown>> = {
-      diverged: [role, chain, node.problem],
+      diverged: kind === 'diverged' && adviceFor(kind, [node], observation, canOrder),
       halted: [role, chain === undefined, height],
       recovering: recovery,
       cannot_order: hasLostState,

@@ -87,6 +87,10 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
   const isLost = ({ name, mspId }: ChannelNode): boolean => lost.includes(name) || lost.includes(`@${mspId}`)
   const consenters = nodes.filter((node) => orders(node) && !isLost(node))
 
+  const alive = namesOf(nodes.filter((node) => orders(node) && isLost(node) && !isSilent(node)))
+  if (cause === 'requested' && alive.length > 0)
+    return { steps: cancel, alternative: [{ note: 'only if the nodes that it gives up must never run again' }, { stop: alive }] }
+
   // Once the host has the longest chain, the plugin waits for the other consenters.
   const awaited = waitingFor.length > 0 || needsHeight ? waitingFor : namesOf(consenters)
   const down = namesOf(nodes.filter((node) => isSilent(node) && awaited.includes(node.name)))
