@@ -41,10 +41,12 @@ export function report(view: ChannelView, options: StatusOptions, output: Output
   )
   const now = Date.now()
   const warnings = warningsOf(view, now).map((steps) => complete({ steps }).remedy)
-  if (findings.length > 0) process.exitCode = Exit.FAILED
+  // A peer that only follows a channel was set up to take no transactions.
+  const healthy = findings.every(({ kind }) => kind === 'read_only')
+  if (!healthy) process.exitCode = Exit.FAILED
   if (options.json === true) {
     const leader = nodes.find(({ isLeader }) => isLeader)?.name ?? null
-    const summary = { healthy: findings.length === 0, canCommit, chaincodes, caveats, nodesAgree, height, leader }
+    const summary = { healthy, canCommit, chaincodes, caveats, nodesAgree, height, leader }
     output.json({ peer, observer: observer ?? null, channel, ...summary, nodes: nodes.map(jsonOf), findings, warnings })
     return
   }

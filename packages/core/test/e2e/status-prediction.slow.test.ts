@@ -74,7 +74,7 @@ class Cluster {
     return this.nodes.get(A)!.gateway(this.operator.organization('A').identity('client'), { clock: systemClock, timeouts })
   }
 
-  configWith(chaincodes: object): NetworkConfig {
+  configWith(chaincodes: NonNullable<NetworkOptions['chaincodes']>): NetworkConfig {
     return resolveConfig({ ...this.definition, chaincodes }, { from: 'code', base: import.meta.url })
   }
 

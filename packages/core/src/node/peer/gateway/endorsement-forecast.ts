@@ -41,7 +41,7 @@ export class EndorsementForecaster {
   private async read(): Promise<GatewayObservation> {
     const { config, ledger, readOnlyReason } = this.peer
     if (this.policies?.isBoundTo(config) !== true) this.policies = new GatewayPolicies(config)
-    const names = await this.chaincodeNames()
+    const names = readOnlyReason === undefined ? await this.chaincodeNames() : []
     const requirements: Requirement[] = []
     let room = MAX_FORECAST_COLLECTIONS
     for (const chaincode of names.slice(0, MAX_FORECAST_CHAINCODES)) {
