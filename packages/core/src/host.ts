@@ -132,6 +132,7 @@ export type { Bridge, BridgeHost, ForeignNode, PushedWriteSet, SharedChannel, Wr
 export { assessChannel } from './node/status/assess-channel.ts'
 export type { ChannelObservation } from './node/status/channel-status.ts'
 export { knownProblem } from './node/status/node-progress.ts'
+export { consenterStep } from './node/status/recovery-advice.ts'
 export { maintenanceRemedy } from './node/status/remedies.ts'
 export { commandStep, describeAdvice, whileStopped } from './node/status/remedy-steps.ts'
 export { readTlsPair } from './pki/adopted-folder.ts'

@@ -42,6 +42,9 @@ describe.each(Object.entries(SHAPES))('a Fabric network under load: %s', (_, sha
       await follower.waitForLine((line) => /height \d\d+; same commit hash as/.test(line), 120_000)
       const key = load.committed[0]!
       expect(await network.heddle(folder, `state get records ${key} --json`)).toContain(key)
+      expect(await eventually('status has no problem', () => network.heddle(folder, 'status'))).toContain(
+        'only follows the channel',
+      )
       await follower.stop('SIGINT')
     }
   })
@@ -64,6 +67,11 @@ describe.each(Object.entries(SHAPES))('a Fabric network under load: %s', (_, sha
     await expect(network.import(first)).rejects.toThrow('ADOPT_SOURCE_RUNNING')
     await network.replace(first)
     return load.check()
+  })
+
+  step("predicts the endorsement by Fabric's peers", async () => {
+    const status = await eventually('status has no problem', () => network.heddle(first.organization, 'status'))
+    expect(status).toMatch(/^can commit: yes, but clocks and private data were not checked/m)
   })
 
   step("gets the same endorsements of range queries from Heddle's peer as from Fabric's", async () => {

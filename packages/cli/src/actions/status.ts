@@ -1,6 +1,6 @@
 import process from 'node:process'
 import type { Advice, AssessedNode, ChannelFinding, ChannelStatus, RemedyStep } from '@heddle/core'
-import { blockSignerProblems, commandStep, describeAdvice, whileStopped } from '@heddle/core/host'
+import { blockSignerProblems, commandStep, consenterStep, describeAdvice, whileStopped } from '@heddle/core/host'
 import { CONFIG } from '../commands/options.ts'
 import { Exit } from '../exit.ts'
 import type { ClientOptions } from '../network/client.ts'
@@ -127,7 +127,8 @@ function warningsOf({ channel, config, status }: ChannelView, now: number): Reme
   else
     for (const problem of config ? blockSignerProblems(config) : [])
       warn(problem, commandStep('channel update', { channel, 'block-signers': true }))
-  for (const { name, mspId, expiresAt = Infinity, isFollower, isConsenter, missingPrivateData = [] } of nodes) {
+  for (const node of nodes) {
+    const { name, mspId, expiresAt = Infinity, isFollower, isConsenter, missingPrivateData = [] } = node
     if (expiresAt >= now && expiresAt < now + EXPIRY_WARNING_DAYS * DAY_MS)
       warn(
         `the certificate of ${name} expires within ${EXPIRY_WARNING_DAYS} days`,
@@ -135,10 +136,7 @@ function warningsOf({ channel, config, status }: ChannelView, now: number): Reme
         ...whileStopped([name]),
       )
     if (isFollower === true && isConsenter === false)
-      warn(
-        `${name} follows the chain; go on only if it should be a consenter`,
-        commandStep('channel update', { channel, add: name }),
-      )
+      warn(`${name} follows the chain; go on only if it should be a consenter`, consenterStep(channel, 'add', node))
     if (missingPrivateData.length > 0)
       warn(
         `${name} lacks private data of ${missingPrivateData.join(', ')}, and keeps asking the other members for it`,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { assessChannel } from './assess-channel.ts'
-import type { ChannelNode, ChannelObservation, ChannelStatus, StatusCaller } from './channel-status.ts'
+import type { ChannelNode, ChannelObservation, ChannelStatus, ForecastPeer, StatusCaller } from './channel-status.ts'
 import { knownDetails, REPORTED_PROBLEMS, reportedProblem } from './node-progress.ts'
 
 const FORK = { result: 'other-block', block: 7, isProved: true } as const
@@ -96,6 +96,24 @@ describe('whether a channel can commit', () => {
     expect(assess({ 'orderer0.a': paused }).canCommit).toBe(false)
     expect(assess({ 'orderer0.a': { ...paused, height: 9 } }).canCommit).toBe(true)
     expect(assess({ 'orderer0.a': paused }, BFT).canCommit).toBe(true)
+  })
+
+  it.each([{ isConsenter: false }, { isNameAmbiguous: true }])('advises no config update for an orderer with %j', (change) => {
+    expect(advice(assess({ 'orderer0.a': { problem: 'must be added again', ...change } }))).not.toContain('channel update')
+  })
+
+  it('expects no endorsement from a peer that has halted, also if it has another chain', () => {
+    const conditions: string[] = []
+    const forecast = (peers: readonly ForecastPeer[]) => {
+      conditions.push(...peers.map(({ condition }) => condition))
+      return []
+    }
+    const peer = { chain: OTHER_COMMIT, identity: {} }
+    assess(
+      { 'peer0.a': peer, 'peer1.a': { ...peer, problem: 'halted (X)' } },
+      { gateway: { readOnlyReason: undefined, isComplete: true, forecast } },
+    )
+    expect(conditions).toEqual(['stale', 'unavailable'])
   })
 
   it('reports a peer that gateways know by a revoked certificate', () => {

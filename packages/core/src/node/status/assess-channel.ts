@@ -106,7 +106,10 @@ export function assessChannel(observed: ChannelObservation, now: number, caller?
     nodesAgree: !nodes.some((node) => differs(node) || hasFoundFork(node)),
     nodes: nodes.map((observedNode) => {
       const { identity: _identity, chaincodes: _chaincodes, ...node } = observedNode
-      const { problem, isClaim = false } = faults.get(observedNode)![0] ?? common.find((each) => each.node === observedNode) ?? {}
+      const { problem, isClaim = false } =
+        faults.get(observedNode)![0] ??
+        (gateway?.readOnlyReason ? undefined : common.find((each) => each.node === observedNode)) ??
+        {}
       return { ...node, behind: node.height === undefined ? undefined : Math.max(0, height - node.height), problem, isClaim }
     }),
     findings,
@@ -137,9 +140,11 @@ function hasQuorum({ nodes, bft }: ChannelObservation, ready: readonly ChannelNo
   return ready.length + nodes.filter((node) => orders(node) && isSilent(node) && isReached(node)).length >= bft.quorum
 }
 
-function conditionOf({ isLocal }: ChannelNode, all: readonly FindingKind[]): ForecastPeer['condition'] {
+function conditionOf({ isLocal, problem }: ChannelNode, all: readonly FindingKind[]): ForecastPeer['condition'] {
   // A gateway knows the peers of its own process by their current certificates.
-  const kinds = all.filter((kind) => !(isLocal && kind === 'listed_certificate_invalid'))
+  const isRelevant = (kind: FindingKind): boolean => !HARMLESS.has(kind) && !(isLocal && kind === 'listed_certificate_invalid')
+  // A difference between the chains hides the problem that the peer reports.
+  const kinds = [...all, ...(problem === undefined ? [] : [reportedKind(problem)])].filter(isRelevant)
   if (kinds.some((kind) => kind !== 'wrong_clock' && !STALE.has(kind))) return 'unavailable'
   return kinds.includes('wrong_clock') ? 'refuses' : kinds.length > 0 ? 'stale' : 'ready'
 }
@@ -242,7 +247,7 @@ function mainFault(
       isClaim: node.mspId !== mspId && !difference.isProved,
     }
   }
-  if (problem === REPORTED_PROBLEMS.cannot_order && recovery !== undefined)
+  if (problem === REPORTED_PROBLEMS.cannot_order && recovery !== undefined && node.role === 'orderer')
     return { kind: 'recovering', problem: RECOVERING[recovery.cause], reason: reason ?? waitOf(recovery) }
   const reported = problem === undefined ? undefined : { kind: reportedKind(problem), problem, reason }
   if (reported !== undefined && !HARMLESS.has(reported.kind)) return reported
@@ -278,12 +283,10 @@ function channelFaults(observation: ChannelObservation, canOrder: boolean): Faul
     some.map((node) => ({ kind, node, problem, isClaim: node.mspId !== mspId }))
   if (gateway?.readOnlyReason !== undefined) return each([selfOf(observation)!], 'read_only', 'only follows the channel')
   const consenters = nodes.filter(orders)
-  // The advice for a pending recovery covers these cases.
-  if (
-    consenters.some(({ recovery: r }) => r && (r.cause === 'requested' || r.needsHeight || r.waitingFor.length > 0)) &&
-    !canOrder
-  )
-    return []
+  // The advice for a recovery that has begun covers the cases below.
+  const hasBegun = ({ recovery }: ChannelNode): boolean =>
+    recovery !== undefined && (recovery.cause === 'requested' || recovery.needsHeight || recovery.waitingFor.length > 0)
+  if (!canOrder && consenters.some(hasBegun)) return []
   // One that reports a problem may be fetching the blocks already.
   const isIdle = ({ problem, isStalled }: ChannelNode): boolean => problem === undefined || isStalled === true
   if (areOrderersBehind(observation) && consenters.every(isIdle))
@@ -311,6 +314,7 @@ function grouped(faults: readonly Fault[], observation: ChannelObservation, canO
       halted: [role, chain === undefined, height],
       recovering: recovery,
       cannot_order: hasLostState,
+      not_consenter: node.isConsenter,
       listed_certificate_invalid: mspId,
     }
     return JSON.stringify([problem, reason, variant[kind]])

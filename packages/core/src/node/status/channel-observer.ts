@@ -170,6 +170,8 @@ export function nodeDescriber({ directory, config, clock, mspId: own, ask }: Des
   const consenters = directory.consenters(config)
   const nodes = [...directory.peers(channel), ...directory.orderers(channel)]
   const known = new Set(nodes.flatMap(({ name, mspId }) => [name, `@${mspId}`]))
+  const members = Object.values(config.organizations).flat()
+  const organizations = new Set(members.flatMap(({ name, mspId }) => [name, mspId, mspId.replace(/MSP$/, '')]))
   const of = ({ name, mspId, role }: DirectoryNode, progress: NodeProgress | undefined): ObservedNode => {
     const accepted = (serialized: Uint8Array | undefined) => {
       const identity = serialized && acceptedSigner(membership, serialized)
@@ -189,6 +191,7 @@ export function nodeDescriber({ directory, config, clock, mspId: own, ask }: Des
       validFrom: identity && certificateIn(progress!.identity)?.notBefore,
       clockOffset: progress?.details && progress.details.time - Math.floor(clock.now()),
       problem: progress?.problem || undefined,
+      isNameAmbiguous: organizations.has(name),
       isCertificateInvalid: role === 'peer' && Boolean(progress?.identity.length) && identity === undefined,
       isListedCertificateInvalid: listed !== undefined && accepted(listed) === undefined,
       isFollower: role === 'orderer' && progress?.isFollower === true,

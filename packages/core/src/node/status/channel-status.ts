@@ -51,6 +51,8 @@ export interface ChannelNode extends NodeDetails {
   readonly isCertificateInvalid?: boolean
   /** By how many milliseconds its clock is ahead. Undefined if it does not report its time. */
   readonly clockOffset?: number | undefined
+  /** Whether its name is also that of an organization, which a command would take it for. */
+  readonly isNameAmbiguous?: boolean
   /** Whether it runs in the observer's process. */
   readonly isLocal?: boolean
   /** The worst problem that the node reports, in a few words, such as `cannot order`. */

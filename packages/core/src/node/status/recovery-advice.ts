@@ -76,6 +76,13 @@ function peerHeight({ nodes, mspId, members }: ChannelObservation): number | und
   return isEachSeen && height > 0 && claims.every((claim) => claim <= height) ? height : undefined
 }
 
+/** Returns the config update that removes a consenter or adds one. Only its own organization has the certificate to add. */
+export function consenterStep(channel: string, option: 'add' | 'remove', { name, isNameAmbiguous }: ChannelNode): RemedyStep {
+  if (isNameAmbiguous)
+    return { note: `to ${option} ${name}, its organization must first give it a name that no organization has` }
+  return commandStep('channel update', { channel, [option]: name }, option === 'add' ? name : undefined)
+}
+
 /** Returns how to end the recovery for which some orderers wait in the same way. */
 export function recoveryAdvice(observation: ChannelObservation, orderers: readonly ChannelNode[], canOrder: boolean): Advice {
   const { channel, nodes } = observation
@@ -109,11 +116,9 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
     return { steps: cancel, alternative: [{ note: `only if ${condition}, finish it` }, ...join] }
   }
   // Restored Raft consenters wait for each other, which ends when all but one have left the channel.
-  const [first, ...rest] = namesOf(
-    consenters.filter(({ recovery, hasLostState }) => hasLostState && recovery?.waitingFor.length === 0),
-  )
+  const [first, ...rest] = consenters.filter(({ recovery, hasLostState }) => hasLostState && recovery?.waitingFor.length === 0)
   if (!canOrder || rest.length === 0)
     return finish({ note: 'wait; it continues by itself once the other consenters have no problem' })
-  const update = (option: string) => rest.map((name) => commandStep('channel update', { channel, [option]: name }))
-  return finish(...update('remove'), { note: `wait until ${first} is ready` }, ...update('add'))
+  const update = (option: 'add' | 'remove') => rest.map((node) => consenterStep(channel, option, node))
+  return finish(...update('remove'), { note: `wait until ${first!.name} is ready` }, ...update('add'))
 }

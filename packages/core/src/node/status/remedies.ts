@@ -1,7 +1,7 @@
 import type { Advice, ChannelNode, ChannelObservation, FindingKind } from './channel-status.ts'
 import { differenceOf, isSilent, namesOf, orders, selfOf } from './channel-status.ts'
 import { REFUSALS, REPORTED_PROBLEMS } from './node-progress.ts'
-import { lossSteps, recoverSteps, recoveryAdvice } from './recovery-advice.ts'
+import { consenterStep, lossSteps, recoverSteps, recoveryAdvice } from './recovery-advice.ts'
 import { commandStep, describeAdvice, type RemedyStep, whileStopped } from './remedy-steps.ts'
 
 const GUIDE = 'see "Repair a diverged orderer" in the guide "Back up and recover"'
@@ -102,10 +102,8 @@ function stepsFor(
       // Without a list of consenters in the channel config, no update can change the members.
       if (node.isConsenter === undefined)
         return 'stop listing it, or admit it again by migrating to another plugin and back; see the guide "Choose and change consensus"'
-      return names.flatMap((name) => [
-        commandStep('channel update', { channel, remove: name }),
-        commandStep('channel update', { channel, add: name }),
-      ])
+      if (!node.isConsenter) return 'it is not a consenter, so restart it to make it follow the chain'
+      return nodes.flatMap((each) => [consenterStep(channel, 'remove', each), consenterStep(channel, 'add', each)])
     case 'starting':
       return 'wait; its /readyz shows how far it is'
     case 'catching_up':
