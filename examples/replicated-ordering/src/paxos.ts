@@ -29,6 +29,10 @@ export class Paxos implements LeaderProtocol<Message> {
     else this.postponeElection()
   }
 
+  status() {
+    return { hasLostState: this.state.isRejoining === true }
+  }
+
   propose(batch: Uint8Array): void {
     if (!this.isLeader) return
     this.round = { slot: { index: this.host.lastIndex + 1, term: this.state.term, batch }, votes: new Set() }

@@ -4,10 +4,10 @@
 export const BROADCAST_TIMEOUT_MS = 15_000
 /** The timeout of a request to one node, such as joining it to a channel. */
 export const NODE_REQUEST_TIMEOUT_MS = 15_000
-/** A peer answers for the status of a channel once the other nodes have had 1.5 s. */
+/** A peer answers for the status of a channel once the other nodes have had 1.2 s. */
 export const STATUS_TIMEOUT_MS = 8_000
 /** `heddle status` gives up on a peer that has answered nothing in this time, so that it ends within three seconds. */
-export const STATUS_FIRST_ANSWER_TIMEOUT_MS = 1_500
+export const STATUS_FIRST_ANSWER_TIMEOUT_MS = 1_200
 /** How many peers `heddle status` asks at once, in case the first does not answer. */
 export const MAX_STATUS_PEERS = 3
 /** The timeout of a query to the peer that `--peer` names. The peer applies its own invocation timeout first. */

@@ -1,7 +1,7 @@
 // How `heddle status` gets the view of one node, although the node that it would ask first may hang.
 
 import { type ChannelConfig, type ChannelStatus, loadConfigFile, type NetworkConfig } from '@heddle/core'
-import { describeOrderers, readChannelConfig } from '@heddle/core/host'
+import { describeOrderers, isWildcardAddress, readChannelConfig } from '@heddle/core/host'
 import { Config } from '@heddle/core/model'
 import { hasUsers } from '@heddle/fabric/grpc-client'
 import { CommandError } from '../errors.ts'
@@ -11,7 +11,7 @@ import { loadNetwork } from './load-network.ts'
 import { currentStatus, statusAt } from './peer-status.ts'
 import { channelOf, organizationOf, organizationsOf } from './selection.ts'
 
-const TICKS = 15
+const TICKS = 12
 
 /** What the command has learned about a channel. */
 export interface ChannelView {
@@ -36,10 +36,10 @@ export async function viewOf(options: ClientOptions): Promise<ChannelView> {
     return { channel, peer: null, status: currentStatus(status, mspId), config }
   }
   const [peer, ...others] = options.peer === undefined ? defaultPeers(network, name, options) : [options.peer]
-  // They are asked at once, because each needs half of the command's time if a node hangs.
-  const spares = others.map((each) => viewAt({ ...options, peer: each }).catch(() => undefined))
+  // They are asked at once, because the command has time to wait only once for a node that hangs.
+  const spares = others.map((each) => viewAt({ ...options, peer: each }, timeoutFor(network, each)).catch(() => undefined))
   try {
-    return await viewAt(options)
+    return await viewAt(options, timeoutFor(network, peer))
   } catch (error) {
     if (!(error instanceof CommandError)) throw error
     const isClockWrong = error.message.includes('limits.proposalTimeWindow')
@@ -58,13 +58,21 @@ function defaultPeers(network: NetworkConfig, organization: string, options: Cli
   return [...peers].filter((peer) => network.services.some(({ name }) => name === peer)).slice(0, MAX_STATUS_PEERS)
 }
 
+/** A client tries a peer's listen address first. If that is the address of another machine, even a healthy peer takes seconds to reach. */
+function timeoutFor({ services }: NetworkConfig, peer: string | undefined): number {
+  const isIndirect = services.some(
+    ({ name, listen, address }) => name === peer && listen.host !== address.host && !isWildcardAddress(listen.host),
+  )
+  return isIndirect ? STATUS_TIMEOUT_MS : STATUS_FIRST_ANSWER_TIMEOUT_MS
+}
+
 /** @throws CommandError COMMAND_UNREACHABLE also if the peer hangs */
-async function viewAt(options: ClientOptions): Promise<ChannelView> {
+async function viewAt(options: ClientOptions, timeoutMs: number): Promise<ChannelView> {
   const hung = Promise.withResolvers<never>()
-  const late = new CommandError('COMMAND_UNREACHABLE', `no answer within ${STATUS_FIRST_ANSWER_TIMEOUT_MS} ms`)
+  const late = new CommandError('COMMAND_UNREACHABLE', `no answer within ${timeoutMs} ms`)
   // The time is counted in ticks, so that a pause of this process does not pass for silence of the peer.
   let ticks = 0
-  using timer = setInterval(() => ++ticks >= TICKS && hung.reject(late), STATUS_FIRST_ANSWER_TIMEOUT_MS / TICKS)
+  using timer = setInterval(() => ++ticks >= TICKS && hung.reject(late), timeoutMs / TICKS)
   const ask = async (): Promise<ChannelView> => {
     using client = await connectTo(options)
     const { peer, channel } = client

@@ -13,10 +13,10 @@ export const HEIGHT_POLL_INTERVAL_MS = 2_000
 export const STALE_HEIGHT_TIMEOUT_MS = 30_000
 
 /**
- * How long the nodes of a channel have to report their progress and to show their blocks, when its status is assessed. It is half of the
- * three seconds in which `heddle status` answers although a node hangs.
+ * How long the nodes of a channel have to report their progress and to show their blocks, when its status is assessed. `heddle status` takes
+ * about a second to start, and must answer within three although a node hangs.
  */
-export const OBSERVATION_TIMEOUT_MS = 1_500
+export const OBSERVATION_TIMEOUT_MS = 1_200
 
 /** For how long a node tells others which nodes did not respond to it. The health monitor asks again every five seconds. */
 export const OBSERVATION_LIFETIME_MS = 10_000

@@ -76,7 +76,7 @@ export interface LeaderProtocol<Message = unknown> {
    * leader has then committed batches, which may differ from those that this one has proposed.
    */
   caughtUp?(): Awaitable<void>
-  /** Returns JSON data for operators, which the host adds to its own. */
+  /** Returns JSON data for operators, which the host adds to its own. With `hasLostState: true`, `heddle status` learns of a loss that outlasts a `save`. */
   status?(): Readonly<Record<string, unknown>>
   /** Releases what the protocol holds besides timers. It must not wait for `save`. */
   stop?(): Awaitable<void>

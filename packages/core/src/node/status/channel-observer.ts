@@ -84,7 +84,7 @@ export class ChannelObserver {
     return { ...report, ...end, details: { ...details, reason, unreachable, time: Math.floor(environment.clock.now()) } }
   }
 
-  /** Asks all nodes, for 1.5 s at most. Concurrent calls share one round, so clients cannot multiply the requests. */
+  /** Asks all nodes, for 1.2 s at most. Concurrent calls share one round, so clients cannot multiply the requests. */
   async status(caller?: StatusCaller): Promise<ChannelStatus> {
     const { clock } = this.deps.environment
     const now = clock.now()

@@ -31,7 +31,7 @@ export interface PeerHost {
   /** Returns the MSP IDs that accept a PEM certificate, among the organizations in this process's configuration. A channel may have others. */
   mspIdsOf(certificate: string): readonly string[]
   /**
-   * Finds out whether a channel can commit and its nodes agree. It waits at most 1.5 s for other nodes.
+   * Finds out whether a channel can commit and its nodes agree. It waits at most 1.2 s for other nodes.
    *
    * @param caller the client that will see the result. Default: one of the peer's organization.
    * @throws NodeError NODE_STOPPED if the peer does not serve the channel now
