@@ -49,7 +49,7 @@ class Cluster {
   readonly cuts = new Set<string>()
   readonly skews = new Map<string, number>()
   config!: NetworkConfig
-  private definition!: object
+  private definition!: Parameters<typeof resolveConfig>[0]
   private folder!: string
   private operator!: Network
 
