@@ -82,3 +82,6 @@ export async function planCluster(
     raft: raftOptions,
   }
 }
+
+/** Takes the place of the channel in the route of envelopes that go straight to consensus, without the ingress filters. */
+export const PORT_ROUTE = 'port'

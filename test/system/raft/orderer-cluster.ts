@@ -4,7 +4,7 @@ import process from 'node:process'
 import type { Transport } from '@heddle/core/plugin/transport'
 import { Broadcaster } from '@heddle/core/testing'
 import { Child } from '../../../packages/testkit/src/child.ts'
-import { CHANNEL, type ClusterPlan, type OrdererConfig } from './cluster-plan.ts'
+import { CHANNEL, type ClusterPlan, type OrdererConfig, PORT_ROUTE } from './cluster-plan.ts'
 import { connect } from './connect.ts'
 
 const PROGRAM = new URL('./orderer-process.ts', import.meta.url)
@@ -86,7 +86,7 @@ export class OrdererCluster {
     const key = `${service} ${node}`
     let known = this.broadcasters.get(key)
     if (known === undefined) {
-      known = new Broadcaster({ node, service, channel: CHANNEL, via: () => this.clientTransport })
+      known = new Broadcaster({ node, channel: service === 'port' ? PORT_ROUTE : CHANNEL, via: () => this.clientTransport })
       this.broadcasters.set(key, known)
     }
     return known

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import process from 'node:process'
 import { serveEnvelopes } from '@heddle/core/testing'
-import { CHANNEL, type OrdererConfig } from './cluster-plan.ts'
+import { CHANNEL, type OrdererConfig, PORT_ROUTE } from './cluster-plan.ts'
 import { connect } from './connect.ts'
 import { startOrderingNode } from './ordering-node.ts'
 
@@ -11,8 +11,8 @@ const own = config.plan.orderers.find(({ name }) => name === config.name)!
 const connection = connect(config.plan, own.name, own, own.port)
 const node = await startOrderingNode(config, connection)
 
-serveEnvelopes(connection.transport, 'port', CHANNEL, node.submit)
-serveEnvelopes(connection.transport, 'broadcast', CHANNEL, (envelope) => node.host.broadcast(envelope))
+serveEnvelopes(connection.transport, PORT_ROUTE, (envelope) => node.submit(envelope))
+serveEnvelopes(connection.transport, CHANNEL, (envelope) => node.host.broadcast(envelope))
 connection.transport.onRequest('status', CHANNEL, async () => Buffer.from(JSON.stringify(node.host.status())))
 await connection.transport.start()
 node.host.failed.catch((error: Error) => {

@@ -384,6 +384,15 @@ describe('a recovery', () => {
     expect(actions(assess({ ...orderers(waiting), 'peer0.a': DOWN }).findings[0]!.steps)).toEqual([{ start: ['peer0.a'] }])
   })
 
+  it('can be skipped on a channel that may be new, but that is not the first advice', () => {
+    const waiting = orderers({ ...recovering({ cause: 'empty', waitingFor: ['peer0.a'] }), height: 1 })
+    const finding = (height: number) =>
+      assess({ ...waiting, 'peer0.own': { height }, 'peer0.b': { height }, 'peer0.a': DOWN }).findings[0]!
+    expect(actions(finding(1).steps)).toEqual([{ start: ['peer0.a'] }])
+    expect(finding(1).remedy).toContain('`heddle channel recover --channel main --node orderer0.own --peer-height 1`')
+    expect(finding(2).alternative).toBeUndefined()
+  })
+
   it("gets the peers' height only if the observer has seen all of them, and has that height", () => {
     const waiting = orderers(recovering({ cause: 'empty', needsHeight: true }))
     const steps = (changes: Parameters<typeof assess>[0], more = MEMBERS) =>

@@ -102,7 +102,13 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
   const awaited = waitingFor.length > 0 || needsHeight ? waitingFor : namesOf(consenters)
   const down = namesOf(nodes.filter((node) => isSilent(node) && awaited.includes(node.name)))
   const reconnect = { note: `make sure that ${(down.length > 0 ? down : awaited).join(', ')} can be reached from the orderers` }
-  if (down.length > 0) return finish({ start: down }, reconnect)
+  const isNew = cause === 'empty' && waitingFor.length > 0 && nodes.every(({ height = 1 }) => height <= 1)
+  if (isNew && !needsHeight) {
+    const begin = namesOf(orderers).map((node) => commandStep('channel recover', { channel, node, 'peer-height': 1 }, node))
+    const condition = { note: 'only if the channel is new, so that no node has a block after the genesis block' }
+    return { steps: [...(down.length > 0 ? [{ start: down }] : []), reconnect], alternative: [condition, ...begin] }
+  }
+  if (down.length > 0) return finish({ start: down }, reconnect, { note: `if their data is destroyed, ${GUIDE}` })
   if (needsHeight) return finish(...recoverSteps(observation, namesOf(orderers), { lost }, true))
   if (waitingFor.length > 0) return finish(reconnect)
 

@@ -334,14 +334,11 @@ export class ChannelRecovery implements Recovery {
     return hasHeard || waitingFor.length > 0 ? undefined : 'it has heard from no peer'
   }
 
+  /** Only a view of all nodes can tell a loss from a partition, so this leaves the commands to `heddle status`. */
   private advice(search: LongestChainSearch): string {
-    const { channel, environment } = this.deps
     const problem = this.record && this.heightProblem(search)
-    const command = `heddle channel recover --channel ${channel} --node ${environment.transport.self}`
-    const ifNew = this.height === 1 && this.wasEmpty ? `; if the channel is new, run \`${command} --peer-height 1\`` : ''
-    if (problem === undefined)
-      return `start them, or give them up with the option --lost of \`${command}\` if their data is destroyed${ifNew}`
-    return `${problem}; start the peers, or stop this orderer and give the greatest height of any peer to the option --peer-height of \`${command}\`${ifNew}`
+    const task = problem === undefined ? 'start them' : `${problem}, so an operator must state the greatest height of any peer`
+    return `${task}; \`heddle status --channel ${this.deps.channel}\` shows how to continue`
   }
 
   /**
