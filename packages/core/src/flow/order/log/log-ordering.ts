@@ -30,11 +30,11 @@ import { cursorOf, encodeCursor, isVerifiable, LOG_START, type LogCursor, readAf
 import { type AppendLimits, LogProducer } from './log-producer.ts'
 import { chainIdOf, logName, RECORD_OVERHEAD_BYTES, RecordClass } from './log-record.ts'
 import { mayBelongToChain, RecordReader } from './log-record-codec.ts'
-import { OwnRecord, type ReadEnvelope, type Waiter } from './own-record.ts'
+import { cutRequest, OwnRecord, type ReadEnvelope, type Waiter } from './own-record.ts'
 import { pullOlderBlocks, reconcileChain } from './resume-chain.ts'
+import { StartMarker } from './start-marker.ts'
 
 const PRODUCER_BYTES = 16
-const EMPTY = new Uint8Array(0)
 
 export interface LogOrderingDeps {
   readonly host: ChannelHost
@@ -80,9 +80,7 @@ export class LogOrdering implements OrderingService {
   private resuming: Promise<void> | undefined
   /** Why the last read failed, until a later one makes progress or stays open. */
   private readFailure: { readonly reason: string; readonly until: number } | undefined
-  /** The submissions that wait until this orderer has read the records from before its start. Undefined once it has. */
-  private early: Waiter[] | undefined
-  private isMarkerQueued = false
+  private readonly marker: StartMarker
   private readLoop: Promise<void> = Promise.resolve()
   private records: LogProducer | undefined
   private log: OrderedLog | undefined
@@ -101,8 +99,7 @@ export class LogOrdering implements OrderingService {
     this.consumed = this.cursorAt(deps.host.tip)
     this.producer = deps.host.environment.random.bytes(PRODUCER_BYTES)
     this.chain = chainIdOf(deps.host.genesisHash)
-    // Only other orderers can have written records that this one has not built into blocks.
-    if (deps.host.members.length > 1) this.early = []
+    this.marker = new StartMarker(deps.host, (waiter) => this.produce(waiter))
     this.failed = this.failure.promise
     this.failed.catch(() => {})
     this.pacer = new BatchPacer({
@@ -213,44 +210,10 @@ export class LogOrdering implements OrderingService {
       waiter.reject(new OrderError('ORDER_UNAVAILABLE', 'the orderer is not started'))
       return
     }
-    if (this.early !== undefined) {
-      this.early.push(waiter)
-      this.appendMarker()
-      return
-    }
+    if (this.marker.holds(waiter, this.records)) return
     const own = new OwnRecord(++this.serial, this.host.tip.number + 1, waiter, this.own)
     this.own.set(own.serial, own)
     this.records.push(own)
-  }
-
-  /**
-   * Appends the marker for which the first submissions wait. An orderer that is still reading old records cannot tell a copy from
-   * a new envelope, and a record cannot be taken back. The marker is a request to cut block 0, which every reader ignores.
-   */
-  private appendMarker(): void {
-    if (this.isMarkerQueued) return
-    this.isMarkerQueued = true
-    this.pushCutRequest(
-      0,
-      () => (this.isMarkerQueued = false),
-      (error) => {
-        this.isMarkerQueued = false
-        // None of the envelopes was appended, whatever became of the marker.
-        for (const { reject } of this.early?.splice(0) ?? [])
-          reject(new OrderError('ORDER_UNAVAILABLE', error.message, {}, { cause: error }))
-      },
-    )
-  }
-
-  private releaseEarly(): void {
-    const early = this.early?.splice(0) ?? []
-    this.early = undefined
-    // The lookups take turns, which keeps the envelopes in order.
-    for (const waiter of early)
-      this.host.blockOf(waiter.submission.envelope).then((blockNumber) => {
-        if (blockNumber === undefined) this.produce(waiter)
-        else waiter.resolve({ blockNumber, isCopy: true })
-      }, waiter.reject)
   }
 
   private async resume(signal: AbortSignal): Promise<void> {
@@ -324,7 +287,7 @@ export class LogOrdering implements OrderingService {
     const error = new OrderError('ORDER_OUTCOME_UNKNOWN', reason)
     for (const own of this.own.values()) own.reject(error)
     this.own.clear()
-    for (const { reject } of this.early?.splice(0) ?? []) reject(error)
+    this.marker.reject(error)
     for (const { own } of this.cutter.cut()) own?.reject(error)
     this.ownPending = 0
     this.cutRequestedFor = -1
@@ -354,7 +317,7 @@ export class LogOrdering implements OrderingService {
     }
     if (record.class === RecordClass.TIME_TO_CUT) {
       if (record.blockNumber === this.host.tip.number + 1) this.cut()
-      if (this.early !== undefined && record.isBy(this.producer)) this.releaseEarly()
+      if (record.isBy(this.producer)) this.marker.release()
       return
     }
     const { configSequence, cutAfter } = record
@@ -505,21 +468,7 @@ export class LogOrdering implements OrderingService {
       this.cutRequestedFor = -1
       if (!this.abort.signal.aborted) this.scheduleCut()
     }
-    this.pushCutRequest(blockNumber, () => {}, failed)
-  }
-
-  private pushCutRequest(blockNumber: number, appended: () => void, failed: (error: OrderError) => void): void {
-    this.records?.push({
-      class: RecordClass.TIME_TO_CUT,
-      serial: 0,
-      configSequence: this.host.config.sequence,
-      envelope: EMPTY,
-      cost: 0,
-      blockNumber,
-      isAbandoned: () => false,
-      appended,
-      failed,
-    })
+    this.records?.push(cutRequest(this.host.config.sequence, blockNumber, failed))
   }
 
   /**

@@ -96,3 +96,16 @@ export class OwnRecord implements QueuedRecord, ReadEnvelope {
     if (this.isAcknowledged && this.block >= 0) this.waiter.resolve({ blockNumber: this.block })
   }
 }
+
+const EMPTY = new Uint8Array(0)
+
+/** Returns a TIME_TO_CUT record for a block. */
+export function cutRequest(
+  configSequence: number,
+  blockNumber: number,
+  failed: QueuedRecord['failed'],
+  appended: () => void = () => {},
+): QueuedRecord {
+  const fields = { class: RecordClass.TIME_TO_CUT, serial: 0, configSequence, envelope: EMPTY, cost: 0, blockNumber }
+  return { ...fields, isAbandoned: () => false, appended, failed }
+}
