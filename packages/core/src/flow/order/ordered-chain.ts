@@ -199,6 +199,8 @@ export class OrderedChain {
 
   /** See `BlockProposalSupport.blockOf` and `OrderedEnvelopes.blockOf`. */
   async blockOf(envelope: EnvelopeView, authenticate?: () => Promise<void>): Promise<number | undefined> {
+    // Only a BFT chain indexes the blocks that wait to be written.
+    if (!this.isBft) await this.writer.durable(this.currentTip.number)
     const number = await this.envelopes.blockOf(envelope, authenticate)
     if (number !== undefined) await this.writer.durable(number)
     return number

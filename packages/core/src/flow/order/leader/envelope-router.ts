@@ -215,8 +215,7 @@ export class EnvelopeRouter {
       submission = this.deps.host.forwarded(bytes, isConfig, configSequence)
     } catch (error) {
       if (!(error instanceof OrderError)) throw error
-      // The follower answers a copy when it catches up with the original's block.
-      if (error.code !== 'ORDER_DUPLICATE_TRANSACTION') this.receiver.reject(origin, error.code, error.message)
+      this.receiver.reject(origin, error.code, error.message)
       return true
     }
     return this.intake.accept({ submission, isConfig, own: undefined, origin })
@@ -281,6 +280,14 @@ export class EnvelopeRouter {
 
   /** Handles the leader's rejection of a forwarded envelope. */
   private handleRejection(pending: PendingSubmission, { code, message }: Rejection): void {
+    if (code === 'ORDER_DUPLICATE_TRANSACTION') {
+      // The leader has the transaction. If this node does not have its block yet, that block settles the submission when it arrives.
+      this.deps.host.blockOf(pending.submission.envelope).then(
+        (blockNumber) => blockNumber !== undefined && this.submissions.resolve(pending, { blockNumber, isCopy: true }),
+        (error: Error) => this.submissions.reject(pending, error),
+      )
+      return
+    }
     if (code !== RECHECK) {
       this.submissions.reject(pending, rejectionError(code, message))
       return
