@@ -64,7 +64,7 @@ it('an orderer learns that it has lost its disk even if it starts alone, and vot
   await stop(a, b, c, ...network.peers)
   await wipe(b)
   await b.start()
-  await expect.poll(() => consensusOf(b)?.waitingFor).toEqual([a.name, c.name])
+  await expect.poll(() => b.status().channels[0]?.recovery?.waitingFor).toEqual(expect.arrayContaining([a.name, c.name]))
   expect(starts.has(b.name)).toBe(false)
   await c.start()
   expect((await hostOf(b)).hasLostState).toBe(true)

@@ -97,7 +97,7 @@ it('exports the free space and the size of each ledger, and reports a full file 
   expect(await metric(`heddle_node_problem{node="${PEER}",channel="",problem="disk_full"}`)).toBe(1)
   expect(await peer.host.status('main')).toMatchObject({
     canCommit: false,
-    findings: [{ kind: 'disk_full', nodes: expect.arrayContaining([PEER, ORDERER]) }],
+    findings: [{ kind: 'disk_full', nodes: expect.arrayContaining([PEER, ORDERER]) }, { kind: 'cannot_endorse' }],
   })
 
   await peer.stop()

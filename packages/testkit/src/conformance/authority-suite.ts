@@ -99,6 +99,19 @@ const rules: Rules<Awaited<ReturnType<typeof serve>>> = {
     assert.ok(assertIssued(await renew(member, { purpose: 'tls' }), tls).checkHost('peer0.example'), 'the host name is missing')
   },
 
+  'keeps the subject of the enrollment or TLS certificate that it renews': async ({ tls, member, renew }) => {
+    const { certificate: replaces } = tls.issueTls(member.name, ['peer0.example'])
+    assert.ok(
+      presentedCertificate(member.certificate).hasSameOwner((await renew(member)).certificate),
+      'the member has another owner',
+    )
+    const renewed = await renew(member, { purpose: 'tls', replaces })
+    assert.ok(
+      presentedCertificate(replaces).hasSameOwner(renewed.certificate),
+      'the TLS certificate has another subject or issuer',
+    )
+  },
+
   'issued lists a renewed certificate, so that a revocation covers it': needs('issued', async ({ member, renew, issued }) => {
     const { serialNumber } = registryEntry(await renew(member))
     assert.equal((await issued!()).find((each) => each.serialNumber === serialNumber)?.name, member.name)
