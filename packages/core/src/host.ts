@@ -29,7 +29,7 @@ export { checkConfigEdit, previewConfigUpdate, readChannelConfig } from './admin
 export { findUpdate, type SignedUpdate, signUpdate, submitUpdate, updateEnvelope } from './admin/config-update.ts'
 export type { ChannelConnection, LifecycleCalls } from './admin/connection.ts'
 export { lastConfigOf } from './channel/block/block-metadata.ts'
-export { ConfigHistory } from './channel/config/config-history.ts'
+export { type ConfigChain, ConfigHistory } from './channel/config/config-history.ts'
 export { withListsFromChain } from './channel/config/earlier-lists.ts'
 export { endpointsOf, hasAllLists, isAddress, listsIn, type NodeLists, withEarlierLists } from './channel/config/listed-nodes.ts'
 export { groupNameOf, mspIdsIn } from './channel/config/msp-ids.ts'
@@ -130,7 +130,13 @@ export type { PeerState, PublicEndpoint } from './node/peer-state.ts'
 export { pkiIdOf, signedPeerState } from './node/peer-state.ts'
 export type { Bridge, BridgeHost, ForeignNode, PushedWriteSet, SharedChannel, WriteSetDigest } from './node/rpc/bridge.ts'
 export { assessChannel } from './node/status/assess-channel.ts'
-export type { ChannelObservation } from './node/status/channel-status.ts'
+export type {
+  ChannelObservation,
+  EndorsementForecast,
+  ForecastPeer,
+  GatewayObservation,
+  ObservedNode,
+} from './node/status/channel-status.ts'
 export { knownProblem } from './node/status/node-progress.ts'
 export { consenterStep } from './node/status/recovery-advice.ts'
 export { maintenanceRemedy } from './node/status/remedies.ts'

@@ -5,6 +5,7 @@
 
 export type { GatewayConnection } from '../client/connection.ts'
 export { listState, queryState, type StatePage, type StatePageOptions } from '../flow/endorse/state-pages.ts'
+export type { RecoveryStatus } from '../flow/order/recovery/channel-recovery.ts'
 export type { CommitEvent, LedgerReader } from '../node/peer/ledger-reader.ts'
 export type { LocalUser, PeerHost } from '../node/peer/service-plugins/peer-host.ts'
 export type {
