@@ -2,7 +2,7 @@
  * What the nodes have stored, and what may have been lost. It is the checker's own record, and uses nothing that the nodes report.
  */
 export class ChainRecord {
-  /** Whether an emptied orderer has started without a node that has the later blocks, since the network last settled. */
+  /** Whether the operator has wrongly told emptied orderers that the channel is new, since the network last settled. */
   mayFork = false
   /** The header hashes of each node's blocks, by number. */
   private readonly chains = new Map<string, string[]>()

@@ -1,11 +1,17 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { HeddleError, type Transaction } from '@heddle/core'
+import { connect, HeddleError } from '@heddle/core'
 import { eventually, Halt } from '../support/halt.ts'
-import { CHAINCODE, type World } from './world.ts'
+import { CHANNEL, MEMBERS, type Node } from './layout.ts'
+import type { World } from './world.ts'
 
-const CLIENTS = ['Org1', 'Org2']
 const THINK_TIME_MS = 120
-const TIMEOUTS = { endorse: 3_000, submit: 3_000, commitStatus: 3_000 }
+const STEP_TIMEOUT_MS = 3_000
+
+/** What a transaction writes to. */
+export interface Target {
+  readonly chaincode: string
+  readonly collection?: 'secrets'
+}
 
 /** Clients that submit transactions all the time, and remember those that the orderers have acknowledged. */
 export class Load {
@@ -17,46 +23,53 @@ export class Load {
 
   constructor(world: World) {
     this.world = world
-    this.clients = CLIENTS.map((organization) => this.run(organization))
+    this.clients = MEMBERS.map((organization) => this.run(organization))
   }
 
-  endorse(organization = 'Org1'): Promise<Transaction> {
-    const contract = this.world.network.gateway(organization, { timeouts: TIMEOUTS }).contract(CHAINCODE)
-    return contract.newProposal(++this.keys % 3 === 0 ? 'hide' : 'put', `k${this.keys}`).endorse()
-  }
-
-  /** @throws HeddleError; Error if the transaction is invalid */
-  async commitOne(organization?: string): Promise<void> {
-    const transaction = await this.endorse(organization)
-    const commit = await transaction.submit()
-    this.acknowledged.add(transaction.getTransactionId())
-    const { status } = await commit.getStatus()
-    if (status !== 'VALID') throw new InvalidTransaction(status)
-    this.world.count('commits')
+  /**
+   * Submits a transaction through the gateway of a peer, and returns why it has not committed; undefined if it has.
+   *
+   * @param timeout of each of its three steps, in milliseconds
+   * @throws Halt if the client gets an error without a code
+   */
+  async attempt({ name, peer, organization }: Node, target: Target, timeout = STEP_TIMEOUT_MS): Promise<string | undefined> {
+    if (peer === undefined) return `${name} is down`
+    const timeouts = { endorse: timeout, submit: timeout, commitStatus: timeout }
+    const gateway = connect(peer.host.gateway, this.world.layout.client(organization), { channel: CHANNEL, timeouts })
+    try {
+      const proposal = gateway.contract(target.chaincode).newProposal(target.collection ? 'hide' : 'put', `k${++this.keys}`)
+      const transaction = await proposal.endorse()
+      const commit = await transaction.submit()
+      this.acknowledged.add(transaction.getTransactionId())
+      const { status } = await commit.getStatus()
+      if (status !== 'VALID') return status
+      this.world.count('commits')
+      return undefined
+    } catch (error) {
+      if (error instanceof HeddleError) return `${error.code}: ${error.message}`
+      throw new Halt('error', `a client got an error without a code: ${(error as Error).stack}`)
+    }
   }
 
   /** Ends the load, and checks that a peer with the whole chain has each acknowledged transaction of which a copy remained. */
   async checkAcknowledged(): Promise<void> {
     this.isStopped = true
     await Promise.all(this.clients)
-    const { record, network } = this.world
+    const { record, orderers } = this.world
     await eventually('loss', 'an acknowledged transaction is missing', async () => {
-      for (const { name } of network.orderers) {
+      for (const { name } of orderers) {
         const lost = [...this.acknowledged].find((id) => !record.has(name, id) && !record.isExcused(id))
         if (lost !== undefined) throw new Error(`${name} lacks ${lost}`)
       }
     })
   }
 
-  private async run(organization: string): Promise<void> {
-    while (!this.isStopped) {
-      await this.commitOne(organization).catch((error: Error) => {
-        if (!(error instanceof HeddleError || error instanceof InvalidTransaction))
-          void this.world.track(Promise.reject(new Halt('error', `a client got an error without a code: ${error.stack}`)))
-      })
+  private async run(member: string): Promise<void> {
+    for (let i = 1; !this.isStopped; i++) {
+      const node = this.world.peers.find(({ organization, peer }) => organization === member && peer !== undefined)
+      const target: Target = { chaincode: 'notes', ...(i % 3 === 0 && { collection: 'secrets' }) }
+      if (node !== undefined) await this.attempt(node, target).catch((error: unknown) => this.world.track(Promise.reject(error)))
       await pause(THINK_TIME_MS)
     }
   }
 }
-
-class InvalidTransaction extends Error {}

@@ -15,31 +15,47 @@ const startsWith =
     return operations.every((operation, i) => steps[i]!.operation === operation) && hasVariant && !last.crash
   }
 
-const forks = (plan: Plan): boolean =>
-  startsWith(['loseOrderers'], { isRecovered: false, arePeersDown: true })(plan) && plan.steps[0]!.settle
-const interrupts = (variant: Variant) => (plan: Plan) =>
-  startsWith(['interruptMigration'], variant)(plan) && plan.steps[0]!.settle
+/** Selects the plans in which the operator follows the advice right after those operations. */
+const settlesAfter = (operations: readonly OperationName[], variant?: Variant) => (plan: Plan) =>
+  startsWith(operations, variant)(plan) && plan.steps[operations.length - 1]!.settle
 
-/** Each mutant restores a fault of release 0.2, or one that this scenario has found. */
+const recovery = `${core}/flow/order/recovery/channel-recovery.ts`
+
+/** Each mutant restores a fault of an earlier release, or one that this scenario has found. */
 export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'recovery: an emptied orderer does not ask for the chain',
-    file: `${core}/flow/order/recovery/channel-recovery.ts`,
+    file: recovery,
     find: 'return this.record !== undefined || chain.tip.number === 0 || this.isSoleOrderer()',
-    replace: 'return this.record !== undefined',
+    replace: 'return this.isPending',
     isExposedBy: startsWith(['loseOrderers'], { isRecovered: false, arePeersDown: false }),
   },
   {
+    name: 'recovery: an emptied orderer takes silence for agreement',
+    file: recovery,
+    find: 'if (record === undefined || (this.height === 1 &&',
+    replace: 'if (!this.isPending || (this.height === 1 &&',
+    isExposedBy: (plan) => plan.orderers === 1 && startsWith(['loseOrderers'], { isRecovered: false, arePeersDown: true })(plan),
+  },
+  {
     name: 'recovery: an orderer does not wait for peers that are down',
-    file: `${core}/flow/order/recovery/channel-recovery.ts`,
-    find: 'if (silent.length === 0) return true',
-    replace: 'if (silent.length >= 0) return true',
+    file: recovery,
+    find: 'if (this.height < (record.peerHeight ?? 0)) return false',
+    replace: 'if (!search.waitingFor.some((node) => members().includes(node))) return true',
     isExposedBy: (plan) =>
       plan.ordering !== 'raft' && startsWith(['loseOrderers'], { isRecovered: true, arePeersDown: true })(plan),
   },
   {
+    name: 'recovery: an orderer asks only the peers that its config lists',
+    file: `${core}/node/orderer/unlisted-peers.ts`,
+    find: 'return [...anchors, ...new Map(this.callers.get(mspId)).values()]',
+    replace: 'return anchors.slice(0, 0)',
+    isExposedBy: (plan) =>
+      plan.layout === 'consortium' && plan.steps[0]!.settle && settlesAfter(['replaceFounders', 'loseOrderers'])(plan),
+  },
+  {
     name: 'recovery: the search needs the plugin of the genesis block',
-    file: `${core}/flow/order/recovery/channel-recovery.ts`,
+    file: recovery,
     find: 'if (this.searchedEpoch !== undefined)',
     replace:
       'if (chain.epoch.number > 0 || !this.deps.runs(chain.config.ordering.consensusType)) return false; if (this.searchedEpoch !== undefined)',
@@ -50,27 +66,64 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
     file: `${core}/ledger-tools/backup/recover-channel.ts`,
     find: 'await stores.truncate!(channel, from!)',
     replace: 'void stores',
-    isExposedBy: forks,
+    isExposedBy: settlesAfter(['fork']),
   },
   {
     name: 'status: chains are not compared',
     file: `${core}/node/status/chain-comparer.ts`,
     find: 'if (end.blockHash.length === 0 || progress.height === 0) return undefined',
     replace: 'if (progress.height >= 0) return SAME',
-    isExposedBy: forks,
+    isExposedBy: settlesAfter(['fork']),
   },
   {
     name: 'status: maintenance mode is not reported',
     file: `${core}/node/status/node-progress.ts`,
     find: 'if (channel.isMaintenance)',
     replace: 'if (false)',
-    isExposedBy: interrupts({}),
+    isExposedBy: startsWith(['interruptMigration']),
+  },
+  {
+    name: 'status: the verdict ignores the endorsers',
+    file: `${core}/node/status/assess-endorsement.ts`,
+    find: 'canCommit: canSubmit && own!.canEndorse',
+    replace: 'canCommit: canSubmit',
+    isExposedBy: startsWith(['stopEndorsers']),
+  },
+  {
+    name: 'status: clocks are not compared',
+    file: `${core}/node/status/assess-channel.ts`,
+    find: '!isInTimeWindow(clockOffset, timeWindow) &&',
+    replace: 'false &&',
+    isExposedBy: settlesAfter(['wrongClock', 'wrongClock']),
+  },
+  {
+    name: 'status: any silent node means that nothing commits',
+    file: `${core}/node/status/assess-channel.ts`,
+    find: 'const canSubmit = canOrder &&',
+    replace: 'const canSubmit = canOrder && !nodes.some(isSilent) &&',
+    isExposedBy: startsWith(['stopEndorsers']),
+  },
+  {
+    name: 'advice: silent orderers count as lost',
+    file: `${core}/node/status/remedies.ts`,
+    find: "case 'no_response': {",
+    replace: `case 'no_response': {
+      const heard = namesOf(observation.nodes.filter((each) => orders(each) && !isSilent(each)))
+      if (!canOrder && orders(node) && heard.length > 0) return recoverSteps(observation, heard, { lost: names })`,
+    isExposedBy: (plan) => plan.orderers === 4 && settlesAfter(['partition'], { isMajority: true })(plan),
+  },
+  {
+    name: 'advice: a half-started recovery is not shown',
+    file: `${core}/node/status/assess-channel.ts`,
+    find: "if (problem === REPORTED_PROBLEMS.cannot_order && recovery !== undefined && node.role === 'orderer')",
+    replace: 'if (false)',
+    isExposedBy: (plan) => plan.orderers === 4 && plan.ordering === 'raft' && settlesAfter(['recoverSome'])(plan),
   },
   {
     name: 'migration: a run without a target turns back after the handover',
     file: `${core}/network/migration/migrate-channel.ts`,
     find: 'isJustHandedOver && maintenance && !namesTarget',
     replace: 'false',
-    isExposedBy: (plan) => plan.ordering === 'solo' && interrupts({ isAfterHandover: true })(plan),
+    isExposedBy: (plan) => plan.ordering === 'solo' && settlesAfter(['interruptMigration'], { isAfterHandover: true })(plan),
   },
 ]

@@ -1,11 +1,16 @@
 // What the random operator does. An operation may be refused with a typed error, in whatever state it finds the network.
 import { setTimeout as pause } from 'node:timers/promises'
-import { addConsenter, removeConsenter } from '@heddle/consensus-raft'
-import { configEdits, HeddleError, type Orderer } from '@heddle/core'
+import { configEdits, connect, EnvelopeView, HeddleError } from '@heddle/core'
 import { type BackupInfo, captureNode, rebuildState, recoverChannel, restoreNode } from '@heddle/core/host'
+import { Envelope } from '@heddle/core/model'
 import type { Rng } from '@heddle/testkit/simulator'
+import { eventually } from '../support/halt.ts'
+import { changeConsenter, peerHeightFor } from './commands.ts'
+import type { Consortium } from './consortium.ts'
+import { dropLists } from './fabric-tools.ts'
+import { CHANNEL, MEMBERS, type Node, notes, ORDERERS } from './layout.ts'
 import type { OperationName, variantOf } from './plan.ts'
-import { CHAINCODE, CHANNEL, FIRST_PEERS, type Node, notes, type World } from './world.ts'
+import { namesOf, type World } from './world.ts'
 
 type Operation = (world: World, rng: Rng, variant: ReturnType<typeof variantOf>) => Promise<'inapplicable' | undefined | void>
 
@@ -16,16 +21,23 @@ interface Backup {
 }
 
 const MIGRATION_TIMEOUT_MS = 5_000
+const FORK_TIMEOUT_MS = 6_000
+const HOUR_MS = 3_600_000
+/** Certificates are not valid yet under the first, and have expired under the last. */
+const SKEWS_MS = [-HOUR_MS, HOUR_MS, 400 * 24 * HOUR_MS]
 
 /** The latest backup of each node. */
 const backups = new Map<string, Backup>()
 let serial = 0
+let hasReplacedFounders = false
 
 class Killed extends Error {}
 
-const configured = (world: World): Node[] => [...world.network.orderers, ...FIRST_PEERS.map((name) => world.node(name))]
+/** The nodes that a configuration names. Only they can be backed up and rebuilt. */
+const configured = (nodes: readonly Node[]): Node[] => nodes.filter(({ name }) => !/^extra|\.guest/.test(name))
 const consensusOf = (world: World): string | undefined =>
-  world.network.orderers.flatMap((each) => each.status().channels).toSorted((a, b) => b.height - a.height)[0]?.consensusType
+  world.orderers.flatMap(({ orderer }) => orderer?.status().channels ?? []).toSorted((a, b) => b.height - a.height)[0]
+    ?.consensusType
 
 /** Migrates to the other plugin of the plan, or resumes the migration. The command is killed before `killedAt`. */
 async function migrate(world: World, killedAt?: string): Promise<void> {
@@ -39,8 +51,8 @@ async function migrate(world: World, killedAt?: string): Promise<void> {
     .catch((error: unknown) => (error instanceof Killed ? undefined : Promise.reject(error)))
 }
 
-async function backUp(world: World, { name }: Node): Promise<Backup> {
-  const { info, files: captured } = await captureNode(world.network.config, name)
+async function backUp(world: World, { name, config }: Node): Promise<Backup> {
+  const { info, files: captured } = await captureNode(config, name)
   const files: Backup['files'][number][] = []
   for await (const { path, size, content } of captured) {
     const chunks: Uint8Array[] = []
@@ -52,34 +64,59 @@ async function backUp(world: World, { name }: Node): Promise<Backup> {
   return backup
 }
 
-/** Stops the orderers, tells them to recover, and starts them in any order. */
-function recover(world: World, rng: Rng, before?: () => Promise<void>): Promise<'inapplicable' | undefined> {
-  const { network } = world
-  return world.offline(rng.shuffle([...network.orderers]), async () => {
+/** Tells stopped orderers to recover, or with `lost: undefined` to cancel that. */
+async function requestRecovery(world: World, orderers: readonly Node[], lost: readonly string[] | undefined): Promise<void> {
+  const peerHeight = world.plan.layout === 'configtxgen' ? peerHeightFor(world) : undefined
+  await recoverChannel(orderers[0]!.config, CHANNEL, { orderers: namesOf(orderers), lost, peerHeight, confirm: async () => {} })
+}
+
+/** Stops orderers, tells them to recover, and starts them in any order. */
+function recover(world: World, rng: Rng, orderers = world.orderers, before?: () => Promise<void>) {
+  return world.offline(rng.shuffle([...orderers]), async () => {
     await before?.()
-    const { orderers } = await recoverChannel(network.config, CHANNEL, { lost: [], confirm: async () => {} })
-    world.warned(orderers.map(({ name }) => name))
+    await requestRecovery(world, orderers, [])
   })
 }
 
-/** Removes a Raft consenter if the config has it, and adds it again. */
-export async function readmit(world: World, { name, mspId }: Orderer): Promise<void> {
-  const { identity } = world.network.organization('Orderer').identity(name)
-  await world.channel
-    .update((config) => removeConsenter(config, name, identity))
-    .catch((error: unknown) => {
-      if (!(error instanceof HeddleError && /no consenter|not a consenter|0 consenters/.test(error.message))) throw error
-    })
-  await admit(world, { name, mspId })
+/** Returns one or more orderers, but not all of several. */
+function someOrderers(world: World, rng: Rng): Node[] {
+  return rng.shuffle([...world.orderers]).slice(0, rng.int(1, Math.max(1, world.orderers.length - 1)))
 }
 
-async function admit(world: World, { name, mspId }: Pick<Orderer, 'name' | 'mspId'>): Promise<void> {
-  const { identity } = world.network.organization('Orderer').identity(name)
-  await world.channel.update((config) => addConsenter(config, { name, mspId, identity }))
+async function wipeOrderers(world: World): Promise<void> {
+  for (const orderer of world.orderers) await world.wipe(orderer)
 }
 
-export async function upgrade(world: World): Promise<void> {
-  await world.channel.deploy(CHAINCODE, notes(1 + ++serial))
+/** Returns a signed transaction that no orderer has seen. */
+async function unsentEnvelope(world: World, { peer, organization }: Node): Promise<EnvelopeView> {
+  const { gateway } = peer!.host
+  const sent = Promise.withResolvers<EnvelopeView>()
+  const submit: typeof gateway.submit = async ({ payload, signature }) =>
+    sent.resolve(new EnvelopeView(Envelope.encode({ payload, signature })))
+  const connection = Object.assign(Object.create(gateway), { endorse: gateway.endorse.bind(gateway), submit })
+  const client = connect(connection, world.layout.client(organization), { channel: CHANNEL, timeouts: { endorse: 3_000 } })
+  await (await client.contract('notes').newProposal('put', `fork${++serial}`).endorse()).submit()
+  return sent.promise
+}
+
+/** Replaces all peers of an organization with new ones. The operator keeps trying while the channel is down. */
+async function replacePeers(world: World, organization: string): Promise<void> {
+  const consortium = world.layout as Consortium
+  const old = world.peers.filter((peer) => peer.organization === organization)
+  const added = await consortium.addPeers(
+    organization,
+    old.map(() => `peer${10 + ++serial}`),
+  )
+  // Status does not know them until they are listed, so it could not tell the operator to start them.
+  await world.reserve(added, async () => {
+    await world.startNodes(added)
+    await eventually('remedy', `${organization} cannot publish its peers`, () => consortium.publish(organization))
+  })
+  const height = Math.max(...namesOf(old).map((name) => world.record.height(name)))
+  await eventually('remedy', `the new peers of ${organization} do not catch up`, async () => {
+    if (!added.some(({ name }) => world.record.height(name) >= height)) throw new Error(`they lack block ${height - 1}`)
+    if (await world.reserve(old, () => world.retire(old))) throw new Error('an old peer is busy')
+  })
 }
 
 export const OPERATIONS: Record<OperationName, Operation> = {
@@ -96,7 +133,11 @@ export const OPERATIONS: Record<OperationName, Operation> = {
 
   async replaceConsenter(world, rng) {
     if (world.plan.orderers === 1 || consensusOf(world) !== 'etcdraft') return 'inapplicable'
-    return readmit(world, rng.pick(world.network.orderers))
+    const orderer = rng.pick(world.orderers)
+    await changeConsenter(world, 'remove', orderer).catch((error: unknown) => {
+      if (!(error instanceof HeddleError && /0 consenters/.test(error.message))) throw error
+    })
+    return changeConsenter(world, 'add', orderer)
   },
 
   async addOrganization(world) {
@@ -107,15 +148,16 @@ export const OPERATIONS: Record<OperationName, Operation> = {
     if (world.guests.length === 0) await OPERATIONS.addOrganization(world, rng, variant)
     const name = world.guests.at(-1)!
     await world.channel.update((config) => configEdits.removeOrganization(config, 'application', name))
-    await world.retire(({ organization }) => organization === name)
+    await world.retire(world.peers.filter(({ organization }) => organization === name))
   },
 
   async backUp(world, rng) {
-    for (const node of rng.shuffle(configured(world)).slice(0, 3)) await backUp(world, node)
+    for (const node of rng.shuffle(configured(world.nodes)).slice(0, 3)) await backUp(world, node)
   },
 
   async restore(world, rng) {
-    const node = backups.size > 0 && rng.chance(0.8) ? world.node(rng.pick([...backups.keys()])) : rng.pick(configured(world))
+    const saved = world.named([...backups.keys()])
+    const node = rng.pick(saved.length > 0 && rng.chance(0.8) ? saved : configured(world.nodes))
     const { info, files, blocks } = backups.get(node.name) ?? (await backUp(world, node))
     await pause(rng.int(0, 500))
     async function* contents(killedAt: number) {
@@ -126,25 +168,22 @@ export const OPERATIONS: Record<OperationName, Operation> = {
     }
     return world.offline([node], async () => {
       await world.wipe(node)
-      if (rng.chance(0.3)) await restoreNode(world.network.config, info, contents(rng.int(0, files.length - 1))).catch(() => {})
-      await restoreNode(world.network.config, info, contents(-1))
+      if (rng.chance(0.3)) await restoreNode(node.config, info, contents(rng.int(0, files.length - 1))).catch(() => {})
+      await restoreNode(node.config, info, contents(-1))
       world.record.replace(node.name, blocks)
-      world.warned([node.name])
     })
   },
 
   loseDisk(world, rng) {
-    const node = rng.pick(configured(world))
+    const node = rng.pick(configured(world.nodes))
     return world.offline([node], () => world.wipe(node))
   },
 
   /** All orderers lose their disks. They start with or without a recovery, and perhaps before the peers. */
   async loseOrderers(world, rng, { isRecovered, arePeersDown }) {
-    const { orderers } = world.network
-    const wipe = async (): Promise<void> => {
-      for (const orderer of orderers) await world.wipe(orderer)
-    }
-    const replace = () => (isRecovered ? recover(world, rng, wipe) : world.offline(rng.shuffle([...orderers]), wipe))
+    const { orderers } = world
+    const wipe = () => wipeOrderers(world)
+    const replace = () => (isRecovered ? recover(world, rng, orderers, wipe) : world.offline(rng.shuffle([...orderers]), wipe))
     if (!arePeersDown) return replace()
     return world.offline(rng.shuffle([...world.peers]), async () => {
       await replace()
@@ -152,25 +191,56 @@ export const OPERATIONS: Record<OperationName, Operation> = {
     })
   },
 
+  /** While the peers are down, the operator wrongly tells emptied orderers that the channel is new, and a client sends them a transaction. */
+  async fork(world, rng) {
+    const { orderers, peers } = world
+    const source = world.gateways.find(({ peer }) => peer !== undefined)
+    if (source === undefined) return 'inapplicable'
+    const envelope = await unsentEnvelope(world, source)
+    return world.offline(rng.shuffle([...peers]), async () => {
+      const outcome = await world.offline(orderers, async () => {
+        await wipeOrderers(world)
+        world.record.mayFork = true
+        await recoverChannel(orderers[0]!.config, CHANNEL, { lost: [], peerHeight: 1, confirm: async () => {} })
+      })
+      // Orderers that are cut off from each other never take it.
+      const signal = AbortSignal.timeout(FORK_TIMEOUT_MS)
+      const broadcast = async ({ orderer }: Node) => orderer!.api.broadcast(CHANNEL, envelope, signal)
+      while (outcome === undefined && !signal.aborted && !(await Promise.any(orderers.map(broadcast)).catch(() => {})))
+        await pause(100)
+    })
+  },
+
   recover: (world, rng) => recover(world, rng),
 
+  recoverSome: (world, rng) => recover(world, rng, someOrderers(world, rng)),
+
+  async cancelRecovery(world, rng) {
+    const orderers = someOrderers(world, rng)
+    await recover(world, rng, orderers)
+    await pause(rng.int(0, 500))
+    return world.offline(orderers, () => requestRecovery(world, orderers, undefined))
+  },
+
   async joinBySnapshot(world, rng) {
-    const source = rng.pick(world.peers.filter(({ organization }) => !world.guests.includes(organization)))
+    const source = world.network.peer(rng.pick(world.gateways).name)
     const snapshot = await source.snapshots(CHANNEL).create()
     await world.network.organization(source.organization).addPeer(`extra${++serial}`, { snapshot })
   },
 
   async prune(world, rng) {
     // The first peer keeps all blocks, as the guide advises.
-    const peer = rng.pick(world.peers.slice(1))
+    const { peer } = rng.pick(world.peers.slice(1))
+    if (peer === undefined) return 'inapplicable'
     const { block } = await peer.snapshots(CHANNEL).create()
     await peer.snapshots(CHANNEL).prune(block)
+    return undefined
   },
 
   rebuild(world, rng) {
-    const peer = world.node(rng.pick(FIRST_PEERS))
+    const peer = rng.pick(configured(world.peers))
     const rebuild = (onProgress: () => void) =>
-      rebuildState(world.network.config, peer.name, { allowMissingPrivateData: true, onProgress })
+      rebuildState(peer.config, peer.name, { allowMissingPrivateData: true, onProgress })
     return world.offline([peer], async () => {
       if (rng.chance(0.3))
         await rebuild(() => {
@@ -190,12 +260,57 @@ export const OPERATIONS: Record<OperationName, Operation> = {
     await world.channel.revoke(organization, user)
   },
 
-  upgrade,
+  async upgrade(world) {
+    await world.channel.deploy('notes', notes(1 + ++serial))
+  },
 
   /** The node stays down until status names it. */
   async stopNode(world, rng) {
     const node = rng.pick(world.nodes)
-    return world.isBusy(node.name) ? 'inapplicable' : world.stopNode(node)
+    return world.reserve([node], () => world.stopNode(node))
+  },
+
+  /** All peers of one organization stay down until status names them. */
+  stopEndorsers(world, rng) {
+    const member = rng.pick(MEMBERS)
+    const peers = world.peers.filter(({ organization }) => organization === member)
+    return world.reserve(peers, async () => {
+      for (const peer of peers) await world.stopNode(peer)
+    })
+  },
+
+  /** Cuts most orderers, or any one or two nodes, off from the rest. The links stay broken until status names them. */
+  async partition(world, rng, { isMajority }) {
+    const some = namesOf(isMajority ? world.orderers.slice(-3) : rng.shuffle([...world.nodes]).slice(0, rng.int(1, 2)))
+    const rest = namesOf(world.nodes).filter((name) => !some.includes(name))
+    const direction = isMajority ? 'both' : rng.pick(['both', 'in', 'out'])
+    if (direction !== 'in') world.links.cut(some, rest)
+    if (direction !== 'out') world.links.cut(rest, some)
+    world.log(`${some.join(', ')} cut off: ${direction}`)
+  },
+
+  /** The clock of a node jumps, or is wrong when the node starts. It stays so until status names it. */
+  async wrongClock(world, rng) {
+    const [node, skew] = [rng.pick(world.nodes), rng.pick(SKEWS_MS)]
+    const set = async () => void world.skews.set(node.name, skew)
+    world.log(`the clock of ${node.name} is off by ${skew / HOUR_MS} h`)
+    return rng.chance(0.5) ? world.offline([node], set) : set()
+  },
+
+  /** Afterward, no peer that the genesis block names is left. */
+  async replaceFounders(world) {
+    if (hasReplacedFounders) return 'inapplicable'
+    hasReplacedFounders = true
+    for (const organization of MEMBERS) await replacePeers(world, organization)
+    return undefined
+  },
+
+  /** An organization edits its anchor peers or endpoints with configtxlator. */
+  async dropList(world, rng) {
+    const organization = rng.pick([...MEMBERS, ORDERERS])
+    await world.layout.administer(organization, (network) =>
+      network.channel(CHANNEL).update((config) => dropLists(config, organization)),
+    )
   },
 
   restartAll: (world, rng) => world.offline(rng.shuffle([...world.nodes]), async () => {}),

@@ -5,8 +5,10 @@ import { PAIRS, type Plan, planOf } from './plan.ts'
 import scenario from './scenario.ts'
 
 it('starts the plans of consecutive seeds with every ordered pair of operations', () => {
-  const pairs = Array.from({ length: PAIRS }, (_, i) => planOf(100 + i).steps).map(([a, b]) => `${a!.operation} ${b!.operation}`)
-  expect(new Set(pairs).size).toBe(PAIRS)
+  const pairs = Array.from({ length: PAIRS.length }, (_, i) => planOf(100 + i).steps).map(
+    ([a, b]) => `${a!.operation} ${b!.operation}`,
+  )
+  expect(new Set(pairs).size).toBe(PAIRS.length)
 })
 
 it('shrinks a failing plan to the steps that it needs', async () => {

@@ -4,6 +4,7 @@ import { HeddleError } from '@heddle/core'
 import { Rng } from '@heddle/testkit/simulator'
 import { Halt } from '../support/halt.ts'
 import { report, runAsChild } from '../support/scenario-process.ts'
+import { compareVerdict } from './compare-verdict.ts'
 import { Load } from './load.ts'
 import { OPERATIONS } from './operations.ts'
 import { type Plan, type Step, variantOf } from './plan.ts'
@@ -37,14 +38,15 @@ await runAsChild<Plan>(async (plan, folder) => {
   const world = await World.start(plan, folder)
   const load = new Load(world)
   const steps = async (): Promise<void> => {
-    await load.commitOne()
+    await settle(world, load)
     for (const [i, step] of plan.steps.entries()) {
       await report({ step: step.operation })
       await perform(world, step)
       if (i > 0) world.count(`${plan.steps[i - 1]!.operation}, ${step.operation}`)
+      await compareVerdict(world, load, new Rng(`compare ${step.seed}`))
       if (!step.settle && i < plan.steps.length - 1) continue
       await report({ step: `settle after ${step.operation}` })
-      await settle(world, load, new Rng(`settle ${step.seed}`))
+      await settle(world, load)
     }
     await report({ step: 'acknowledged transactions' })
     await load.checkAcknowledged()

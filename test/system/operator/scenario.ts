@@ -10,19 +10,21 @@ const scenario: Scenario<Plan> = {
   mutants: MUTANTS,
 
   minimum(seeds) {
-    const often = ['commits', 'settled'].map((what) => [what, seeds])
-    // An operation is in a quarter of the plans, and may be refused in the state that it finds.
-    const rare = [...OPERATION_NAMES, 'solo', 'raft', 'bft', 'crashes', 'refused'].map((what) => [what, Math.floor(seeds / 30)])
-    const remedies = ['start', 'abort', 'recover', 'readmit', 'set aside'].map((what) => [
-      `remedy: ${what}`,
+    const often = ['commits', 'settled', 'status compared with a transaction'].map((what) => [what, seeds])
+    const regular = ['advice followed', 'verdict: yes', 'verdict: no'].map((what) => [what, Math.floor(seeds / 4)])
+    // An operation is in a sixth of the plans or more, and may be refused in the state that it finds.
+    const kinds = ['solo', 'raft', 'bft', 'process', 'consortium', 'configtxgen']
+    const rare = [...OPERATION_NAMES, ...kinds, 'crashes', 'refused'].map((what) => [what, Math.floor(seeds / 50)])
+    const advice = ['no_response', 'maintenance', 'recovering', 'not_consenter', 'diverged', 'wrong_clock'].map((kind) => [
+      `advice: ${kind}`,
       Math.floor(seeds / 200),
     ])
-    const pairs = seeds < PAIRS ? [] : OPERATION_NAMES.flatMap((a) => OPERATION_NAMES.map((b) => [`${a}, ${b}`, 1]))
-    return Object.fromEntries([...often, ...rare, ...remedies, ...pairs])
+    const pairs = seeds < PAIRS.length ? [] : PAIRS.map((pair) => [pair.join(', '), 1])
+    return Object.fromEntries([...often, ...regular, ...rare, ...advice, ...pairs])
   },
 
   run: (plan, options) =>
-    runInChild(new URL('./run-plan.ts', import.meta.url), plan, options, { counts: { [plan.ordering]: 1 } }),
+    runInChild(new URL('./run-plan.ts', import.meta.url), plan, options, { counts: { [plan.ordering]: 1, [plan.layout]: 1 } }),
 }
 
 export default scenario
