@@ -329,6 +329,13 @@ describe('the reason of a node', () => {
   })
 })
 
+it.each([
+  ['from', { 'orderer0.a': { ...LEADERLESS, unreachable: ['orderer0.b'] } }],
+  ['to', { 'orderer0.a': LEADERLESS, 'orderer0.b': { unreachable: ['orderer0.a'] } }],
+])('names a link that is broken only in the direction %s an orderer that cannot order', (_, changes) => {
+  expect(advice(assess(changes))).toBe('restore its connection to orderer0.b')
+})
+
 describe('a recovery', () => {
   const LOST = { problem: 'must be added again' }
   const MEMBERS = { members: ['own', 'a'] }

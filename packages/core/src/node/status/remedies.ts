@@ -136,7 +136,9 @@ function quorumNote(orderers: readonly ChannelNode[], { nodes, bft }: ChannelObs
       node.recovery !== undefined ||
       (node.problem ?? REPORTED_PROBLEMS.cannot_order) !== REPORTED_PROBLEMS.cannot_order)
   const absent = namesOf(consenters.filter(isAbsent))
-  const cutOff = namesOf(consenters).filter((name) => orderers.some(({ unreachable }) => unreachable?.includes(name)))
+  // A link may be broken in one direction only, and then only the calling side knows.
+  const misses = (from: ChannelNode, to: ChannelNode): boolean => from.unreachable?.includes(to.name) === true
+  const cutOff = namesOf(consenters.filter((other) => orderers.some((each) => misses(each, other) || misses(other, each))))
   if (orderers[0]!.hasExternalLog) return 'start the brokers that are down, or restore the connection to them; its log says more'
   if (absent.length > 0) return `solve the problem of ${absent.join(', ')} first`
   if (cutOff.length > 0) return `restore its connection to ${cutOff.join(', ')}`
