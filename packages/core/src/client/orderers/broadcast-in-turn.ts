@@ -46,8 +46,8 @@ export async function broadcastInTurn(
       if (!(error instanceof HeddleError) || error.duty === 'ask-status') unknown = failure
       else if (error.duty === 'fix-input' && unknown === undefined && isFinal(error)) {
         refusal ??= failure
-        // An unresponsive orderer may still have accepted the envelope.
-        if (!othersInFlight) throw error
+        // An unresponsive orderer may still have accepted the envelope. An expiry rests on one orderer's clock, which may be wrong.
+        if (!othersInFlight && error.code !== 'ORDER_IDENTITY_EXPIRED') throw error
       }
     },
   }).catch((error: unknown) => (refusal === undefined ? Promise.reject(error) : undefined))

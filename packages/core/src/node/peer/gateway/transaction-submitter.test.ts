@@ -97,6 +97,16 @@ it('fails over if an orderer with an outdated channel config rejects the transac
   await expect(submit(refusing(3))).rejects.toMatchObject({ code: 'SUBMIT_UNAVAILABLE' })
 })
 
+it("fails over if the client's certificate has expired by the clock of one orderer", async () => {
+  const call = { channel: 'main', transactionId: 'a', payload: Envelope.encode({}), signature: new Uint8Array(0) }
+  const ahead = orderer('one', () => Promise.reject(new OrderError('ORDER_IDENTITY_EXPIRED', 'expired', {})))
+  const takes = orderer('two', async () => ({ blockNumber: 7 }))
+  const submit = (...orderers: BroadcastEndpoint[]) =>
+    new TransactionSubmitter(() => orderers).submit(call, undefined, async () => false)
+  expect(await submit(ahead, takes)).toEqual({ blockNumber: 7 })
+  await expect(submit(ahead, ahead)).rejects.toMatchObject({ code: 'SUBMIT_REFUSED' })
+})
+
 describe('a recently unreachable orderer', () => {
   const call = { channel: 'main', transactionId: 'a', payload: Envelope.encode({}), signature: new Uint8Array(0) }
   const submit = (...orderers: BroadcastEndpoint[]) =>
