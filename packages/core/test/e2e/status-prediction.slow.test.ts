@@ -213,11 +213,14 @@ describe('on solo', () => {
     await cluster.expectOnly(...ALL)
   })
 
-  it('a collection fails if one endorser does not reach enough members', async () => {
-    cluster.cut([B], [C])
+  it.each([
+    ['one endorser does not reach enough members', B, C, B],
+    ['too few members reach the first endorser', C, A, A],
+  ])('a collection fails if %s', async (_, from, to, endorser) => {
+    cluster.cut([from], [to])
     const { findings } = await cluster.expectOnly('both', 'either', 'hidden')
     expect(findings).toMatchObject([
-      { nodes: [B], problem: 'cannot endorse hidden/secrets', reason: expect.stringContaining('requiredPeerCount is 2') },
+      { nodes: [endorser], problem: 'cannot endorse hidden/secrets', reason: expect.stringContaining('requiredPeerCount is 2') },
     ])
   })
 

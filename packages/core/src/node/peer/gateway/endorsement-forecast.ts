@@ -107,8 +107,12 @@ export class EndorsementForecaster {
 
     const members = peers.filter(({ identity }) => collection && isCollectionMember(collection, identity, config.membership))
     const stores = new Set(namesOf(members.filter(isUp)))
-    const canDistribute = ({ name, unreachable = [] }: ForecastPeer): boolean =>
-      stores.size - [name, ...unreachable].filter((each) => stores.has(each)).length >= (collection?.requiredPeerCount ?? 0)
+    // A member calls an endorser back for the values, unless it has them from the gateway's organization, which endorses first.
+    const canDistribute = ({ name, mspId, unreachable = [] }: ForecastPeer): boolean => {
+      const unheard = mspId === own ? namesOf(members.filter((member) => member.unreachable?.includes(name))) : []
+      const missed = new Set([name, ...unreachable, ...unheard].filter((each) => stores.has(each)))
+      return stores.size - missed.size >= (collection?.requiredPeerCount ?? 0)
+    }
     const canEndorse = (peer: ForecastPeer): boolean =>
       isUp(peer) && peer.condition !== 'refuses' && runs(peer) && canDistribute(peer)
 
