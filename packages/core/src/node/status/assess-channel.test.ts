@@ -411,6 +411,11 @@ describe('a recovery', () => {
     expect(steps(orderers(recovering({ cause: 'empty', needsHeight: true, claim: { node: 'x', height: 11 } })))).toEqual([])
   })
 
+  it('is not begun again while the orderers have yet to fetch the blocks of the observer', () => {
+    const { findings } = assess(orderers({ ...recovering({ needsHeight: true }), height: 1 }), MEMBERS)
+    expect(findings).toMatchObject([{ steps: [{ note: expect.stringContaining('peer0.own can be reached') }] }])
+  })
+
   it("has the peers' height on a channel that is shared with Fabric", () => {
     const { findings } = assess(orderers({ height: 9 }), { ...MEMBERS, isSharedWithFabric: true })
     expect(actions(findings[0]!.steps)).toEqual(recoverAll(ORDERERS, '--peer-height', '10'))

@@ -109,6 +109,10 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
     return { steps: [...(down.length > 0 ? [{ start: down }] : []), reconnect], alternative: [condition, ...begin] }
   }
   if (down.length > 0) return finish({ start: down }, reconnect, { note: `if their data is destroyed, ${GUIDE}` })
+  // No figure helps an orderer before it has the blocks, and a restart would only interrupt its search for them.
+  const self = selfOf(observation)
+  if (needsHeight && self?.role === 'peer' && orderers.some(({ height }) => height! < self.height!))
+    return finish({ note: `make sure that ${self.name} can be reached from the orderers, and wait until they have its blocks` })
   if (needsHeight) return finish(...recoverSteps(observation, namesOf(orderers), { lost }, true))
   if (waitingFor.length > 0) return finish(reconnect)
 
