@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import {
   type ClientIdentity,
   type CodeOptions,
+  configEdits,
   exportBundle,
   foundChannel,
   joinChannel,
@@ -14,6 +15,7 @@ import {
   resolveConfig,
   startNetwork,
 } from '@heddle/core'
+import { readChannelConfig } from '@heddle/core/host'
 import { eventually } from '../support/halt.ts'
 import { freePortRange } from '../support/ports.ts'
 import { asFromConfigtxgen } from './fabric-tools.ts'
@@ -113,7 +115,17 @@ export class Consortium implements Layout {
 
   /** Makes the channel list the nodes that an organization's configuration has. */
   async publish(organization: string): Promise<void> {
-    const edit = await nodeListEdit(this.configs.get(organization)!, CHANNEL)
+    const own = this.configs.get(organization)!
+    const list = await nodeListEdit(own, CHANNEL)
+    // On a channel from Fabric that edit only adds nodes, so the operator drops the former ones by hand.
+    const edit: typeof list = (config, current) => {
+      const edited = list(config, current)
+      const listed = readChannelConfig(CHANNEL, edited, current).organizations.application.find(
+        ({ name }) => name === organization,
+      )
+      const kept = listed?.nodes.filter(({ name }) => own.nodes.some((each) => each.name === name))
+      return kept === undefined ? edited : configEdits.setNodes(edited, 'application', organization, kept)
+    }
     await this.administer(organization, (network) => network.channel(CHANNEL).update(edit)).catch((error: { code?: string }) =>
       error.code === 'CONFIG_UPDATE_NO_CHANGE' ? undefined : Promise.reject(error),
     )

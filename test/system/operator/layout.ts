@@ -20,7 +20,7 @@ const policy = (operator: 'AND' | 'OR', role: string): string => `${operator}('O
 const code = () =>
   defineChaincode({
     put: (stub, key = '') => stub.putState(key, Buffer.from('v')),
-    hide: (stub, key = '') => stub.putPrivateData('secrets', key, Buffer.from('v')),
+    hide: (stub, key = '') => stub.putPrivateData('secrets', key, stub.getTransient().get('value')!),
   })
 
 /** A chaincode for which any one peer is enough. */

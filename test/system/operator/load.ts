@@ -37,7 +37,10 @@ export class Load {
     const timeouts = { endorse: timeout, submit: timeout, commitStatus: timeout }
     const gateway = connect(peer.host.gateway, this.world.layout.client(organization), { channel: CHANNEL, timeouts })
     try {
-      const proposal = gateway.contract(target.chaincode).newProposal(target.collection ? 'hide' : 'put', `k${++this.keys}`)
+      const [contract, key] = [gateway.contract(target.chaincode), `k${++this.keys}`]
+      const proposal = target.collection
+        ? contract.newProposal('hide', { arguments: [key], transient: { value: 'v' } })
+        : contract.newProposal('put', key)
       const transaction = await proposal.endorse()
       const commit = await transaction.submit()
       this.acknowledged.add(transaction.getTransactionId())
