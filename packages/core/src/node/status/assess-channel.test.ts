@@ -147,6 +147,11 @@ describe('whether a channel can commit', () => {
     expect(assess({ ...partial, 'orderer0.c': { unreachable: ['orderer0.a', 'orderer0.b'] } }, BFT).canCommit).toBe(false)
   })
 
+  it('cannot while all orderers lack blocks of the peer, although one of them has another problem', () => {
+    const status = assess({ ...orderers({ height: 1 }), 'orderer0.a': { height: 1, problem: 'must be added again' } })
+    expect(status.canCommit).toBe(false)
+  })
+
   it('says what it could not check', () => {
     expect(assess({ 'peer0.a': { clockOffset: undefined } }).caveats).toEqual([
       expect.stringContaining('endorsement was not checked'),

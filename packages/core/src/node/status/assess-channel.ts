@@ -84,7 +84,8 @@ export function assessChannel(observed: ChannelObservation, now: number, caller?
   // A gateway whose own peer has halted uses another in its process. An orderer need not be able to reach any peer.
   const committers =
     self?.role === 'peer' ? peers.filter((peer) => peer === self || (peer.isLocal && kindsOf(self).includes('halted'))) : peers
-  const canSubmit = canOrder && !isPaused(observation) && common.length === 0 && (peers.length === 0 || committers.some(works))
+  const isBlocked = isPaused(observation) || areOrderersBehind(observation) || common.length > 0
+  const canSubmit = canOrder && !isBlocked && (peers.length === 0 || committers.some(works))
   const endorsers = nodes.flatMap(({ identity, ...node }, i) =>
     identity === undefined ? [] : { ...node, identity, condition: conditionOf(node, kindsOf(nodes[i]!)) },
   )
