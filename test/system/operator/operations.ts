@@ -1,12 +1,12 @@
 // What the random operator does. An operation may be refused with a typed error, in whatever state it finds the network.
 import { setTimeout as pause } from 'node:timers/promises'
-import { configEdits, connect, EnvelopeView, HeddleError } from '@heddle/core'
+import { configEdits, HeddleError } from '@heddle/core'
 import { type BackupInfo, captureNode, rebuildState, recoverChannel, restoreNode } from '@heddle/core/host'
-import { Envelope } from '@heddle/core/model'
 import type { Rng } from '@heddle/testkit/simulator'
 import { eventually } from '../support/halt.ts'
 import { changeConsenter, peerHeightFor } from './commands.ts'
 import type { Consortium } from './consortium.ts'
+import { broadcastDirectly, unsentEnvelope } from './direct-client.ts'
 import { dropLists } from './fabric-tools.ts'
 import { CHANNEL, MEMBERS, type Node, notes, ORDERERS } from './layout.ts'
 import type { OperationName, variantOf } from './plan.ts'
@@ -85,18 +85,6 @@ function someOrderers(world: World, rng: Rng): Node[] {
 
 async function wipeOrderers(world: World): Promise<void> {
   for (const orderer of world.orderers) await world.wipe(orderer)
-}
-
-/** Returns a signed transaction that no orderer has seen. */
-async function unsentEnvelope(world: World, { peer, organization }: Node): Promise<EnvelopeView> {
-  const { gateway } = peer!.host
-  const sent = Promise.withResolvers<EnvelopeView>()
-  const submit: typeof gateway.submit = async ({ payload, signature }) =>
-    sent.resolve(new EnvelopeView(Envelope.encode({ payload, signature })))
-  const connection = Object.assign(Object.create(gateway), { endorse: gateway.endorse.bind(gateway), submit })
-  const client = connect(connection, world.layout.client(organization), { channel: CHANNEL, timeouts: { endorse: 3_000 } })
-  await (await client.contract('notes').newProposal('put', `fork${++serial}`).endorse()).submit()
-  return sent.promise
 }
 
 /** Replaces all peers of an organization with new ones. The operator keeps trying while the channel is down. */
@@ -179,35 +167,31 @@ export const OPERATIONS: Record<OperationName, Operation> = {
     return world.offline([node], () => world.wipe(node))
   },
 
-  /** All orderers lose their disks. They start with or without a recovery, and perhaps before the peers. */
+  /** All orderers lose their disks. They start with or without a recovery, and perhaps get a transaction before the peers start. */
   async loseOrderers(world, rng, { isRecovered, arePeersDown }) {
     const { orderers } = world
     const wipe = () => wipeOrderers(world)
     const replace = () => (isRecovered ? recover(world, rng, orderers, wipe) : world.offline(rng.shuffle([...orderers]), wipe))
     if (!arePeersDown) return replace()
+    const envelope = await unsentEnvelope(world)
     return world.offline(rng.shuffle([...world.peers]), async () => {
       await replace()
-      await pause(rng.int(0, 1500))
+      await broadcastDirectly(world, envelope, rng.int(500, 1500))
     })
   },
 
   /** While the peers are down, the operator wrongly tells emptied orderers that the channel is new, and a client sends them a transaction. */
   async fork(world, rng) {
     const { orderers, peers } = world
-    const source = world.gateways.find(({ peer }) => peer !== undefined)
-    if (source === undefined) return 'inapplicable'
-    const envelope = await unsentEnvelope(world, source)
+    const envelope = await unsentEnvelope(world)
+    if (envelope === undefined) return 'inapplicable'
     return world.offline(rng.shuffle([...peers]), async () => {
       const outcome = await world.offline(orderers, async () => {
         await wipeOrderers(world)
         world.record.mayFork = true
         await recoverChannel(orderers[0]!.config, CHANNEL, { lost: [], peerHeight: 1, confirm: async () => {} })
       })
-      // Orderers that are cut off from each other never take it.
-      const signal = AbortSignal.timeout(FORK_TIMEOUT_MS)
-      const broadcast = async ({ orderer }: Node) => orderer!.api.broadcast(CHANNEL, envelope, signal)
-      while (outcome === undefined && !signal.aborted && !(await Promise.any(orderers.map(broadcast)).catch(() => {})))
-        await pause(100)
+      if (outcome === undefined) await broadcastDirectly(world, envelope, FORK_TIMEOUT_MS)
     })
   },
 

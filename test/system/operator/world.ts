@@ -181,7 +181,7 @@ export class World {
   async wipe({ name, role, folder }: Node): Promise<void> {
     await mkdir(folder, { recursive: true })
     for (const entry of await readdir(folder))
-      if (entry !== 'msp' && entry !== 'tls') await rm(join(folder, entry), { recursive: true })
+      if (entry !== 'msp' && entry !== 'tls') await rm(join(folder, entry), { recursive: true, force: true })
     this.record.replace(name, [])
     this.hasLostData ||= role === 'orderer'
     this.log(`${name} has lost its disk`)
