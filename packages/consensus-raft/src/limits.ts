@@ -3,7 +3,7 @@
 // Ordering
 /** The largest message that is decoded, equal to the largest log entry. */
 export const MAX_MESSAGE_BYTES = 128 << 20
-/** Election timeouts after which a recovery logs the consenters that it waits for. */
+/** Election timeouts after which a recovery reports that other consenters keep it waiting. */
 export const RECOVERY_WARNING_TIMEOUTS = 10
 /** Election timeouts for which a starting consenter asks the peers whether a recovery has excluded it. */
 export const EXCLUSION_CHECK_TIMEOUTS = 10

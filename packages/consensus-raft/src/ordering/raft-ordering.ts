@@ -4,7 +4,7 @@ import type { Logger } from '@heddle/core/plugin/utilities'
 import type { RaftCore } from '../core/raft-core.ts'
 import type { RoleState } from '../core/types.ts'
 import { type LogExtent, openReplica } from '../driver/open-replica.ts'
-import { EXCLUSION_CHECK_TIMEOUTS } from '../limits.ts'
+import { EXCLUSION_CHECK_TIMEOUTS, RECOVERY_WARNING_TIMEOUTS } from '../limits.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
 import {
   type Consenter,
@@ -60,6 +60,8 @@ export class RaftOrdering implements LeaderDriver {
   /** The configuration from which `consenters` and `options` were read. */
   private config: OrderingConfig
   private running: RunningConsenter | undefined
+  /** The monotonic time at which `running` was created. */
+  private runningSince = 0
   private role: RoleState = NO_LEADER
   /** Why this node does not participate although it is configured, and under which id. */
   private silent: { readonly reason: RetirementReason; readonly id: number } | undefined
@@ -185,7 +187,7 @@ export class RaftOrdering implements LeaderDriver {
       silent: this.silent?.reason ?? core?.silent ?? (this.recovery === undefined ? 'no' : 'recovering'),
       needsReadmission: this.own !== undefined && this.retired !== false,
       // A committed entry is in the logs of a majority, so a majority whose logs end before the chain has lost entries.
-      hasLostState: core !== undefined && core.lastIndex < core.applied,
+      hasLostState: core !== undefined && (core.lastIndex < core.applied || (core.silent === 'survey' && this.isLeftBehind)),
       changing: core?.changing ?? false,
       members: this.consenters.consenters.map(({ id, host }) => ({
         id,
@@ -228,8 +230,21 @@ export class RaftOrdering implements LeaderDriver {
     if (await isExcludedOnPeers(this.host, id, timeout, this.stopping.signal)) this.exclude(id)
   }
 
+  /**
+   * Whether a node that still probes the others has given up its log for a recovery that they have not followed, for example because they
+   * have canceled it. Normally they follow within a heartbeat.
+   */
+  private get isLeftBehind(): boolean {
+    const waited = this.host.environment.clock.monotonic() - this.runningSince
+    return this.logStart !== undefined && waited > RECOVERY_WARNING_TIMEOUTS * this.options.electionTimeout
+  }
+
   /** Replaces the log, if necessary, and then joins consensus. */
   private async recover(recovery: Recovery): Promise<void> {
+    // The others may not have followed the recovery that made this log. It has no hard state, so its ids have promised nothing, and all
+    // must derive the next ids from the same ones.
+    const own = this.stored
+    if (recovery.lost !== undefined && own?.hardState === undefined) this.useLog(undefined)
     this.recovery = new LogRecovery({
       host: this.host,
       recovery,
@@ -244,7 +259,7 @@ export class RaftOrdering implements LeaderDriver {
     this.pipeline.follower.follow()
     const stored = await this.recovery.run(this.stopping.signal)
     if (this.state !== 'serving') return
-    if (stored !== undefined) this.useLog(stored)
+    this.useLog(stored ?? own)
     this.recovery = undefined
     await this.join()
   }
@@ -303,6 +318,7 @@ export class RaftOrdering implements LeaderDriver {
   private run(opened: LogExtent & { readonly core: RaftCore }): void {
     const { pipeline, log } = this.deps
     const { id } = opened.core
+    this.runningSince = this.host.environment.clock.monotonic()
     this.running = new RunningConsenter({
       ...opened,
       pipeline,

@@ -47,6 +47,8 @@ class Cluster {
   readonly nodes = new Map<string, Network>()
   /** The broken links, each as `FROM>TO`. */
   readonly cuts = new Set<string>()
+  /** The links that lose only one-way messages, such as those of consensus. */
+  readonly lossy = new Set<string>()
   readonly skews = new Map<string, number>()
   config!: NetworkConfig
   private definition!: Parameters<typeof resolveConfig>[0]
@@ -88,7 +90,8 @@ class Cluster {
       overrides: {
         node: (container) =>
           void container.wrap(Tokens.Transport, (transport) => ({
-            send: (route, ...rest) => (isCut(route.to) ? undefined : transport.send(route, ...rest)),
+            send: (route, ...rest) =>
+              isCut(route.to) || this.lossy.has(`${name}>${route.to}`) ? undefined : transport.send(route, ...rest),
             request: (route, ...rest) => (isCut(route.to) ? Promise.reject(unreachable()) : transport.request(route, ...rest)),
             async *stream(route, ...rest) {
               if (isCut(route.to)) throw unreachable()
@@ -258,6 +261,24 @@ describe('on Raft', () => {
     await Promise.all(half.map((name) => cluster.start(name)))
     await expect.poll(recovering, EVENTUALLY).toMatchObject({ nodes: half, remedy: expect.stringMatching(/^cancel/) })
     await cluster.follow((await recovering())![choice]!)
+    await cluster.expectOnly(...ALL)
+  })
+
+  it('a recovery that is canceled after some orderers have replaced their logs is advised again', async () => {
+    await cluster.stop(...ORDERERS)
+    await recoverChannel(cluster.config, 'main', { lost: [], confirm: async () => {} })
+    cluster.lossy.add(`${rest[0]}>${rest[1]}`).add(`${rest[1]}>${rest[0]}`)
+    await Promise.all(ORDERERS.map((name) => cluster.start(name)))
+    await expect.poll(recovering, EVENTUALLY).toMatchObject({ nodes: rest })
+    const hasNewLog = (name: string) => cluster.nodes.get(name)!.orderer(name).status().channels[0]!.recovery === undefined
+    await expect.poll(() => half.every(hasNewLog), EVENTUALLY).toBe(true)
+    await cluster.stop(...rest)
+    await recoverChannel(cluster.config, 'main', { orderers: rest, lost: undefined, confirm: async () => {} })
+    cluster.lossy.clear()
+    await Promise.all(rest.map((name) => cluster.start(name)))
+    const first = async () => (await cluster.status()).findings[0]
+    await expect.poll(first, EVENTUALLY).toMatchObject({ kind: 'state_lost', nodes: half })
+    await cluster.follow((await first())!.steps)
     await cluster.expectOnly(...ALL)
   })
 })
