@@ -74,6 +74,8 @@ async function requestRecovery(world: World, orderers: readonly Node[], lost: re
 function recover(world: World, rng: Rng, orderers = world.orderers, before?: () => Promise<void>) {
   return world.offline(rng.shuffle([...orderers]), async () => {
     await before?.()
+    // Once all Raft consenters have been told, each gives up its log.
+    world.hasLostData ||= orderers.length > 1 && orderers.length === world.orderers.length
     await requestRecovery(world, orderers, [])
   })
 }
