@@ -152,6 +152,12 @@ describe('whether a channel can commit', () => {
     expect(status.canCommit).toBe(false)
   })
 
+  it('cannot while the leader is in maintenance mode, although another consenter has later blocks', () => {
+    const paused = { height: 5, problem: 'maintenance mode' }
+    expect(assess({ 'orderer0.a': paused }).canCommit).toBe(true)
+    expect(assess({ 'orderer0.a': { ...paused, isLeader: true } }).canCommit).toBe(false)
+  })
+
   it('says what it could not check', () => {
     expect(assess({ 'peer0.a': { clockOffset: undefined } }).caveats).toEqual([
       expect.stringContaining('endorsement was not checked'),

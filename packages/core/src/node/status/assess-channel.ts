@@ -191,11 +191,13 @@ export function believedHeight({ nodes, mspId, bft }: ChannelObservation): numbe
   return Math.max(own[0] ?? 0, reported[doubted] ?? 0)
 }
 
-/** Whether the most advanced consenters are in maintenance mode. Those of release 0.2 do not say so, and look as if they could order. */
+/** Whether the leader or the most advanced consenters are in maintenance mode. Those of release 0.2 do not say so. */
 function isPaused({ nodes, bft }: ChannelObservation): boolean {
   const consenters = nodes.filter(orders)
   const top = Math.max(...consenters.map(({ height = 0 }) => height))
-  const paused = consenters.filter(({ problem, height }) => problem === REPORTED_PROBLEMS.maintenance && height === top)
+  const paused = consenters.filter(
+    ({ problem, height, isLeader }) => problem === REPORTED_PROBLEMS.maintenance && (height === top || isLeader),
+  )
   return paused.length > (bft?.faults ?? 0)
 }
 
