@@ -33,8 +33,8 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'recovery: an emptied orderer takes silence for agreement',
     file: recovery,
-    find: 'if (record === undefined || (this.height === 1 &&',
-    replace: 'if (!this.isPending || (this.height === 1 &&',
+    find: 'const isNew = this.height === 1 && !this.isPending && (await record.isFounded?.()) === true',
+    replace: 'const isNew = !this.isPending',
     isExposedBy: (plan) => plan.orderers === 1 && startsWith(['loseOrderers'], { isRecovered: false, arePeersDown: true })(plan),
   },
   {

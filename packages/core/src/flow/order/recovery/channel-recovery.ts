@@ -300,9 +300,12 @@ export class ChannelRecovery implements Recovery {
     const { chain, members, runs } = this.deps
     const { record } = this
     const isFollower = !runs(chain.config.ordering.consensusType)
-    if (record === undefined || (this.height === 1 && !this.isPending && (await record.isFounded?.()) === true))
-      // If the orderers that a follower knows are gone, the peers may have a handover to a plugin that it runs.
+    // If the orderers that a follower knows are gone, the peers may have a handover to a plugin that it runs.
+    if (record === undefined)
       return !isFollower || search.waitingFor.length === 0 || members().some((node) => search.hasAgreed(node))
+    // A follower cannot begin the channel, and the orderers that agree with it may be as empty as it is.
+    const isNew = this.height === 1 && !this.isPending && (await record.isFounded?.()) === true
+    if (isNew && (!isFollower || search.waitingFor.length === 0)) return true
     // The plugin finds out whether the log continues these blocks. Only an empty chain fits any log.
     if (!isFollower && this.capabilities?.externalLog === true && this.height > 1) return true
     if (this.height < (record.peerHeight ?? 0)) return false
