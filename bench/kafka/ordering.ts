@@ -240,7 +240,7 @@ function createSubmissions(count: number, tag: string): Submission[] {
   return Array.from({ length: count }, (_, i) => {
     const envelope = new EnvelopeView(transaction(`${tag}-${i}`, ENVELOPE_BYTES))
     const size = envelope.payload.length + envelope.signature.length
-    return { envelope, size, cost: 0, configSequence: 0 }
+    return { envelope, size, cost: envelope.cost, configSequence: 0 }
   })
 }
 

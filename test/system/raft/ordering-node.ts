@@ -73,7 +73,7 @@ export async function startOrderingNode(
       const submission: Submission = {
         envelope: view,
         size: view.payload.length + view.signature.length,
-        cost: 0,
+        cost: view.cost,
         configSequence: host.config.sequence,
       }
       try {

@@ -30,7 +30,7 @@ function setUp() {
       fake.verified++
       if (isConfig) clock.advance(VERIFY_MS)
       if (Buffer.from(envelope.data).includes('invalid')) throw new OrderError('ORDER_CONFIG_REFUSED', 'invalid')
-      return [{ envelope, size: 1, cost: 0, configSequence: fake.config.sequence }]
+      return [{ envelope, size: 1, cost: envelope.cost, configSequence: fake.config.sequence }]
     },
     cutter() {
       const batch: unknown[] = []
@@ -95,7 +95,7 @@ it("gives this node's clients half of a batch, however many envelopes were forwa
   await intake.admit(1, config('barrier'), 0)
   // Forwarding a client's envelope first does not delay it either.
   await intake.admit(1, transaction('a'), 0)
-  for (const txId of ['a', 'b', 'c'])
-    void pool.submit({ envelope: new EnvelopeView(transaction(txId)), size: 1, cost: 0, configSequence: 0 })
+  for (const envelope of ['a', 'b', 'c'].map((txId) => new EnvelopeView(transaction(txId))))
+    void pool.submit({ envelope, size: 1, cost: envelope.cost, configSequence: 0 })
   expect(pool.nextBatch().envelopes.map(({ txId }) => txId)).toEqual(['junk0', 'a', 'junk1', 'b'])
 })

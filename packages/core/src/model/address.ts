@@ -1,3 +1,5 @@
+import { unescape as unescapeQuery } from 'node:querystring'
+
 /** A network address. */
 export interface Address {
   readonly host: string
@@ -33,5 +35,6 @@ export function peerAt(mspId: string, address: Address): string {
 /** The inverse of {@link peerAt}. Returns undefined for any other name. */
 export function parsePeerAt(name: string): { readonly mspId: string; readonly address: Address } | undefined {
   const [, address, mspId] = /^([^@/]+:\d+)@([^@/]+)$/.exec(name) ?? []
-  return address === undefined ? undefined : { mspId: decodeURIComponent(mspId!), address: parseAddress(address) }
+  // Unlike decodeURIComponent, this does not throw for a malformed escape.
+  return address === undefined ? undefined : { mspId: unescapeQuery(mspId!), address: parseAddress(address) }
 }

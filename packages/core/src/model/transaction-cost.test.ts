@@ -7,7 +7,7 @@ import { ConfigUpdate, ConfigUpdateEnvelope } from './messages/configtx.ts'
 import { TxReadWriteSet } from './messages/rwset.ts'
 import { decoded } from './protobuf/errors.ts'
 import { decodeTxRwSet } from './rwset-view.ts'
-import { type Cost, costExcess, costInBlock, MAX_BLOCK_COST, MAX_TRANSACTION_COST, payloadCost } from './transaction-cost.ts'
+import { BlockCost, type Cost, costExcess, MAX_BLOCK_COST, MAX_TRANSACTION_COST, payloadCost } from './transaction-cost.ts'
 
 const MIB = 1024 * 1024
 const costOf = async (envelope: Promise<Uint8Array>): Promise<Cost> => new EnvelopeView(await envelope).cost
@@ -20,6 +20,11 @@ const writes = (count: number, bytes: number) => {
   return { cc: { kv: { writes: Array.from({ length: count }, (_, i) => ({ key: `key${i}`, value })) } } }
 }
 const endorsedBy = (count: number) => ({ endorsers: Array(count).fill(peer1), endorsement: () => new Uint8Array(72) })
+function blockCost(costs: readonly Cost[]): number {
+  const block = new BlockCost()
+  for (const cost of costs) block.add(cost)
+  return block.total
+}
 const withResults = (results: Uint8Array) => transaction({}, { action: (action) => ({ ...action, results }) })
 
 describe('honest work fits', () => {
@@ -34,7 +39,32 @@ describe('honest work fits', () => {
   })
 
   it("a block of Fabric's usual size is far from the maximum", async () => {
-    expect(500 * costInBlock(await costOf(transaction(writes(3, 100), endorsedBy(5))))).toBeLessThan(MAX_BLOCK_COST / 4)
+    const cost = await costOf(transaction(writes(3, 100), endorsedBy(5)))
+    expect(blockCost(Array(500).fill(cost))).toBeLessThan(MAX_BLOCK_COST / 4)
+  })
+})
+
+describe("a block's cost counts each endorser's certificate once", () => {
+  const field = (number: number, ...content: Uint8Array[]): Uint8Array =>
+    Buffer.concat([Uint8Array.of((number << 3) | 2), Envelope.encode({ payload: Buffer.concat(content) }).subarray(1)])
+  /** Returns the cost of a payload in which each endorsement names these endorsers, of which decoders keep the last. */
+  const endorsed = (...endorsements: string[][]): Cost => {
+    const encoded = endorsements.map((names) => field(2, ...names.map((name) => field(1, Buffer.from(name)))))
+    return payloadCost(field(2, field(1, field(2, field(2, ...encoded)))))
+  }
+  const certificatesIn = (...costs: Cost[]): number =>
+    (blockCost(costs) - costs.reduce((sum, { total, certificates }) => sum + total - certificates, 0)) / 8_000
+
+  it('within a transaction and across transactions', () => {
+    expect(certificatesIn(endorsed(['a'], ['b'], ['a']), endorsed(['b'], ['c']))).toBe(3)
+  })
+
+  it('also if an endorsement names a known endorser before a new one', () => {
+    expect(certificatesIn(endorsed(['a']), endorsed(['a', 'a', 'a', 'b'], ['a', 'c']))).toBe(3)
+  })
+
+  it('and never less, however many there are', () => {
+    expect(certificatesIn(endorsed(...Array.from({ length: 1_000 }, (_, i) => [`endorser ${i}`])))).toBe(1_000)
   })
 })
 

@@ -2,6 +2,7 @@
 // weights. It depends only on the bytes, so every node computes the same value. It never decides whether a transaction is valid: orderers
 // and endorsers apply it before a transaction is ordered. `npm run fuzz -- cost` searches for transactions that it underestimates.
 
+import { BytesCache } from './bytes-cache.ts'
 import { HeaderType } from './messages/common.ts'
 import { decoded } from './protobuf/errors.ts'
 import { MAX_MESSAGE_DEPTH } from './protocol-limits.ts'
@@ -23,6 +24,8 @@ export interface Cost {
   readonly certificates: number
   /** The sum of the above. */
   readonly total: number
+  /** The identities of the first endorsers, as views of the envelope. A block is charged once for each, however often it repeats it. */
+  readonly endorsers: readonly Uint8Array[]
 }
 
 const BYTE = 1 / 48
@@ -47,12 +50,17 @@ const SIGNATURE = 100
 /** The built-in identity plugin refuses the certificates and CAs that would take longer. One with P-256 keys takes about 1,000. */
 const CERTIFICATE = 8_000
 
+/** The most that the transactions of a block may add up to; see {@link BlockCost}. A single transaction may exceed it. */
+export const MAX_BLOCK_COST = 2_000_000
+const MAX_ENDORSERS_IN_BLOCK = MAX_BLOCK_COST / CERTIFICATE
+const NO_ENDORSER = new Uint8Array(0)
+
 /** What to count for one length-delimited field, and for the fields inside it. */
 interface Shape {
   /** The cost of each occurrence, which counts toward `keys`. */
   readonly price?: number
   /** `signed` is what the signatures cover, and `name` is stored with every key. */
-  readonly is?: 'key' | 'name' | 'signed' | 'signature'
+  readonly is?: 'key' | 'name' | 'signed' | 'signature' | 'endorser'
   /** By field number. */
   readonly fields?: Record<number, Shape>
 }
@@ -86,7 +94,7 @@ const NS_RWSET: Shape = {
   fields: { 1: NAME, 2: KV_RWSET, 3: { price: LOOKUP, fields: { 1: NAME, 2: HASHED_RWSET } } },
 }
 const CHAINCODE_ACTION: Shape = { fields: { 1: { fields: { 2: NS_RWSET } }, 2: FLAT, 3: FLAT, 4: FLAT } }
-const ENDORSEMENT: Shape = { is: 'signature', fields: { 1: FLAT } }
+const ENDORSEMENT: Shape = { is: 'signature', fields: { 1: { is: 'endorser', fields: {} } } }
 const ENDORSED_ACTION: Shape = { fields: { 1: { is: 'signed', fields: { 2: CHAINCODE_ACTION } }, 2: ENDORSEMENT } }
 /** Validation only hashes the proposal, but tools that show a transaction decode its arguments. */
 const PROPOSAL_PAYLOAD: Shape = { fields: { 1: { fields: { 1: { fields: { 2: FLAT, 3: { fields: { 2: FLAT } } } } } }, 2: FLAT } }
@@ -109,7 +117,7 @@ const TRANSACTION_PAYLOAD: Shape = { fields: { 1: HEADER, 2: TRANSACTION } }
 const CONFIG_UPDATE_PAYLOAD: Shape = { fields: { 1: HEADER, 2: CONFIG_UPDATE_ENVELOPE } }
 
 /**
- * Counts the fields of a message without allocating or throwing. It counts every occurrence, also those that a decoder would replace or
+ * Counts the fields of a message without decoding or throwing. It counts every occurrence, also those that a decoder would replace or
  * skip, and it resumes after a malformed inner message, so no encoding can hide work from it.
  */
 class Tally {
@@ -123,6 +131,7 @@ class Tally {
   private longestName = 0
   private signedBytes = 0
   private signatures = 0
+  private readonly endorsers: Uint8Array[] = []
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes
@@ -137,7 +146,8 @@ class Tally {
     // The creator signs too.
     const signatures = (1 + this.signatures) * SIGNATURE
     const certificates = (1 + this.signatures) * CERTIFICATE
-    return { bytes, elements, keys, signatures, certificates, total: bytes + elements + keys + signatures + certificates }
+    const total = bytes + elements + keys + signatures + certificates
+    return { bytes, elements, keys, signatures, certificates, total, endorsers: this.endorsers }
   }
 
   private scan(end: number, shapes: Record<number, Shape>, depth: number): void {
@@ -171,7 +181,12 @@ class Tally {
     if (is === 'key') this.keyBytes += length
     else if (is === 'name') this.longestName = Math.max(this.longestName, length)
     else if (is === 'signed') this.signedBytes += length
-    else if (is === 'signature') this.signatures++
+    else if (is === 'signature') {
+      if (++this.signatures <= MAX_ENDORSERS_IN_BLOCK) this.endorsers.push(NO_ENDORSER)
+    } else if (is === 'endorser' && this.signatures <= MAX_ENDORSERS_IN_BLOCK) {
+      // Like a decoder, this keeps the last endorser that an endorsement names.
+      this.endorsers[this.signatures - 1] = this.bytes.subarray(this.pos, this.pos + length)
+    }
   }
 
   /** Decoders reject a varint of more than ten bytes, so nothing depends on how the rest of such a message is counted. */
@@ -202,15 +217,24 @@ export function envelopeCost(envelope: {
 }
 
 /**
- * Returns what a transaction adds to the cost of its block. Certificates are left out: a full block of ordinary transactions repeats a few
- * of them a thousand times, and a peer checks each only once. The channel's batch size bounds their number.
+ * Adds up the cost of the transactions in a block. It differs from the sum of their totals only in `certificates`:
+ * - An endorser's certificate counts once, because a peer remembers its verdict.
+ * - A creator's certificate does not count. The orderer has checked it too, within its owner's share, and the batch size bounds their number.
  */
-export function costInBlock({ total, certificates }: Cost): number {
-  return total - certificates
-}
+export class BlockCost {
+  total = 0
+  private readonly endorsers = new BytesCache<true>(2 * MAX_ENDORSERS_IN_BLOCK)
 
-/** The most that the transactions of a block may add up to; see {@link costInBlock}. A single transaction may exceed it. */
-export const MAX_BLOCK_COST = 2_000_000
+  /** Adds a transaction, and returns the new total. */
+  add({ total, endorsers }: Cost): number {
+    this.total += total - CERTIFICATE
+    for (const endorser of endorsers) {
+      if (this.endorsers.get(endorser)) this.total -= CERTIFICATE
+      else this.endorsers.set(endorser, true)
+    }
+    return this.total
+  }
+}
 
 /** The most that a transaction may cost on a channel with the default batch size and up to 80 organizations. */
 export const MAX_TRANSACTION_COST = 1_000_000
@@ -233,7 +257,7 @@ export interface CostExcess {
   readonly data: { readonly cost: number; readonly maximum: number; readonly largestPart: Part }
 }
 
-type Part = Exclude<keyof Cost, 'total'>
+type Part = Exclude<keyof Cost, 'total' | 'endorsers'>
 
 const REMEDIES: Record<Part, string> = {
   bytes: 'send less data, or collect fewer endorsements',

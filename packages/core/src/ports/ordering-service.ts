@@ -1,5 +1,6 @@
 import type { Block } from '../model/block.ts'
 import type { EnvelopeView } from '../model/envelope-view.ts'
+import type { Cost } from '../model/transaction-cost.ts'
 import type { Environment } from './environment.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import type { OrderedLogProvider } from './ordered-log.ts'
@@ -47,8 +48,8 @@ export interface Submission {
   readonly envelope: EnvelopeView
   /** The size that counts toward batch limits: the payload plus the signature, in bytes. */
   readonly size: number
-  /** What the envelope adds to the cost of its block. Pass it to the block cutter. */
-  readonly cost: number
+  /** The cost of the envelope. Pass it to the block cutter. */
+  readonly cost: Cost
   readonly configSequence: number
 }
 
@@ -113,7 +114,7 @@ export interface BlockCutter<T> {
    * @param size the `size` of the item's submission, in bytes
    * @param cost the `cost` of the item's submission. Without it, only the batch size bounds the work that a block causes on peers.
    */
-  ordered(item: T, size: number, cost?: number): readonly (readonly T[])[]
+  ordered(item: T, size: number, cost?: Cost): readonly (readonly T[])[]
   /** Removes and returns the pending batch, which may be empty. */
   cut(): readonly T[]
 }

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { OrderingMetrics } from '../../src/flow/order/ordering-metrics.ts'
 import { MAX_BLOCK_COST, MAX_TRANSACTION_COST } from '../../src/model/transaction-cost.ts'
 import { BOTH } from '../support/network/asset.fixture.ts'
-import { transaction } from '../support/validate/test-ledger.fixture.ts'
+import { peer1, transaction } from '../support/validate/test-ledger.fixture.ts'
 import { type Actor, endorserOf, expectHealthy, member, orderingOf, signedProposal, startNetwork } from './bad-input.fixture.ts'
 
 const bulk = defineChaincode({
@@ -48,6 +48,19 @@ describe.each(['solo', 'raft', 'bft'])('the cost of transactions under %s', (ord
       const block = (await orderingOf(network).block(blockNumber))!
       expect(block.data.length * block.envelope(0).cost.keys).toBeLessThanOrEqual(MAX_BLOCK_COST)
     }
+    await expectHealthy(network)
+  })
+
+  it('no block has more different endorsers than its cost allows', async () => {
+    const forged = (name: string) => ({ ...peer1, identity: Buffer.from(name) })
+    const envelopes = await Promise.all(
+      Array.from({ length: 9 }, (_, i) => {
+        const endorsers = Array.from({ length: 100 }, (_, j) => forged(`endorser ${i}-${j}`))
+        return transaction({}, { channel: 'main', chaincode: 'asset', creator: mallory, endorsers })
+      }),
+    )
+    const ordered = await Promise.all(envelopes.map((each) => orderingOf(network).broadcast(each)))
+    for (const { blockNumber } of ordered) expect((await orderingOf(network).block(blockNumber))!.data.length).toBeLessThan(3)
     await expectHealthy(network)
   })
 })

@@ -10,8 +10,8 @@ import {
   type SubjectPublicKeyInfo,
   type Time,
 } from '@peculiar/asn1-x509'
+import { BytesCache } from '../../model/bytes-cache.ts'
 import { badDer, bytesOf, parseDer, toDer } from '../crypto/asn1.ts'
-import { BytesCache } from './bytes-cache.ts'
 import { type Certificate, type Extension, Oid, type SubjectPublicKey } from './certificate-fields.ts'
 import { distinguishedName } from './distinguished-name.ts'
 import { type CertificateOutline, certificateOutline, fastParseCertificate } from './fast-certificate-parser.ts'

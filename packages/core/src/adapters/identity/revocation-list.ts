@@ -1,9 +1,9 @@
 import { CertificateList } from '@peculiar/asn1-x509'
+import { BytesCache } from '../../model/bytes-cache.ts'
 import { pemBlock } from '../../model/pem.ts'
 import { MAX_CRL_ELEMENTS, MAX_PEM_CHARS } from '../../model/protocol-limits.ts'
 import { splitRevocationLists } from '../../model/revocation-lists.ts'
 import { bytesOf, parseDer } from '../crypto/asn1.ts'
-import { BytesCache } from './bytes-cache.ts'
 import { Oid, readAuthorityKeyId, readExtensions, readSerialNumber } from './certificate.ts'
 import { fastParseRevocationList, type RevocationList } from './fast-crl-parser.ts'
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { costOfUnits } from '../../../test/support/cost.ts'
 import { MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
 import { BATCH_CEILING, BatchCutter } from './block-cutter.ts'
 
@@ -96,8 +97,21 @@ it.each([
 
 it('cuts a batch before its cost exceeds the maximum, and gives a costlier item a batch of its own', () => {
   const cutter = new BatchCutter<string>(() => BATCH_CEILING)
-  const half = MAX_BLOCK_COST / 2
+  const half = costOfUnits(MAX_BLOCK_COST / 2)
   expect(['a', 'b', 'c'].map((item) => cutter.ordered(item, 1, half))).toEqual([[], [], [['a', 'b']]])
   expect(cutter.ordered('d', 1, half)).toEqual([])
-  expect(cutter.ordered('large', 1, MAX_BLOCK_COST + 1)).toEqual([['c', 'd'], ['large']])
+  expect(cutter.ordered('large', 1, costOfUnits(MAX_BLOCK_COST + 1))).toEqual([['c', 'd'], ['large']])
+})
+
+it('counts the endorsers of an item again in the batch that it starts', () => {
+  const cutter = new BatchCutter<string>(() => BATCH_CEILING)
+  const endorsedBy = (first: number) =>
+    costOfUnits(
+      0,
+      Array.from({ length: 100 }, (_, i) => Buffer.from(`endorser ${first + i}`)),
+    )
+  const ordered = (first: number) => cutter.ordered(`from ${first}`, 1, endorsedBy(first))
+  expect([0, 0, 100, 0].flatMap(ordered)).toEqual([])
+  expect(ordered(200)).toEqual([['from 0', 'from 0', 'from 100', 'from 0']])
+  expect([0, 100].flatMap(ordered)).toEqual([['from 200', 'from 0']])
 })

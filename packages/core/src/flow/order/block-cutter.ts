@@ -1,4 +1,4 @@
-import { MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
+import { BlockCost, type Cost, MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
 import type { BlockCutter, OrderingConfig } from '../../ports/ordering-service.ts'
 
 /**
@@ -24,7 +24,7 @@ export const BATCH_CEILING: OrderingConfig['batchSize'] = Object.freeze({
 export class BatchCutter<T> implements BlockCutter<T> {
   private items: T[] = []
   private bytes = 0
-  private cost = 0
+  private cost = new BlockCost()
   private readonly limits: () => OrderingConfig['batchSize']
 
   constructor(limits: () => OrderingConfig['batchSize']) {
@@ -43,17 +43,18 @@ export class BatchCutter<T> implements BlockCutter<T> {
     return this.items[0]
   }
 
-  ordered(item: T, size: number, cost = 0): readonly (readonly T[])[] {
+  ordered(item: T, size: number, cost?: Cost): readonly (readonly T[])[] {
     const limits = this.limits()
     const maxMessageCount = Math.min(limits.maxMessageCount, BATCH_CEILING.maxMessageCount)
     const preferredMaxBytes = Math.min(limits.preferredMaxBytes, BATCH_CEILING.preferredMaxBytes)
-    if (size > preferredMaxBytes || cost > MAX_BLOCK_COST) return this.items.length === 0 ? [[item]] : [this.cut(), [item]]
-    const overflows = this.bytes + size > preferredMaxBytes || this.cost + cost > MAX_BLOCK_COST
-    const previous = overflows ? this.cut() : undefined
+    let previous: readonly T[] | undefined
+    let fits = this.count(size, cost, preferredMaxBytes)
+    if (!fits && this.items.length > 0) {
+      previous = this.cut()
+      fits = this.count(size, cost, preferredMaxBytes)
+    }
     this.items.push(item)
-    this.bytes += size
-    this.cost += cost
-    const full = this.items.length >= maxMessageCount ? this.cut() : undefined
+    const full = !fits || this.items.length >= maxMessageCount ? this.cut() : undefined
     if (previous === undefined) return full === undefined ? NO_BATCHES : [full]
     return full === undefined ? [previous] : [previous, full]
   }
@@ -62,8 +63,14 @@ export class BatchCutter<T> implements BlockCutter<T> {
     const batch = this.items
     this.items = []
     this.bytes = 0
-    this.cost = 0
+    this.cost = new BlockCost()
     return batch
+  }
+
+  /** Counts an item toward the pending batch, and returns whether the batch is still within its limits. */
+  private count(size: number, cost: Cost | undefined, preferredMaxBytes: number): boolean {
+    this.bytes += size
+    return this.bytes <= preferredMaxBytes && (cost === undefined || this.cost.add(cost) <= MAX_BLOCK_COST)
   }
 }
 

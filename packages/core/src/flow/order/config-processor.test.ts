@@ -134,7 +134,7 @@ describe('config updates', () => {
     )
     const batch = { envelopes: [envelope], isConfig: true }
     await consensus.host.verify(batch)
-    await consensus.host.recheckConfig({ envelope, size: 0, cost: 0, configSequence: 0 })
+    await consensus.host.recheckConfig({ envelope, size: 0, cost: envelope.cost, configSequence: 0 })
     await consensus.host.decide({ batch, consenterMetadata: new Uint8Array(0) }).durable
     expect(host.config.ordering.consensusType).toBe('kafka')
   })

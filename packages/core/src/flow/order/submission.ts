@@ -1,5 +1,5 @@
 import type { EnvelopeView } from '../../model/envelope-view.ts'
-import { type CostContext, costExcess, costInBlock } from '../../model/transaction-cost.ts'
+import { type CostContext, costExcess } from '../../model/transaction-cost.ts'
 import type { Submission } from '../../ports/ordering-service.ts'
 import { OrderError } from './errors.ts'
 
@@ -10,7 +10,7 @@ export function envelopeSize(envelope: EnvelopeView): number {
 
 /** Returns the submission for an envelope that has passed the ingress filters under a configuration. */
 export function submissionOf(envelope: EnvelopeView, configSequence: number): Submission {
-  return { envelope, size: envelopeSize(envelope), cost: costInBlock(envelope.cost), configSequence }
+  return { envelope, size: envelopeSize(envelope), cost: envelope.cost, configSequence }
 }
 
 /** Returns the error for an envelope that costs more than the channel's maximum. */

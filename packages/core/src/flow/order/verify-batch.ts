@@ -1,6 +1,6 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { EnvelopeView } from '../../model/envelope-view.ts'
-import { MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
+import { BlockCost, MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
 import type { Batch, Submission } from '../../ports/ordering-service.ts'
 import { BATCH_CEILING } from './block-cutter.ts'
 import type { ConfigProcessor } from './config-processor.ts'
@@ -47,8 +47,9 @@ function assertFits({ ordering }: ChannelConfig, submissions: readonly Submissio
   const limit = Math.min(ordering.batchSize.preferredMaxBytes, BATCH_CEILING.preferredMaxBytes)
   const bytes = submissions.reduce((sum, { size }) => sum + size, 0)
   if (bytes > limit) throw badBatch(`the batch has ${bytes} bytes; the limit is ${limit}`)
-  const cost = submissions.reduce((sum, each) => sum + each.cost, 0)
-  if (cost > MAX_BLOCK_COST) throw badBatch(`the batch costs ${cost}; the maximum is ${MAX_BLOCK_COST}`)
+  const cost = new BlockCost()
+  for (const each of submissions)
+    if (cost.add(each.cost) > MAX_BLOCK_COST) throw badBatch(`the batch costs more than the maximum of ${MAX_BLOCK_COST}`)
 }
 
 function badBatch(message: string): OrderError {

@@ -7,6 +7,7 @@ import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { awaitAll } from '../../concurrency/await-all.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { suggestion } from '../../config/nearest.ts'
+import { parsePeerAt } from '../../model/address.ts'
 import type { Block } from '../../model/block.ts'
 import { commonNameOf, nodesOf, qualifiedName } from '../../node/channel-nodes.ts'
 import { foundOn } from '../../node/orderer/found-on.ts'
@@ -142,7 +143,7 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     ])
     // An orderer appends MSP IDs to a name that two organizations use, and knows some peers only by their addresses.
     for (const name of lost)
-      if (!known.has(name) && !/:\d+@/.test(name) && !nodes.some((node) => name.startsWith(qualifiedName(node))))
+      if (!known.has(name) && parsePeerAt(name) === undefined && !nodes.some((node) => name.startsWith(qualifiedName(node))))
         throw impossible(`${name} is not a node of ${channel}${suggestion(name, [...known])}`)
     const plan = {
       channel,

@@ -1,6 +1,6 @@
 import type { PreparedBlock } from '../../flow/validate/block-validation.ts'
 import type { Block } from '../../model/block.ts'
-import { costInBlock, MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
+import { MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
 
 /** A block that was accepted and is not committed yet. */
 export interface Pending {
@@ -19,13 +19,16 @@ export function canEnqueue(next: Block, pending: readonly Pick<Pending, 'block' 
   return pending.reduce((sum, { block }) => sum + blockCost(block), blockCost(next)) <= MAX_BLOCK_COST
 }
 
-/** Returns the cost of a block, or a smaller one that is also above the maximum. */
+/** Returns the cost of a block apart from certificates, which a queued block does not hold, or a smaller one that is also above the maximum. */
 function blockCost(block: Block): number {
   return block.once(sumOfCosts)
 }
 
 function sumOfCosts(block: Block): number {
   let cost = 0
-  for (let i = 0; i < block.data.length && cost <= MAX_BLOCK_COST; i++) cost += costInBlock(block.envelope(i).cost)
+  for (let i = 0; i < block.data.length && cost <= MAX_BLOCK_COST; i++) {
+    const { total, certificates } = block.envelope(i).cost
+    cost += total - certificates
+  }
   return cost
 }

@@ -114,14 +114,13 @@ export class Broadcaster {
 
   private send(batch: readonly PendingBroadcast[]): void {
     const { node, channel } = this.deps
-    const service = BROADCAST
     const { signal, settled } = this.combineSignals(batch)
     this.request(batch, signal).then(
       (answer) => {
         settled()
-        const outcomes = decodeOutcomes(answer, batch.length, { to: node, service, channel })
+        const outcomes = decodeOutcomes(answer, batch.length, { to: node, service: BROADCAST, channel })
         if (outcomes === undefined) {
-          const error = new TransportError('TRANSPORT_HANDLER_FAILED', `${service} on ${node} sent a malformed response`)
+          const error = new TransportError('TRANSPORT_HANDLER_FAILED', `${BROADCAST} on ${node} sent a malformed response`)
           for (const { reject } of batch) reject(error)
           return
         }

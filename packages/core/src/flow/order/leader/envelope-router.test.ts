@@ -32,7 +32,7 @@ function follower() {
   const submit = async (text: string): Promise<void> => {
     const envelope = new EnvelopeView(Buffer.from(text))
     router
-      .submit({ envelope, size: text.length, cost: 0, configSequence: 0 }, false, undefined)
+      .submit({ envelope, size: text.length, cost: envelope.cost, configSequence: 0 }, false, undefined)
       .catch(({ code }) => outcomes.push(`${text} ${code}`))
     await new Promise((resolve) => setImmediate(resolve))
   }

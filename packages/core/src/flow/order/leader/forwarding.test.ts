@@ -53,7 +53,13 @@ class Pair {
   submit(text: string): PendingSubmission {
     const envelope = new EnvelopeView(Buffer.from(text))
     const caller = { resolve: () => {}, reject: () => {} }
-    return this.submissions.add({ envelope, size: text.length, cost: 0, configSequence: 0 }, false, undefined, this.now, caller)
+    return this.submissions.add(
+      { envelope, size: text.length, cost: envelope.cost, configSequence: 0 },
+      false,
+      undefined,
+      this.now,
+      caller,
+    )
   }
 
   tick(milliseconds: number): void {

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { costOfUnits } from '../../../../test/support/cost.ts'
 import { manualClock } from '../../../adapters/environment/clock.ts'
 import { silentLogger } from '../../../adapters/environment/silent-logger.ts'
 import type { Logger } from '../../../ports/logger.ts'
@@ -29,7 +30,6 @@ it('logs when a readable log stops accepting records, and when it recovers', asy
   const push = (): void =>
     producer.push({
       ...record,
-      cost: 0,
       isAbandoned: () => false,
       appended: () => outcomes.push('appended'),
       failed: ({ code }) => outcomes.push(code),
@@ -74,7 +74,7 @@ it('fails immediately on LOG_NOT_READY, so that the client can try another order
   const producer = new LogProducer({ ...deps, limits, mayCut: () => false, blockShare: () => 1_000, onFatalError: () => {} })
   const { promise: refused, resolve: failed } = Promise.withResolvers<unknown>()
   const record = { class: 0, serial: 1, configSequence: 0, envelope: Uint8Array.of(1), blockNumber: 0 }
-  producer.push({ ...record, cost: 0, isAbandoned: () => false, appended: () => {}, failed })
+  producer.push({ ...record, isAbandoned: () => false, appended: () => {}, failed })
   expect(await refused).toMatchObject({
     code: 'ORDER_UNAVAILABLE',
     message: 'the log is not accepting records: others are asked',
@@ -98,7 +98,8 @@ it("cuts the batch with the record that uses up this orderer's share of the cost
   const deps = { log, clock: manualClock(), logger: silentLogger, limits, mayCut: () => false, onFatalError: () => {} }
   const producer = new LogProducer({ ...deps, ...ids, blockShare: () => 1_000 })
   const record = { class: 0, serial: 1, configSequence: 0, envelope: Uint8Array.of(1), blockNumber: 0, isAbandoned: () => false }
-  const push = (cost: number) => new Promise<void>((appended, failed) => producer.push({ ...record, cost, appended, failed }))
+  const push = (units: number) =>
+    new Promise<void>((appended, failed) => producer.push({ ...record, cost: costOfUnits(units), appended, failed }))
   await push(400)
   await Promise.all([400, 400, 10, 5_000, 10].map(push))
   expect(cuts).toEqual([false, false, true, false, true, false])

@@ -2,6 +2,7 @@ import { backoffDelay } from '../../../concurrency/backoff.ts'
 import { microtask } from '../../../concurrency/microtask.ts'
 import { sleep } from '../../../concurrency/sleep.ts'
 import { isTransient, messageOf } from '../../../model/errors.ts'
+import { BlockCost, type Cost } from '../../../model/transaction-cost.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Logger } from '../../../ports/logger.ts'
 import type { OrderedLog, Position } from '../../../ports/ordered-log.ts'
@@ -12,8 +13,8 @@ import { encodeRecords, type RecordFields } from './log-record-codec.ts'
 
 /** A record that is waiting to be appended. */
 export interface QueuedRecord extends RecordFields {
-  /** What the envelope adds to the cost of its block. */
-  readonly cost: number
+  /** The cost of the envelope, if the record has one. */
+  readonly cost?: Cost
   /** Returns whether the submitter has stopped waiting. */
   isAbandoned(): boolean
   /** Called when the log has acknowledged the record. */
@@ -64,8 +65,11 @@ export class LogProducer {
   private queue: QueuedRecord[] = []
   /** The total size of the queued envelopes. */
   private bytes = 0
-  /** The cost of the records that were appended since the last one with `cutAfter`. */
-  private uncutCost = 0
+  /**
+   * Its total is for the records since the last one with `cutAfter`. It remembers endorsers from block to block, as peers do, because the
+   * endorsers of a large consortium alone could use up this orderer's share of each block.
+   */
+  private readonly uncut = new BlockCost()
   private inFlight = 0
   private scheduled = false
   /** Whether the current run of append failures has been logged. */
@@ -129,13 +133,13 @@ export class LogProducer {
     const { limits } = this.deps
     let bytes = 0
     let count = 0
-    let room = this.deps.blockShare() - this.uncutCost
+    const share = this.deps.blockShare()
     while (count < this.queue.length && count < limits.records) {
       const { envelope, cost } = this.queue[count]!
       // Only the last record of an append can cut the batch.
-      if (count > 0 && (bytes + envelope.length > limits.bytes || room <= 0)) break
+      if (count > 0 && (bytes + envelope.length > limits.bytes || this.uncut.total >= share)) break
       bytes += envelope.length
-      room -= cost
+      if (cost !== undefined) this.uncut.add(cost)
       count++
     }
     this.bytes -= bytes
@@ -164,18 +168,20 @@ export class LogProducer {
     }
     if (error.code === 'ORDER_TOO_LARGE' && queued.length > 1) {
       // At least one record is too large, so retry them individually. Those before it may have been appended already.
-      for (const record of queued) await this.append([record], true)
+      for (const record of queued) {
+        if (record.cost !== undefined) this.uncut.add(record.cost)
+        await this.append([record], true)
+      }
       return
     }
     for (const record of queued) record.failed(error)
   }
 
-  /** Accounts for the cost of an append, and returns whether its last record cuts the batch. */
+  /** Returns whether the last record of an append cuts the batch, and if so starts to count the cost of the next. */
   private cutsAfter(queued: readonly QueuedRecord[]): boolean {
-    for (const { cost } of queued) this.uncutCost += cost
     if (queued.at(-1)!.class !== RecordClass.NORMAL) return false
-    const cuts = this.uncutCost >= this.deps.blockShare() || (this.queue.length === 0 && this.deps.mayCut(queued.length))
-    if (cuts) this.uncutCost = 0
+    const cuts = this.uncut.total >= this.deps.blockShare() || (this.queue.length === 0 && this.deps.mayCut(queued.length))
+    if (cuts) this.uncut.total = 0
     return cuts
   }
 

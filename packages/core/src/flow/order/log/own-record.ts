@@ -1,5 +1,6 @@
 import type { InFlightMap } from '../../../concurrency/in-flight.ts'
 import type { EnvelopeView } from '../../../model/envelope-view.ts'
+import type { Cost } from '../../../model/transaction-cost.ts'
 import type { Ordered, Submission } from '../../../ports/ordering-service.ts'
 import { OrderError } from '../errors.ts'
 import type { QueuedRecord } from './log-producer.ts'
@@ -32,7 +33,7 @@ export class OwnRecord implements QueuedRecord, ReadEnvelope {
   readonly serial: number
   readonly configSequence: number
   readonly envelope: Uint8Array
-  readonly cost: number
+  readonly cost: Cost
   readonly blockNumber: number
   readonly view: EnvelopeView
   readonly isLocal = true
@@ -106,6 +107,6 @@ export function cutRequest(
   failed: QueuedRecord['failed'],
   appended: () => void = () => {},
 ): QueuedRecord {
-  const fields = { class: RecordClass.TIME_TO_CUT, serial: 0, configSequence, envelope: EMPTY, cost: 0, blockNumber }
+  const fields = { class: RecordClass.TIME_TO_CUT, serial: 0, configSequence, envelope: EMPTY, blockNumber }
   return { ...fields, isAbandoned: () => false, appended, failed }
 }
