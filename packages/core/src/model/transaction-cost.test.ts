@@ -4,6 +4,7 @@ import { peer1, transaction } from '../../test/support/validate/test-ledger.fixt
 import { EnvelopeView } from './envelope-view.ts'
 import { ChannelHeader, Envelope, HeaderType, Payload } from './messages/common.ts'
 import { ConfigUpdate, ConfigUpdateEnvelope } from './messages/configtx.ts'
+import { Endorsement } from './messages/proposal-response.ts'
 import { TxReadWriteSet } from './messages/rwset.ts'
 import { decoded } from './protobuf/errors.ts'
 import { decodeTxRwSet } from './rwset-view.ts'
@@ -45,26 +46,43 @@ describe('honest work fits', () => {
 })
 
 describe("a block's cost counts each endorser's certificate once", () => {
-  const field = (number: number, ...content: Uint8Array[]): Uint8Array =>
-    Buffer.concat([Uint8Array.of((number << 3) | 2), Envelope.encode({ payload: Buffer.concat(content) }).subarray(1)])
-  /** Returns the cost of a payload in which each endorsement names these endorsers, of which decoders keep the last. */
-  const endorsed = (...endorsements: string[][]): Cost => {
-    const encoded = endorsements.map((names) => field(2, ...names.map((name) => field(1, Buffer.from(name)))))
-    return payloadCost(field(2, field(1, field(2, field(2, ...encoded)))))
+  function field(number: number, ...content: Uint8Array[]): Uint8Array {
+    // An envelope with only a payload is a tag, a length and the content, unless that is empty.
+    const encoded = Envelope.encode({ payload: Buffer.concat(content) })
+    return Buffer.concat([Uint8Array.of((number << 3) | 2), encoded.length === 0 ? Uint8Array.of(0) : encoded.subarray(1)])
   }
+  const [name, signature] = [(text: string) => field(1, Buffer.from(text)), field(2, Buffer.from('signature'))]
+  const by = (endorser: string): Uint8Array[] => [name(endorser), signature]
+  /** Returns the cost of a payload with endorsements that consist of these fields. */
+  const endorsed = (...endorsements: Uint8Array[][]): Cost =>
+    payloadCost(field(2, field(1, field(2, field(2, ...endorsements.map((fields) => field(2, ...fields)))))))
   const certificatesIn = (...costs: Cost[]): number =>
     (blockCost(costs) - costs.reduce((sum, { total, certificates }) => sum + total - certificates, 0)) / 8_000
 
   it('within a transaction and across transactions', () => {
-    expect(certificatesIn(endorsed(['a'], ['b'], ['a']), endorsed(['b'], ['c']))).toBe(3)
-  })
-
-  it('also if an endorsement names a known endorser before a new one', () => {
-    expect(certificatesIn(endorsed(['a']), endorsed(['a', 'a', 'a', 'b'], ['a', 'c']))).toBe(3)
+    expect(certificatesIn(endorsed(by('a'), by('b'), by('a')), endorsed(by('b'), by('c')))).toBe(3)
   })
 
   it('and never less, however many there are', () => {
-    expect(certificatesIn(endorsed(...Array.from({ length: 1_000 }, (_, i) => [`endorser ${i}`])))).toBe(1_000)
+    expect(certificatesIn(endorsed(...Array.from({ length: 1_000 }, (_, i) => by(`endorser ${i}`))))).toBe(1_000)
+  })
+
+  it('and never less, whatever else an endorsement has', () => {
+    const [groupStart, groupEnd] = [Uint8Array.of(0x7b), Uint8Array.of(0x7c)]
+    const parts = fc.constantFrom(name('a'), name('b'), name('c'), name(''), signature, groupStart, groupEnd)
+    fc.assert(
+      fc.property(fc.array(fc.array(parts, { maxLength: 5 })), (endorsements) => {
+        const seen = endorsements.flatMap(
+          (fields) => decoded(() => Endorsement.decode(Buffer.concat(fields)))?.endorser.join() ?? [],
+        )
+        expect(certificatesIn(endorsed(...endorsements))).toBeGreaterThanOrEqual(new Set(seen).size)
+      }),
+      { numRuns: 500, examples: [[['a', 'b'].map((each) => [...by(each), groupStart, name(''), groupEnd])]] },
+    )
+  })
+
+  it('but it does not remember a large endorser', () => {
+    expect(endorsed(by('a'.repeat(100_000))).endorsers).toEqual([])
   })
 })
 

@@ -24,7 +24,7 @@ export interface Cost {
   readonly certificates: number
   /** The sum of the above. */
   readonly total: number
-  /** The identities of the first endorsers, as views of the envelope. A block is charged once for each, however often it repeats it. */
+  /** The identities of the first endorsers of the usual form, as views of the envelope. A block is charged once for each, however often it repeats it. */
   readonly endorsers: readonly Uint8Array[]
 }
 
@@ -53,14 +53,15 @@ const CERTIFICATE = 8_000
 /** The most that the transactions of a block may add up to; see {@link BlockCost}. A single transaction may exceed it. */
 export const MAX_BLOCK_COST = 2_000_000
 const MAX_ENDORSERS_IN_BLOCK = MAX_BLOCK_COST / CERTIFICATE
-const NO_ENDORSER = new Uint8Array(0)
+/** A larger identity is charged each time, because remembering it would take too much memory. */
+const MAX_REMEMBERED_ENDORSER_BYTES = 16 * 1024
 
 /** What to count for one length-delimited field, and for the fields inside it. */
 interface Shape {
   /** The cost of each occurrence, which counts toward `keys`. */
   readonly price?: number
   /** `signed` is what the signatures cover, and `name` is stored with every key. */
-  readonly is?: 'key' | 'name' | 'signed' | 'signature' | 'endorser'
+  readonly is?: 'key' | 'name' | 'signed' | 'signature' | 'endorsement'
   /** By field number. */
   readonly fields?: Record<number, Shape>
 }
@@ -94,7 +95,9 @@ const NS_RWSET: Shape = {
   fields: { 1: NAME, 2: KV_RWSET, 3: { price: LOOKUP, fields: { 1: NAME, 2: HASHED_RWSET } } },
 }
 const CHAINCODE_ACTION: Shape = { fields: { 1: { fields: { 2: NS_RWSET } }, 2: FLAT, 3: FLAT, 4: FLAT } }
-const ENDORSEMENT: Shape = { is: 'signature', fields: { 1: { is: 'endorser', fields: {} } } }
+const ENDORSEMENT: Shape = { is: 'endorsement', fields: { 1: FLAT } }
+const ENDORSER_TAG = 0x0a
+const SIGNATURE_TAG = 0x12
 const ENDORSED_ACTION: Shape = { fields: { 1: { is: 'signed', fields: { 2: CHAINCODE_ACTION } }, 2: ENDORSEMENT } }
 /** Validation only hashes the proposal, but tools that show a transaction decode its arguments. */
 const PROPOSAL_PAYLOAD: Shape = { fields: { 1: { fields: { 1: { fields: { 2: FLAT, 3: { fields: { 2: FLAT } } } } } }, 2: FLAT } }
@@ -181,12 +184,21 @@ class Tally {
     if (is === 'key') this.keyBytes += length
     else if (is === 'name') this.longestName = Math.max(this.longestName, length)
     else if (is === 'signed') this.signedBytes += length
-    else if (is === 'signature') {
-      if (++this.signatures <= MAX_ENDORSERS_IN_BLOCK) this.endorsers.push(NO_ENDORSER)
-    } else if (is === 'endorser' && this.signatures <= MAX_ENDORSERS_IN_BLOCK) {
-      // Like a decoder, this keeps the last endorser that an endorsement names.
-      this.endorsers[this.signatures - 1] = this.bytes.subarray(this.pos, this.pos + length)
+    else if (is === 'signature' || is === 'endorsement') this.signatures++
+    if (is === 'endorsement' && this.endorsers.length < MAX_ENDORSERS_IN_BLOCK) this.noteEndorser(this.pos + length)
+  }
+
+  /** Notes the endorser only if a signature follows it and nothing else does. In any other form, a decoder might see another endorser. */
+  private noteEndorser(end: number): void {
+    const start = this.pos
+    if (this.varint(end) === ENDORSER_TAG) {
+      const length = this.varint(end)
+      const endorser = this.bytes.subarray(this.pos, this.pos + length)
+      this.pos += length
+      const isLast = this.varint(end) === SIGNATURE_TAG && this.varint(end) + this.pos === end
+      if (isLast && length <= MAX_REMEMBERED_ENDORSER_BYTES) this.endorsers.push(endorser)
     }
+    this.pos = start
   }
 
   /** Decoders reject a varint of more than ten bytes, so nothing depends on how the rest of such a message is counted. */
