@@ -186,11 +186,11 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
     TrustedMspsToken,
     [CommitterOptionsToken, PeerLedgerToken, Tokens.IdentityProvider, Environment, LedgerOriginToken],
     {
-      create: (options, ledger, provider, { disk, logger }, { genesis, createBase }) =>
+      create: (options, ledger, provider, { disk, logger }, { genesis, isJoiningBySnapshot }) =>
         TrustedMsps.open({
           ...options,
           // Joining by a snapshot sets the starting point. Pruning must not move it.
-          anchors: createBase === undefined ? [genesis ?? [], options.joinBlock ?? []].flat() : [],
+          anchors: isJoiningBySnapshot?.() ? [] : [genesis ?? [], options.joinBlock ?? []].flat(),
           ledger,
           provider,
           disk,

@@ -79,10 +79,13 @@ class Scene {
   network!: Network
   secretBlock = 0
 
-  constructor(readonly folder?: string) {}
+  constructor(
+    readonly folder?: string,
+    public main?: { fork?: string; snapshots?: Record<string, string> },
+  ) {}
 
-  static async start(folder?: string): Promise<Scene> {
-    const scene = new Scene(folder)
+  static async start(folder?: string, main?: Scene['main']): Promise<Scene> {
+    const scene = new Scene(folder, main)
     await scene.open()
     onTestFinished(() => scene.network.stop())
     await scene.network
@@ -99,7 +102,7 @@ class Scene {
   }
 
   async open(): Promise<void> {
-    this.network = await createNetwork(definition(this.folder))
+    this.network = await createNetwork({ ...definition(this.folder), ...(this.main && { channels: { main: this.main } }) })
   }
 
   user(organization: string, name: string): ClientIdentity {
@@ -159,6 +162,12 @@ class Scene {
 const ways = (...collections: string[]) =>
   ['pull', 'query', 'stream'].flatMap((way) => collections.map((name) => `${way} ${name}`))
 const EVERY_WAY = ways(...COLLECTIONS)
+async function snapshotOfAnotherNetwork(): Promise<string> {
+  const storage = { folder: await temporaryFolder() }
+  await using source = await createNetwork({ organizations: ['Other'], log: { level: 'silent' }, storage })
+  return (await source.peers[0]!.snapshots('main').create()).path!
+}
+
 const FOREIGN_ROOT = ['VictimMSP: rootCerts']
 const addMallory = withRootOf('Mallory')
 
@@ -380,18 +389,43 @@ describe('what a peer trusts', () => {
     await expect(scene.network.peer(VICTIM).start()).rejects.toMatchObject({ code: 'NETWORK_DATA_CORRUPT' })
   })
 
-  it('does not take a change in the pruned blocks for trusted if the folder has no record', async () => {
-    const folder = await temporaryFolder()
-    const scene = await Scene.start(folder)
-    await scene.update(replaceGroup('Victim', addMallory))
-    await scene.update(replaceGroup('Victim'))
+  /** Prunes the victim's peer, and starts it without a record, as in a folder of release 0.3. */
+  async function pruneAndForget(scene: Scene): Promise<void> {
     const snapshots = scene.network.peer(VICTIM).snapshots('main')
     await snapshots.create()
     expect(await snapshots.prune()).toBeGreaterThan(0)
     await scene.network.stop()
-    await rm(fileOf(folder, VICTIM))
+    await rm(fileOf(scene.folder!, VICTIM))
     await scene.open()
-    expect(scene.changes(VICTIM)).toEqual(FOREIGN_ROOT)
+  }
+
+  it.each(['the genesis block', 'a fork', 'a snapshot'])(
+    'does not take a change in the pruned blocks for trusted if the folder has no record, and the peer started from %s',
+    async (origin) => {
+      const folder = await temporaryFolder()
+      const scene = await Scene.start(folder, origin === 'a fork' ? { fork: await snapshotOfAnotherNetwork() } : undefined)
+      if (origin === 'a snapshot') {
+        scene.main = { snapshots: { [VICTIM]: (await scene.network.peer(PARTNER).snapshots('main').create()).path! } }
+        await scene.network.stop()
+        await rm(join(folder, 'nodes', VICTIM, 'ledgers'), { recursive: true })
+        await scene.open()
+      }
+      await scene.update(replaceGroup('Victim', addMallory))
+      await scene.update(replaceGroup('Victim'))
+      await pruneAndForget(scene)
+      expect(scene.changes(VICTIM)).toEqual(FOREIGN_ROOT)
+    },
+  )
+
+  it('keeps a revocation in the pruned blocks if the folder has no record', async () => {
+    const scene = await Scene.start(await temporaryFolder())
+    const genuine = mspOf(scene.channel.config.config, 'Victim')
+    await scene.channel.revoke('Victim', 'client', { signedBy: ['Victim'] })
+    await scene.channel.synchronize()
+    await pruneAndForget(scene)
+    expect(scene.changes(VICTIM)).toEqual([])
+    await scene.update(replaceGroup('Victim', () => genuine))
+    expect(scene.changes(VICTIM)).toEqual(['VictimMSP: revocationList'])
   })
 
   it('starts from the snapshot by which it joins', async () => {

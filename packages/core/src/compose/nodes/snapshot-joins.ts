@@ -52,14 +52,17 @@ export class SnapshotJoins {
     }
     const { snapshots, fork } = scope.get(Context.Config).channels.find(({ name }) => name === channel) ?? {}
     const folder = snapshots?.[scope.get(Tokens.NodeName)]
+    let isJoining = false
     const fromSnapshot = async () => {
+      isJoining = true
       const { checkSnapshot } = await import('../../node/peer/snapshots/check-snapshot.ts')
       const snapshot = offer?.snapshot ?? (await LedgerSnapshot.open(folder!))
       const expected = { channel, hash: offer?.hash, member: genesis && scope.get(Tokens.Signer).identity }
       await checkSnapshot(snapshot, expected, scope.get(Tokens.IdentityProvider), (records) => progress('checking', records))
       return retainSnapshot(disk, snapshot, () => progress('copying', 0))
     }
-    if (offer !== undefined || folder !== undefined) return { genesis, createBase: fromSnapshot, progress }
+    if (offer !== undefined || folder !== undefined)
+      return { genesis, createBase: fromSnapshot, isJoiningBySnapshot: () => isJoining, progress }
     if (fork === undefined || genesis === undefined) return { genesis, progress }
     const fromFork = async () =>
       retainFork(disk, genesis, await LedgerSnapshot.open(fork), (records) => progress('writing', records))

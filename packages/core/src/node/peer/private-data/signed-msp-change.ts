@@ -62,6 +62,24 @@ export function applySignedChange(trusted: Uint8Array, before: Uint8Array | unde
   return differences(merged, to).length === 0 ? after : MSPConfig.encode({ config: FabricMSPConfig.encode(merged) })
 }
 
+/**
+ * Returns what remains trusted of an MSP after changes whose signatures are unknown. The member may have made them, so whatever they have
+ * removed or revoked stays so. Others may have made them, so nothing that they have added counts.
+ */
+export function applyUnknownChanges(trusted: Uint8Array, after: Uint8Array): Uint8Array {
+  const [base, to] = [trusted, after].map(fieldsOf)
+  if (base === undefined || to === undefined) return trusted
+  const merged = { ...base }
+  for (const field of LISTS) {
+    const [wasTrusted, isListed] = [base, to].map((msp) => new Set(msp[field].map((entry) => sha256Hex(entry))))
+    merged[field] =
+      field === 'revocationList'
+        ? [...base[field].filter((entry) => !isListed!.has(sha256Hex(entry))), ...to[field]]
+        : to[field].filter((entry) => wasTrusted!.has(sha256Hex(entry)))
+  }
+  return differences(merged, to).length === 0 ? after : MSPConfig.encode({ config: FabricMSPConfig.encode(merged) })
+}
+
 /** Returns the names of the fields in which two definitions differ; none if either has an identity plugin's own format. */
 export function changedFields(trusted: Uint8Array, current: Uint8Array): string[] {
   const [from, to] = [trusted, current].map(fieldsOf)

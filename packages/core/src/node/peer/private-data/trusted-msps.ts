@@ -18,7 +18,7 @@ import { writeAtomic } from '../../../storage/write-atomic.ts'
 import { PrivateDataError } from './errors.ts'
 import { MspTrust, membershipOf } from './msp-trust.ts'
 import { type ConfigStep, type ConfiguredLedger, configsIn, pastConfigs } from './past-configs.ts'
-import { applySignedChange, isSignedByAdministrator, signaturesByMsp } from './signed-msp-change.ts'
+import { applySignedChange, applyUnknownChanges, isSignedByAdministrator, signaturesByMsp } from './signed-msp-change.ts'
 
 const FORMAT = 1
 
@@ -156,7 +156,7 @@ export class TrustedMsps {
   }
 }
 
-/** Returns the new trusted definitions of the MSPs that an update changes with the signature of a trusted administrator. */
+/** Returns the new trusted definitions of the MSPs that an update changes, or may have changed, with the signature of a trusted administrator. */
 async function signedDefinitions(
   trusted: ReadonlyMap<string, Uint8Array>,
   previous: ChannelConfig | undefined,
@@ -165,7 +165,11 @@ async function signedDefinitions(
 ): Promise<ReadonlyMap<string, Uint8Array>> {
   const signed = new Map<string, Uint8Array>()
   // After a gap it is unknown what the update has changed, so its signatures count for nothing.
-  if (update === undefined || previous?.sequence !== config.sequence - 1) return signed
+  if (update === undefined || previous?.sequence !== config.sequence - 1) {
+    for (const [mspId, after] of config.mspDefinitions)
+      if (trusted.has(mspId)) signed.set(mspId, applyUnknownChanges(trusted.get(mspId)!, after))
+    return signed
+  }
   const signatures = signaturesByMsp(update)
   for (const [mspId, after] of config.mspDefinitions) {
     const definition = trusted.get(mspId)
