@@ -140,7 +140,8 @@ it.each(['raft', 'kafka'])('an orderer that is catching up does not order copies
   const blocks: number[] = []
   for (const envelope of envelopes) blocks.push((await submit(other, envelope)).blockNumber)
   await lagging.start()
-  const answers = await Promise.all(envelopes.map((envelope) => submit(lagging, envelope)))
+  const copies = envelopes.map((each, i) => (i % 2 === 0 ? each : signedEnvelope(victim, Envelope.decode(each).payload)))
+  const answers = await Promise.all(copies.map((envelope) => submit(lagging, envelope)))
   expect(answers.map(({ blockNumber }) => blockNumber)).toEqual(blocks)
   const next = await submit(lagging, signedEnvelope(victim, payloadOf(victim.identity, Buffer.from('new'))))
   expect(next.blockNumber).toBe(blocks.at(-1)! + 1)

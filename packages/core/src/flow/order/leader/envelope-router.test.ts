@@ -7,32 +7,36 @@ import type { ChannelHost } from '../../../ports/ordering-service.ts'
 import { DEFAULT_BATCHING } from '../batch-pacer.ts'
 import { EnvelopeRouter } from './envelope-router.ts'
 import { LEADER_DEFAULTS } from './limits.ts'
+import type { Forward } from './pipeline-messages.ts'
 
 const SUBMIT_TIMEOUT_MS = 10_000
 
 /** A follower that records the outcome of each submission. */
-function follower() {
+function follower(blockOf?: ChannelHost['blockOf']) {
   const clock = manualClock()
   const host = {
     node: 'follower',
+    blockOf,
     environment: { clock, random: seededRandom('router') },
     cutter: () => ({ pending: 0, cut: () => [] }),
     load: { ingress: 0, inFlight: 0, blocks: 0 },
     config: { sequence: 0, batchTimeout: 500 },
   } as unknown as ChannelHost
+  const sent: Forward[] = []
   const timers = new Timers(clock)
   const router = new EnvelopeRouter({
     host,
     timers,
     batchClock: clock,
     options: { ...LEADER_DEFAULTS, batching: DEFAULT_BATCHING, submitTimeout: SUBMIT_TIMEOUT_MS, outcomeTimeout: 1_000_000 },
-    driver: { timing: LEADER_DEFAULTS, send: () => {}, propose: () => false },
+    driver: { timing: LEADER_DEFAULTS, send: (_to, message) => sent.push(message as Forward), propose: () => false },
   })
   const outcomes: string[] = []
   const submit = async (text: string): Promise<void> => {
     const envelope = new EnvelopeView(Buffer.from(text))
     router
       .submit({ envelope, size: text.length, cost: envelope.cost, configSequence: 0 }, false, undefined)
+      .then(({ blockNumber }) => outcomes.push(`${text} in block ${blockNumber}`))
       .catch(({ code }) => outcomes.push(`${text} ${code}`))
     await new Promise((resolve) => setImmediate(resolve))
   }
@@ -40,7 +44,7 @@ function follower() {
     clock.advance(milliseconds)
     await new Promise((resolve) => setImmediate(resolve))
   }
-  return { router, outcomes, submit, advance }
+  return { router, outcomes, sent, submit, advance }
 }
 
 it('holds envelopes during an election, and rejects them immediately after a long time without a leader', async () => {
@@ -100,4 +104,20 @@ it('takes no forwarded envelopes unless it leads', () => {
   const { router } = follower()
   const forward = { kind: 'forward', term: 0, session: 1, first: 1, rejectionsSeen: 0, envelopes: [] } as const
   expect(router.handleForward('other', forward)).toBe(false)
+})
+
+it('answers a copy with other bytes once it has caught up with the original', async () => {
+  let originalBlock: number | undefined
+  const { router, outcomes, sent, submit, advance } = follower(async () => originalBlock)
+  router.setLeader('leader', 1)
+  await submit('copy')
+  const { term, session, first } = sent.at(-1)!
+  const rejections = [{ number: first, code: 'ORDER_DUPLICATE_TRANSACTION', message: '' }]
+  router.handleAck('leader', { kind: 'forward-ack', term, session, upTo: first, resend: false, firstRejection: 0, rejections })
+  await advance(1_000)
+  await advance(1_000)
+  expect(outcomes).toEqual([])
+  originalBlock = 7
+  await advance(1_000)
+  expect(outcomes).toEqual(['copy in block 7'])
 })

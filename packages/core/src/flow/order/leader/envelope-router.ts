@@ -44,6 +44,8 @@ export class EnvelopeRouter {
   private readonly sender: ForwardSender
   private readonly receiver: ForwardReceiver
   private readonly awaitingConfig = new Set<PendingSubmission>()
+  /** Copies whose originals this node has yet to catch up with. */
+  private readonly awaitingOriginal: PendingSubmission[] = []
   private leader: string | undefined
   private term = 0
   /** Monotonic time since which there has been no leader, or undefined if there is one. */
@@ -272,6 +274,7 @@ export class EnvelopeRouter {
       // A partitioned node fails everything immediately, because another orderer can report the outcome sooner.
       if (this.isPartitioned) this.submissions.expire(this.now, 0, 0)
       else this.submissions.expire(this.now, submitTimeout, outcomeTimeout)
+      for (const copy of this.awaitingOriginal.splice(0)) this.settleCopy(copy)
       if (this.submissions.size > 0) this.watchExpiry()
     }
     // A client is waiting for the result, so the timer keeps the process alive.
@@ -281,11 +284,7 @@ export class EnvelopeRouter {
   /** Handles the leader's rejection of a forwarded envelope. */
   private handleRejection(pending: PendingSubmission, { code, message }: Rejection): void {
     if (code === 'ORDER_DUPLICATE_TRANSACTION') {
-      // The leader has the transaction. If this node does not have its block yet, that block settles the submission when it arrives.
-      this.deps.host.blockOf(pending.submission.envelope).then(
-        (blockNumber) => blockNumber !== undefined && this.submissions.resolve(pending, { blockNumber, isCopy: true }),
-        (error: Error) => this.submissions.reject(pending, error),
-      )
+      this.settleCopy(pending)
       return
     }
     if (code !== RECHECK) {
@@ -295,5 +294,17 @@ export class EnvelopeRouter {
     this.submissions.setState(pending, 'checking')
     this.awaitingConfig.add(pending)
     this.recheckConfigs()
+  }
+
+  /** Answers a submission whose transaction the leader already has. The original may have another signature, so its bytes need not match. */
+  private settleCopy(pending: PendingSubmission): void {
+    if (!pending.isOpen) return
+    this.deps.host.blockOf(pending.submission.envelope).then(
+      (blockNumber) => {
+        if (blockNumber === undefined) this.awaitingOriginal.push(pending)
+        else this.submissions.resolve(pending, { blockNumber, isCopy: true })
+      },
+      (error: Error) => this.submissions.reject(pending, error),
+    )
   }
 }

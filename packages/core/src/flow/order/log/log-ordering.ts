@@ -258,6 +258,7 @@ export class LogOrdering implements OrderingService {
         // An idle log gives no sign that a read has succeeded.
         const until = this.host.environment.clock.monotonic() + backoff + LOG_READ_RECOVERED_AFTER_MS
         this.readFailure = { reason: `failed to read the ordered log: ${error.message}`, until }
+        this.marker.arm()
       }
       await sleep(this.host.environment.clock, backoff, signal)
     }

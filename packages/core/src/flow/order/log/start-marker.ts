@@ -4,7 +4,7 @@ import type { LogProducer } from './log-producer.ts'
 import { cutRequest, type Waiter } from './own-record.ts'
 
 /**
- * Holds an orderer's first submissions until a marker has come back from the log. An orderer that is still reading old records cannot tell
+ * Holds an orderer's submissions, when it starts or resumes reading, until a marker has come back from the log. An orderer that is still reading old records cannot tell
  * a copy from a new envelope, and a record cannot be taken back. The marker is a request to cut block 0, which every reader ignores.
  */
 export class StartMarker {
@@ -17,8 +17,13 @@ export class StartMarker {
     private readonly host: ChannelHost,
     private readonly produce: (waiter: Waiter) => void,
   ) {
+    this.arm()
+  }
+
+  /** Call it when this orderer may have fallen behind the log. */
+  arm(): void {
     // Only other orderers can have written records that this one has not built into blocks.
-    if (host.members.length > 1) this.waiting = []
+    if (this.host.members.length > 1) this.waiting ??= []
   }
 
   /** Returns whether a submission has to wait. A later one appends another marker, in case the log has lost the first. */

@@ -1,0 +1,18 @@
+import { expect, it, vi } from 'vitest'
+import type { ChannelHost } from '../../../ports/ordering-service.ts'
+import type { LogProducer } from './log-producer.ts'
+import type { Waiter } from './own-record.ts'
+import { StartMarker } from './start-marker.ts'
+
+it('holds submissions again after the orderer has fallen behind, and then answers the copies among them', async () => {
+  const host = { members: ['a', 'b'], config: { sequence: 0 }, blockOf: async () => 7 } as unknown as ChannelHost
+  const records = { push: () => {} } as unknown as LogProducer
+  const copy = { submission: {}, resolve: vi.fn() } as unknown as Waiter
+  const marker = new StartMarker(host, () => expect.unreachable())
+  marker.release()
+  expect(marker.holds(copy, records)).toBe(false)
+  marker.arm()
+  expect(marker.holds(copy, records)).toBe(true)
+  marker.release()
+  await vi.waitFor(() => expect(copy.resolve).toHaveBeenCalledWith({ blockNumber: 7, isCopy: true }))
+})
