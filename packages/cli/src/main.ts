@@ -21,7 +21,7 @@ if (isSupportedVersion(process.versions.node)) {
   const status = await run(process.argv.slice(2), terminal)
   if (status !== 0) exitSoon(status)
   // This command answers although a node hangs.
-  else if (process.argv[2] === 'status') exitSoon(Number(process.exitCode ?? 0), 0)
+  else if (command === 'status') exitSoon(Number(process.exitCode ?? 0), 0)
 } else {
   const node = installedNode()
   if (node === undefined) {

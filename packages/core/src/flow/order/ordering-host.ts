@@ -461,7 +461,7 @@ export class OrderingHost {
   /** Ordering the envelope of a peer that has more blocks could begin a second chain. The peer's word affects only its own envelopes. */
   private assertNotBehind(peerHeight: number): void {
     const { recovery } = this.support
-    if (!recovery.isUntested) return
+    if (!recovery.isAtStartingTip) return
     recovery.recheck()
     const message = `this orderer has ${this.height} blocks of ${this.channel}, but the peer has ${peerHeight}; see \`heddle status --channel ${this.channel}\``
     throw new OrderError('ORDER_UNAVAILABLE', message, { channel: this.channel })

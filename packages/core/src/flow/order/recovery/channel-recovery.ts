@@ -161,7 +161,7 @@ export class ChannelRecovery implements Recovery {
    * Whether the chain has not grown since the plugin started. Until it does, a peer with more blocks may mean that this orderer has lost
    * them. Afterward it means only that another orderer was quicker.
    */
-  get isUntested(): boolean {
+  get isAtStartingTip(): boolean {
     return this.resumed?.tip === this.deps.chain.tip.number
   }
 
@@ -174,11 +174,11 @@ export class ChannelRecovery implements Recovery {
 
   /** Makes a sole orderer ask the peers once more for the block after its tip, since one of them may have answered too late for `fetch`. */
   recheck(): void {
-    if (this.isRechecking || !this.isUntested || !this.isSoleOrderer()) return
+    if (this.isRechecking || !this.isAtStartingTip || !this.isSoleOrderer()) return
     const { chain, channel, restart } = this.deps
     const { lost, signal } = this.resumed!
     const run = async (): Promise<void> => {
-      if (!(await anyHasNextBlock(this.deps, lost, signal)) || !this.isUntested || signal.aborted) return
+      if (!(await anyHasNextBlock(this.deps, lost, signal)) || !this.isAtStartingTip || signal.aborted) return
       this.resumed = undefined
       chain.halt(
         new OrderError('ORDER_UNAVAILABLE', 'a peer has blocks that this orderer lacks; it restarts to fetch them', { channel }),
