@@ -1,5 +1,5 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: network files refer to variables
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { loadConfigFile } from '@heddle/core'
@@ -92,4 +92,15 @@ it("does not overwrite the user's own compose.yaml", async () => {
   const output = { print() {}, json() {}, log() {} }
   await expect(compose({ config, image: 'heddle' }, output)).rejects.toMatchObject({ code: 'COMMAND_FILE_EXISTS' })
   expect(readFileSync(join(dirname(config), 'compose.yaml'), 'utf8')).toBe('organizations: [A]')
+})
+
+it('gives an orderer the mark that its channel is new, but not again once its folder was emptied', async () => {
+  const config = networkFile('organizations: [A]')
+  const generate = () => compose({ config, image: 'heddle' }, { print: () => {}, json: () => {}, log: () => {} })
+  const folder = join(dirname(config), (await planFile(config)).mounts('orderer0.orderer')[0]!)
+  await generate()
+  expect(existsSync(join(folder, 'founded/main'))).toBe(true)
+  rmSync(folder, { recursive: true })
+  await generate()
+  expect([existsSync(join(folder, 'msp')), existsSync(join(folder, 'founded/main'))]).toEqual([true, false])
 })
