@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { adoptMspFolder, prepareNetwork, resolveConfig, startNetwork, systemClock } from '@heddle/core'
+import { adoptMspFolder, pinoLogger, prepareNetwork, resolveConfig, startNetwork, systemClock } from '@heddle/core'
 import { openStoredCas } from '@heddle/core/host'
 import { newKeyFor, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
 import { serveConfigured } from '@heddle/fabric'
@@ -109,6 +109,15 @@ describe('the members of an organization from cryptogen remain the same owners',
     expect(await renewedBy(() => step(config))).toEqual(expected)
   })
 
+  it('when its ten-year certificates are due, although new ones end sooner', async () => {
+    const config = await adopt()
+    const { notAfter } = presentedCertificate(certificates()[`nodes/${PEER}/msp/signcerts`]!)
+    days = (notAfter - Date.now()) / DAY_MS - 3 * 365
+    const renew = () => renewedBy(() => run(config, [PEER]))
+    expect(await renew()).toContain('peer0 msp')
+    expect(await renew()).toEqual([])
+  })
+
   it('through the commands of the CA', async () => {
     const authorities = await openStoredCas(await adopt())
     try {
@@ -191,6 +200,18 @@ describe('one start under a wrong clock', () => {
         })
       },
     )
+  })
+
+  it('that created the CAs makes the next start say what to do', async () => {
+    const config = await configure()
+    days = 300
+    await run(config)
+    days = 0
+    const lines: string[] = []
+    const logger = await pinoLogger({ level: 'error', destination: { write: (line) => void lines.push(line) } })
+    await using network = await startNetwork(config, { clock, logger })
+    await network.certificates!.settled()
+    expect(lines.join()).toMatch(/if it is right, create the organization again; .*Recover from a wrong clock/)
   })
 
   it('that created the CAs is undone for TLS by renewing them', async () => {

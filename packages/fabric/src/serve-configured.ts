@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { type Network, NetworkError } from '@heddle/core'
 import { advertisedHosts, type NetworkCertificates, readTlsPair, serviceHosts } from '@heddle/core/host'
-import { newKeyFor, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
+import { isRenewalDue, newKeyFor, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
 import { ServiceError } from './errors.ts'
 import { type FabricServices, type ServeOptions, serveFabric } from './serve.ts'
 import { CertificateFiles } from './tls/certificate-files.ts'
@@ -124,9 +124,9 @@ class ServiceCertificate {
     if (stored !== undefined) found.use(stored.key, stored.certificate)
     const fits = stored !== undefined && files.fits(stored.certificate, advertisedHosts(service), authority)
     // A certificate that is merely close to expiry is renewed once the node is running.
-    if (!fits || found.timingOf(stored.certificate) !== 'valid')
+    if (!fits || !found.isValidNow(stored.certificate))
       await found.renew().catch((error: unknown) => {
-        if (stored === undefined || found.timingOf(stored.certificate) === 'expired') throw error
+        if (stored === undefined || presentedCertificate(stored.certificate).notAfter < certificates.now()) throw error
         // The certificate of a CA that is out of reach only has to be valid for the advertised host.
         const isOutOfReach = error instanceof NetworkError && error.code === 'NETWORK_NOT_HERE'
         // One that is not valid yet is kept, because the clock may be behind. The node reports it, and keeps trying to renew it.
@@ -167,7 +167,7 @@ class ServiceCertificate {
     // Clients that trust the organization's root would refuse a certificate from another CA.
     const isFromRoot = files.fits(String(current!.certificate), [], trust.authority)
     const fits = stored !== undefined && files.fits(stored.certificate, [host], isFromRoot ? trust.authority : undefined)
-    if (!fits || this.timingOf(stored.certificate) !== 'valid')
+    if (!fits || !this.isValidNow(stored.certificate))
       throw new ServiceError(
         'SERVICE_BAD_CERTIFICATE',
         `server.crt of ${node} is not valid now, or is not for its key, its CA and ${host}`,
@@ -177,10 +177,8 @@ class ServiceCertificate {
     return true
   }
 
-  private timingOf(certificate: string): 'early' | 'valid' | 'expired' {
-    const { validFrom, validTo } = new X509Certificate(certificate)
-    const now = this.certificates.now()
-    return now < Date.parse(validFrom) ? 'early' : now > Date.parse(validTo) ? 'expired' : 'valid'
+  private isValidNow(certificate: string): boolean {
+    return !isRenewalDue(presentedCertificate(certificate), this.certificates.now(), 0)
   }
 
   private use(key: string, certificate: string): void {

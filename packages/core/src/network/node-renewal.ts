@@ -188,8 +188,11 @@ export class NodeRenewals implements NetworkCertificates {
       this.pinned.set(member.certificate, OTHER_OWNER)
       throw rejected(member, OTHER_OWNER)
     }
-    if (issued.notAfter <= before.notAfter && before.notBefore <= this.now())
-      throw rejected(member, 'it does not last longer than the old one')
+    // A certificate of ten years, as from cryptogen, is due when it still outlasts a new one. An equal end is that of the CA.
+    const isDue = isRenewalDue(issued, this.now(), this.deps.config.certificates.renewBeforeFraction)
+    const isUseless = issued.notAfter === before.notAfter || (issued.notAfter < before.notAfter && isDue)
+    if (isUseless && before.notBefore <= this.now())
+      throw rejected(member, "it does not last longer than the old one; check the CA's clock, and when its own certificate ends")
     // The certificate is persisted before it is used, so that a crash leaves the node with either the old or the new one.
     await this.install(node, next, () => this.deps.organizations.store.persist(next))
   }

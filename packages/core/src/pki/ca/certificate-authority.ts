@@ -26,6 +26,8 @@ const HOUR_MS = 3_600_000
 const YEAR_MS = 8760 * HOUR_MS
 /** An entry has up to 56 bytes, so this many stay within `MAX_PEM_CHARS`. */
 const MAX_LIST_ENTRIES = 12_000
+const CREATED_IN_FUTURE =
+  'if it is right, create the organization again; to keep its ledgers instead, follow "Recover from a wrong clock" in the guide "Manage certificates"'
 
 /**
  * An in-process CA that issues and revokes certificates and signs CRLs. It remembers serial numbers only; the caller stores certificates and
@@ -405,7 +407,8 @@ export class CertificateAuthority {
   private notValidNow(): CaError {
     const { commonName, notBefore, notAfter, environment } = this
     const [from, until, now] = [notBefore, notAfter, environment.clock.now()].map((time) => new Date(time).toISOString())
-    const message = `the certificate of ${commonName} is valid from ${from} until ${until}, but the clock shows ${now}; correct the clock, or renew the CA`
+    const remedy = environment.clock.now() < notBefore ? CREATED_IN_FUTURE : 'renew the CA'
+    const message = `the certificate of ${commonName} is valid from ${from} until ${until}, but the clock shows ${now}; correct the clock, or ${remedy}`
     return new CaError('CA_EXPIRED', message, { notBefore, notAfter })
   }
 
