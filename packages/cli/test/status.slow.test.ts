@@ -9,6 +9,8 @@ import { loadConfigFile, type Network, pinoLogger, prepareNetwork, startNetwork,
 import { serveConfigured } from '@heddle/fabric'
 import { freePorts } from '@heddle/testkit'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { editEndpoints } from '../../core/test/support/channel/fabric-tools.fixture.ts'
+import { viewOf } from '../src/network/status-view.ts'
 import { run } from '../src/program.ts'
 
 const ORDERERS = ['orderer0.orderer', 'orderer1.orderer']
@@ -171,6 +173,15 @@ it('asks the peer that --peer names, although its gateway rotates among the peer
   expect(await heddle('chaincode', 'install', file, '--peer', 'peer1.org1')).toMatchObject({ status: 0 })
   const has = async (peer: string) => (await heddle('chaincode', 'query', 'installed', '--peer', peer)).out.includes('only-here')
   for (let i = 0; i < 4; i++) expect([await has('peer0.org1'), await has('peer1.org1')]).toEqual([false, true])
+})
+
+it("warns by the list of nodes that is current after Fabric's tools have dropped it", { timeout: 120_000 }, async () => {
+  const config = join(folder, 'network.yaml')
+  await using operator = await startNetwork(await loadConfigFile(config), { only: [] })
+  await operator.channel('main').update((current) => editEndpoints(current, 'Orderer', (all) => [...all, '127.0.0.1:9']))
+  await expect
+    .poll(async () => (await viewOf({ config })).config, EVENTUALLY)
+    .toMatchObject({ sequence: 1, organizations: { orderer: [{ nodes: ORDERERS.map((name) => ({ name })) }] } })
 })
 
 it('reports a lost quorum, and then a peer without any orderer', { timeout: 240_000 }, async () => {

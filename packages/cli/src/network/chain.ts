@@ -60,15 +60,19 @@ export async function withNodeLists(
   chain: Chain,
   newest: { readonly config: Config; readonly block: number },
 ): Promise<ChannelConfig> {
-  let config = readChannelConfig(chain.channel, newest.config)
-  if (hasAllLists(config)) return config
+  const config = await withPeerLists(chain.peer, readChannelConfig(chain.channel, newest.config))
   // Orderers, and the peers of Fabric and of release 0.3, have only the blocks.
-  const answer = await chain.peer
-    ?.readPeer('', 'cscc', 'GetNodeLists', chain.channel)
+  return hasAllLists(config) ? config : withListsFromChain(config, await blocksUpTo(chain, newest.block))
+}
+
+/** Adds the lists of nodes that a config lacks, if the peer has that config and tells its current lists. */
+export async function withPeerLists(peer: NetworkClient | undefined, config: ChannelConfig): Promise<ChannelConfig> {
+  if (hasAllLists(config)) return config
+  const answer = await peer
+    ?.readPeer('', 'cscc', 'GetNodeLists', config.channel)
     .then((bytes) => Config.decode(bytes))
     .catch(() => undefined)
-  if (answer?.sequence === config.sequence) config = withEarlierLists(config, listsIn(answer))
-  return withListsFromChain(config, await blocksUpTo(chain, newest.block))
+  return answer?.sequence === config.sequence ? withEarlierLists(config, listsIn(answer)) : config
 }
 
 /** Returns the node's blocks up to and including `last`. */

@@ -202,7 +202,8 @@ const UNAVAILABLE = 14
 
 function callError(cause: grpc.ServiceError): CommandError {
   const code = cause.code === UNAVAILABLE ? 'COMMAND_UNREACHABLE' : 'COMMAND_REFUSED'
-  return new CommandError(code, cause.message, { status: cause.code }, { cause })
+  const reason = exactCodeOf(cause)
+  return new CommandError(code, cause.message, { status: cause.code, ...(reason && { reason }) }, { cause })
 }
 
 /** Runs `work` and converts errors of Fabric's gateway client to command errors. */

@@ -6,6 +6,7 @@ import { Config } from '@heddle/core/model'
 import { hasUsers } from '@heddle/fabric/grpc-client'
 import { CommandError } from '../errors.ts'
 import { MAX_STATUS_PEERS, STATUS_FIRST_ANSWER_TIMEOUT_MS, STATUS_TIMEOUT_MS } from '../limits.ts'
+import { withPeerLists } from './chain.ts'
 import { type ClientOptions, connectTo } from './client.ts'
 import { loadNetwork } from './load-network.ts'
 import { currentStatus, statusAt } from './peer-status.ts'
@@ -42,7 +43,7 @@ export async function viewOf(options: ClientOptions): Promise<ChannelView> {
     return await viewAt(options, timeoutFor(network, peer))
   } catch (error) {
     if (!(error instanceof CommandError)) throw error
-    const isClockWrong = error.message.includes('limits.proposalTimeWindow')
+    const isClockWrong = error.data.reason === 'ENDORSER_BAD_TIMESTAMP'
     if (!isClockWrong && error.code !== 'COMMAND_UNREACHABLE') throw error
     const view = (await Promise.all(spares)).find(Boolean) ?? { channel, peer: peer!, status: undefined, config: undefined }
     return { ...view, failure: { peer: peer!, isClockWrong, reason: error.message } }
@@ -80,7 +81,7 @@ async function viewAt(options: ClientOptions, timeoutMs: number): Promise<Channe
     const config = client
       .readPeer('', 'cscc', 'GetChannelConfig', channel, STATUS_TIMEOUT_MS)
       .finally(() => clearInterval(timer))
-      .then((bytes) => readChannelConfig(channel, Config.decode(bytes)))
+      .then((bytes) => withPeerLists(client, readChannelConfig(channel, Config.decode(bytes))))
       .catch((error: Error) => error)
     return { channel, peer, status: await statusAt(client), config: await config }
   }

@@ -4,6 +4,7 @@ import { decoded, ProposalResponse, SignedProposal } from '@heddle/core/model'
 import type { Methods } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { fabricMessage, INVALID_PROPOSAL, isSimulationFailure } from './endorser-phrases.ts'
+import { withExactError } from './exact-error.ts'
 import { identifySigner, ProposalFacts } from './proposal-facts.ts'
 
 /**
@@ -39,7 +40,8 @@ async function processProposal(peer: PeerApi, signedProposal: Uint8Array): Promi
     if (error.duty === 'retry' && !isSimulationFailure(error)) throw new GrpcStatus(Status.UNAVAILABLE, error.message)
     if (!(error instanceof EndorserError || isSimulationFailure(error))) throw error
     const message = fabricMessage(error, new ProposalFacts(SignedProposal.decode(signedProposal).proposalBytes))
-    if (error instanceof EndorserError && error.code !== 'ENDORSER_UNKNOWN_CHANNEL') throw new GrpcStatus(Status.UNKNOWN, message)
+    if (error instanceof EndorserError && error.code !== 'ENDORSER_UNKNOWN_CHANNEL')
+      throw withExactError(new GrpcStatus(Status.UNKNOWN, message), error)
     return { response: { status: 500, message, payload: EMPTY } }
   }
 }
