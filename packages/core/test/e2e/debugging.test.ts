@@ -41,6 +41,7 @@ const careless = defineChaincode({
   parsed: () => Date.parse('2030-01-01T00:00'),
   text: (stub) => stub.putState('k', `${stub.getDateTimestamp()}`),
   zoned: (stub) => stub.getDateTimestamp().toLocaleString('en-US'),
+  summer: () => new Date(2030, 0).getTimezoneOffset() - new Date(2030, 6).getTimezoneOffset(),
   amount: () => (1234.5).toLocaleString(),
   sorted: () => ['z', 'ä'].sort((a, b) => a.localeCompare(b)),
   lower: () => 'I'.toLocaleLowerCase(),
@@ -95,7 +96,7 @@ describe('a test network with one endorser', () => {
     expect([Date, Date.now, Math.random]).toEqual(globals)
   })
 
-  it.each(['day', 'midnight', 'parsed', 'text', 'zoned', 'amount', 'sorted', 'lower', 'collated'])(
+  it.each(['day', 'midnight', 'parsed', 'text', 'zoned', 'summer', 'amount', 'sorted', 'lower', 'collated'])(
     "refuses %s, which depends on the machine's time zone or locale",
     (name) => expect(contract.submit(name)).rejects.toThrow(/debugging\.test\.ts:\d+:\d+; use the UTC methods/),
   )

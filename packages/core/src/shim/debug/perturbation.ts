@@ -9,11 +9,11 @@ const CLOCK_SHIFT_MS = Date.UTC(2010, 4, 10, 12, 31, 31, 501)
 const EXTREME_DRAWS = 16
 const EXTREME_RANGE = 1e-6
 /**
- * The zones are more than a day apart, so at any time one of them has another date than the machine. The locales differ from each other and
- * from English in their digits, separators, order of letters and rules for case.
+ * The zones are more than a day apart, so at any time one of them has another date than the machine. Only the first has daylight saving time.
+ * The locales differ from each other and from English in their digits, separators, order of letters and rules for case.
  */
-const EAST: Region = { timeZone: '+13:45', locale: 'tr-TR' }
-const WEST: Region = { timeZone: '-10:30', locale: 'sv-SE-u-kf-upper-nu-arab' }
+const EAST: Region = { timeZone: 'Pacific/Chatham', locale: 'tr-TR' }
+const WEST: Region = { timeZone: '-11:30', locale: 'sv-SE-u-kf-upper-nu-arab' }
 const MAX_NOTED_READS = 100
 const CONSOLE_METHODS = ['log', 'info', 'debug', 'warn', 'error'] as const
 

@@ -27,6 +27,9 @@ function probe(): unknown[] {
       date.getTimezoneOffset(),
     ],
     [set((copy) => copy.setHours(0, 0, 0, 0)), set((copy) => copy.setMonth(2)), set((copy) => copy.setDate(1))],
+    // The clocks go back on April 7 and forward on September 29, each at 2:45 standard time.
+    [2, 3, 4].flatMap((hour) => [+new Date(2030, 3, 7, hour), +new Date(2030, 8, 29, hour)]),
+    [set((copy) => copy.setMonth(6)), new Date(2030, 6).getTimezoneOffset(), String(new Date(2030, 6)).slice(0, 33)],
     [+new Date(2030, 0), +new Date(99, 0, 1, 2), +new Date(String(date)), String(new Date(Number.NaN))],
     [...texts, ...older].map((text) => [Date.parse(text), +new Date(text)].join()),
     [date.toDateString(), date.toTimeString().slice(0, 17), `${date}`.slice(0, 33)],
@@ -36,7 +39,6 @@ function probe(): unknown[] {
 }
 
 it('shows code what a process in that zone and locale sees', async () => {
-  // The Chatham Islands have this offset in their summer.
   const env = { TZ: 'Pacific/Chatham', LC_ALL: 'tr_TR.UTF-8' }
   const real = execFileSync(process.execPath, ['-p', `JSON.stringify((${probe})())`], { env, encoding: 'utf8' })
   expect(await perturbed(probe)).toEqual(JSON.parse(real))

@@ -3,10 +3,10 @@
 
 import { intercept } from './intercept.ts'
 
-/** A default locale, and a time zone without daylight saving time. */
+/** A default locale and time zone. */
 export interface Region {
   readonly locale: string
-  /** The offset from UTC, as `+HH:MM` or `-HH:MM`. */
+  /** An IANA name, or the offset from UTC as `+HH:MM` or `-HH:MM`. */
   readonly timeZone: string
 }
 
@@ -16,12 +16,29 @@ export type RegionOf = (source: string) => Region | undefined
 type Methods = Record<string, (this: unknown, ...args: unknown[]) => unknown>
 
 const MINUTE_MS = 60_000
+const DAY_MS = 86_400_000
 const FIELDS = ['FullYear', 'Month', 'Date', 'Hours', 'Minutes', 'Seconds']
 /** The texts that `Date.parse` does not read as local time: an ISO date without a time, and whatever names a zone or an offset. */
 const ABSOLUTE_TIME = /^([+-]\d\d)?\d{4}(-\d\d){0,2}$|(\d|\b)(Z|UTC?|GMT|[ECMP][SD]T)\b|:\d\d(\.\d+)?\s*[+-]\d/i
 
-function offsetMs({ timeZone }: Region): number {
-  return -Date.parse(`1970-01-01T00:00${timeZone}`)
+const offsetFormats = new Map<string, Intl.DateTimeFormat>()
+
+/** Returns the region's offset from UTC at a time, as `+HH:MM` or `-HH:MM`. */
+function offsetAt({ timeZone }: Region, time: number): string {
+  if (!offsetFormats.has(timeZone))
+    offsetFormats.set(timeZone, new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }))
+  // The format throws for a time that is not valid.
+  return /[+-]\d\d:\d\d/.exec(offsetFormats.get(timeZone)!.format(new Date(time).getTime() || 0))![0]
+}
+
+function offsetMs(region: Region, time: number): number {
+  return -Date.parse(`1970-01-01T00:00${offsetAt(region, time)}`)
+}
+
+/** Returns the time whose fields in the region are the UTC fields of `local`. One that is skipped or repeated gets the earlier offset. */
+function fromLocal(local: number, region: Region): number {
+  const offsets = [offsetMs(region, local - DAY_MS), offsetMs(region, local + DAY_MS)]
+  return local - (offsets.find((offset) => offsetMs(region, local - offset) === offset) ?? offsets[0]!)
 }
 
 /** Returns the arguments with which the real `Date` constructor makes the date that it would make of `args` in the region. */
@@ -31,7 +48,7 @@ export function dateArguments(args: unknown[], source: string, regionOf: RegionO
   if (region === undefined) return args
   const fieldsAsUtc =
     args.length > 1 ? Date.UTC(...(args as [number])) : Date.parse(`${args[0]}${/\dT\d/.test(`${args[0]}`) ? '' : ' '}Z`)
-  return [fieldsAsUtc - offsetMs(region)]
+  return [fromLocal(fieldsAsUtc, region)]
 }
 
 /** Intercepts the functions that use the default zone or locale, except the `Date` constructor. Returns the functions that restore them. */
@@ -46,22 +63,23 @@ function interceptZone(regionOf: RegionOf): (() => void)[] {
     intercept(dates, name, {
       apply(real, date: Date, args) {
         const region = Number.isNaN(date.getTime()) ? undefined : regionOf(`${name}()`)
-        return region ? emulate(new Date(date.getTime() + offsetMs(region)), region, date, args) : real.apply(date, args)
+        return region ? emulate(new Date(date.getTime() + offsetMs(region, +date)), region, date, args) : real.apply(date, args)
       },
     })
   const day = (local: Date) => local.toUTCString().replace(/(\w+), (\d+) (\w+) (\S+).*/, '$1 $3 $2 $4')
-  const time = (local: Date, { timeZone }: Region) => `${local.toUTCString().slice(-12)}${timeZone.replace(':', '')}`
+  const time = (local: Date, region: Region, date: Date) =>
+    `${local.toUTCString().slice(-12)}${offsetAt(region, +date).replace(':', '')}`
   return [
     ...[...FIELDS, 'Day'].map((field) => method(`get${field}`, (local) => dates[`getUTC${field}`]!.call(local))),
     ...FIELDS.map((field) =>
       method(`set${field}`, (local, region, date, args) =>
-        date.setTime(Number(dates[`setUTC${field}`]!.apply(local, args)) - offsetMs(region)),
+        date.setTime(fromLocal(Number(dates[`setUTC${field}`]!.apply(local, args)), region)),
       ),
     ),
-    method('getTimezoneOffset', (_, region) => -offsetMs(region) / MINUTE_MS),
+    method('getTimezoneOffset', (_, region, date) => -offsetMs(region, +date) / MINUTE_MS),
     method('toDateString', day),
     method('toTimeString', time),
-    method('toString', (local, region) => `${day(local)} ${time(local, region)}`),
+    method('toString', (local, region, date) => `${day(local)} ${time(local, region, date)}`),
     intercept(Date, 'parse', {
       apply(real, _, [text]) {
         const [parsed] = dateArguments([String(text)], 'Date.parse()', regionOf)
