@@ -16,12 +16,13 @@ import {
 import { openStoredCas, readMspFolder, replaceMspIdentity, type StoredCa } from '@heddle/core/host'
 import { newKeyFor, presentedCertificate, signerOfKey } from '@heddle/core/plugin/certificate-authority'
 import { freePorts } from '@heddle/testkit'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { parseRevocationList } from '../../core/src/adapters/identity/revocation-list.ts'
 import { resolveConfig } from '../../core/src/config/resolve-config.ts'
 import { createToken, type SignedRequest } from '../src/identity/token.ts'
 import ca from '../src/index.ts'
 import { settingsOf } from '../src/options.ts'
+import { Journal } from '../src/registry/journal.ts'
 
 let folder: string
 const running: Network[] = []
@@ -83,6 +84,23 @@ async function enroll(network: Network, id: string, secret: string) {
 }
 
 describe('a network with a CA service', () => {
+  it('serves again once its full disk has room', async () => {
+    let isFull = false
+    const { append } = Journal.prototype
+    using _ = vi.spyOn(Journal.prototype, 'append').mockImplementation(function (this: Journal, payload) {
+      return isFull ? Promise.reject(Object.assign(new Error('no space'), { code: 'ENOSPC' })) : append.call(this, payload)
+    })
+    const network = await start(await definition())
+    const secret = (await readFile(join(folder, SECRET), 'utf8')).trim()
+    const failed = () => network.status().authorities[0]!.failed
+    isFull = true
+    await expect(enroll(network, 'admin', secret)).rejects.toThrow()
+    expect(failed()).toMatchObject({ code: 'CA_SERVICE_REGISTER_FAILED' })
+    isFull = false
+    await expect.poll(failed).toBeUndefined()
+    expect((await enroll(network, 'admin', secret)).certificate).toContain('BEGIN CERTIFICATE')
+  })
+
   it('accepts a transaction from an identity that the service enrolled', async () => {
     const network = await start(await definition())
     const secret = (await readFile(join(folder, SECRET), 'utf8')).trim()

@@ -2,9 +2,16 @@ import { Context } from '../compose/context.ts'
 import { loadPlugin } from '../compose/plugins/load-plugin.ts'
 import type { AuthorityConfig } from '../config/definition.ts'
 import { isWildcardAddress } from '../model/address.ts'
+import { DiskWatch } from '../node/disk-watch.ts'
 import { lockNodeFolder } from '../node/staged-restore.ts'
 import { newTlsAuthority, openTlsAuthority } from '../pki/tls-authority.ts'
-import type { AuthorityEndpoint, AuthorityKeys, AuthorityServer, AuthorityService } from '../ports/certificate-authority.ts'
+import type {
+  AuthorityEndpoint,
+  AuthorityHost,
+  AuthorityKeys,
+  AuthorityServer,
+  AuthorityService,
+} from '../ports/certificate-authority.ts'
 import type { NetworkComponents } from './open-network.ts'
 
 export type AuthorityDeps = Pick<NetworkComponents, 'config' | 'topology' | 'scope' | 'environment' | 'disks' | 'organizations'>
@@ -30,7 +37,7 @@ export async function authorityService(deps: AuthorityDeps): Promise<AuthoritySe
 }
 
 /**
- * Starts the CA services of this process, which stop with the network's scope.
+ * Starts the CA services of this process, which stop with the network's scope. One that fails on a full disk resumes when there is room.
  *
  * @throws any error of the plugin
  */
@@ -39,23 +46,12 @@ export async function serveAuthorities(
   service: AuthorityService,
 ): Promise<ReadonlyMap<string, ServedAuthority>> {
   const served = new Map<string, ServedAuthority>()
-  for (const authority of deps.config.authorities.filter(({ name }) => deps.topology.runs(name))) {
-    const { server, tlsRoot } = await serve(deps, service, authority)
-    let failure: Error | undefined
-    server.failed.catch((error: Error) => {
-      failure = error
-    })
-    served.set(authority.name, { address: server.address, tlsRoot, failed: () => failure })
-    deps.scope.own(authority.name, () => server.stop())
-  }
+  for (const authority of deps.config.authorities.filter(({ name }) => deps.topology.runs(name)))
+    served.set(authority.name, await serve(deps, service, authority))
   return served
 }
 
-async function serve(
-  deps: AuthorityDeps,
-  service: AuthorityService,
-  at: AuthorityConfig,
-): Promise<{ readonly server: AuthorityServer; readonly tlsRoot: string }> {
+async function serve(deps: AuthorityDeps, service: AuthorityService, at: AuthorityConfig): Promise<ServedAuthority> {
   const { organization, kind, name, mspId, listen, address } = at
   const { config, environment, disks, scope } = deps
   const identities = deps.organizations.get(organization)
@@ -67,11 +63,11 @@ async function serve(
     config.folder === undefined ? undefined : await openTlsAuthority(config.folder, kind, organization, environment)
   const tls = storedTls?.authority ?? newTlsAuthority(organization, environment)
   const hosts = [address.host, 'localhost', '127.0.0.1', ...(isWildcardAddress(listen.host) ? [] : [listen.host])]
-  const server = await service.serve({
+  const host = (port: number): AuthorityHost => ({
     name,
     organization,
     mspId,
-    listen,
+    listen: { ...listen, port },
     hosts: [...new Set(hosts)],
     enrollment: keysOf(identities.authority.record()),
     tls: keysOf(tls.record()),
@@ -88,8 +84,24 @@ async function serve(
     },
     environment: { ...environment, disk, externalKeys: deps.organizations.provider },
   })
+  const watch = new DiskWatch(disk.realPath(''), { ...environment, logger: environment.logger.child({ node: name }) })
+  let server!: AuthorityServer
+  let failure: Error | undefined
+  const start = async (port: number): Promise<void> => {
+    server = await service.serve(host(port))
+    failure = undefined
+    server.failed.catch((error: Error) => {
+      failure = error
+      watch.resumeAfter(error, disk, async () => {
+        await server.stop().catch(() => {})
+        await start(server.address.port)
+      })
+    })
+  }
+  await start(listen.port)
+  scope.own(name, () => watch.cancel().then(() => server.stop()))
   identities.issuedByService ??= async () => (await service.issued?.(disk, identities.authority.certificate)) ?? []
-  return { server, tlsRoot: tls.certificate }
+  return { address: server.address, tlsRoot: tls.certificate, failed: () => failure }
 }
 
 function keysOf({ commonName, organization, subjects, certificate, privateKey, formerEnd }: AuthorityKeys): AuthorityKeys {

@@ -354,7 +354,6 @@ function readinessOf({ starting, notReadyReason, disk }: PeerSupervisor | Ordere
   return {
     ...(starting !== undefined && { starting }),
     ...(notReadyReason !== undefined && { notReadyReason }),
-    ...disk.space,
-    ...(disk.isFull && { isDiskFull: true as const }),
+    ...disk.status,
   }
 }

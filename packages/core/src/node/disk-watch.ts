@@ -19,7 +19,7 @@ export class DiskWatch {
   private stopped = new AbortController()
   /** Whether the node is waiting for its restart because of its disk. */
   private lacksRoom = false
-  private isResuming = false
+  private resuming: Promise<void> | undefined
   private isRestartDue = false
   private restarts = 0
   /** The monotonic time of the last restart. */
@@ -32,39 +32,51 @@ export class DiskWatch {
   ) {}
 
   /** The space for the node's ledgers now; undefined if that is not known. */
-  get space(): DiskSpace | undefined {
+  private get space(): DiskSpace | undefined {
     const { folder } = this
     return folder === undefined ? undefined : (spaceAt(join(folder, LEDGERS_FOLDER)) ?? spaceAt(folder))
   }
 
   /** Whether a write has failed for lack of space and the node has not resumed yet, or the next write is about to fail. */
   get isFull(): boolean {
-    return this.lacksRoom || this.isLow
+    return this.status.isDiskFull === true
   }
 
-  private get isLow(): boolean {
-    return (this.space?.freeBytes ?? MIN_FREE_BYTES) < MIN_FREE_BYTES
+  /** The space for the node's ledgers and `isFull`, from one measurement. */
+  get status(): Partial<DiskSpace> & { readonly isDiskFull?: true } {
+    const { space } = this
+    return { ...space, ...((this.lacksRoom || isLow(space)) && { isDiskFull: true }) }
   }
 
   /** Resolves when there is room for a start, or `cancel` is called. */
   async waitForRoom(): Promise<void> {
     const { clock, logger } = this.environment
     const { signal } = this.stopped
-    if (this.isLow) logger.error({ ...this.space }, 'the disk is full; the node starts when there is room')
-    while (this.isLow && !signal.aborted) await sleep(clock, DISK_CHECK_MS, signal, true)
+    if (isLow(this.space)) logger.error({ ...this.space }, 'the disk is full; the node starts when there is room')
+    while (isLow(this.space) && !signal.aborted) await sleep(clock, DISK_CHECK_MS, signal, true)
   }
 
   /**
    * Takes note of the error that halted a channel. If that is a lack of space, it calls `restart` once there is room, and again until that
-   * succeeds. It never rejects.
-   *
-   * @param restart gets a signal that aborts if the node must stay stopped
+   * succeeds.
    */
-  async resumeAfter(error: unknown, disk: Disk, restart: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  resumeAfter(error: unknown, disk: Disk, restart: () => Promise<void>): void {
     if (!isDiskFull(error)) return
     this.lacksRoom = this.isRestartDue = true
-    if (this.isResuming) return
-    this.isResuming = true
+    this.resuming ??= this.resume(disk, restart)
+  }
+
+  /** Ends all waiting, because the node is being stopped on purpose. Resolves when a probe or a restart in flight has ended. */
+  async cancel(): Promise<void> {
+    const { resuming } = this
+    this.stopped.abort()
+    this.stopped = new AbortController()
+    this.lacksRoom = false
+    this.resuming = undefined
+    await resuming
+  }
+
+  private async resume(disk: Disk, restart: () => Promise<void>): Promise<void> {
     const { clock, logger } = this.environment
     const { signal } = this.stopped
     logger.error({ ...this.space }, 'the disk is full; the node restarts by itself when there is room')
@@ -72,10 +84,10 @@ export class DiskWatch {
       // The room may be enough for the probe, but not for the block that failed.
       if (clock.monotonic() - this.restartedAt > 2 * DISK_RESTART_MAX_BACKOFF_MS) this.restarts = 0
       await sleep(clock, backoffDelay(this.restarts, DISK_CHECK_MS, DISK_RESTART_MAX_BACKOFF_MS), signal, true)
-      if (signal.aborted || this.isLow || !(await canWrite(disk)) || signal.aborted) continue
+      if (signal.aborted || isLow(this.space) || !(await canWrite(disk)) || signal.aborted) continue
       logger.warn({ ...this.space }, 'the disk has room again; restarting the node')
       this.isRestartDue = false
-      await restart(signal).catch((err: unknown) => {
+      await restart().catch((err: unknown) => {
         if (signal.aborted) return
         logger.error({ err }, 'failed to restart the node; trying again')
         this.isRestartDue = true
@@ -84,15 +96,14 @@ export class DiskWatch {
       this.restarts++
       this.restartedAt = clock.monotonic()
     }
-    if (!signal.aborted) this.lacksRoom = this.isResuming = false
+    if (signal.aborted) return
+    this.lacksRoom = false
+    this.resuming = undefined
   }
+}
 
-  /** Ends all waiting, because the node is being stopped on purpose. */
-  cancel(): void {
-    this.stopped.abort()
-    this.stopped = new AbortController()
-    this.lacksRoom = this.isResuming = false
-  }
+function isLow(space: DiskSpace | undefined): boolean {
+  return space !== undefined && space.freeBytes < MIN_FREE_BYTES
 }
 
 /** Only a write reveals a quota, or the state of a disk that is not a folder of this machine. */

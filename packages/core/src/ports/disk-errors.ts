@@ -7,7 +7,7 @@ export class DiskError extends errorFamily('DiskError', {
   DISK_SHORT_READ: { duty: 'tell-operator', meaning: 'The file ends before the requested range.' },
   DISK_FULL: {
     duty: 'tell-operator',
-    meaning: 'The disk is full, and nothing was written. Free some space. A running peer or orderer then resumes by itself.',
+    meaning: 'The disk is full, and nothing was written. Free some space. A running node or CA service then resumes by itself.',
   },
   DISK_DENIED: {
     duty: 'tell-operator',

@@ -2,12 +2,14 @@ import fs from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { createNetwork, type Network, Tokens } from '@heddle/core'
 import { DiskError } from '@heddle/core/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { MemoryDisk } from '../../src/adapters/disk/memory-disk.ts'
 import { ManualClock } from '../../src/adapters/environment/clock.ts'
 import type { Disk, DiskFile, OpenOptions } from '../../src/ports/disk.ts'
+import { SPACE_PROBE_FILE } from '../../src/storage/data-folder.ts'
 import { asset, text } from '../support/network/asset.fixture.ts'
 
 const [ORDERER, PEER] = ['orderer0.orderer', 'peer0.org1']
@@ -78,6 +80,29 @@ it('a node that is stopped while it waits for room stays stopped', async () => {
   const open = vi.spyOn(disk, 'open')
   await clock.advance(60_000)
   expect([open.mock.calls, peer.running, peer.status().isDiskFull]).toEqual([[], false, undefined])
+})
+
+it.each(['probe', 'restart'])('a stop waits for the %s that the node has begun by itself', async (step) => {
+  const disk = new FillingDisk()
+  await using network = await createNetwork({ ...common, overrides: withDisk(PEER, disk) })
+  disk.isFull = true
+  await expect(network.gateway('Org1').contract('asset').submit('put', 'a', '1')).rejects.toThrow()
+  disk.isFull = false
+  const [begun, proceed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const open = disk.open.bind(disk)
+  disk.open = async (path, options) => {
+    if ((path === SPACE_PROBE_FILE) === (step === 'probe')) {
+      begun.resolve()
+      await proceed.promise
+    }
+    return open(path, options)
+  }
+  await begun.promise
+  const stopped = network.peer(PEER).stop()
+  const first = await Promise.race([stopped.then(() => 'stopped'), setImmediate('waiting')])
+  proceed.resolve()
+  await stopped
+  expect([first, network.peer(PEER).running]).toEqual(['waiting', false])
 })
 
 it('exports the free space and the size of each ledger, and reports a full file system before a write fails', async () => {

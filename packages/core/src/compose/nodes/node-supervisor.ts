@@ -43,6 +43,7 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   private rotateSigner: ((member: Member) => void) | undefined
   private openedTransport: Transport | undefined
   private isDropped = false
+  private restarting = Promise.resolve()
 
   constructor(deps: D, name: string, role: NodeScope['role'], member: Member) {
     this.deps = deps
@@ -124,9 +125,17 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
     return this.lifecycle.start(() => this.startUp())
   }
 
-  stop(): Promise<void> {
-    this.disk.cancel()
-    return this.lifecycle.stop(() => this.shutDown())
+  async stop(): Promise<void> {
+    await awaitAll([this.disk.cancel(), this.lifecycle.stop(() => this.shutDown()), this.restarting])
+  }
+
+  /** Stops the node and starts it again, unless `stop` is called meanwhile. */
+  protected restart(): Promise<void> {
+    // A store whose write has failed may fail to close too.
+    this.lifecycle.stop(() => this.shutDown()).catch(() => {})
+    const started = this.start()
+    this.restarting = started.catch(() => {})
+    return started
   }
 
   /**
@@ -135,12 +144,7 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
    * @param scope the node's when it opened the channel
    */
   protected onHalt(scope: Scope, error: unknown): void {
-    if (this.scope !== scope) return
-    void this.disk.resumeAfter(error, scope.get(Tokens.Disk), async (signal) => {
-      // A store whose write has failed may fail to close too.
-      await this.lifecycle.stop(() => this.shutDown()).catch(() => {})
-      if (!signal.aborted) await this.start()
-    })
+    if (this.scope === scope) this.disk.resumeAfter(error, scope.get(Tokens.Disk), () => this.restart())
   }
 
   protected async openScope(scope: Scope, providers: readonly Provider[]): Promise<void> {

@@ -81,7 +81,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
 
   /** Simulates a crash: the node notifies no other node and writes nothing more to its disk. */
   kill(): Promise<void> {
-    this.disk.cancel()
+    void this.disk.cancel()
     return this.lifecycle.stop(async () => {
       if (this.scope === undefined) return
       this.deps.scope.get(Context.Resources).disks.sever(this.name)
@@ -129,9 +129,8 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
       record,
       unlisted,
       restart: () => {
-        if (this.scope !== parent) return
-        const { logger } = components.environment
-        for (const step of [this.stop(), this.start()]) step.catch((err: unknown) => logger.error({ err }, 'failed to restart'))
+        if (this.scope === parent)
+          this.restart().catch((err) => components.environment.logger.error({ err }, 'failed to restart'))
       },
       identity: () => this.member.identity,
       takeover: () => this.takeover(channel),
