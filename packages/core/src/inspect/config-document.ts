@@ -1,3 +1,4 @@
+import { isWritten } from '../channel/config/listed-nodes.ts'
 import { ETCDRAFT } from '../channel/genesis/consensus-metadata.ts'
 import { parseSignaturePolicy, signaturePolicyToString } from '../channel/policy/policy-text.ts'
 import {
@@ -112,7 +113,7 @@ export function valueDocument(name: string, bytes: Uint8Array): Plain {
   if (name === 'AnchorPeers' || name === 'Endpoints') {
     // Without a readable list of nodes, the value is shown as Fabric defines it.
     const list = decoded(() => (name === 'AnchorPeers' ? PeerList : OrdererList).decode(bytes))
-    const nodes = list !== undefined && (list.isEmptied || list.nodes.length > 0) && { nodes: list.nodes }
+    const nodes = list !== undefined && isWritten(list) && { nodes: list.nodes }
     return toPlain({ ...(name === 'AnchorPeers' ? AnchorPeers : OrdererAddresses).decode(bytes), ...nodes })
   }
   const type = CONFIG_VALUE_TYPES[name]

@@ -45,7 +45,12 @@ export function readListedNodes(group: ConfigGroup, value: ListValue): readonly 
 /** Returns whether a value has a list of its own, even an empty or a malformed one. */
 export function hasList(group: ConfigGroup, value: ListValue): boolean {
   const list = listIn(group, value)
-  return list === undefined || list.isEmptied || list.nodes.length > 0
+  return list === undefined || isWritten(list)
+}
+
+/** Returns whether Heddle has written the list of a decoded value. Fabric's tools leave both fields out. */
+export function isWritten({ nodes, isEmptied }: ReturnType<typeof listFields>): boolean {
+  return isEmptied || nodes.length > 0
 }
 
 /** Returns what a group alone says about its organization's list. One that is unchanged since its admission has no earlier list. */

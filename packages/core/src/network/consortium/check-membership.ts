@@ -51,8 +51,7 @@ export function checkMembership(config: ChannelConfig, own: OrganizationBundle, 
       throw new ConsortiumError('CONSORTIUM_CHANGED_MEMBER', message, { channel, path: group.path })
   }
   const listed = new Set(groups.flatMap(({ nodes }) => nodes.map(({ name }) => name)))
-  const { application, orderer } = config.organizations
-  const isComplete = !isShared && ![...application, ...orderer].some((each) => each.mspId === mspId && each.isListUnknown)
+  const isComplete = !isShared && !groups.some(({ isListUnknown }) => isListUnknown)
   const hasCrls = groups.every(({ msp }) => hasRevocationsOf(ownMsp, msp!))
   return [
     ...own.nodes.filter(({ name }) => isComplete && !listed.has(name)).map(({ name }) => `the block does not list ${name}`),

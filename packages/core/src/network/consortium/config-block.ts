@@ -73,15 +73,16 @@ export interface MemberGroup extends Pick<MemberSummary, 'name' | 'mspId' | 'sec
   /** Undefined for an MSP that is not X.509. */
   readonly msp: FabricMSPConfig | undefined
   readonly nodes: readonly ListedNode[]
+  readonly isListUnknown: boolean
 }
 
 export function memberGroups({ config, organizations }: ChannelConfig): readonly MemberGroup[] {
   return (['application', 'orderer'] as const).flatMap((section) => {
     const parent = section === 'application' ? 'Application' : 'Orderer'
-    return organizations[section].map(({ name, mspId, nodes }) => {
+    return organizations[section].map(({ name, mspId, nodes, isListUnknown = false }) => {
       const group = config.channelGroup!.groups.get(parent)!.groups.get(name)!
       const msp = fabricMspOf(group.values.get('MSP')!.value, name)
-      return { name, mspId, section, path: `/Channel/${parent}/${name}`, group, msp, nodes }
+      return { name, mspId, section, path: `/Channel/${parent}/${name}`, group, msp, nodes, isListUnknown }
     })
   })
 }
