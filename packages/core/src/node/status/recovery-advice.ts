@@ -89,7 +89,11 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
   const { cause, lost, waitingFor, needsHeight } = orderers[0]!.recovery!
   const requested = namesOf(nodes.filter(({ recovery }) => recovery?.cause === 'requested'))
   const withdraw = requested.map((node) => commandStep('channel recover', { channel, node, cancel: true }, node))
-  const cancel = [{ note: 'cancel the recovery' }, ...whileStopped(requested, ...withdraw)]
+  // At the end of a recovery, the orderers that have just finished it look like ones that have never started it.
+  const cancel = [
+    { note: 'cancel the recovery if status still shows it a few seconds from now' },
+    ...whileStopped(requested, ...withdraw),
+  ]
   const finish = (...steps: RemedyStep[]): Advice => ({ steps, alternative: cause === 'requested' ? cancel : undefined })
   const isLost = ({ name, mspId }: ChannelNode): boolean => lost.includes(name) || lost.includes(`@${mspId}`)
   const consenters = nodes.filter((node) => orders(node) && !isLost(node))
