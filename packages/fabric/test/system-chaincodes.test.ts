@@ -210,7 +210,7 @@ describe('_lifecycle over protos.Endorser', () => {
       'connection.json': JSON.stringify({ address, dial_timeout: '10s', tls_required: false }),
     })
     const packageId = `specimen_1:${createHash('sha256').update(bytes).digest('hex')}`
-    const process = await ChaincodeProcess.start({ ID: packageId, ADDRESS: address })
+    let process: ChaincodeProcess | undefined
     try {
       for (const organization of ['Org1', 'Org2']) {
         const node = `peer0.${organization.toLowerCase()}`
@@ -220,6 +220,10 @@ describe('_lifecycle over protos.Endorser', () => {
         await network.peer(node).start()
       }
       await deployInstalled(network, packageId, 'specimen', ['Org1', 'Org2'])
+      // Status knows before the first call that the server is not running yet.
+      const chaincodes = async () => (await network.peer('peer0.org1').host.status('main')).chaincodes
+      await expect.poll(chaincodes).toContainEqual({ name: 'specimen', canCommit: false, collections: [] })
+      process = await ChaincodeProcess.start({ ID: packageId, ADDRESS: address })
       const query = new lifecycle.QueryInstalledChaincodeArgs()
       query.setPackageId(packageId)
       const found = await payloadOf({
@@ -233,7 +237,7 @@ describe('_lifecycle over protos.Endorser', () => {
       await specimen.submit('put', 'k', 'v')
       expect(Buffer.from(await specimen.evaluate('get', 'k')).toString()).toBe('v')
     } finally {
-      await process.stop()
+      await process?.stop()
     }
   })
 

@@ -175,6 +175,7 @@ const EXEMPT: Readonly<Record<string, string>> = {
   'IdentityProvider.name': 'any text is valid',
   'ChaincodeRuntime.name': 'any text is valid',
   'ChaincodeInstance.usesSignal': 'a hint that only saves the host work',
+  'ChaincodeInstance.notReadyReason': 'any text is valid, and only status shows it',
   'PublicKey.isSlow': 'a hint by which the host limits its queues',
   'PeerChannelHost.remotePeers': 'it exists only in a network of several processes, and a plugin may ignore it',
 }

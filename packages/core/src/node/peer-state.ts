@@ -1,6 +1,6 @@
 import { AliveMessage, GossipEnvelope, GossipMessage, GossipTag, StateInfo } from '../model/messages/gossip.ts'
 import { SerializedIdentity } from '../model/messages/identities.ts'
-import { bytes, embed, repeated, string, uint64 } from '../model/protobuf/field.ts'
+import { bool, bytes, embed, repeated, string, uint64 } from '../model/protobuf/field.ts'
 import { message } from '../model/protobuf/message.ts'
 import { sha256 } from '../model/sha256.ts'
 import { utf8Bytes } from '../model/utf8.ts'
@@ -10,8 +10,11 @@ import type { Signer } from '../ports/identity.ts'
 export interface PeerState {
   /** The number of committed blocks. */
   readonly height: number
-  /** The chaincodes that the peer can run: committed, approved by its organization, and installed. */
-  readonly chaincodes: readonly { readonly name: string; readonly version: string }[]
+  /**
+   * The chaincodes that the peer can run: committed, approved by its organization, and installed. `isDown`, which is not signed, marks those
+   * whose server or process does not run now.
+   */
+  readonly chaincodes: readonly { readonly name: string; readonly version: string; readonly isDown?: boolean }[]
   /** A serialized gossip.Envelope with an AliveMessage. */
   readonly membershipInfo: Uint8Array
   /** A serialized gossip.Envelope with a StateInfo. */
@@ -30,7 +33,7 @@ export interface PublicEndpoint {
   readonly tlsAuthority?: string
 }
 
-const Chaincode = message('heddle.RunningChaincode', { name: string(1), version: string(2) })
+const Chaincode = message('heddle.RunningChaincode', { name: string(1), version: string(2), isDown: bool(3) })
 const State = message('heddle.PeerState', {
   height: uint64(1),
   chaincodes: repeated(embed(2, Chaincode)),

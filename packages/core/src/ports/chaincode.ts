@@ -122,6 +122,8 @@ export interface ChaincodeInstance {
    * Default: true.
    */
   readonly usesSignal?: boolean
+  /** Why an invocation would fail now, for example because the chaincode's server is down. A peer's status shows it. Default: undefined. */
+  readonly notReadyReason?: string | undefined
   close(): Promise<void>
 }
 

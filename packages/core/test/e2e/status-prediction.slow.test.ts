@@ -21,6 +21,7 @@ import { TransportError } from '@heddle/core/plugin/transport'
 import { freePorts } from '@heddle/testkit'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
+import { componentsOf } from '../support/network-components.ts'
 
 const [A, B, C] = ['peer0.a', 'peer0.b', 'peer0.c'] as const
 const ORDERERS = [0, 1, 2, 3].map((i) => `orderer${i}.orderer`)
@@ -200,6 +201,12 @@ describe('on solo', () => {
     await cluster.start(B, cluster.configWith({ ...CHAINCODES, both: { ...CHAINCODES.both, version: 'other' } }))
     const { findings } = await cluster.expectOnly('either', 'hidden', 'secrets')
     expect(findings).toMatchObject([{ nodes: [B], problem: 'cannot endorse both', reason: 'not installed or not approved' }])
+    // The peer reads the definitions again only after a block or an installation.
+    const peer = componentsOf(cluster.nodes.get(B)!).nodes.peers.get(B)!.node!
+    await expect.poll(async () => (await peer.state('main'))!.height).toBe(cluster.nodes.get(A)!.peer(A).height('main'))
+    using snapshot = vi.spyOn(peer.channel('main')!.ledger, 'snapshot')
+    await peer.state('main')
+    expect(snapshot).not.toHaveBeenCalled()
     await cluster.stop(B)
   })
 
@@ -261,6 +268,18 @@ describe('on Raft', () => {
     await Promise.all(half.map((name) => cluster.start(name)))
     await expect.poll(recovering, EVENTUALLY).toMatchObject({ nodes: half, remedy: expect.stringMatching(/^cancel/) })
     await cluster.follow((await recovering())![choice]!)
+    await cluster.expectOnly(...ALL)
+  })
+
+  it('canceling a recovery that has ended meanwhile changes nothing', async () => {
+    await cluster.stop(...ORDERERS)
+    await recoverChannel(cluster.config, 'main', { lost: [], confirm: async () => {} })
+    await Promise.all(ORDERERS.map((name) => cluster.start(name)))
+    const hasEnded = (name: string) => cluster.nodes.get(name)!.orderer(name).status().channels[0]!.recovery === undefined
+    await expect.poll(() => ORDERERS.every(hasEnded), { ...EVENTUALLY, interval: 5 }).toBe(true)
+    await cluster.stop(...rest)
+    await recoverChannel(cluster.config, 'main', { orderers: rest, lost: undefined, confirm: async () => {} })
+    await Promise.all(rest.map((name) => cluster.start(name)))
     await cluster.expectOnly(...ALL)
   })
 

@@ -57,6 +57,10 @@ export class RegisteredChaincode implements ChaincodeInstance, HandlerOwner {
     this.name = deps.name
   }
 
+  get notReadyReason(): string | undefined {
+    return this.handler === undefined ? this.unreachableError().message : undefined
+  }
+
   expects(id: string): boolean {
     return this.deps.ids.includes(id)
   }

@@ -22,6 +22,8 @@ interface CachedState {
   readonly endpoint: PublicEndpoint | undefined
   readonly identity: Uint8Array
   readonly definitions: readonly RunningDefinition[]
+  /** How many packages the peer had when it read them. */
+  readonly packages: number | undefined
   /** Saves most reads after a block that has changed no definition. */
   readonly known: RunningDefinitions
   readonly state: PeerState
@@ -153,7 +155,10 @@ export class PeerNode {
   async state(channel: string): Promise<PeerState | undefined> {
     const state = await this.signedState(channel)
     const problem = this.problem(channel)
-    return state === undefined || problem === '' ? state : { ...state, problem }
+    const down = this.chaincodesDown(channel)
+    if (state === undefined || (problem === '' && down.size === 0)) return state
+    const chaincodes = state.chaincodes.map((each) => ({ ...each, isDown: down.has(each.name) }))
+    return { ...state, chaincodes, problem: problem || undefined }
   }
 
   /** Returns what the peer tells other members about its worst problem on a channel; empty if it has none. */
@@ -162,10 +167,20 @@ export class PeerNode {
     return joined === undefined ? '' : reportedProblem(joined.status(), this.retrier.isOutage, this.disk.isFull)
   }
 
-  /** Returns what the peer tells its own organization about that problem. */
+  /** Returns what the peer tells its own organization about that problem or, if it has none, about the chaincodes that are down. */
   reason(channel: string): string | undefined {
-    const joined = this.joined.get(channel)
-    return joined && reportedReason(joined.status(), this.retrier.notReadyReason)
+    if (this.problem(channel) === '') return [...this.chaincodesDown(channel).values()].join('; ') || undefined
+    return reportedReason(this.joined.get(channel)!.status(), this.retrier.notReadyReason)
+  }
+
+  /** Returns why the chaincodes in the last signed state cannot run now, by name. */
+  private chaincodesDown(channel: string): ReadonlyMap<string, string> {
+    const down = new Map<string, string>()
+    for (const definition of this.states.get(channel)?.definitions ?? []) {
+      const reason = this.views.get(channel)?.chaincode(definition)?.notReadyReason
+      if (reason !== undefined) down.set(definition.name, reason)
+    }
+    return down
   }
 
   private async signedState(channel: string): Promise<PeerState | undefined> {
@@ -176,16 +191,17 @@ export class PeerNode {
     const cached = this.states.get(channel)
     // Definitions and approvals change only with blocks, but code can be installed at any time. That may also reveal which package an
     // approval names, if the peer has only its hash.
-    const isCurrent = cached?.state.height === height && cached.definitions.every((each) => view.chaincode(each) !== undefined)
+    const packages = view.packageIds?.().length
+    const isCurrent = cached?.state.height === height && cached.packages === packages
     const known = cached?.known ?? new RunningDefinitions(channel, this.mspId)
     const definitions = isCurrent ? cached.definitions : await approvedDefinitions(view, this.mspId, known)
     const own = definitions.filter((definition) => view.chaincode(definition) !== undefined)
     const facts = { height, chaincodes: [LIFECYCLE_CHAINCODE, ...own.map(({ name, version }) => ({ name, version }))] }
-    const isSame = cached?.state.height === height && cached.state.chaincodes.length === facts.chaincodes.length
-    if (cached !== undefined && isSame && cached.endpoint === endpoint && cached.identity === identity) return cached.state
+    const isSame = isCurrent && cached.state.chaincodes.length === facts.chaincodes.length
+    if (isSame && cached.endpoint === endpoint && cached.identity === identity) return cached.state
     const times = { started: this.started, now: this.clock.now() }
     const state = await signedPeerState({ ...facts, channel, endpoint }, this.signer, times)
-    this.states.set(channel, { endpoint, identity, definitions, known, state })
+    this.states.set(channel, { endpoint, identity, definitions, packages, known, state })
     return state
   }
 

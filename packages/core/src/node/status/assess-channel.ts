@@ -94,7 +94,7 @@ export function assessChannel(observed: ChannelObservation, now: number, caller?
 
   const findings = [
     ...grouped([...[...faults.values()].flat(), ...common], observation, canOrder),
-    ...endorsementFindings(forecasts, observer ?? ''),
+    ...endorsementFindings(forecasts, observation),
   ].sort((a, b) => (RANKS[a.kind] ?? 0) - (RANKS[b.kind] ?? 0))
   if (!canOrder && findings.length === 0) findings.push(...grouped(noConsenter(nodes), observation, false))
   return {

@@ -1,4 +1,4 @@
-import type { ChaincodeStatus, ChannelFinding, EndorsementForecast } from './channel-status.ts'
+import type { ChaincodeStatus, ChannelFinding, ChannelObservation, EndorsementForecast } from './channel-status.ts'
 import { describeAdvice, type RemedyStep } from './remedy-steps.ts'
 
 /** Returns the answer for each chaincode. Nothing commits unless the gateway can get transactions ordered and committed. */
@@ -11,17 +11,20 @@ export function chaincodeStatuses(forecasts: readonly EndorsementForecast[], can
 }
 
 /** Returns one finding for all chaincodes and collections that cannot be endorsed for the same reason. */
-export function endorsementFindings(forecasts: readonly EndorsementForecast[], observer: string): ChannelFinding[] {
+export function endorsementFindings(
+  forecasts: readonly EndorsementForecast[],
+  { observer = '', nodes: all }: ChannelObservation,
+): ChannelFinding[] {
   const failing = forecasts.filter(({ canEndorse }) => !canEndorse)
   const broken = new Set(failing.flatMap(({ chaincode, collection }) => (collection === undefined ? chaincode : [])))
   const shown = failing.filter(({ chaincode, collection }) => collection === undefined || !broken.has(chaincode))
-  const alike = Map.groupBy(shown, ({ peers, lackCode, requiredPeerCount }) =>
-    JSON.stringify([peers, lackCode, requiredPeerCount]),
+  const alike = Map.groupBy(shown, ({ peers, lackCode, codeDown, requiredPeerCount }) =>
+    JSON.stringify([peers, lackCode, codeDown, requiredPeerCount]),
   )
   return [...alike.values()].map((same) => {
     const { peers } = same[0]!
     const names = same.map(({ chaincode, collection }) => (collection === undefined ? chaincode : `${chaincode}/${collection}`))
-    const [reason, note] = explain(same[0]!)
+    const [reason, note] = explain(same[0]!, all)
     const steps: RemedyStep[] = [{ note }]
     const nodes = peers.length === 0 ? [observer] : peers
     const problem = `cannot endorse ${names.join(', ')}`
@@ -30,7 +33,10 @@ export function endorsementFindings(forecasts: readonly EndorsementForecast[], o
 }
 
 /** Returns the reason, and what to do. */
-function explain({ peers, lackCode, requiredPeerCount }: EndorsementForecast): [string, string] {
+function explain(
+  { peers, lackCode, codeDown, requiredPeerCount }: EndorsementForecast,
+  nodes: ChannelObservation['nodes'],
+): [string, string] {
   if (peers.length === 0)
     return [
       'the known peers with valid certificates do not satisfy the endorsement policy',
@@ -40,6 +46,11 @@ function explain({ peers, lackCode, requiredPeerCount }: EndorsementForecast): [
     return [
       'not installed or not approved',
       `install the package on ${lackCode.join(', ')}, and approve the definition for its organization`,
+    ]
+  if (codeDown.length > 0)
+    return [
+      nodes.find(({ name, problem, reason }) => codeDown.includes(name) && !problem && reason)?.reason ?? 'the chaincode is down',
+      `start the chaincode's server, or fix the cause in the log of ${codeDown.join(', ')}; code that has failed to load is tried again at its next call`,
     ]
   if (requiredPeerCount !== undefined)
     return [

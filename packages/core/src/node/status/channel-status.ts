@@ -90,8 +90,10 @@ export interface EndorsementForecast {
   readonly canEndorse: boolean
   /** If it would not, the peers that it misses. If it would, the stale peers that it cannot do without. */
   readonly peers: readonly string[]
-  /** Those of `peers` that respond, but do not run the chaincode. */
+  /** Those of `peers` that respond, but lack the chaincode. */
   readonly lackCode: readonly string[]
+  /** Those of `peers` that have the chaincode, but cannot start it or reach its server. */
+  readonly codeDown: readonly string[]
   /** Set if one of `peers` reaches fewer than this many other members of the collection. */
   readonly requiredPeerCount?: number | undefined
 }

@@ -30,6 +30,10 @@ export class DebuggedChaincode implements ChaincodeInstance {
     this.options = options
   }
 
+  get notReadyReason(): string | undefined {
+    return this.inner.notReadyReason
+  }
+
   async invoke(invocation: Invocation, ledger: LedgerAccess, signal: AbortSignal): Promise<ChaincodeResponse> {
     const { traces, determinism } = this.options
     const isChecked = determinism && invocation.isEvaluated !== true

@@ -126,6 +126,6 @@ export class ChaincodeLoader {
     const stored = source.kind === 'package' ? { ...source, files: storedFiles(registry.packages, installed) } : source
     const chaincode = new InstalledChaincode(this.runtimes.load.bind(this.runtimes, packageId, stored))
     registry.addPackage(packageId, chaincode, mode)
-    if (source.kind === 'package') preloader.add(packageId, chaincode)
+    preloader.add(packageId, chaincode)
   }
 }

@@ -36,7 +36,6 @@ export class ChaincodePreloader {
     this.logger = logger
   }
 
-  /** Registers a package that is safe to load at any time. */
   add(packageId: string, chaincode: InstalledChaincode): void {
     this.packages.set(packageId, chaincode)
   }

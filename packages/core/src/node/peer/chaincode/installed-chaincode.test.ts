@@ -39,3 +39,16 @@ it('unloads code only after the invocation in flight, and loads it again for the
   await invoke()
   expect(events).toEqual(['load', 'close', 'load'])
 })
+
+it('is not ready from a failed load until the next one succeeds, and then says what its code says', async () => {
+  const code = { notReadyReason: undefined as string | undefined, invoke: () => expect.unreachable(), close: async () => {} }
+  let loads = 0
+  const chaincode = new InstalledChaincode(async () => (loads++ === 0 ? Promise.reject(new Error('no toolchain')) : code))
+  expect(chaincode.notReadyReason).toBeUndefined()
+  await expect(chaincode.prepare()).rejects.toThrow()
+  expect([chaincode.notReadyReason, loads]).toEqual(['no toolchain', 1])
+  await chaincode.prepare()
+  expect(chaincode.notReadyReason).toBeUndefined()
+  code.notReadyReason = 'its server is down'
+  expect(chaincode.notReadyReason).toBe('its server is down')
+})

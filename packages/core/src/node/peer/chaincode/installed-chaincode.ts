@@ -7,6 +7,7 @@ import {
 } from '../../../flow/lifecycle/packages/chaincode-package.ts'
 import type { InstalledPackage, PackageRegistry } from '../../../flow/lifecycle/packages/package-registry.ts'
 import { LifecycleRefusal } from '../../../flow/lifecycle/system-chaincode/refusal.ts'
+import { messageOf } from '../../../model/errors.ts'
 import type {
   ChaincodeConnection,
   ChaincodeInstance,
@@ -118,12 +119,18 @@ export class InstalledChaincode implements ChaincodeInstance {
   private readonly load: () => Promise<ChaincodeInstance>
   private loading: Promise<ChaincodeInstance> | undefined
   private loaded: ChaincodeInstance | undefined
+  /** Why the last load has failed, if it has. */
+  private failure: string | undefined
   private inFlight = 0
   /** Set while `unload` waits for the invocations in flight. */
   private idle: PromiseWithResolvers<void> | undefined
 
   constructor(load: () => Promise<ChaincodeInstance>) {
     this.load = load
+  }
+
+  get notReadyReason(): string | undefined {
+    return this.failure ?? this.loaded?.notReadyReason
   }
 
   async invoke(invocation: Invocation, ledger: LedgerAccess, signal: AbortSignal): Promise<ChaincodeResponse> {
@@ -159,9 +166,11 @@ export class InstalledChaincode implements ChaincodeInstance {
     const { loading } = this
     try {
       this.loaded = await loading
+      this.failure = undefined
       return this.loaded
     } catch (error) {
       if (this.loading === loading) this.loading = undefined
+      this.failure = messageOf(error)
       throw error
     }
   }

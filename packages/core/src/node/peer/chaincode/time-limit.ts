@@ -10,6 +10,9 @@ import type { Clock } from '../../../ports/clock.ts'
 export function withTimeLimit(instance: ChaincodeInstance, name: string, limit: number, clock: Clock): ChaincodeInstance {
   const deadlines = new Deadlines(clock, limit)
   return {
+    get notReadyReason() {
+      return instance.notReadyReason
+    },
     close: () => instance.close(),
     invoke(invocation, ledger, signal) {
       const abort = new AbortController()

@@ -101,8 +101,9 @@ export class EndorsementForecaster {
     const metered = { evaluate: (identities: readonly Identity[]) => budget.evaluations-- > 0 && policy.evaluate(identities) }
     const suffice = (some: readonly ForecastPeer[]): boolean =>
       policy.evaluate(identitiesOf(some)) || (budget.evaluations > 0 && planEndorsers([metered], some) !== undefined)
-    const runs = ({ chaincodes }: ForecastPeer): boolean =>
-      chaincodes?.some((each) => each.name === chaincode && each.version === version) ?? true
+    const codeOf = ({ chaincodes }: ForecastPeer) =>
+      chaincodes?.find((each) => each.name === chaincode && each.version === version)
+    const hasCode = (peer: ForecastPeer): boolean => peer.chaincodes === undefined || codeOf(peer) !== undefined
     const isUp = ({ condition }: ForecastPeer): boolean => condition !== 'unavailable'
 
     const members = peers.filter(({ identity }) => collection && isCollectionMember(collection, identity, config.membership))
@@ -114,7 +115,7 @@ export class EndorsementForecaster {
       return stores.size - missed.size >= (collection?.requiredPeerCount ?? 0)
     }
     const canEndorse = (peer: ForecastPeer): boolean =>
-      isUp(peer) && peer.condition !== 'refuses' && runs(peer) && canDistribute(peer)
+      isUp(peer) && peer.condition !== 'refuses' && hasCode(peer) && !codeOf(peer)?.isDown && canDistribute(peer)
 
     // Private values come as transient data, which goes only to members, and first to the gateway's organization. Where the members
     // could never suffice, clients must be using another way.
@@ -125,7 +126,7 @@ export class EndorsementForecaster {
     const ownFirst = eligible.toSorted((a, b) => Number(b.mspId === own) - Number(a.mspId === own))
     const first = isTransient ? own : ownFirst.find((peer) => peer.condition === 'refuses' || canEndorse(peer))?.mspId
     const hasFirst = usable.some(({ mspId }) => mspId === first)
-    const result = { chaincode, collection: collection?.name, lackCode: [] }
+    const result = { chaincode, collection: collection?.name, lackCode: [], codeDown: [] }
     if (hasFirst && suffice(usable)) {
       const stale = usable.filter(({ condition }) => condition === 'stale')
       const isNeeded = stale.length > 0 && !suffice(usable.filter((peer) => !stale.includes(peer)))
@@ -142,7 +143,8 @@ export class EndorsementForecaster {
       ...result,
       canEndorse: false,
       peers: namesOf(missed),
-      lackCode: namesOf(missed.filter((peer) => isUp(peer) && !runs(peer))),
+      lackCode: namesOf(missed.filter((peer) => isUp(peer) && !hasCode(peer))),
+      codeDown: namesOf(missed.filter((peer) => isUp(peer) && codeOf(peer)?.isDown)),
       requiredPeerCount: isShortOfStores ? collection?.requiredPeerCount : undefined,
     }
   }
