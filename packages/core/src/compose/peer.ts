@@ -186,11 +186,10 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
     TrustedMspsToken,
     [CommitterOptionsToken, PeerLedgerToken, Tokens.IdentityProvider, Environment, LedgerOriginToken],
     {
-      create: (options, ledger, provider, { disk, logger }, { genesis, isJoiningBySnapshot }) =>
+      create: (options, ledger, provider, { disk, logger }, { genesis }) =>
         TrustedMsps.open({
           ...options,
-          // Joining by a snapshot sets the starting point. Pruning must not move it.
-          anchors: isJoiningBySnapshot?.() ? [] : [genesis ?? [], options.joinBlock ?? []].flat(),
+          anchors: [genesis ?? [], options.joinBlock ?? []].flat(),
           ledger,
           provider,
           disk,

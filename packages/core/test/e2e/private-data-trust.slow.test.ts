@@ -27,6 +27,7 @@ import {
 import { Config, ConfigUpdate, type FabricMSPConfig } from '@heddle/core/model'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
+import { PeerLedger } from '../../src/flow/commit/peer-ledger.ts'
 import { CHANNEL, Consortium, eventually } from '../support/network/consortium.fixture.ts'
 import {
   definitionOf,
@@ -426,6 +427,23 @@ describe('what a peer trusts', () => {
     expect(scene.changes(VICTIM)).toEqual([])
     await scene.update(replaceGroup('Victim', () => genuine))
     expect(scene.changes(VICTIM)).toEqual(['VictimMSP: revocationList'])
+  })
+
+  it('starts from the snapshot by which it joins, also if the join was interrupted', async () => {
+    const folder = await temporaryFolder()
+    const scene = await Scene.start(folder)
+    await scene.update(replaceGroup('Victim', addMallory))
+    await scene.update(replaceGroup('Victim'))
+    scene.main = { snapshots: { [VICTIM]: (await scene.network.peer(PARTNER).snapshots('main').create()).path! } }
+    await scene.network.stop()
+    await rm(join(folder, 'nodes', VICTIM, 'ledgers'), { recursive: true })
+    const open = PeerLedger.open.bind(PeerLedger)
+    const failing = vi
+      .spyOn(PeerLedger, 'open')
+      .mockImplementation((deps) => (deps.base ? Promise.reject(new Error('interrupted')) : open(deps)))
+    await expect(scene.open().finally(() => failing.mockRestore())).rejects.toThrow('interrupted')
+    await scene.open()
+    expect([scene.changes(VICTIM), scene.changes(PARTNER)]).toEqual([[], FOREIGN_ROOT])
   })
 
   it('starts from the snapshot by which it joins', async () => {

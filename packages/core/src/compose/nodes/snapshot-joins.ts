@@ -6,6 +6,7 @@ import type { ChannelRecord } from '../../node/channel-record.ts'
 import { JoinedChannels } from '../../node/joined-channels.ts'
 import { JOIN_BY_SNAPSHOT_WAIT_MS } from '../../node/limits.ts'
 import type { LedgerOrigin } from '../../node/peer/open-ledger.ts'
+import { TrustedMsps } from '../../node/peer/private-data/trusted-msps.ts'
 import { retainedSnapshot, retainFork, retainSnapshot } from '../../node/peer/snapshots/base.ts'
 import { type JoinBySnapshotOptions, LedgerSnapshot, type SnapshotProgress } from '../../node/peer/snapshots/ledger-snapshot.ts'
 import { progressLog } from '../../node/peer/snapshots/progress-log.ts'
@@ -52,17 +53,16 @@ export class SnapshotJoins {
     }
     const { snapshots, fork } = scope.get(Context.Config).channels.find(({ name }) => name === channel) ?? {}
     const folder = snapshots?.[scope.get(Tokens.NodeName)]
-    let isJoining = false
     const fromSnapshot = async () => {
-      isJoining = true
       const { checkSnapshot } = await import('../../node/peer/snapshots/check-snapshot.ts')
       const snapshot = offer?.snapshot ?? (await LedgerSnapshot.open(folder!))
       const expected = { channel, hash: offer?.hash, member: genesis && scope.get(Tokens.Signer).identity }
-      await checkSnapshot(snapshot, expected, scope.get(Tokens.IdentityProvider), (records) => progress('checking', records))
+      const provider = scope.get(Tokens.IdentityProvider)
+      const config = await checkSnapshot(snapshot, expected, provider, (records) => progress('checking', records))
+      await TrustedMsps.startFrom(disk, config)
       return retainSnapshot(disk, snapshot, () => progress('copying', 0))
     }
-    if (offer !== undefined || folder !== undefined)
-      return { genesis, createBase: fromSnapshot, isJoiningBySnapshot: () => isJoining, progress }
+    if (offer !== undefined || folder !== undefined) return { genesis, createBase: fromSnapshot, progress }
     if (fork === undefined || genesis === undefined) return { genesis, progress }
     const fromFork = async () =>
       retainFork(disk, genesis, await LedgerSnapshot.open(fork), (records) => progress('writing', records))

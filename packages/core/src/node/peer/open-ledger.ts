@@ -28,8 +28,6 @@ export interface LedgerOrigin {
   readonly readJoinBlock?: () => Promise<Block | undefined>
   /** Stores a base snapshot, which takes precedence over the genesis block, and returns it. */
   readonly createBase?: (() => Promise<SnapshotReader>) | undefined
-  /** Returns whether the peer has just joined by a snapshot. On a later start, its base may come from pruning instead. */
-  readonly isJoiningBySnapshot?: () => boolean
   /** It may throw to abort. */
   readonly progress: (stage: SnapshotProgress['stage'], records: number) => void
   readonly onReplay?: PeerLedgerDeps['onReplay']

@@ -6,13 +6,15 @@ import { StartMarker } from './start-marker.ts'
 
 it('holds submissions again after the orderer has fallen behind, and then answers the copies among them', async () => {
   const host = { members: ['a', 'b'], config: { sequence: 0 }, blockOf: async () => 7 } as unknown as ChannelHost
-  const records = { push: () => {} } as unknown as LogProducer
+  const records = { push: vi.fn() } as unknown as LogProducer
   const copy = { submission: {}, resolve: vi.fn() } as unknown as Waiter
   const marker = new StartMarker(host, () => expect.unreachable())
+  marker.holds(copy, records)
   marker.release()
   expect(marker.holds(copy, records)).toBe(false)
   marker.arm()
   expect(marker.holds(copy, records)).toBe(true)
+  expect(records.push).toHaveBeenCalledTimes(2)
   marker.release()
-  await vi.waitFor(() => expect(copy.resolve).toHaveBeenCalledWith({ blockNumber: 7, isCopy: true }))
+  await vi.waitFor(() => expect(copy.resolve).toHaveBeenNthCalledWith(2, { blockNumber: 7, isCopy: true }))
 })

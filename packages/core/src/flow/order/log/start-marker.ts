@@ -45,6 +45,7 @@ export class StartMarker {
   release(): void {
     const { waiting = [] } = this
     this.waiting = undefined
+    this.isQueued = false
     // The lookups take turns, which keeps the envelopes in order.
     for (const waiter of waiting)
       this.host.blockOf(waiter.submission.envelope).then((blockNumber) => {

@@ -63,20 +63,15 @@ export function applySignedChange(trusted: Uint8Array, before: Uint8Array | unde
 }
 
 /**
- * Returns what remains trusted of an MSP after changes whose signatures are unknown. The member may have made them, so whatever they have
- * removed or revoked stays so. Others may have made them, so nothing that they have added counts.
+ * Adds the revocation lists of a later definition to the trusted one. They are the only change that needs no signature to count, because
+ * only the member's CAs can make them, and they give no access. Even the removal of a CA can give some.
  */
-export function applyUnknownChanges(trusted: Uint8Array, after: Uint8Array): Uint8Array {
+export function withRevocationsOf(trusted: Uint8Array, after: Uint8Array): Uint8Array {
   const [base, to] = [trusted, after].map(fieldsOf)
   if (base === undefined || to === undefined) return trusted
-  const merged = { ...base }
-  for (const field of LISTS) {
-    const [wasTrusted, isListed] = [base, to].map((msp) => new Set(msp[field].map((entry) => sha256Hex(entry))))
-    merged[field] =
-      field === 'revocationList'
-        ? [...base[field].filter((entry) => !isListed!.has(sha256Hex(entry))), ...to[field]]
-        : to[field].filter((entry) => wasTrusted!.has(sha256Hex(entry)))
-  }
+  const listed = new Set(to.revocationList.map((list) => sha256Hex(list)))
+  const revocationList = [...base.revocationList.filter((list) => !listed.has(sha256Hex(list))), ...to.revocationList]
+  const merged = { ...base, revocationList }
   return differences(merged, to).length === 0 ? after : MSPConfig.encode({ config: FabricMSPConfig.encode(merged) })
 }
 

@@ -18,7 +18,7 @@ import { writeAtomic } from '../../../storage/write-atomic.ts'
 import { PrivateDataError } from './errors.ts'
 import { MspTrust, membershipOf } from './msp-trust.ts'
 import { type ConfigStep, type ConfiguredLedger, configsIn, pastConfigs } from './past-configs.ts'
-import { applySignedChange, applyUnknownChanges, isSignedByAdministrator, signaturesByMsp } from './signed-msp-change.ts'
+import { applySignedChange, isSignedByAdministrator, signaturesByMsp, withRevocationsOf } from './signed-msp-change.ts'
 
 const FORMAT = 1
 
@@ -70,6 +70,11 @@ export class TrustedMsps {
     if (msps.record.sequence < config.sequence) await msps.advance(undefined, pastConfigs(deps, msps.record.sequence))
     msps.warn(config)
     return msps
+  }
+
+  /** Makes the config of a snapshot the starting point. Call it before joining by the snapshot, which later looks like one from pruning. */
+  static startFrom(disk: Disk, { channel, sequence, mspDefinitions }: ChannelConfig): Promise<void> {
+    return writeRecord(disk, trustedMspsFile(channel), { sequence, joinBlock: '', definitions: mspDefinitions })
   }
 
   /** Returns the decisions under a config of the channel. */
@@ -141,8 +146,7 @@ export class TrustedMsps {
   }
 
   private async store(record: TrustRecord): Promise<void> {
-    const definitions = [...record.definitions].map(([mspId, bytes]) => [mspId, Buffer.from(bytes).toString('base64')])
-    await writeAtomic(this.deps.disk, this.path, Buffer.from(`${JSON.stringify({ format: FORMAT, ...record, definitions })}\n`))
+    await writeRecord(this.deps.disk, this.path, record)
     this.record = record
   }
 
@@ -164,10 +168,10 @@ async function signedDefinitions(
   provider: IdentityProvider,
 ): Promise<ReadonlyMap<string, Uint8Array>> {
   const signed = new Map<string, Uint8Array>()
-  // After a gap it is unknown what the update has changed, so its signatures count for nothing.
+  // After a gap it is unknown what the update has changed, so its signatures count for nothing. Revocations must last all the same.
   if (update === undefined || previous?.sequence !== config.sequence - 1) {
     for (const [mspId, after] of config.mspDefinitions)
-      if (trusted.has(mspId)) signed.set(mspId, applyUnknownChanges(trusted.get(mspId)!, after))
+      if (trusted.has(mspId)) signed.set(mspId, withRevocationsOf(trusted.get(mspId)!, after))
     return signed
   }
   const signatures = signaturesByMsp(update)
@@ -195,6 +199,11 @@ function isAdmissible(definition: Uint8Array, previous: Uint8Array, provider: Id
     return isWithinMspLimits(definition)
   })
   return isWithinLimits === true
+}
+
+function writeRecord(disk: Disk, path: string, record: TrustRecord): Promise<void> {
+  const definitions = [...record.definitions].map(([mspId, bytes]) => [mspId, Buffer.from(bytes).toString('base64')])
+  return writeAtomic(disk, path, Buffer.from(`${JSON.stringify({ format: FORMAT, ...record, definitions })}\n`))
 }
 
 async function readRecord(disk: Disk, path: string): Promise<TrustRecord | undefined> {

@@ -1,3 +1,4 @@
+import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import { memberOf } from '../../../channel/policy/signed-data.ts'
 import { SnapshotError } from '../../../flow/snapshot/errors.ts'
 import type { SnapshotReader } from '../../../flow/snapshot/snapshot-reader.ts'
@@ -12,7 +13,7 @@ export interface Expected {
 }
 
 /**
- * Reads a whole snapshot before any of it is stored.
+ * Reads a whole snapshot before any of it is stored, and returns the channel config in it.
  *
  * @throws SnapshotError
  */
@@ -21,7 +22,7 @@ export async function checkSnapshot(
   { channel, hash, member }: Expected,
   provider: IdentityProvider,
   progress: (records: number) => void,
-): Promise<void> {
+): Promise<ChannelConfig> {
   const { info, source } = snapshot
   const foreign = (reason: string) => new SnapshotError('SNAPSHOT_FOREIGN', `the snapshot ${source.place} ${reason}`, { ...info })
   if (info.channel !== channel) throw foreign(`belongs to channel ${info.channel}, not to ${channel}`)
@@ -29,4 +30,5 @@ export async function checkSnapshot(
   const { config } = await snapshot.check(provider, progress)
   if (member !== undefined && memberOf(config.membership, member) === undefined)
     throw foreign(`belongs to another network, or is older than this peer's organization's admission to ${channel}`)
+  return config
 }
