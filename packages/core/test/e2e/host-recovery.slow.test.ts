@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { createNetwork, type Network } from '@heddle/core'
 import { recoverChannel, signedEnvelope } from '@heddle/core/host'
 import { HeaderType, SeekInfo } from '@heddle/core/model'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { asset } from '../support/network/asset.fixture.ts'
 import { componentsOf } from '../support/network-components.ts'
 
@@ -195,9 +195,55 @@ describe('an emptied orderer', () => {
     await expect.poll(() => statusOf().notReadyReason).toBeUndefined()
     await startPeers()
     const host = componentsOf(network).nodes.orderers.get(FIRST)!.host('main')!
-    await expect(host.broadcast(envelope, undefined, height)).rejects.toThrow(`has 1 blocks of main, but the peer has ${height}`)
+    await expect(host.broadcast(envelope, undefined, height)).rejects.toThrow('has 1 blocks of main, but')
     await expect(put('fork')).rejects.toMatchObject({ code: 'SUBMIT_UNAVAILABLE' })
     expect(statusOf().height).toBe(1)
+  })
+
+  it('declines config updates and other clients too, once a peer has proved that old copies of a majority were put back', async () => {
+    await start('raft', 3)
+    const stale = network.orderers.slice(0, 2)
+    await stopOrderers()
+    for (const { name } of stale) await cp(nodeFolder(name), join(folder, name), { recursive: true })
+    await startOrderers()
+    const { blockNumber } = await put('later').then(() => network.channel('main').setBatchTimeout(123))
+    await network.channel('main').synchronize()
+    const envelope = (await network.channel('main').block(blockNumber - 1))!.envelope(0)
+    await stopOrderers()
+    for (const { name } of stale) {
+      await rm(nodeFolder(name), { recursive: true })
+      await cp(join(folder, name), nodeFolder(name), { recursive: true })
+    }
+    await Promise.all(stale.map((orderer) => orderer.start()))
+    for (const orderer of stale) {
+      await expect.poll(() => statusOf(orderer.name).notReadyReason).toBe('a peer has blocks that this orderer lacks')
+      await expect(orderer.api.broadcast('main', envelope)).rejects.toMatchObject({ code: 'ORDER_UNAVAILABLE' })
+    }
+    const status = () => network.peer(PEER).host.status('main')
+    await expect.poll(async () => (await status()).findings[0]?.kind).toBe('orderers_behind')
+    expect((await status()).canCommit).toBe(false)
+  })
+
+  it.each([
+    ['was told to recover', 0, true],
+    ['was founded long ago', 2 * 24 * 3_600_000, false],
+  ])('takes peers that are as empty as it is for no evidence if it %s', async (_, ageMs, isRequested) => {
+    await start('solo', 1)
+    await stopPeers()
+    await loseDisks()
+    for (const peer of PEERS) await rm(nodeFolder(peer), { recursive: true })
+    await mkdir(nodeFolder(FIRST))
+    if (isRequested) await recover()
+    const { clock } = componentsOf(network).environment
+    const now = clock.now.bind(clock)
+    using _later = vi.spyOn(clock, 'now').mockImplementation(() => now() + ageMs)
+    await startPeers()
+    await startOrderers()
+    await expect.poll(() => statusOf()).toMatchObject({ recovery: { needsHeight: true, waitingFor: [] } })
+    await stopOrderers()
+    await recover({ peerHeight: 1 })
+    await startOrderers()
+    await expect.poll(() => statusOf()).toMatchObject({ height: 1, recovery: undefined, notReadyReason: undefined })
   })
 
   it('reports a height that a peer only claims, until the operator overrules it', async () => {

@@ -51,6 +51,11 @@ export const RECOVERY_FIRST_WARNING_MS = 3_000
 export const RECOVERY_WARNING_INTERVAL_MS = 30_000
 /** The time allowed for a node to show how its chain relates to this one. */
 export const RECOVERY_PROBE_TIMEOUT_MS = 5_000
+/**
+ * How long after its founding a channel begins without a statement from the operator, if all its nodes are empty. A container's new volume
+ * has no other way to learn that the channel is new. Later, it is likelier that these nodes have lost their data together.
+ */
+export const NEW_CHANNEL_MAX_AGE_MS = 24 * 3_600_000
 /** How often a node may prove a block and not deliver it before the others are asked for that block. */
 export const RECOVERY_MAX_FAILED_PULLS = 3
 

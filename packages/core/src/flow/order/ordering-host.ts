@@ -169,7 +169,7 @@ export class OrderingHost {
   broadcast(envelope: Uint8Array | EnvelopeView, signal?: AbortSignal, peerHeight = 0): Promise<Ordered> {
     try {
       this.assertServing()
-      if (peerHeight > this.chain.tip.number + 1) this.assertNotBehind(peerHeight)
+      if (this.support.recovery.isAtStartingTip) this.assertNotBehind(peerHeight)
       const { signerProblem } = this.support
       if (signerProblem !== undefined) throw new OrderError('ORDER_UNAVAILABLE', signerProblem, { channel: this.channel })
       const view = envelope instanceof Uint8Array ? new EnvelopeView(envelope) : envelope
@@ -458,12 +458,12 @@ export class OrderingHost {
     }
   }
 
-  /** Ordering the envelope of a peer that has more blocks could begin a second chain. The peer's word affects only its own envelopes. */
+  /** Ordering anything while a peer has more blocks could begin a second chain. A height without proof affects only that peer's envelopes. */
   private assertNotBehind(peerHeight: number): void {
     const { recovery } = this.support
-    if (!recovery.isAtStartingTip) return
+    if (peerHeight <= this.height && !recovery.isOutrun) return
     recovery.recheck()
-    const message = `this orderer has ${this.height} blocks of ${this.channel}, but the peer has ${peerHeight}; see \`heddle status --channel ${this.channel}\``
+    const message = `this orderer has ${this.height} blocks of ${this.channel}, but ${recovery.isOutrun ? 'a peer has more' : `the peer has ${peerHeight}`}; see \`heddle status --channel ${this.channel}\``
     throw new OrderError('ORDER_UNAVAILABLE', message, { channel: this.channel })
   }
 

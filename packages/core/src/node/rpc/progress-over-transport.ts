@@ -19,6 +19,7 @@ const Recovery = message('heddle.RecoveryStatus', {
   waitingFor: repeated(string(3)),
   needsHeight: bool(4),
   claim: embed(5, message('heddle.HeightClaim', { node: string(1), height: uint64(2) })),
+  statedHeight: uint64(6),
 })
 const Details = message('heddle.NodeDetails', {
   time: uint64(1),
@@ -106,6 +107,7 @@ function detailsOf({ time, timeWindow, round, recovery, ...rest }: Infer<typeof 
     recovery: recovery && {
       ...recovery,
       cause: recovery.cause === 'requested' || recovery.cause === 'restored' ? recovery.cause : 'empty',
+      statedHeight: safe(recovery.statedHeight) || undefined,
       claim: recovery.claim && { node: recovery.claim.node, height: safe(recovery.claim.height) },
     },
   }

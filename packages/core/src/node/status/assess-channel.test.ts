@@ -422,6 +422,25 @@ describe('a recovery', () => {
     expect(steps(orderers(recovering({ cause: 'empty', needsHeight: true, claim: { node: 'x', height: 11 } })))).toEqual([])
   })
 
+  it('is not given a lower height than the operator has stated, unless that was wrong', () => {
+    const [finding] = assess(orderers(recovering({ needsHeight: true, statedHeight: 12 })), MEMBERS).findings
+    expect(finding!.steps).toEqual([{ note: expect.stringMatching(/12 blocks.*was admitted/) }])
+    expect(actions(finding!.alternative)).toEqual(recoverAll(ORDERERS, '--peer-height', '10'))
+  })
+
+  it.each(['127.0.0.1:9@a', 'an unknown node'])('has a way out if it waits for %s, which no list has', (name) => {
+    const [finding] = assess(orderers(recovering({ cause: 'restored', waitingFor: [name] })), MEMBERS).findings
+    expect(actions(finding!.steps)).toEqual([])
+    expect(actions(finding!.alternative)).toEqual(recoverAll(ORDERERS, '--peer-height', '10'))
+  })
+
+  it('is explained, but not begun, if the consenters that respond are behind the peer', () => {
+    const status = assess({ ...orderers({ height: 9 }), 'orderer0.c': DOWN })
+    expect(status.canCommit).toBe(false)
+    expect(status.findings[0]).toMatchObject({ kind: 'orderers_behind', nodes: ORDERERS.slice(0, 3) })
+    expect(status.findings[0]!.steps).toMatchObject([{}, { note: expect.stringContaining('orderer0.c must respond') }])
+  })
+
   it('is not begun again while the orderers have yet to fetch the blocks of the observer', () => {
     const { findings } = assess(orderers({ ...recovering({ needsHeight: true }), height: 1 }), MEMBERS)
     expect(findings).toMatchObject([{ steps: [{ note: expect.stringContaining('peer0.own can be reached') }] }])

@@ -291,9 +291,14 @@ function channelFaults(observation: ChannelObservation, canOrder: boolean): Faul
     recovery !== undefined && (recovery.cause === 'requested' || recovery.needsHeight || recovery.waitingFor.length > 0)
   if (!canOrder && consenters.some(hasBegun)) return []
   // One that reports a problem may be fetching the blocks already.
-  const isIdle = ({ problem, isStalled }: ChannelNode): boolean => problem === undefined || isStalled === true
+  const isIdle = ({ problem, isStalled, hasLostState, recovery }: ChannelNode): boolean =>
+    problem === undefined || isStalled === true || (hasLostState === true && recovery === undefined)
   if (areOrderersBehind(observation) && consenters.every(isIdle))
-    return each(consenters, 'orderers_behind', `fewer blocks than ${observer}`)
+    return each(
+      consenters.filter((node) => !isSilent(node)),
+      'orderers_behind',
+      `fewer blocks than ${observer}`,
+    )
   return canOrder ? [] : each(lostQuorum(observation), 'state_lost', 'too many consenters have lost blocks or votes')
 }
 

@@ -6,6 +6,8 @@ import { differenceOf, isSilent, namesOf, orders, selfOf } from './channel-statu
 import { REPORTED_PROBLEMS } from './node-progress.ts'
 import { commandStep, type RemedyStep, whileStopped } from './remedy-steps.ts'
 
+const LATER_MEMBER =
+  'if a member was admitted in a block that these nodes lack, they cannot hear its peers; see "How an orderer finds the longest chain" in the guide "Back up and recover"'
 const GUIDE = 'see "Recover from a lost majority" in the guide "Back up and recover"'
 
 /** Returns how many consenters a block needs under BFT, or under a plugin with a majority rule. */
@@ -20,13 +22,15 @@ export function lostQuorum(observation: ChannelObservation): readonly ChannelNod
   return consenters.length - lost.length < quorumOf(observation) ? lost : []
 }
 
-/** Whether every consenter lacks blocks that the observing peer has. It got them from one, and reads its height before it asks for theirs. */
+/**
+ * Whether every consenter that responds lacks blocks that the observing peer has. It got them from one, and reads its height before it asks
+ * for theirs.
+ */
 export function areOrderersBehind(observation: ChannelObservation): boolean {
   const self = selfOf(observation)
-  const consenters = observation.nodes.filter(orders)
-  const lacks = (node: ChannelNode): boolean =>
-    !isSilent(node) && node.height! < self!.height! && differenceOf(node) === undefined
-  return self?.role === 'peer' && consenters.length > 0 && consenters.every(lacks)
+  const heard = observation.nodes.filter((node) => orders(node) && !isSilent(node))
+  const lacks = (node: ChannelNode): boolean => node.height! < self!.height! && differenceOf(node) === undefined
+  return self?.role === 'peer' && heard.length > 0 && heard.every(lacks)
 }
 
 /** Returns how the consenters continue after a loss of data. */
@@ -63,7 +67,7 @@ export function recoverSteps(
   const commands = orderers.map((node) =>
     commandStep('channel recover', { channel, node, ...options, 'peer-height': height }, node),
   )
-  const check = { note: `make sure that no peer that is not listed here has more than ${height} blocks` }
+  const check = { note: `make sure that no peer that is not listed here has more than ${height} blocks; ${LATER_MEMBER}` }
   return [...(needsHeight ? [check] : []), ...whileStopped(orderers, ...commands)]
 }
 
@@ -86,7 +90,7 @@ export function consenterStep(channel: string, option: 'add' | 'remove', { name,
 /** Returns how to end the recovery for which some orderers wait in the same way. */
 export function recoveryAdvice(observation: ChannelObservation, orderers: readonly ChannelNode[], canOrder: boolean): Advice {
   const { channel, nodes } = observation
-  const { cause, lost, waitingFor, needsHeight } = orderers[0]!.recovery!
+  const { cause, lost, waitingFor, needsHeight, statedHeight = 0 } = orderers[0]!.recovery!
   const requested = namesOf(nodes.filter(({ recovery }) => recovery?.cause === 'requested'))
   const withdraw = requested.map((node) => commandStep('channel recover', { channel, node, cancel: true }, node))
   // At the end of a recovery, the orderers that have just finished it look like ones that have never started it.
@@ -117,7 +121,15 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
   const self = selfOf(observation)
   if (needsHeight && self?.role === 'peer' && orderers.some(({ height }) => height! < self.height!))
     return finish({ note: `make sure that ${self.name} can be reached from the orderers, and wait until they have its blocks` })
-  if (needsHeight) return finish(...recoverSteps(observation, namesOf(orderers), { lost }, true))
+  const stateHeight = recoverSteps(observation, namesOf(orderers), { lost }, true)
+  if (needsHeight && statedHeight === 0) return finish(...stateHeight)
+  if (needsHeight) {
+    const connect = `make sure that the peer with ${statedHeight} blocks can be reached from the orderers; ${LATER_MEMBER}`
+    return { steps: [{ note: connect }], alternative: [{ note: 'only if no peer has that many' }, ...stateHeight] }
+  }
+  // A config may name an anchor peer at which nothing has ever listened.
+  if (waitingFor.length > 0 && !nodes.some(({ name }) => waitingFor.includes(name)))
+    return { steps: [reconnect], alternative: [{ note: 'only if no peer runs there any more' }, ...stateHeight] }
   if (waitingFor.length > 0) return finish(reconnect)
 
   const hasJoined = ({ recovery }: ChannelNode): boolean => recovery?.cause === 'requested' && `${recovery.lost}` === `${lost}`

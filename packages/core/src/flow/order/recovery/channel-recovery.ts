@@ -4,7 +4,12 @@ import { parsePeerAt } from '../../../model/address.ts'
 import type { Consenter, OrderingCapabilities } from '../../../ports/ordering-service.ts'
 import type { Recovery } from '../../../ports/recovery.ts'
 import { OrderError } from '../errors.ts'
-import { RECOVERY_FIRST_WARNING_MS, RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '../limits.ts'
+import {
+  NEW_CHANNEL_MAX_AGE_MS,
+  RECOVERY_FIRST_WARNING_MS,
+  RECOVERY_RETRY_INTERVAL_MS,
+  RECOVERY_WARNING_INTERVAL_MS,
+} from '../limits.ts'
 import { anyHasNextBlock, type LongestChainDeps, LongestChainSearch, type SearchRules } from './longest-chain.ts'
 
 /** The durable record that an orderer may lack blocks that it once had. It lasts until the orderer's plugin has made up for that. */
@@ -29,6 +34,8 @@ export interface RecoveryStatus {
   readonly waitingFor: readonly string[]
   /** Whether the orderer has no node left to ask that could settle the matter, so that the operator must state the peers' height. */
   readonly needsHeight: boolean
+  /** The height that the operator has stated, if any. */
+  readonly statedHeight?: number | undefined
   /** The greatest height beyond the orderer's own that a node has claimed without proof. */
   readonly claim?: { readonly node: string; readonly height: number } | undefined
 }
@@ -93,6 +100,10 @@ export class ChannelRecovery implements Recovery {
   /** The tip when the plugin started, the nodes that were given up on the way, and the signal of the channel's stop. */
   private resumed: { tip: number; lost: readonly string[]; signal: AbortSignal } | undefined
   private isRechecking = false
+  /** The tip beyond which a peer has proved a block. */
+  private outrunTip: number | undefined
+  /** When the channel was founded, in milliseconds since 1970. It is read only while the chain has no other block. */
+  private foundedAt = 0
 
   constructor(private readonly deps: ChannelRecoveryDeps) {
     this.record = deps.recovery
@@ -150,11 +161,18 @@ export class ChannelRecovery implements Recovery {
     if (record === undefined) return undefined
     const cause = record.lost !== undefined ? 'requested' : this.isRestored ? 'restored' : 'empty'
     const needsHeight = this.search !== undefined && this.heightProblem(this.search) !== undefined
-    return { cause, lost: record.lost ?? [], waitingFor, needsHeight, claim: this.search && claim }
+    return {
+      cause,
+      lost: record.lost ?? [],
+      waitingFor,
+      needsHeight,
+      statedHeight: record.peerHeight || undefined,
+      claim: this.search && claim,
+    }
   }
 
   get notReadyReason(): string | undefined {
-    return this.search?.reason ?? this.importReason
+    return this.search?.reason ?? this.importReason ?? (this.isOutrun ? 'a peer has blocks that this orderer lacks' : undefined)
   }
 
   /**
@@ -165,6 +183,11 @@ export class ChannelRecovery implements Recovery {
     return this.resumed?.tip === this.deps.chain.tip.number
   }
 
+  /** Whether a peer has proved a block that this orderer has lacked since its plugin started. The other consenters may lack it too. */
+  get isOutrun(): boolean {
+    return this.outrunTip === this.deps.chain.tip.number
+  }
+
   /** Takes note of a peer that says that it has `height` blocks. That proves nothing, and never stops an orderer that is ordering. */
   claimed(mspId: string, node: string, height: number): void {
     if (height <= this.height) return
@@ -172,13 +195,20 @@ export class ChannelRecovery implements Recovery {
     this.recheck()
   }
 
-  /** Makes a sole orderer ask the peers once more for the block after its tip, since one of them may have answered too late for `fetch`. */
+  /**
+   * Asks the peers for the block after the tip, without delaying the start. If one proves it, a sole orderer has lost blocks. Any other may
+   * merely be catching up, so it only declines envelopes until its chain grows.
+   */
   recheck(): void {
-    if (this.isRechecking || !this.isAtStartingTip || !this.isSoleOrderer()) return
-    const { chain, channel, restart } = this.deps
+    if (this.isRechecking || !this.isAtStartingTip || this.isOutrun) return
+    const { chain, channel, restart, members } = this.deps
     const { lost, signal } = this.resumed!
     const run = async (): Promise<void> => {
-      if (!(await anyHasNextBlock(this.deps, lost, signal)) || !this.isAtStartingTip || signal.aborted) return
+      const isSole = this.isSoleOrderer()
+      const ignored = isSole ? lost : [...lost, ...members()]
+      if (!(await anyHasNextBlock(this.deps, ignored, signal)) || !this.isAtStartingTip || signal.aborted) return
+      this.outrunTip = chain.tip.number
+      if (!isSole) return
       this.resumed = undefined
       chain.halt(
         new OrderError('ORDER_UNAVAILABLE', 'a peer has blocks that this orderer lacks; it restarts to fetch them', { channel }),
@@ -195,6 +225,7 @@ export class ChannelRecovery implements Recovery {
   /** Call it before the plugin starts, with a signal that aborts when the channel stops. */
   resume(signal: AbortSignal): void {
     this.resumed = { tip: this.deps.chain.tip.number, lost: this.lost ?? [], signal }
+    if (this.searchedEpoch === undefined && this.deps.peers !== undefined) this.recheck()
   }
 
   private get height(): number {
@@ -215,8 +246,9 @@ export class ChannelRecovery implements Recovery {
    * @param onDelay called if it has to wait for a node, or takes more than a few seconds
    */
   async fetch(signal: AbortSignal, onDelay: () => void = () => {}): Promise<void> {
-    const { chain, runs } = this.deps
+    const { chain, runs, store } = this.deps
     const start = chain.tip.number
+    if (start === 0) this.foundedAt = Number((await store.get(0))!.envelope(0).channelHeader.timestamp?.seconds ?? 0) * 1000
     // A new channel, a new orderer and a lost disk look alike, until a sole orderer finds blocks that only it can have made.
     const isEnough = async (search: LongestChainSearch): Promise<boolean> => {
       const hasLostBlocks = chain.tip.number > chain.epoch.number && this.record !== undefined && this.isSoleOrderer()
@@ -324,7 +356,7 @@ export class ChannelRecovery implements Recovery {
 
   /** Returns why only the operator can say how long the chain is. Undefined if no word is needed, or if a node may yet make it so. */
   private heightProblem(search: LongestChainSearch): string | undefined {
-    const { members, nodes, peers, isSharedWithFabric } = this.deps
+    const { members, nodes, peers, isSharedWithFabric, environment } = this.deps
     const { claim, height } = this
     const { waitingFor } = search
     const stated = this.record?.peerHeight ?? 0
@@ -334,7 +366,11 @@ export class ChannelRecovery implements Recovery {
     if (this.mayHaveGoneBack) return undefined
     if (isSharedWithFabric === true && (height > 1 || waitingFor.length > 0)) return "it cannot ask Fabric's peers for blocks"
     const hasHeard = peers === undefined || nodes().some((node) => !members().includes(node) && search.hasAgreed(node))
-    return hasHeard || waitingFor.length > 0 ? undefined : 'it has heard from no peer'
+    if (waitingFor.length > 0) return undefined
+    if (!hasHeard) return 'it has heard from no peer'
+    // A member that was admitted later may have the chain, and cannot connect to an orderer that has only the genesis block.
+    const mayBeNew = !this.isPending && environment.clock.now() - this.foundedAt < NEW_CHANNEL_MAX_AGE_MS
+    return height > 1 || mayBeNew || peers === undefined ? undefined : 'the nodes that it knows are as empty as it is'
   }
 
   /** Only a view of all nodes can tell a loss from a partition, so this leaves the commands to `heddle status`. */
