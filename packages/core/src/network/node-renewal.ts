@@ -29,6 +29,8 @@ export interface RenewableNode {
   pinned?(next: Uint8Array): string | undefined
 }
 
+/** The time that a new certificate must have left if it ends before the old one. It is enough to notice and repair a faulty CA. */
+const MIN_SHORTENED_VALIDITY_MS = 90 * 86_400_000
 const NO_SIGNER = 'a Signer override holds its key; replace the certificate in its MSP folder and in that signer'
 const OTHER_OWNER =
   'its CA now gives it another subject or issuer; enroll the node again if that is intended, or else correct the CA and restart the node'
@@ -189,8 +191,8 @@ export class NodeRenewals implements NetworkCertificates {
       throw rejected(member, OTHER_OWNER)
     }
     // A certificate of ten years, as from cryptogen, is due when it still outlasts a new one. An equal end is that of the CA.
-    const isDue = isRenewalDue(issued, this.now(), this.deps.config.certificates.renewBeforeFraction)
-    const isUseless = issued.notAfter === before.notAfter || (issued.notAfter < before.notAfter && isDue)
+    const isBrief = issued.notAfter < this.now() + MIN_SHORTENED_VALIDITY_MS
+    const isUseless = issued.notAfter === before.notAfter || (issued.notAfter < before.notAfter && isBrief)
     if (isUseless && before.notBefore <= this.now())
       throw rejected(member, "it does not last longer than the old one; check the CA's clock, and when its own certificate ends")
     // The certificate is persisted before it is used, so that a crash leaves the node with either the old or the new one.

@@ -27,7 +27,7 @@ describe('a forwarded envelope', () => {
     const { payload, signature, cost } = submission.envelope
     expect(submission).toMatchObject({
       size: payload.length + signature.length,
-      cost: cost.total - cost.certificates,
+      cost,
       configSequence: 7,
     })
   })
