@@ -29,6 +29,7 @@ import {
   until,
 } from '@heddle/testkit'
 import raft, { type RaftOptions } from '../src/index.ts'
+import { decodeMessage, type WireMessage } from '../src/messages/message.ts'
 
 export const CHANNEL = 'fleet'
 /** Timeout for every wait in these tests. Only failing tests reach it. */
@@ -68,6 +69,8 @@ export class ClusterNode {
   certificate: string
   /** What the node must recover from at its next start. */
   recovery: Pick<Recovery, 'isRestored' | 'lost'> | undefined
+  /** Returns whether a message from this node to another is lost. */
+  loses: (message: WireMessage, to: string) => boolean = () => false
   private readonly cluster: Cluster
   private instance: Instance | undefined
   private starts = 0
@@ -97,6 +100,11 @@ export class ClusterNode {
     const { hub, seed, genesis, names, clock } = this.cluster
     const signer = keyedHashSigner('OrdererMSP', 'orderer', this.certificate)
     const transport = hub.connect({ name: this.name, identity: signer.identity })
+    const send = transport.send.bind(transport)
+    transport.send = (route, bytes, ...rest) => {
+      const message = decodeMessage(genesis.hash(), bytes, bytes.length)
+      if (typeof message === 'string' || !this.loses(message, route.to)) send(route, bytes, ...rest)
+    }
     const random = seededRandom(`${seed} ${this.name} ${this.starts++}`)
     const environment = { clock, random, disk: this.disk, transport, logger: silentLogger, metrics: this.metrics }
     const location = { disk: this.disk, folder: `ledgers/${CHANNEL}/blocks`, random, logger: silentLogger }

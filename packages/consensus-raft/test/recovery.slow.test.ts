@@ -1,5 +1,7 @@
+import { seededRandom } from '@heddle/core/testing'
 import { until } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'
+import type { WireMessage } from '../src/messages/message.ts'
 import { Cluster, type ClusterNode, consenterOf, WAIT_TIMEOUT_MS } from './cluster.fixture.ts'
 
 let cluster: Cluster
@@ -165,4 +167,140 @@ describe('recovery from a lost majority', () => {
     await cluster.submit(restored[0], 'after')
     expect(await cluster.agree()).toEqual(['before', 'after'])
   })
+})
+
+describe('a recovery that follows another before any block', () => {
+  const isProbeResult = (message: WireMessage) => message.kind === 'raft' && message.message.type === 'bootstrap-probe-result'
+  const isAgreement = (message: WireMessage) => message.kind === 'state' && message.fingerprint !== 0
+  const idsOf = ({ raft }: ClusterNode) => raft.members.map(({ id }) => id)
+
+  /** Orders `before` on three nodes and stops them. */
+  async function stopped(): Promise<[ClusterNode, ClusterNode, ClusterNode]> {
+    await started(3)
+    await cluster.stop()
+    return [...cluster.nodes.values()] as never
+  }
+
+  async function recoverAll(survivors: readonly ClusterNode[]): Promise<void> {
+    await cluster.stop()
+    const lost = [...cluster.nodes.values()].filter((node) => !survivors.includes(node))
+    for (const node of survivors) await recover(node, ...lost)
+  }
+
+  async function expectToOrder(): Promise<void> {
+    await cluster.submit(await cluster.leader(), 'after')
+    expect(await cluster.agree()).toEqual(['before', 'after'])
+  }
+
+  it('succeeds if only one survivor had finished its probe', async () => {
+    const [a, b] = await stopped()
+    a.loses = isProbeResult
+    await recoverAll([a, b])
+    await waitFor(() => a.raft.node > 0 && a.raft.silent === 'no' && b.raft.silent === 'survey')
+    a.loses = () => false
+    await recoverAll([a, b])
+    await expectToOrder()
+  })
+
+  it('succeeds if some survivors have lost their disks since', async () => {
+    const [a, b, c] = await stopped()
+    await recoverAll([a, b, c])
+    await cluster.leader()
+    await cluster.stop()
+    for (const node of [b, c]) node.wipe()
+    await recoverAll([a, b, c])
+    await expectToOrder()
+  })
+
+  it.each([
+    ['has finished its probe', () => false, 'no'],
+    ['is still probing, and knows its earlier log', isProbeResult, 'survey'],
+  ])('keeps the log of a survivor while the other one %s', async (_, loses, silent) => {
+    const [a, b, c] = await stopped()
+    let probes = 0
+    b.loses = (message) => {
+      if (isProbeResult(message)) probes++
+      return false
+    }
+    a.loses = loses
+    await recoverAll([a, b])
+    await waitFor(() => probes > 0 && b.raft.silent === silent)
+    await a.stop()
+    await waitFor(() => b.raft.leader === 0)
+    await recover(a, c)
+    await waitFor(() => a.host.status().notReadyReason?.includes(`${b.name} to start the same recovery`) === true)
+    a.loses = () => false
+    await recover(b, c)
+    await expectToOrder()
+  })
+
+  it.each([[[]], [['meanwhile']]])('keeps out the survivor of the earlier one, with %j ordered since', async (texts) => {
+    const [a, b] = await stopped()
+    for (const node of [a, b]) {
+      await recoverAll([node])
+      await cluster.leader()
+    }
+    for (const text of texts) await cluster.submit(b, text)
+    await a.start()
+    expect((await cluster.attempt(a, 'fork')).error).toMatchObject({ code: 'ORDER_UNAVAILABLE' })
+    expect([a.raft.silent, idsOf(b)]).toEqual(['excluded', [0, 5, 0]])
+    await cluster.submit(b, 'after')
+    expect(await cluster.agree()).toEqual(['before', ...texts, 'after'])
+  })
+
+  it('does not let the survivors of both lead if they start together', async () => {
+    const [a, b] = await stopped()
+    for (const node of [a, b]) {
+      await recoverAll([node])
+      await cluster.leader()
+    }
+    await b.stop()
+    await Promise.all([a.start(), b.start()])
+    const outcomes = await Promise.all([a, b].map((node) => cluster.attempt(node, node.name)))
+    expect(outcomes.map(({ error }) => error?.code)).toContain('ORDER_UNAVAILABLE')
+  })
+
+  it('lets a consenter be added again whose recovery the others have canceled', async () => {
+    const [a, b, c] = await stopped()
+    c.loses = isAgreement
+    await recoverAll([a, b, c])
+    await waitFor(() => c.raft.silent === 'survey')
+    for (const node of [a, b]) await node.stop()
+    c.loses = () => false
+    for (const node of [a, b]) node.recovery = undefined
+    await cluster.start()
+    await cluster.submit(await cluster.leader(), 'after')
+    await waitFor(() => c.raft.silent === 'disowned')
+    await cluster.change(a, (consenters) => consenters.filter(({ host }) => host !== c.name))
+    await cluster.change(a, (consenters) => [...consenters, consenterOf(c.name)])
+    await waitFor(() => a.raft.members.some(({ host, votes }) => host === c.name && votes))
+    expect(await cluster.agree()).toEqual(['before', 'after'])
+  })
+
+  it.each([0, 1, 2, 3, 4, 5, 6, 7])(
+    'succeeds after any complete and partial recoveries and lost disks (seed %i)',
+    async (seed) => {
+      const random = seededRandom(`recoveries ${seed}`)
+      const nodes = await stopped()
+      const pick = () => nodes[Math.floor(random.float() * nodes.length)]!
+      // One disk stays, because there is no peer to fetch the chain from.
+      const intact = pick()
+      const draw = () => nodes.filter((node) => node === intact || random.float() < 0.6)
+      for (let round = 0; round < 3; round++) {
+        const survivors = draw()
+        const hindered = pick()
+        // Where a node loses these messages, only it gets a new log, or only it finishes its probe.
+        hindered.loses = [() => false, isAgreement, isProbeResult][Math.floor(random.float() * 3)]!
+        await recoverAll(survivors)
+        const ahead = survivors.includes(hindered) ? hindered : intact
+        await waitFor(() => ahead.raft.node > 0 && (ahead.loses === isAgreement || ahead.raft.silent === 'no'))
+        expect(idsOf(ahead)).toEqual(nodes.map((node, position) => (survivors.includes(node) ? 4 + position : 0)))
+        await cluster.stop()
+        hindered.loses = () => false
+        for (const node of nodes) if (node !== intact && random.float() < 0.3) node.wipe()
+      }
+      await recoverAll(draw())
+      await expectToOrder()
+    },
+  )
 })

@@ -28,7 +28,7 @@ export interface LogReport {
 export interface StateReport {
   readonly kind: 'state'
   readonly nonce: number
-  /** Identifies the sender's last block and the consenter ids with which it is going to continue. */
+  /** Identifies the sender's last block and the consenter ids with which it would accept a new log of the receiver, or is 0. */
   readonly fingerprint: number
   readonly hasLeader: boolean
   /** Whether the sender runs with an empty log and has never seen an election. */

@@ -1,4 +1,5 @@
 import type { LeaderPipeline } from '@heddle/core/plugin/ordering-tools'
+import type { StoredLog } from '../log/write-ahead-log.ts'
 import { type ConsenterSet, EXCLUDED } from '../membership/consenters.ts'
 import type { Relay, Relayed, WireMessage } from '../messages/message.ts'
 import type { StateReport } from '../messages/recovery-message.ts'
@@ -13,6 +14,8 @@ export interface MessageDispatcherDeps {
   readonly consenters: () => ConsenterSet
   readonly running: () => RunningConsenter | undefined
   readonly recovery: () => LogRecovery | undefined
+  /** The node's log, while it waits to hear whether another recovery has replaced the one that made this log. */
+  readonly heldBack: () => StoredLog | undefined
   /** A survivor reports that a recovery has retired all ids below `nextId` that it did not keep. */
   readonly onExcluded: (survivor: string, nextId: number) => void
 }
@@ -27,10 +30,12 @@ export class MessageDispatcher {
 
   /** Returns the reason if the message was dropped. */
   handle({ name, consenter }: Sender, message: Exclude<WireMessage, Relay | Relayed>): string | undefined {
-    const { pipeline, link, running, recovery, onExcluded } = this.deps
+    const { pipeline, link, running, recovery, heldBack, onExcluded } = this.deps
     const isExcluded = consenter?.id === EXCLUDED
     if (isExcluded && (message.kind === 'raft' || message.kind === 'height-request')) this.announceExclusion(name)
-    if (isExcluded && message.kind !== 'height-request') return 'excluded-sender'
+    // The survivors of two recoveries exclude each other. The one that is starting gives way.
+    const isHeard = message.kind === 'height-request' || (message.kind === 'excluded' && heldBack() !== undefined)
+    if (isExcluded && !isHeard) return 'excluded-sender'
     if (message.kind === 'height-request' || message.kind === 'height') {
       pipeline.receive(name, message)
       return undefined
@@ -66,10 +71,12 @@ export class MessageDispatcher {
   private report(asker: number, nonce: number): StateReport {
     const { pipeline, consenters, running, recovery } = this.deps
     const core = running()?.status()
+    // The asker gives up its log if all agree, so only a node that is starting a new log itself may agree.
+    const plan = running()?.awaitsLogOf(asker) ? consenters().ids : recovery()?.plan
     return {
       kind: 'state',
       nonce,
-      fingerprint: fingerprintOf(pipeline.host.tip, recovery()?.plan ?? consenters().ids),
+      fingerprint: plan === undefined ? 0 : fingerprintOf(pipeline.host.tip, plan),
       hasLeader: core !== undefined && core.leader !== 0,
       isNew: core?.term === 0 && core.lastIndex === 0,
       log: running()?.report(asker),
@@ -78,8 +85,9 @@ export class MessageDispatcher {
 
   /** A recovery takes effect only when all survivors have started their new logs. */
   private announceExclusion(to: string): void {
-    const { link, consenters, running } = this.deps
+    const { link, consenters, running, heldBack } = this.deps
     const silent = running()?.status().silent
-    if (silent !== undefined && silent !== 'survey') link.sendTo(to, { kind: 'excluded', nextId: consenters().ids.next })
+    const hasProbed = silent === undefined ? heldBack()?.hardState !== undefined : silent !== 'survey'
+    if (hasProbed) link.sendTo(to, { kind: 'excluded', nextId: consenters().ids.next })
   }
 }

@@ -18,7 +18,7 @@ import {
 } from '../membership/consenters.ts'
 import { type ChannelOptions, channelOptions } from '../membership/metadata-rules.ts'
 import type { BootstrapMode } from '../options.ts'
-import { haltIfDiverged, isExcludedOnPeers } from '../recovery/exclusion.ts'
+import { contactAll, haltIfDiverged, isExcludedOnPeers, isProvisional } from '../recovery/exclusion.ts'
 import { LogRecovery } from '../recovery/log-recovery.ts'
 import { ClusterLink } from './cluster-link.ts'
 import { RaftError } from './errors.ts'
@@ -55,6 +55,8 @@ export class RaftOrdering implements LeaderDriver {
   private recovery: LogRecovery | undefined
   /** The recovery or the check for an exclusion, whichever the start began. */
   private startup: Promise<void> | undefined
+  /** Whether the check for an exclusion must end before this node participates. */
+  private isHeldBack = false
   /** The id under which this node last participated. */
   private lastId = 0
   /** The configuration from which `consenters` and `options` were read. */
@@ -95,6 +97,7 @@ export class RaftOrdering implements LeaderDriver {
       consenters: () => this.consenters,
       running: () => this.running,
       recovery: () => this.recovery,
+      heldBack: () => (this.isHeldBack ? this.stored : undefined),
       onExcluded: (survivor, nextId) => this.handleExcluded(survivor, nextId),
     })
   }
@@ -184,7 +187,10 @@ export class RaftOrdering implements LeaderDriver {
       lastIndex: core?.lastIndex ?? 0,
       firstIndex: core?.firstIndex ?? 0,
       snapshotIndex: core?.snapshotIndex ?? 0,
-      silent: this.silent?.reason ?? core?.silent ?? (this.recovery === undefined ? 'no' : 'recovering'),
+      silent:
+        this.silent?.reason ??
+        core?.silent ??
+        (this.isHeldBack ? 'returning' : this.recovery === undefined ? 'no' : 'recovering'),
       needsReadmission: this.own !== undefined && this.retired !== false,
       // A committed entry is in the logs of a majority, so a majority whose logs end before the chain has lost entries.
       hasLostState: core !== undefined && (core.lastIndex < core.applied || (core.silent === 'survey' && this.isLeftBehind)),
@@ -220,14 +226,27 @@ export class RaftOrdering implements LeaderDriver {
   }
 
   private exclude(id: number): void {
-    if (this.state === 'serving' && this.ownId === id && this.silent?.reason !== 'excluded') this.retireId('excluded', id)
+    if (this.state === 'serving' && this.ownId === id && this.silent?.reason !== 'excluded') this.abandonLog('excluded')
+  }
+
+  /** Follows the chain under the ids of its last block, because the channel has continued without this node's log and the ids in it. */
+  private abandonLog(reason: RetirementReason): void {
+    this.lastId = 0
+    this.useLog(undefined)
+    this.retireId(reason, this.ownId)
   }
 
   private async checkExclusion(): Promise<void> {
     const id = this.ownId
     if (id === 0 || this.stored === undefined || this.consenters.consenters.length === 1) return
-    const timeout = EXCLUSION_CHECK_TIMEOUTS * this.options.electionTimeout
-    if (await isExcludedOnPeers(this.host, id, timeout, this.stopping.signal)) this.exclude(id)
+    const { host, options } = this
+    const { signal } = this.stopping
+    // A sole survivor would lead at once, and contact nobody.
+    this.isHeldBack = isProvisional(host, id) && this.consenters.ids.ids.includes(EXCLUDED)
+    if (this.isHeldBack) await contactAll(host, this.link, options, signal)
+    if (await isExcludedOnPeers(host, id, EXCLUSION_CHECK_TIMEOUTS * options.electionTimeout, signal)) this.exclude(id)
+    this.isHeldBack = false
+    await this.join()
   }
 
   /**
@@ -241,10 +260,9 @@ export class RaftOrdering implements LeaderDriver {
 
   /** Replaces the log, if necessary, and then joins consensus. */
   private async recover(recovery: Recovery): Promise<void> {
-    // The others may not have followed the recovery that made this log. It has no hard state, so its ids have promised nothing, and all
-    // must derive the next ids from the same ones.
+    // All survivors must derive the new ids from the chain, because their logs may come from different recoveries.
     const own = this.stored
-    if (recovery.lost !== undefined && own?.hardState === undefined) this.useLog(undefined)
+    if (recovery.lost !== undefined) this.useLog(undefined)
     this.recovery = new LogRecovery({
       host: this.host,
       recovery,
@@ -284,7 +302,7 @@ export class RaftOrdering implements LeaderDriver {
     const { host } = this
     const { log, bootstrap } = this.deps
     const id = this.ownId
-    if (this.running !== undefined || this.recovery !== undefined || this.state !== 'serving') return
+    if (this.running !== undefined || this.recovery !== undefined || this.isHeldBack || this.state !== 'serving') return
     if (id === 0 || id === this.silent?.id) {
       this.pipeline.follower.follow()
       return
@@ -301,6 +319,9 @@ export class RaftOrdering implements LeaderDriver {
     if (this.state !== 'serving') return
     if ('blockedBy' in opened) {
       if (opened.blockedBy === 'lost-log') this.retireId('lost-log', id)
+      // The log is from a recovery that the others have canceled, and the chain has continued with the old ids.
+      else if (opened.blockedBy === 'older-chain' && host.tip.number > (this.logStart?.number ?? Infinity))
+        this.abandonLog('disowned')
       // `adopted` retries when the blocks arrive.
       else this.logger.warn({ ...opened, consenter: id }, 'pulling missing blocks before joining consensus')
       this.pipeline.follower.follow()

@@ -165,6 +165,12 @@ export class RunningConsenter {
     }
   }
 
+  /** Whether this node is still in its bootstrap probe, and knows no log of a member that would make it disown a new one. */
+  awaitsLogOf(member: number): boolean {
+    const { core } = this.deps
+    return core.status.silent === 'survey' && core.incarnationOf(member) === undefined
+  }
+
   /** Returns the leader's view of a consenter. */
   progressOf(id: number): { readonly match: number; readonly alive: boolean } | undefined {
     const peer = this.replica.status.peers.find((each) => each.id === id)

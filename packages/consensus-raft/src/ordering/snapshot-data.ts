@@ -16,9 +16,12 @@ export function encodeSnapshotData({ number, headerHash, consenterMetadata }: Sn
   return new ByteWriter().u8(VERSION).varint(number).bytes(headerHash).bytes(consenterMetadata).done().slice()
 }
 
-/** Returns a number by which nodes check that they continue from the same block with the same consenters. */
-export function fingerprintOf({ headerHash }: Pick<SnapshotData, 'headerHash'>, { ids }: Pick<ConsenterIds, 'ids'>): number {
-  return Buffer.from(sha256(Buffer.concat([headerHash, Buffer.from(ids.join())]))).readUIntBE(0, 6)
+/**
+ * Returns a number by which nodes check that they continue from the same block with the same consenters. It never matches that of release
+ * 0.3, which leaves out `next` and assigns other ids.
+ */
+export function fingerprintOf({ headerHash }: Pick<SnapshotData, 'headerHash'>, { ids, next }: ConsenterIds): number {
+  return Buffer.from(sha256(Buffer.concat([headerHash, Buffer.from(`${ids};${next}`)]))).readUIntBE(0, 6)
 }
 
 /** Returns undefined if the bytes are malformed. */

@@ -2,9 +2,30 @@
 // chain, so it must learn of the recovery first: from any survivor that it contacts, or from the newest block of a peer.
 
 import { type ChannelHost, OrderError } from '@heddle/core/plugin/ordering-service'
-import { EXCLUDED, readBlockMetadata } from '../membership/consenters.ts'
+import { sleep } from '@heddle/core/plugin/utilities'
+import { EXCLUDED, initialConsenterIds, readBlockMetadata } from '../membership/consenters.ts'
+import type { ChannelOptions } from '../membership/metadata-rules.ts'
+import type { ClusterLink } from '../ordering/cluster-link.ts'
 
-/** Returns whether a peer has a block from after a recovery that retired this id. */
+/** Returns whether an id comes from a recovery that no block records yet, so that another recovery may have taken its place. */
+export function isProvisional(host: ChannelHost, id: number): boolean {
+  return id >= (readBlockMetadata(host.tip)?.ids ?? initialConsenterIds(host.config)).next
+}
+
+/** Contacts all orderers for an election timeout, including lost ones. Any that has recovered without this node responds by saying so. */
+export async function contactAll(
+  host: ChannelHost,
+  link: ClusterLink,
+  options: ChannelOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let waited = 0; waited < options.electionTimeout && !signal.aborted; waited += options.heartbeat) {
+    for (const name of host.members) if (name !== host.node) link.sendTo(name, { kind: 'height-request' })
+    await sleep(host.environment.clock, options.heartbeat, signal)
+  }
+}
+
+/** Returns whether a peer has a block from after a recovery that retired this id, or any later block without this provisional id. */
 export async function isExcludedOnPeers(
   host: ChannelHost,
   id: number,
@@ -14,7 +35,7 @@ export async function isExcludedOnPeers(
   const found = await host.furthestPeer(signal, retryForMs)
   try {
     const { ids = [], next = 0 } = (found && readBlockMetadata(found.tip)?.ids) ?? {}
-    return ids.includes(EXCLUDED) && id < next && !ids.includes(id)
+    return ids.length > 0 && !ids.includes(id) && (isProvisional(host, id) || (ids.includes(EXCLUDED) && id < next))
   } catch {
     // The block is from another consensus plugin.
     return false

@@ -33,6 +33,10 @@ type Outcome = (LogStart & { readonly id: number }) | 'unchanged'
  * longest chain and start a new log from it. They take new ids, so that nothing that an old id has promised or sent matters any more, and
  * give the lost consenters the id {@link EXCLUDED}. The next block records these ids, which needs no config update and therefore no
  * signature of a lost organization.
+ *
+ * A new id depends only on the last block and the consenter's position, never on a log or on who else survives. So survivors with the same
+ * chain and the same lost nodes always agree, and no two consenters get the same id. A recovery that is repeated before any block gives
+ * a consenter the same id again. That is safe like a first start, because the bootstrap probe needs every survivor to have a new log.
  */
 export class LogRecovery {
   private readonly deps: LogRecoveryDeps
@@ -160,13 +164,13 @@ export class LogRecovery {
     }
     const { consenters: all, ids: old } = consenters()
     const survivors = all.filter(({ id }) => id === ownId() || (id !== EXCLUDED && !lost.includes(this.nameOf(id))))
-    const voters = survivors.map((_, i) => old.next + i)
-    const ids = all.map((each) => voters[survivors.indexOf(each)] ?? EXCLUDED)
-    this.agreedPlan = { ids, next: old.next + voters.length }
+    const ids = all.map((each, position) => (survivors.includes(each) ? old.next + position : EXCLUDED))
+    const voters = ids.filter((id) => id !== EXCLUDED)
+    this.agreedPlan = { ids, next: old.next + all.length }
     const fingerprint = fingerprintOf(host.tip, this.agreedPlan)
     this.waitingFor = survivors
       .filter(({ id, certificate }) => id !== ownId() && this.states.get(certificate)?.fingerprint !== fingerprint)
-      .map(({ id }) => `${this.nameOf(id)} to start the same recovery`)
+      .map(({ id }) => `${this.nameOf(id)} to start the same recovery with the same release`)
     if (this.waitingFor.length > 0) return undefined
     logger.warn({ block: host.tip.number, lost }, 'ordering continues from the longest chain with a new Raft log')
     const index = Math.max(readBlockMetadata(host.tip)?.raftIndex ?? 0, 1)
