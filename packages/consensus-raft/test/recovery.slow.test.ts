@@ -202,6 +202,17 @@ describe('a recovery that follows another before any block', () => {
     await expectToOrder()
   })
 
+  it('is not needed if the survivors restart when only one has finished its probe', async () => {
+    const [a, b] = await stopped()
+    a.loses = isProbeResult
+    await recoverAll([a, b])
+    await waitFor(() => a.raft.node > 0 && a.raft.silent === 'no' && b.raft.silent === 'survey')
+    await cluster.stop()
+    a.loses = () => false
+    for (const node of [a, b]) await node.start()
+    await expectToOrder()
+  })
+
   it('succeeds if some survivors have lost their disks since', async () => {
     const [a, b, c] = await stopped()
     await recoverAll([a, b, c])

@@ -30,7 +30,10 @@ export class Admission {
     this.node = node
     this.isUrgent = restored.isUrgent === true
     const isNew = restored.hardState === undefined && node.log.last === (restored.snapshot?.index ?? 0)
-    if (restored.bootstrap === 'probe' && (isNew || (node.term === 0 && node.log.last === 0))) {
+    if (
+      restored.bootstrap === 'probe' &&
+      (isNew || restored.fingerprint !== undefined || (node.term === 0 && node.log.last === 0))
+    ) {
       if (!node.log.mayVote(node.id)) throw new RaftOptionsError('only an initial voter can run a bootstrap probe')
       // Created even if this node's own probe is finished: other members may still be probing and need its answers.
       this.bootstrapProbe = new BootstrapProbe(node, restored.fingerprint ?? 0)

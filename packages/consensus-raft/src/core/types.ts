@@ -198,7 +198,7 @@ export interface Restored {
   readonly bootstrap?: 'trust' | 'probe'
   /**
    * Identifies the content of the snapshot from which members bootstrap, if they do not start at index 0. Members with
-   * different fingerprints do not form a cluster. Default 0.
+   * different fingerprints do not form a cluster. Set it only while the member has no history beyond that snapshot. Default 0.
    */
   readonly fingerprint?: number
   /** Starts the first election as soon as the bootstrap probe has finished, rather than an election timeout later. */

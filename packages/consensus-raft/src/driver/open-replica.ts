@@ -9,6 +9,8 @@ import type { ChannelOptions } from '../membership/metadata-rules.ts'
 import type { BootstrapMode } from '../options.ts'
 import { RaftError } from '../ordering/errors.ts'
 import { decodeSnapshotData } from '../ordering/snapshot-data.ts'
+import { isProvisional } from '../recovery/exclusion.ts'
+import { RECOVERY_TERM } from '../recovery/log-recovery.ts'
 
 export interface OpenReplicaDeps {
   readonly host: OrdererChannelInfo & OrdererCluster
@@ -71,8 +73,9 @@ export async function openReplica(deps: OpenReplicaDeps): Promise<OpenResult> {
   if (missing !== undefined && missing.number > host.tip.number) return { blockedBy: 'missing-blocks', number: missing.number }
   const snapshot = known.snapshot ?? (isInitialMember ? initialSnapshot(initialIds) : undefined)
   const appliedIndex = Math.max(metadata?.raftIndex ?? 0, known.snapshot?.index ?? 0)
-  // Only the log of a majority recovery has a snapshot but no hard state.
-  const bootstrapSnapshot = known.hardState === undefined ? known.snapshot : undefined
+  // Only the log of a majority recovery has a snapshot but no hard state. Until its first election, others may still be probing.
+  const isUnused = isProvisional(host, id) && known.entries.length === 0 && known.hardState?.term === RECOVERY_TERM
+  const bootstrapSnapshot = known.hardState === undefined || isUnused ? known.snapshot : undefined
   const restored: Restored = {
     ...(known.hardState === undefined ? {} : { hardState: known.hardState, restarted: true }),
     ...(snapshot === undefined ? {} : { snapshot }),

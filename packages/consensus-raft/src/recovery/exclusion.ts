@@ -8,7 +8,7 @@ import type { ChannelOptions } from '../membership/metadata-rules.ts'
 import type { ClusterLink } from '../ordering/cluster-link.ts'
 
 /** Returns whether an id comes from a recovery that no block records yet, so that another recovery may have taken its place. */
-export function isProvisional(host: ChannelHost, id: number): boolean {
+export function isProvisional(host: Pick<ChannelHost, 'tip' | 'config'>, id: number): boolean {
   return id >= (readBlockMetadata(host.tip)?.ids ?? initialConsenterIds(host.config)).next
 }
 

@@ -23,6 +23,9 @@ export interface LogRecoveryDeps {
   readonly ownId: () => number
 }
 
+/** The term in which the log of a majority recovery starts. It has no leader. */
+export const RECOVERY_TERM = 1
+
 /** How a recovery ends: with a new log, or with whatever log the node has. */
 type Outcome = (LogStart & { readonly id: number }) | 'unchanged'
 
@@ -176,7 +179,7 @@ export class LogRecovery {
     const index = Math.max(readBlockMetadata(host.tip)?.raftIndex ?? 0, 1)
     const data = encodeSnapshotData({ ...host.tip, consenterMetadata: blockMetadata(this.agreedPlan, index) })
     const id = ids[all.findIndex((each) => each.id === ownId())]!
-    return { id, snapshot: { index, term: 1, membership: { voters, outgoing: [], learners: [] }, data } }
+    return { id, snapshot: { index, term: RECOVERY_TERM, membership: { voters, outgoing: [], learners: [] }, data } }
   }
 
   private get hasLeader(): boolean {
