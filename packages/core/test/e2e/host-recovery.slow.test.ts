@@ -200,29 +200,36 @@ describe('an emptied orderer', () => {
     expect(statusOf().height).toBe(1)
   })
 
-  it('declines config updates and other clients too, once a peer has proved that old copies of a majority were put back', async () => {
-    await start('raft', 3)
-    const stale = network.orderers.slice(0, 2)
-    await stopOrderers()
-    for (const { name } of stale) await cp(nodeFolder(name), join(folder, name), { recursive: true })
-    await startOrderers()
-    const { blockNumber } = await put('later').then(() => network.channel('main').setBatchTimeout(123))
-    await network.channel('main').synchronize()
-    const envelope = (await network.channel('main').block(blockNumber - 1))!.envelope(0)
-    await stopOrderers()
-    for (const { name } of stale) {
-      await rm(nodeFolder(name), { recursive: true })
-      await cp(join(folder, name), nodeFolder(name), { recursive: true })
-    }
-    await Promise.all(stale.map((orderer) => orderer.start()))
-    for (const orderer of stale) {
-      await expect.poll(() => statusOf(orderer.name).notReadyReason).toBe('a peer has blocks that this orderer lacks')
-      await expect(orderer.api.broadcast('main', envelope)).rejects.toMatchObject({ code: 'ORDER_UNAVAILABLE' })
-    }
-    const status = () => network.peer(PEER).host.status('main')
-    await expect.poll(async () => (await status()).findings[0]?.kind).toBe('orderers_behind')
-    expect((await status()).canCommit).toBe(false)
-  })
+  it.each([false, true])(
+    'declines all envelopes once a peer has proved that old copies of a majority were put back; pruned: %s',
+    async (isPruned) => {
+      await start('raft', 3)
+      const stale = network.orderers.slice(0, 2)
+      await stopOrderers()
+      for (const { name } of stale) await cp(nodeFolder(name), join(folder, name), { recursive: true })
+      await startOrderers()
+      const { blockNumber } = await put('later').then(() => network.channel('main').setBatchTimeout(123))
+      await network.channel('main').synchronize()
+      const envelope = (await network.channel('main').block(blockNumber - 1))!.envelope(0)
+      for (const peer of isPruned ? network.peers : []) {
+        await peer.snapshots('main').create()
+        expect(await peer.snapshots('main').prune()).toBeGreaterThan(0)
+      }
+      await stopOrderers()
+      for (const { name } of stale) {
+        await rm(nodeFolder(name), { recursive: true })
+        await cp(join(folder, name), nodeFolder(name), { recursive: true })
+      }
+      await Promise.all(stale.map((orderer) => orderer.start()))
+      for (const orderer of stale) {
+        await expect.poll(() => statusOf(orderer.name).notReadyReason).toBe('a peer has blocks that this orderer lacks')
+        await expect(orderer.api.broadcast('main', envelope)).rejects.toMatchObject({ code: 'ORDER_UNAVAILABLE' })
+      }
+      const status = () => network.peer(PEER).host.status('main')
+      await expect.poll(async () => (await status()).findings[0]?.kind).toBe('orderers_behind')
+      expect((await status()).canCommit).toBe(false)
+    },
+  )
 
   it.each([
     ['was told to recover', 0, true],

@@ -44,6 +44,8 @@ const CHAINCODES = {
   hidden: { chaincode, endorsement: "AND('AMSP.peer', 'BMSP.peer')", collections: [secrets] },
 }
 
+type ChannelOf = ReturnType<Network['channel']>
+
 class Cluster {
   readonly nodes = new Map<string, Network>()
   /** The broken links, each as `FROM>TO`. */
@@ -325,6 +327,21 @@ describe('in one process', () => {
     expect(findings[0]).toMatchObject({ kind: 'certificate_invalid', nodes: [B] })
     await expect(network.gateway('A').contract('both').submit('put')).rejects.toMatchObject({ name: 'EndorseError' })
     await network.gateway('A').contract('either').submit('put')
+  })
+
+  it.each([
+    ['the Writers policy', (channel: ChannelOf) => channel.setPolicy('/Channel/Application/A/Writers', "OR('AMSP.admin')")],
+    ['an ACL', (channel: ChannelOf) => channel.setAcls({ 'peer/Propose': '/Channel/Application/A/Admins' })],
+  ])('a user whom %s excludes gets a caveat', async (_, exclude) => {
+    await using network = await create({ chaincodes: CHAINCODES })
+    const caveats = async () => {
+      const status = await network.gateway('A').contract('qscc').evaluate('GetChannelStatus', 'main')
+      return JSON.parse(Buffer.from(status).toString()).caveats
+    }
+    expect(await caveats()).toEqual([])
+    await exclude(network.channel('main'))
+    expect(await caveats()).toEqual([expect.stringContaining('does not let this user submit')])
+    await expect(network.gateway('A').contract('either').submit('put')).rejects.toThrow()
   })
 
   it('missing private data is a caveat, and is named only to its organization', async () => {

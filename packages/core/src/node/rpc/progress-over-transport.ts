@@ -20,6 +20,7 @@ const Recovery = message('heddle.RecoveryStatus', {
   needsHeight: bool(4),
   claim: embed(5, message('heddle.HeightClaim', { node: string(1), height: uint64(2) })),
   statedHeight: uint64(6),
+  needsPrunedBlocks: bool(7),
 })
 const Details = message('heddle.NodeDetails', {
   time: uint64(1),

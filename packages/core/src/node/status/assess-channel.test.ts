@@ -434,6 +434,12 @@ describe('a recovery', () => {
     expect(actions(finding!.alternative)).toEqual(recoverAll(ORDERERS, '--peer-height', '10'))
   })
 
+  it('is not to be canceled if it lacks blocks that are pruned', () => {
+    const [finding] = assess(orderers(recovering({ waitingFor: ['peer0.a'], needsPrunedBlocks: true }))).findings
+    expect(finding).toMatchObject({ steps: [{ note: expect.stringContaining('pruned') }] })
+    expect(finding!.alternative).toBeUndefined()
+  })
+
   it('is explained, but not begun, if the consenters that respond are behind the peer', () => {
     const status = assess({ ...orderers({ height: 9 }), 'orderer0.c': DOWN })
     expect(status.canCommit).toBe(false)

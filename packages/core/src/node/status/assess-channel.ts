@@ -103,7 +103,11 @@ export function assessChannel(observed: ChannelObservation, now: number, caller?
     height,
     canCommit: chaincodes.length === 0 ? canSubmit : chaincodes.some(({ canCommit }) => canCommit),
     chaincodes,
-    caveats: caveatsOf(observation, ready, forecasts),
+    caveats: [
+      // Those who monitor a channel often may only read it, so this does not change the verdict.
+      ...(caller?.maySubmit?.() === false ? ['the Writers policy or the ACL of peer/Propose does not let this user submit'] : []),
+      ...caveatsOf(observation, ready, forecasts),
+    ],
     nodesAgree: !nodes.some((node) => differs(node) || hasFoundFork(node)),
     nodes: nodes.map((observedNode) => {
       const { identity: _identity, chaincodes: _chaincodes, ...node } = observedNode

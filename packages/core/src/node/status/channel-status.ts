@@ -132,6 +132,8 @@ export interface StatusCaller {
   readonly mspId: string
   /** The client's clock, in milliseconds since 1970. Default: the time on which most organizations agree. */
   readonly time?: number
+  /** Returns whether the channel's policies let the client submit transactions. Default: they do. */
+  maySubmit?(): boolean
 }
 
 /** The kinds of findings, which docs/guides/monitor-a-network.md explains. `other` is a problem that a later release reports. */

@@ -90,7 +90,7 @@ export function consenterStep(channel: string, option: 'add' | 'remove', { name,
 /** Returns how to end the recovery for which some orderers wait in the same way. */
 export function recoveryAdvice(observation: ChannelObservation, orderers: readonly ChannelNode[], canOrder: boolean): Advice {
   const { channel, nodes } = observation
-  const { cause, lost, waitingFor, needsHeight, statedHeight = 0 } = orderers[0]!.recovery!
+  const { cause, lost, waitingFor, needsHeight, statedHeight = 0, needsPrunedBlocks } = orderers[0]!.recovery!
   const requested = namesOf(nodes.filter(({ recovery }) => recovery?.cause === 'requested'))
   const withdraw = requested.map((node) => commandStep('channel recover', { channel, node, cancel: true }, node))
   // At the end of a recovery, the orderers that have just finished it look like ones that have never started it.
@@ -117,6 +117,11 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
     return { steps: [...(down.length > 0 ? [{ start: down }] : []), reconnect], alternative: [condition, ...begin] }
   }
   if (down.length > 0) return finish({ start: down }, reconnect, { note: `if their data is destroyed, ${GUIDE}` })
+  if (needsPrunedBlocks) {
+    const note =
+      'the nodes that are ahead have pruned the blocks that it lacks; start a node that still has them, or restore a newer backup'
+    return { steps: [{ note }] }
+  }
   // No figure helps an orderer before it has the blocks, and a restart would only interrupt its search for them.
   const self = selfOf(observation)
   if (needsHeight && self?.role === 'peer' && orderers.some(({ height }) => height! < self.height!))

@@ -19,6 +19,7 @@ function probe(): unknown[] {
   return [
     [
       date.getFullYear(),
+      (date as Date & { getYear(): number }).getYear(),
       date.getMonth(),
       date.getDate(),
       date.getDay(),

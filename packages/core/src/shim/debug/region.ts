@@ -76,6 +76,7 @@ function interceptZone(regionOf: RegionOf): (() => void)[] {
         date.setTime(fromLocal(Number(dates[`setUTC${field}`]!.apply(local, args)), region)),
       ),
     ),
+    method('getYear', (local) => local.getUTCFullYear() - 1900),
     method('getTimezoneOffset', (_, region, date) => -offsetMs(region, +date) / MINUTE_MS),
     method('toDateString', day),
     method('toTimeString', time),

@@ -1,4 +1,6 @@
+import { policyForResource } from '../../../channel/config/acls.ts'
 import type { Block } from '../../../model/block.ts'
+import { unlessRefused } from '../../../model/errors.ts'
 import { BlockchainInfo } from '../../../model/messages/ledger.ts'
 import { ProcessedTransaction } from '../../../model/messages/transaction.ts'
 import { PrunedError } from '../../../ports/block-store.ts'
@@ -25,6 +27,8 @@ const WITHOUT_BLOCK: ReadonlySet<string> = new Set(['GetMissingPrivateData', 'Ge
 interface Caller {
   readonly mspId: string
   readonly time: number
+  /** Returns whether the channel's policies let the client propose and submit transactions. */
+  maySubmit(): boolean
 }
 
 type Query = (
@@ -88,6 +92,12 @@ export class LedgerChaincode implements SystemChaincode {
     const found = await query(channel.blocks, argument, channel, {
       mspId: creator.mspId,
       time: seconds * 1000 + Math.floor(nanos / 1e6),
+      maySubmit() {
+        const { config } = channel
+        const member = unlessRefused(() => config.membership.identity(proposal.creator))
+        const paths = [policyForResource(config, 'peer/Propose') ?? '', '/Channel/Writers']
+        return member !== undefined && paths.every((path) => config.policies.policy(path)?.evaluate([member]))
+      },
     })
     if (found !== undefined) return success(found)
     const pruned = await prunedSubject(channel, name, argument)

@@ -10,7 +10,7 @@ import {
   RECOVERY_RETRY_INTERVAL_MS,
   RECOVERY_WARNING_INTERVAL_MS,
 } from '../limits.ts'
-import { anyHasNextBlock, type LongestChainDeps, LongestChainSearch, type SearchRules } from './longest-chain.ts'
+import { isAnyAhead, type LongestChainDeps, LongestChainSearch, type SearchRules } from './longest-chain.ts'
 
 /** The durable record that an orderer may lack blocks that it once had. It lasts until the orderer's plugin has made up for that. */
 export interface RecoveryRecord extends Pick<Recovery, 'isRestored' | 'lost'> {
@@ -34,6 +34,8 @@ export interface RecoveryStatus {
   readonly waitingFor: readonly string[]
   /** Whether the orderer has no node left to ask that could settle the matter, so that the operator must state the peers' height. */
   readonly needsHeight: boolean
+  /** Whether a node is ahead, but has pruned the blocks that the orderer needs next. */
+  readonly needsPrunedBlocks?: boolean | undefined
   /** The height that the operator has stated, if any. */
   readonly statedHeight?: number | undefined
   /** The greatest height beyond the orderer's own that a node has claimed without proof. */
@@ -166,6 +168,7 @@ export class ChannelRecovery implements Recovery {
       lost: record.lost ?? [],
       waitingFor,
       needsHeight,
+      needsPrunedBlocks: this.search?.needsPrunedBlocks,
       statedHeight: record.peerHeight || undefined,
       claim: this.search && claim,
     }
@@ -196,7 +199,7 @@ export class ChannelRecovery implements Recovery {
   }
 
   /**
-   * Asks the peers for the block after the tip, without delaying the start. If one proves it, a sole orderer has lost blocks. Any other may
+   * Asks the peers for later blocks, without delaying the start. If one proves a block, a sole orderer has lost blocks. Any other may
    * merely be catching up, so it only declines envelopes until its chain grows.
    */
   recheck(): void {
@@ -206,7 +209,7 @@ export class ChannelRecovery implements Recovery {
     const run = async (): Promise<void> => {
       const isSole = this.isSoleOrderer()
       const ignored = isSole ? lost : [...lost, ...members()]
-      if (!(await anyHasNextBlock(this.deps, ignored, signal)) || !this.isAtStartingTip || signal.aborted) return
+      if (!(await isAnyAhead(this.deps, ignored, signal)) || !this.isAtStartingTip || signal.aborted) return
       this.outrunTip = chain.tip.number
       if (!isSole) return
       this.resumed = undefined

@@ -90,6 +90,14 @@ export class LongestChainSearch {
     return (await withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, askAll, { signal })).flat()
   }
 
+  /** Whether a node that the search waits for has pruned the blocks that this orderer needs next. */
+  get needsPrunedBlocks(): boolean {
+    return this.waitingFor.some((node) => {
+      const finding = this.findings.get(node)
+      return finding !== undefined && 'isPruned' in finding && finding.isPruned
+    })
+  }
+
   /** Says what the search waits for, and what to do about it. */
   get reason(): string {
     const waits = this.waitingFor.map((node) => {
@@ -98,11 +106,9 @@ export class LongestChainSearch {
       if (finding?.kind !== 'ahead') return `${node}, which ${finding === undefined ? 'is being asked' : 'does not answer'}`
       return `${node}, which has block ${finding.block}${finding.isPruned ? ' but has pruned those that this orderer needs first' : ''}`
     })
-    const isPruned = this.waitingFor.some((node) => {
-      const finding = this.findings.get(node)
-      return finding !== undefined && 'isPruned' in finding && finding.isPruned
-    })
-    const advice = isPruned ? 'start a node that has the pruned blocks, or restore a newer backup' : this.rules.advice(this)
+    const advice = this.needsPrunedBlocks
+      ? 'start a node that has the pruned blocks, or restore a newer backup'
+      : this.rules.advice(this)
     return `this orderer is recovering at block ${this.deps.chain.tip.number}, and waits for ${waits.join('; ') || 'other nodes'}; ${advice}`
   }
 
@@ -219,13 +225,12 @@ export class LongestChainSearch {
   }
 }
 
-/** Returns whether a node that is not among `lost` proves the block after the tip. */
-export async function anyHasNextBlock(deps: LongestChainDeps, lost: readonly string[], signal: AbortSignal): Promise<boolean> {
-  const { chain, nodes, peers, environment } = deps
-  const next = chain.tip.number + 1
+/** Returns whether a node that is not among `lost` proves a block beyond the tip. It may have pruned the next one. */
+export async function isAnyAhead(deps: LongestChainDeps, lost: readonly string[], signal: AbortSignal): Promise<boolean> {
+  const { nodes, peers, environment } = deps
   const asked = [...new Set([...nodes(), ...(peers?.() ?? [])])].filter((node) => !lost.includes(node))
   const findings = await probeAll(deps, asked, signal)
-  if (findings.some((finding) => finding.kind === 'ahead' && finding.block === next)) return true
+  if (findings.some((finding) => finding.kind === 'ahead')) return true
   // A member could otherwise keep this orderer probing.
   await sleep(environment.clock, RECOVERY_RETRY_INTERVAL_MS, signal)
   return false
