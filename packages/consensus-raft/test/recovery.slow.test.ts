@@ -169,6 +169,51 @@ describe('recovery from a lost majority', () => {
   })
 })
 
+describe('a recovery by consenters that an earlier one has excluded', () => {
+  /** Returns a sole survivor that has ordered `alone`, and the two excluded nodes, which have followed it. */
+  async function excluded(): Promise<[ClusterNode, ClusterNode, ClusterNode]> {
+    const [a, b, c] = await started(3)
+    await cluster.stop()
+    await recover(a, b, c)
+    await cluster.submit(await cluster.leader(), 'alone')
+    await cluster.start()
+    await cluster.agree()
+    return [a, b, c]
+  }
+
+  it('continues without the earlier survivor, and keeps it out', async () => {
+    const [a, b, c] = await excluded()
+    await a.kill()
+    await recover(b, a)
+    await waitFor(() => isWaitingFor(b, c) || b.recovery === undefined)
+    expect(b.host.status().notReadyReason).toContain(`${c.name} to start the same recovery`)
+    await recover(c, a)
+    await cluster.leader()
+    await a.start()
+    expect((await cluster.attempt(a, 'fork')).error).toMatchObject({ code: 'ORDER_UNAVAILABLE' })
+    await cluster.submit(b, 'after')
+    expect(await cluster.agree()).toEqual(['before', 'alone', 'after'])
+  })
+
+  it('does not wait for an excluded consenter that is named as lost', async () => {
+    const [a, b, c] = await excluded()
+    for (const node of [a, c]) await node.kill()
+    await recover(b, a, c)
+    await waitFor(() => b.recovery === undefined)
+    await cluster.submit(b, 'after')
+    expect(await cluster.agree()).toEqual(['before', 'alone', 'after'])
+  })
+
+  it('is canceled if the earlier survivor still leads', async () => {
+    const [a, b, c] = await excluded()
+    await recover(b, a, c)
+    await waitFor(() => b.recovery === undefined)
+    expect((await cluster.attempt(b, 'fork')).error).toMatchObject({ code: 'ORDER_UNAVAILABLE' })
+    await cluster.submit(a, 'after')
+    expect(await cluster.agree()).toEqual(['before', 'alone', 'after'])
+  })
+})
+
 describe('a recovery that follows another before any block', () => {
   const isProbeResult = (message: WireMessage) => message.kind === 'raft' && message.message.type === 'bootstrap-probe-result'
   const isAgreement = (message: WireMessage) => message.kind === 'state' && message.fingerprint !== 0
@@ -257,6 +302,30 @@ describe('a recovery that follows another before any block', () => {
     expect([a.raft.silent, idsOf(b)]).toEqual(['excluded', [0, 5, 0]])
     await cluster.submit(b, 'after')
     expect(await cluster.agree()).toEqual(['before', ...texts, 'after'])
+  })
+
+  it.each([
+    ['their first ids', false],
+    ['the ids of an earlier recovery', true],
+  ])('is void if the others have since ordered under %s', async (_, hasEarlier) => {
+    const [a, b, c] = await stopped()
+    for (const survivors of hasEarlier ? [[a, b, c], [a]] : [[a]]) {
+      await recoverAll(survivors)
+      await cluster.leader()
+      await waitFor(() => survivors.every(({ raft }) => raft.leader !== 0))
+    }
+    await a.stop()
+    for (const node of [b, c]) await node.start()
+    await cluster.submit(await cluster.leader(), 'meanwhile')
+    await a.start()
+    await waitFor(() => cluster.up.some(({ raft }) => raft.silent === 'excluded'))
+    expect([a, b, c].map(({ raft }) => raft.silent)).toEqual(['excluded', 'no', 'no'])
+    await cluster.submit(b, 'after')
+    expect(await cluster.agree()).toEqual(['before', 'meanwhile', 'after'])
+    expect(a.raft).toMatchObject({ role: 'none', needsReadmission: true })
+    await cluster.change(b, (consenters) => consenters.filter(({ host }) => host !== a.name))
+    await cluster.change(b, (consenters) => [...consenters, consenterOf(a.name)])
+    await waitFor(() => a.raft.leader !== 0)
   })
 
   it('does not let the survivors of both lead if they start together', async () => {

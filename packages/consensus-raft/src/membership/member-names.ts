@@ -1,7 +1,7 @@
 import type { OrdererCluster } from '@heddle/core/plugin/ordering-service'
 import { BoundedMap } from '@heddle/core/plugin/utilities'
 import { MAX_CACHED_CERTIFICATES } from '../limits.ts'
-import { type ConsenterSet, certificateOf } from './consenters.ts'
+import { type Consenter, type ConsenterSet, certificateOf } from './consenters.ts'
 
 /** Maps consenter ids to transport node names by matching configured certificates to authenticated ones. */
 export class MemberNames {
@@ -26,7 +26,8 @@ export class MemberNames {
   nameOf(id: number): string | undefined {
     const known = this.names.get(id)
     if (known !== undefined) return known
-    const found = this.search(id)
+    const consenter = this.set.consenters.find((each) => each.id === id)
+    const found = consenter && this.search(consenter)
     if (found !== undefined) this.names.set(id, found)
     return found
   }
@@ -39,9 +40,8 @@ export class MemberNames {
     this.names = new Map()
   }
 
-  private search(id: number): string | undefined {
-    const consenter = this.set.consenters.find((each) => each.id === id)
-    if (consenter === undefined) return undefined
+  /** Like {@link nameOf}, but not cached. It also finds excluded consenters, which share one id. */
+  search(consenter: Consenter): string | undefined {
     const authenticated = this.nameByCertificate.get(consenter.certificate)
     if (authenticated !== undefined) return authenticated
     const { members } = this.host

@@ -1,5 +1,4 @@
 import type { LeaderPipeline } from '@heddle/core/plugin/ordering-tools'
-import type { StoredLog } from '../log/write-ahead-log.ts'
 import { type ConsenterSet, EXCLUDED } from '../membership/consenters.ts'
 import type { Relay, Relayed, WireMessage } from '../messages/message.ts'
 import type { StateReport } from '../messages/recovery-message.ts'
@@ -8,14 +7,23 @@ import type { ClusterLink, Sender } from './cluster-link.ts'
 import type { RunningConsenter } from './running-consenter.ts'
 import { fingerprintOf } from './snapshot-data.ts'
 
+/** The state of a node that waits to hear whether the channel has continued without it. */
+export interface HeldBack {
+  /** Whether no block records the recovery that gave the node its id. */
+  readonly isProvisional: boolean
+  /** Whether that recovery has taken effect, and no later block is known to have made it void. */
+  readonly mayExclude: boolean
+}
+
 export interface MessageDispatcherDeps {
   readonly pipeline: LeaderPipeline
   readonly link: ClusterLink
   readonly consenters: () => ConsenterSet
   readonly running: () => RunningConsenter | undefined
   readonly recovery: () => LogRecovery | undefined
-  /** The node's log, while it waits to hear whether another recovery has replaced the one that made this log. */
-  readonly heldBack: () => StoredLog | undefined
+  readonly heldBack: () => HeldBack | undefined
+  /** Whether this node's id can no longer be used, so that it only follows the chain. */
+  readonly isRetired: () => boolean
   /** A survivor reports that a recovery has retired all ids below `nextId` that it did not keep. */
   readonly onExcluded: (survivor: string, nextId: number) => void
 }
@@ -30,12 +38,10 @@ export class MessageDispatcher {
 
   /** Returns the reason if the message was dropped. */
   handle({ name, consenter }: Sender, message: Exclude<WireMessage, Relay | Relayed>): string | undefined {
-    const { pipeline, link, running, recovery, heldBack, onExcluded } = this.deps
+    const { pipeline, link, running, recovery, onExcluded } = this.deps
     const isExcluded = consenter?.id === EXCLUDED
     if (isExcluded && (message.kind === 'raft' || message.kind === 'height-request')) this.announceExclusion(name)
-    // The survivors of two recoveries exclude each other. The one that is starting gives way.
-    const isHeard = message.kind === 'height-request' || (message.kind === 'excluded' && heldBack() !== undefined)
-    if (isExcluded && !isHeard) return 'excluded-sender'
+    if (isExcluded && !this.isHeardFromExcluded(message)) return 'excluded-sender'
     if (message.kind === 'height-request' || message.kind === 'height') {
       pipeline.receive(name, message)
       return undefined
@@ -68,6 +74,16 @@ export class MessageDispatcher {
     return undefined
   }
 
+  /** An excluded consenter may follow the chain and take part in another recovery. */
+  private isHeardFromExcluded(message: WireMessage): boolean {
+    // The sender may have recovered the channel since this node's last block.
+    if (message.kind === 'height') return this.deps.isRetired()
+    if (message.kind !== 'excluded') return ['height-request', 'state-request', 'state'].includes(message.kind)
+    // The survivors of two recoveries exclude each other. The one that is starting gives way, but once it has a block only to a later one.
+    const heldBack = this.deps.heldBack()
+    return heldBack !== undefined && (heldBack.isProvisional || message.nextId > this.deps.consenters().ids.next)
+  }
+
   private report(asker: number, nonce: number): StateReport {
     const { pipeline, consenters, running, recovery } = this.deps
     const core = running()?.status()
@@ -79,7 +95,7 @@ export class MessageDispatcher {
       fingerprint: plan === undefined ? 0 : fingerprintOf(pipeline.host.tip, plan),
       hasLeader: core !== undefined && core.leader !== 0,
       isNew: core?.term === 0 && core.lastIndex === 0,
-      log: running()?.report(asker),
+      log: asker === EXCLUDED ? undefined : running()?.report(asker),
     }
   }
 
@@ -87,7 +103,7 @@ export class MessageDispatcher {
   private announceExclusion(to: string): void {
     const { link, consenters, running, heldBack } = this.deps
     const silent = running()?.status().silent
-    const hasProbed = silent === undefined ? heldBack()?.hardState !== undefined : silent !== 'survey'
-    if (hasProbed) link.sendTo(to, { kind: 'excluded', nextId: consenters().ids.next })
+    const mayExclude = silent === undefined ? heldBack()?.mayExclude : silent !== 'survey'
+    if (mayExclude) link.sendTo(to, { kind: 'excluded', nextId: consenters().ids.next })
   }
 }

@@ -18,11 +18,11 @@ import {
 } from '../membership/consenters.ts'
 import { type ChannelOptions, channelOptions } from '../membership/metadata-rules.ts'
 import type { BootstrapMode } from '../options.ts'
-import { contactAll, haltIfDiverged, isExcludedOnPeers, isProvisional } from '../recovery/exclusion.ts'
+import { contactAll, haltIfDiverged, isExcludedOnPeers, isOvertaken, isProvisional } from '../recovery/exclusion.ts'
 import { LogRecovery } from '../recovery/log-recovery.ts'
 import { ClusterLink } from './cluster-link.ts'
 import { RaftError } from './errors.ts'
-import { MessageDispatcher } from './message-dispatcher.ts'
+import { type HeldBack, MessageDispatcher } from './message-dispatcher.ts'
 import { RaftMetrics } from './raft-metrics.ts'
 import { RunningConsenter } from './running-consenter.ts'
 import { decodeSnapshotData, type SnapshotData } from './snapshot-data.ts'
@@ -55,8 +55,8 @@ export class RaftOrdering implements LeaderDriver {
   private recovery: LogRecovery | undefined
   /** The recovery or the check for an exclusion, whichever the start began. */
   private startup: Promise<void> | undefined
-  /** Whether the check for an exclusion must end before this node participates. */
-  private isHeldBack = false
+  /** Set while the check for an exclusion must end before this node participates. */
+  private heldBack: HeldBack | undefined
   /** The id under which this node last participated. */
   private lastId = 0
   /** The configuration from which `consenters` and `options` were read. */
@@ -97,7 +97,8 @@ export class RaftOrdering implements LeaderDriver {
       consenters: () => this.consenters,
       running: () => this.running,
       recovery: () => this.recovery,
-      heldBack: () => (this.isHeldBack ? this.stored : undefined),
+      heldBack: () => this.stored && this.heldBack,
+      isRetired: () => this.retired !== false,
       onExcluded: (survivor, nextId) => this.handleExcluded(survivor, nextId),
     })
   }
@@ -164,8 +165,11 @@ export class RaftOrdering implements LeaderDriver {
   adopted(tip: Tip, durable: Promise<void>): void {
     const metadata = readBlockMetadata(tip)
     if (metadata !== undefined) this.running?.adopted(metadata.raftIndex, durable)
+    const wasRetired = this.silent?.id === this.ownId && this.ownId !== 0
     // A majority recovery changes the ids without a config block.
     if (metadata?.ids.next !== this.consenters.ids.next || tip.number === this.logStart?.number) this.updateConsenters()
+    // Only a recovery replaces one id with another. This node has had a log for that recovery, and has forgotten what it promised there.
+    if (wasRetired && this.ownId !== 0) this.silent = { ...this.silent!, id: this.ownId }
     this.configured()
   }
 
@@ -188,9 +192,7 @@ export class RaftOrdering implements LeaderDriver {
       firstIndex: core?.firstIndex ?? 0,
       snapshotIndex: core?.snapshotIndex ?? 0,
       silent:
-        this.silent?.reason ??
-        core?.silent ??
-        (this.isHeldBack ? 'returning' : this.recovery === undefined ? 'no' : 'recovering'),
+        this.silent?.reason ?? core?.silent ?? (this.heldBack ? 'returning' : this.recovery === undefined ? 'no' : 'recovering'),
       needsReadmission: this.own !== undefined && this.retired !== false,
       // A committed entry is in the logs of a majority, so a majority whose logs end before the chain has lost entries.
       hasLostState: core !== undefined && (core.lastIndex < core.applied || (core.silent === 'survey' && this.isLeftBehind)),
@@ -206,6 +208,8 @@ export class RaftOrdering implements LeaderDriver {
 
   /** Why this consenter's id can no longer be used. */
   private get retired(): RetirementReason | false {
+    // A requested recovery is about to give it a new one.
+    if (this.recovery?.isRequested) return false
     return this.ownId === EXCLUDED ? 'excluded' : this.silent?.id === this.ownId && this.silent.reason
   }
 
@@ -238,14 +242,28 @@ export class RaftOrdering implements LeaderDriver {
 
   private async checkExclusion(): Promise<void> {
     const id = this.ownId
-    if (id === 0 || this.stored === undefined || this.consenters.consenters.length === 1) return
-    const { host, options } = this
+    const { host, link, options, stored, consenters } = this
+    if (id === 0 || stored === undefined || consenters.consenters.length === 1) return
     const { signal } = this.stopping
-    // A sole survivor would lead at once, and contact nobody.
-    this.isHeldBack = isProvisional(host, id) && this.consenters.ids.ids.includes(EXCLUDED)
-    if (this.isHeldBack) await contactAll(host, this.link, options, signal)
-    if (await isExcludedOnPeers(host, id, EXCLUSION_CHECK_TIMEOUTS * options.electionTimeout, signal)) this.exclude(id)
-    this.isHeldBack = false
+    const askPeers = (timeouts: number) => isExcludedOnPeers(host, id, consenters.ids, timeouts * options.electionTimeout, signal)
+    // The survivors of a recovery would elect a leader without contacting those that they have excluded.
+    if (consenters.ids.ids.includes(EXCLUDED)) {
+      const provisional = isProvisional(host, id)
+      this.heldBack = { isProvisional: provisional, mayExclude: false }
+      // A recovery that no block records is void if the chain has continued without it. It must then exclude nobody.
+      const isVoid = async () => (await askPeers(EXCLUSION_CHECK_TIMEOUTS)) || isOvertaken(host, link, consenters, stored, signal)
+      if (provisional && (await isVoid())) this.exclude(id)
+      else {
+        this.heldBack = { isProvisional: provisional, mayExclude: stored.hardState !== undefined }
+        await contactAll(host, link, options, signal)
+        // The excluded consenters could order until they were told.
+        if (provisional && (await askPeers(0))) this.exclude(id)
+      }
+      this.heldBack = undefined
+      await this.join()
+      if (provisional) return
+    }
+    if (await askPeers(EXCLUSION_CHECK_TIMEOUTS)) this.exclude(id)
     await this.join()
   }
 
@@ -272,14 +290,15 @@ export class RaftOrdering implements LeaderDriver {
       logger: this.logger,
       options: this.options,
       consenters: () => this.consenters,
-      ownId: () => this.ownId,
+      own: () => this.own,
     })
     this.pipeline.follower.follow()
     const stored = await this.recovery.run(this.stopping.signal)
     if (this.state !== 'serving') return
-    this.useLog(stored ?? own)
+    // An exclusion in the meantime has removed the earlier log. If the node keeps that log, it starts as it would have without the request.
+    this.useLog(stored ?? (this.silent === undefined ? own : undefined))
     this.recovery = undefined
-    await this.join()
+    await Promise.all([stored === undefined && this.checkExclusion(), this.join()])
   }
 
   private useLog(stored: StoredLog | undefined): void {
@@ -302,7 +321,7 @@ export class RaftOrdering implements LeaderDriver {
     const { host } = this
     const { log, bootstrap } = this.deps
     const id = this.ownId
-    if (this.running !== undefined || this.recovery !== undefined || this.isHeldBack || this.state !== 'serving') return
+    if (this.running !== undefined || this.recovery !== undefined || this.heldBack || this.state !== 'serving') return
     if (id === 0 || id === this.silent?.id) {
       this.pipeline.follower.follow()
       return

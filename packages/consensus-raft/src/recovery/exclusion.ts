@@ -3,9 +3,11 @@
 
 import { type ChannelHost, OrderError } from '@heddle/core/plugin/ordering-service'
 import { sleep } from '@heddle/core/plugin/utilities'
-import { EXCLUDED, initialConsenterIds, readBlockMetadata } from '../membership/consenters.ts'
+import type { StoredLog } from '../log/write-ahead-log.ts'
+import { type ConsenterSet, EXCLUDED, initialConsenterIds, readBlockMetadata } from '../membership/consenters.ts'
 import type { ChannelOptions } from '../membership/metadata-rules.ts'
 import type { ClusterLink } from '../ordering/cluster-link.ts'
+import type { ConsenterIds } from '../ordering/entry-payload.ts'
 
 /** Returns whether an id comes from a recovery that no block records yet, so that another recovery may have taken its place. */
 export function isProvisional(host: Pick<ChannelHost, 'tip' | 'config'>, id: number): boolean {
@@ -25,21 +27,48 @@ export async function contactAll(
   }
 }
 
-/** Returns whether a peer has a block from after a recovery that retired this id, or any later block without this provisional id. */
+/**
+ * Returns whether a peer has a block from after a recovery that retired this id, or, if the id is provisional, any later block that does
+ * not descend from its recovery.
+ *
+ * @param own the ids of all consenters according to this node
+ */
 export async function isExcludedOnPeers(
   host: ChannelHost,
   id: number,
+  own: ConsenterIds,
   retryForMs: number,
   signal: AbortSignal,
 ): Promise<boolean> {
   const found = await host.furthestPeer(signal, retryForMs)
   try {
     const { ids = [], next = 0 } = (found && readBlockMetadata(found.tip)?.ids) ?? {}
-    return ids.length > 0 && !ids.includes(id) && (isProvisional(host, id) || (ids.includes(EXCLUDED) && id < next))
+    if (!isProvisional(host, id)) return !ids.includes(id) && ids.includes(EXCLUDED) && id < next
+    // Another recovery may have given this node the same id. Config updates only drop ids and add unused ones.
+    return ids.length > 0 && (!ids.includes(id) || ids.some((each) => each < own.next && !own.ids.includes(each)))
   } catch {
     // The block is from another consensus plugin.
     return false
   }
+}
+
+/**
+ * Returns whether another consenter has continued the chain, although the recovery that made this log cannot have ordered a block.
+ *
+ * That is certain only if each of its quorums includes this node. Otherwise the blocks may be those that the other survivors have given up
+ * and replaced, and the consenter that has them must halt.
+ */
+export async function isOvertaken(
+  host: ChannelHost,
+  link: ClusterLink,
+  { consenters }: ConsenterSet,
+  { entries }: StoredLog,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const isInEveryQuorum = consenters.filter(({ id }) => id !== EXCLUDED).length <= 2
+  if (!isInEveryQuorum || entries.some(({ kind }) => kind !== 'empty')) return false
+  const ahead = (await host.compareChains(signal)).filter(({ agrees, tip, compared }) => agrees && tip > compared)
+  return ahead.some(({ orderer }) => consenters.some((each) => link.names.search(each) === orderer))
 }
 
 /**

@@ -20,7 +20,8 @@ export interface LogRecoveryDeps {
   readonly logger: Logger
   readonly options: ChannelOptions
   readonly consenters: () => ConsenterSet
-  readonly ownId: () => number
+  /** Returns this node's entry in `consenters`, if the configuration lists it. */
+  readonly own: () => Consenter | undefined
 }
 
 /** The term in which the log of a majority recovery starts. It has no leader. */
@@ -35,7 +36,7 @@ type Outcome = (LogStart & { readonly id: number }) | 'unchanged'
  * A restored node rejoins a working cluster under its old id; see `rejoinState`. Without a working cluster, the survivors agree on the
  * longest chain and start a new log from it. They take new ids, so that nothing that an old id has promised or sent matters any more, and
  * give the lost consenters the id {@link EXCLUDED}. The next block records these ids, which needs no config update and therefore no
- * signature of a lost organization.
+ * signature of a lost organization. A consenter that an earlier recovery excluded survives like any other, unless it is named as lost again.
  *
  * A new id depends only on the last block and the consenter's position, never on a log or on who else survives. So survivors with the same
  * chain and the same lost nodes always agree, and no two consenters get the same id. A recovery that is repeated before any block gives
@@ -50,9 +51,12 @@ export class LogRecovery {
   /** The consenter ids after a majority recovery, once this node has the longest chain. */
   private agreedPlan: ConsenterIds | undefined
   private waitingFor: readonly string[] = []
+  /** Whether the node is carrying out an operator's request. Otherwise, excluded consenters do not count. */
+  isRequested: boolean
 
   constructor(deps: LogRecoveryDeps) {
     this.deps = deps
+    this.isRequested = deps.recovery.lost !== undefined
     this.nonce = uniqueNumber(deps.host.environment)
   }
 
@@ -91,16 +95,17 @@ export class LogRecovery {
   }
 
   private async decide(signal: AbortSignal): Promise<Outcome | undefined> {
-    const { recovery, logger, ownId } = this.deps
+    const { recovery, logger } = this.deps
     if (recovery.lost !== undefined) {
       const outcome = await this.poll(signal, () => this.restart(recovery.lost!))
       if (outcome !== 'unchanged' || !recovery.isRestored) return outcome
       this.agreedPlan = undefined
+      this.isRequested = false
     }
     logger.info({}, 'this orderer was restored; it asks all other consenters for their state before it votes')
     let hasLongestChain = false
     return this.poll(signal, async () => {
-      if (ownId() === 0) return undefined
+      if (this.self === undefined) return undefined
       if (this.others().length > 0) return this.rejoin()
       if (hasLongestChain) return this.restart([])
       // A single consenter has no cluster to rejoin. The fetched blocks may add consenters, however.
@@ -115,18 +120,20 @@ export class LogRecovery {
     signal: AbortSignal,
     evaluate: () => Promise<Outcome | undefined> | Outcome | undefined,
   ): Promise<Outcome | undefined> {
-    const { host, link, logger, options, ownId } = this.deps
+    const { host, link, logger, options } = this.deps
     const { clock } = host.environment
     let logged = ''
     // Counted in polls, so that a pause of this process does not pass for silence of the others.
     for (let waited = options.heartbeat; !signal.aborted; waited += options.heartbeat) {
-      if (ownId() !== 0) for (const { id } of this.others()) link.sendDirect(id, { kind: 'state-request', nonce: this.nonce })
+      const asked = this.self === undefined ? [] : this.others().flatMap((other) => link.names.search(other) ?? [])
+      for (const name of asked) link.sendTo(name, { kind: 'state-request', nonce: this.nonce })
       await sleep(clock, options.heartbeat, signal)
       // Consenters that are believed to be lost get an election timeout to report a leader.
       if (signal.aborted || (waited < options.electionTimeout && this.others().length > 0)) continue
       const outcome = await evaluate()
       if (outcome !== undefined) return signal.aborted ? undefined : outcome
-      if (waited < RECOVERY_WARNING_TIMEOUTS * options.electionTimeout || ownId() === 0 || logged === this.reason) continue
+      if (waited < RECOVERY_WARNING_TIMEOUTS * options.electionTimeout || this.self === undefined || logged === this.reason)
+        continue
       logged = this.reason
       // Silence may be a partition, so only a view of all nodes can tell what is safe.
       logger.warn({}, `${logged}; \`heddle status --channel ${host.channel}\` shows why, and how to continue`)
@@ -135,8 +142,8 @@ export class LogRecovery {
   }
 
   private async rejoin(): Promise<Outcome | undefined> {
-    const { host, follower, logger, ownId } = this.deps
-    const id = ownId()
+    const { host, follower, link, logger } = this.deps
+    const { id } = this.self!
     const others = this.others()
     if (readBlockMetadata(host.tip) === undefined && others.every(({ certificate }) => this.states.get(certificate)?.isNew))
       return 'unchanged'
@@ -147,38 +154,40 @@ export class LogRecovery {
     }
     const ids = others.map((other) => other.id)
     const state = rejoinState(id, ids, reports, this.hasLeader)
-    this.waitingFor = 'waitingFor' in state ? state.waitingFor.map((member) => this.nameOf(member)) : []
+    this.waitingFor =
+      'waitingFor' in state ? state.waitingFor.map((member) => link.names.nameOf(member) ?? `consenter ${member}`) : []
     if ('waitingFor' in state) return undefined
     const block = decodeSnapshotData(state.snapshot.data)?.number ?? 0
     await follower.pull(block).catch((err: unknown) => logger.warn({ err, block }, 'failed to fetch missing blocks'))
     // The fetched blocks may have given this node another id.
-    if (host.tip.number < block || ownId() !== id) return undefined
+    if (host.tip.number < block || this.self?.id !== id) return undefined
     logger.info({ consenter: id, block }, 'the restored orderer has caught up and participates again')
     return { ...state, id }
   }
 
   /** Starts a new log from the chain, once all survivors have the same chain and agree on which consenters are lost. */
   private restart(lost: readonly string[]): Outcome | undefined {
-    const { host, logger, consenters, ownId } = this.deps
-    if (ownId() === 0) return 'unchanged'
+    const { host, logger, consenters } = this.deps
+    const { self } = this
+    if (self === undefined) return 'unchanged'
     if (this.hasLeader) {
       logger.error({}, 'the channel has a leader, so its majority is not lost; the recovery is canceled')
       return 'unchanged'
     }
     const { consenters: all, ids: old } = consenters()
-    const survivors = all.filter(({ id }) => id === ownId() || (id !== EXCLUDED && !lost.includes(this.nameOf(id))))
-    const ids = all.map((each, position) => (survivors.includes(each) ? old.next + position : EXCLUDED))
+    const survivors = this.others().filter((other) => !lost.includes(this.nameOf(other)))
+    const ids = all.map((each, position) => (each === self || survivors.includes(each) ? old.next + position : EXCLUDED))
     const voters = ids.filter((id) => id !== EXCLUDED)
     this.agreedPlan = { ids, next: old.next + all.length }
     const fingerprint = fingerprintOf(host.tip, this.agreedPlan)
     this.waitingFor = survivors
-      .filter(({ id, certificate }) => id !== ownId() && this.states.get(certificate)?.fingerprint !== fingerprint)
-      .map(({ id }) => `${this.nameOf(id)} to start the same recovery with the same release`)
+      .filter(({ certificate }) => this.states.get(certificate)?.fingerprint !== fingerprint)
+      .map((other) => `${this.nameOf(other)} to start the same recovery with the same release`)
     if (this.waitingFor.length > 0) return undefined
     logger.warn({ block: host.tip.number, lost }, 'ordering continues from the longest chain with a new Raft log')
     const index = Math.max(readBlockMetadata(host.tip)?.raftIndex ?? 0, 1)
     const data = encodeSnapshotData({ ...host.tip, consenterMetadata: blockMetadata(this.agreedPlan, index) })
-    const id = ids[all.findIndex((each) => each.id === ownId())]!
+    const id = ids[all.indexOf(self)]!
     return { id, snapshot: { index, term: RECOVERY_TERM, membership: { voters, outgoing: [], learners: [] }, data } }
   }
 
@@ -186,12 +195,21 @@ export class LogRecovery {
     return this.others().some(({ certificate }) => this.states.get(certificate)?.hasLeader)
   }
 
-  private others(): readonly Consenter[] {
-    const { consenters, ownId } = this.deps
-    return consenters().consenters.filter(({ id }) => id !== EXCLUDED && id !== ownId())
+  /** This node, if it counts as a consenter. */
+  private get self(): Consenter | undefined {
+    const own = this.deps.own()
+    return this.isRequested || own?.id !== EXCLUDED ? own : undefined
   }
 
-  private nameOf(id: number): string {
-    return this.deps.link.names.nameOf(id) ?? `consenter ${id}`
+  private others(): readonly Consenter[] {
+    const { consenters, link } = this.deps
+    const { self } = this
+    // An operator cannot give up a node that has no name, so it stays excluded. Two excluded nodes must not assume that of each other.
+    const mayReturn = (other: Consenter) => this.isRequested && (self?.id === EXCLUDED || link.names.search(other) !== undefined)
+    return consenters().consenters.filter((each) => each !== self && (each.id !== EXCLUDED || mayReturn(each)))
+  }
+
+  private nameOf(consenter: Consenter): string {
+    return this.deps.link.names.search(consenter) ?? consenter.host
   }
 }
