@@ -43,6 +43,8 @@ export async function isExcludedOnPeers(
   const found = await host.furthestPeer(signal, retryForMs)
   try {
     const { ids = [], next = 0 } = (found && readBlockMetadata(found.tip)?.ids) ?? {}
+    // The excluded consenters may have been removed since, which leaves only ids that this node has never heard of.
+    if (ids.length > 0 && ids.every((each) => each >= own.next)) return true
     if (!isProvisional(host, id)) return !ids.includes(id) && ids.includes(EXCLUDED) && id < next
     // Another recovery may have given this node the same id. Config updates only drop ids and add unused ones.
     return ids.length > 0 && (!ids.includes(id) || ids.some((each) => each < own.next && !own.ids.includes(each)))

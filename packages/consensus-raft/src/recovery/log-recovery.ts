@@ -192,7 +192,8 @@ export class LogRecovery {
   }
 
   private get hasLeader(): boolean {
-    return this.others().some(({ certificate }) => this.states.get(certificate)?.hasLeader)
+    // The leader of consenters that a recovery has excluded does not lead this channel.
+    return this.others().some(({ id, certificate }) => id !== EXCLUDED && this.states.get(certificate)?.hasLeader)
   }
 
   /** This node, if it counts as a consenter. */

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { cp, mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { removeConsenter } from '@heddle/consensus-raft'
 import { createNetwork, type Network } from '@heddle/core'
 import { recoverChannel, signedEnvelope } from '@heddle/core/host'
 import { HeaderType, SeekInfo } from '@heddle/core/model'
@@ -283,6 +284,44 @@ describe('an emptied orderer', () => {
     await startOrderers()
     await startPeers()
     await expectToContinue()
+  })
+})
+
+describe('after a recovery that has abandoned blocks', () => {
+  /** The first orderer and the first peer continue the chain without the blocks that only the other nodes have. */
+  async function abandon(count: number): Promise<void> {
+    await start('raft', 3)
+    const [survivor, ...lost] = network.orderers
+    await Promise.all([survivor!.stop(), network.peer(PEER).stop()])
+    for (let i = 0; i < count; i++) await put(`abandoned${i}`)
+    await network.peers[1]!.snapshots('main').create()
+    await network.peers[1]!.snapshots('main').prune()
+    await Promise.all([network.peers[1]!, ...lost].map((node) => node.stop()))
+    await network.peer(PEER).start()
+    await recover({ lost: [network.peers[1]!, ...lost].map(({ name }) => name), orderers: [FIRST] })
+    await survivor!.start()
+    await expect.poll(() => statusOf(), { timeout: 60_000 }).toMatchObject({ recovery: undefined, notReadyReason: undefined })
+    await put('continued')
+  }
+
+  it('a pruned peer that has them holds up a restarted orderer only until another peer answers', async () => {
+    await abandon(6)
+    await Promise.all([network.orderer(FIRST).stop(), network.peer(PEER).stop()])
+    await network.peers[1]!.start()
+    await network.orderer(FIRST).start()
+    await expect.poll(() => statusOf().notReadyReason).toBe('a peer has blocks that this orderer lacks')
+    await network.peer(PEER).start()
+    await expect.poll(() => statusOf().notReadyReason, { timeout: 60_000 }).toBeUndefined()
+    await network.peers[1]!.stop()
+    await put('after')
+  })
+
+  it('the lost orderers do not form a cluster of their own once they are removed', async () => {
+    await abandon(1)
+    const lost = network.orderers.slice(1)
+    for (const { name } of lost) await network.channel('main').update((config) => removeConsenter(config, name))
+    await Promise.all(lost.map((orderer) => orderer.start()))
+    for (const { name } of lost) await expect.poll(() => statusOf(name).consensus.silent).toBe('excluded')
   })
 })
 

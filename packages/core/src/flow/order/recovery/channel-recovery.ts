@@ -10,7 +10,7 @@ import {
   RECOVERY_RETRY_INTERVAL_MS,
   RECOVERY_WARNING_INTERVAL_MS,
 } from '../limits.ts'
-import { isAnyAhead, type LongestChainDeps, LongestChainSearch, type SearchRules } from './longest-chain.ts'
+import { type LongestChainDeps, LongestChainSearch, lookBeyondTip, type SearchRules } from './longest-chain.ts'
 
 /** The durable record that an orderer may lack blocks that it once had. It lasts until the orderer's plugin has made up for that. */
 export interface RecoveryRecord extends Pick<Recovery, 'isRestored' | 'lost'> {
@@ -199,19 +199,24 @@ export class ChannelRecovery implements Recovery {
   }
 
   /**
-   * Asks the peers for later blocks, without delaying the start. If one proves a block, a sole orderer has lost blocks. Any other may
-   * merely be catching up, so it only declines envelopes until its chain grows.
+   * Asks the peers for later blocks, without delaying the start. If one proves the next block, a sole orderer has lost blocks. Any other may
+   * merely be catching up, so it only declines envelopes until its chain grows. A pruned peer's proof counts until another peer disagrees.
    */
   recheck(): void {
     if (this.isRechecking || !this.isAtStartingTip || this.isOutrun) return
-    const { chain, channel, restart, members } = this.deps
+    const { chain, channel, environment, restart, members } = this.deps
     const { lost, signal } = this.resumed!
     const run = async (): Promise<void> => {
       const isSole = this.isSoleOrderer()
-      const ignored = isSole ? lost : [...lost, ...members()]
-      if (!(await isAnyAhead(this.deps, ignored, signal)) || !this.isAtStartingTip || signal.aborted) return
-      this.outrunTip = chain.tip.number
-      if (!isSole) return
+      do {
+        const ignored = [...lost, ...(isSole ? [environment.transport.self] : members())]
+        const found = await lookBeyondTip(this.deps, ignored, signal)
+        if (!this.isAtStartingTip || signal.aborted) return
+        if (found !== 'unknown') this.outrunTip = found === 'end' ? undefined : chain.tip.number
+        if (found === 'next') return isSole ? restore() : undefined
+      } while (this.isOutrun)
+    }
+    const restore = async (): Promise<void> => {
       this.resumed = undefined
       chain.halt(
         new OrderError('ORDER_UNAVAILABLE', 'a peer has blocks that this orderer lacks; it restarts to fetch them', { channel }),

@@ -225,15 +225,27 @@ export class LongestChainSearch {
   }
 }
 
-/** Returns whether a node that is not among `lost` proves a block beyond the tip. It may have pruned the next one. */
-export async function isAnyAhead(deps: LongestChainDeps, lost: readonly string[], signal: AbortSignal): Promise<boolean> {
-  const { nodes, peers, environment } = deps
-  const asked = [...new Set([...nodes(), ...(peers?.() ?? [])])].filter((node) => !lost.includes(node))
+/**
+ * Asks the nodes that are not among `ignored` whether the chain goes on after the tip:
+ * - `next`: one proves the next block.
+ * - `end`: otherwise, one has no further block.
+ * - `later`: otherwise, one proves a later block, and has pruned those that would link it to this chain. It may be of an abandoned chain.
+ * - `unknown`: none says anything.
+ */
+export async function lookBeyondTip(
+  deps: LongestChainDeps,
+  ignored: readonly string[],
+  signal: AbortSignal,
+): Promise<'next' | 'end' | 'later' | 'unknown'> {
+  const { chain, nodes, peers, environment } = deps
+  const next = chain.tip.number + 1
+  const asked = [...new Set([...nodes(), ...(peers?.() ?? [])])].filter((node) => !ignored.includes(node))
   const findings = await probeAll(deps, asked, signal)
-  if (findings.some((finding) => finding.kind === 'ahead')) return true
+  if (findings.some((finding) => finding.kind === 'ahead' && finding.block === next)) return 'next'
   // A member could otherwise keep this orderer probing.
   await sleep(environment.clock, RECOVERY_RETRY_INTERVAL_MS, signal)
-  return false
+  if (findings.some(({ kind }) => kind === 'agrees')) return 'end'
+  return findings.some(({ kind }) => kind === 'ahead') ? 'later' : 'unknown'
 }
 
 function probeAll(deps: LongestChainDeps, nodes: readonly string[], signal: AbortSignal): Promise<Finding[]> {
