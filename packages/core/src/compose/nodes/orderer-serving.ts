@@ -212,7 +212,7 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
                 reason: reportedReason(status),
                 timeWindow: PROPOSAL_TIME_WINDOW_MS,
                 recovery: status.recovery,
-                hasLostState: support.recovery.isRestored || support.recovery.isOutrun || status.consensus.hasLostState === true,
+                hasLostState: support.recovery.isRestored || status.consensus.hasLostState === true,
                 hasExternalLog: consenters.capabilitiesOf(ordering.consensusType)?.externalLog,
               },
             }

@@ -434,6 +434,18 @@ describe('a recovery', () => {
     expect(actions(finding!.alternative)).toEqual(recoverAll(ORDERERS, '--peer-height', '10'))
   })
 
+  it('names the peer that has the stated height', () => {
+    const waiting = orderers(recovering({ needsHeight: true, statedHeight: 12 }))
+    expect(assess({ ...waiting, 'peer0.a': { height: 12 } }, MEMBERS).findings[0]!.remedy).toMatch(
+      /^make sure that peer0.a can be/,
+    )
+  })
+
+  it('names the consenters that a restored orderer cannot reach', () => {
+    const restored = { ...recovering({ cause: 'restored' }), unreachable: ['orderer0.b'] }
+    expect(advice(assess({ 'orderer0.a': restored }))).toBe('restore its connection to orderer0.b')
+  })
+
   it('is not to be canceled if it lacks blocks that are pruned', () => {
     const [finding] = assess(orderers(recovering({ waitingFor: ['peer0.a'], needsPrunedBlocks: true }))).findings
     expect(finding).toMatchObject({ steps: [{ note: expect.stringContaining('pruned') }] })

@@ -295,8 +295,10 @@ function channelFaults(observation: ChannelObservation, canOrder: boolean): Faul
     recovery !== undefined && (recovery.cause === 'requested' || recovery.needsHeight || recovery.waitingFor.length > 0)
   if (!canOrder && consenters.some(hasBegun)) return []
   // One that reports a problem may be fetching the blocks already.
-  const isIdle = ({ problem, isStalled, hasLostState, recovery }: ChannelNode): boolean =>
-    problem === undefined || isStalled === true || (hasLostState === true && recovery === undefined)
+  // Those that decline envelopes although they have a leader or their log have heard of the missing blocks, and are not getting them.
+  const couldOrder = consenters.some(({ isLeader, hasExternalLog }) => isLeader || hasExternalLog)
+  const isIdle = ({ problem, isStalled, recovery }: ChannelNode): boolean =>
+    problem === undefined || isStalled === true || (couldOrder && problem === REPORTED_PROBLEMS.cannot_order && !recovery)
   if (areOrderersBehind(observation) && consenters.every(isIdle))
     return each(
       consenters.filter((node) => !isSilent(node)),

@@ -129,7 +129,10 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
   const stateHeight = recoverSteps(observation, namesOf(orderers), { lost }, true)
   if (needsHeight && statedHeight === 0) return finish(...stateHeight)
   if (needsHeight) {
-    const connect = `make sure that the peer with ${statedHeight} blocks can be reached from the orderers; ${LATER_MEMBER}`
+    const named = namesOf(nodes.filter(({ role, height = 0 }) => role === 'peer' && height >= statedHeight)).join(', ')
+    const connect = named
+      ? `make sure that ${named} can be reached from the orderers`
+      : `find the peer with ${statedHeight} blocks, and let it connect to the orderers; ${LATER_MEMBER}`
     return { steps: [{ note: connect }], alternative: [{ note: 'only if no peer has that many' }, ...stateHeight] }
   }
   // A config may name an anchor peer at which nothing has ever listened.
@@ -146,6 +149,8 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
     const condition = lost.length === 0 ? 'orderers have lost data' : `${lost.join(', ')} will never run again`
     return { steps: cancel, alternative: [{ note: `only if ${condition}, finish it` }, ...join] }
   }
+  const cutOff = namesOf(consenters.filter(({ name }) => orderers.some(({ unreachable }) => unreachable?.includes(name))))
+  if (cutOff.length > 0) return finish({ note: `restore its connection to ${cutOff.join(', ')}` })
   // Restored Raft consenters wait for each other, which ends when all but one have left the channel.
   const [first, ...rest] = consenters.filter(({ recovery, hasLostState }) => hasLostState && recovery?.waitingFor.length === 0)
   if (!canOrder || rest.length === 0)
