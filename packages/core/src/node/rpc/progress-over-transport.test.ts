@@ -41,7 +41,15 @@ it('passes on the details of a node, and tells it the organization that asks', a
   const [server, client] = ['a', 'b'].map((name) => hub.connect({ name, identity: serializeIdentity(`${name}MSP`, '') }))
   for (const each of [server, client]) await each!.start()
   const claim = { node: 'p', height: 9 }
-  const recovery = { cause: 'restored', lost: ['x'], waitingFor: ['y'], needsHeight: true, claim } as const
+  const recovery = {
+    cause: 'restored',
+    lost: ['x'],
+    waitingFor: ['y'],
+    needsHeight: true,
+    needsPrunedBlocks: true,
+    statedHeight: 12,
+    claim,
+  } as const
   const details = { time: 1e12, timeWindow: 5, unreachable: [], missingPrivateData: ['c/d'], recovery, hasLostState: true }
   serveProgress(server!, {
     channel: 'main',
