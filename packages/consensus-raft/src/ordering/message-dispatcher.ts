@@ -8,7 +8,7 @@ import type { RunningConsenter } from './running-consenter.ts'
 import { fingerprintOf } from './snapshot-data.ts'
 
 /** The state of a node that waits to hear whether the channel has continued without it. */
-export interface HeldBack {
+export interface ExclusionCheck {
   /** Whether no block records the recovery that gave the node its id. */
   readonly isProvisional: boolean
   /** Whether that recovery has taken effect, and no later block is known to have made it void. */
@@ -21,7 +21,7 @@ export interface MessageDispatcherDeps {
   readonly consenters: () => ConsenterSet
   readonly running: () => RunningConsenter | undefined
   readonly recovery: () => LogRecovery | undefined
-  readonly heldBack: () => HeldBack | undefined
+  readonly exclusionCheck: () => ExclusionCheck | undefined
   /** Whether this node's id can no longer be used, so that it only follows the chain. */
   readonly isRetired: () => boolean
   /** A survivor reports that a recovery has retired all ids below `nextId` that it did not keep. */
@@ -80,8 +80,8 @@ export class MessageDispatcher {
     if (message.kind === 'height') return this.deps.isRetired()
     if (message.kind !== 'excluded') return ['height-request', 'state-request', 'state'].includes(message.kind)
     // The survivors of two recoveries exclude each other. The one that is starting gives way, but once it has a block only to a later one.
-    const heldBack = this.deps.heldBack()
-    return heldBack !== undefined && (heldBack.isProvisional || message.nextId > this.deps.consenters().ids.next)
+    const exclusionCheck = this.deps.exclusionCheck()
+    return exclusionCheck !== undefined && (exclusionCheck.isProvisional || message.nextId > this.deps.consenters().ids.next)
   }
 
   private report(asker: number, nonce: number): StateReport {
@@ -101,9 +101,9 @@ export class MessageDispatcher {
 
   /** A recovery takes effect only when all survivors have started their new logs. */
   private announceExclusion(to: string): void {
-    const { link, consenters, running, heldBack } = this.deps
+    const { link, consenters, running, exclusionCheck } = this.deps
     const silent = running()?.status().silent
-    const mayExclude = silent === undefined ? heldBack()?.mayExclude : silent !== 'survey'
+    const mayExclude = silent === undefined ? exclusionCheck()?.mayExclude : silent !== 'survey'
     if (mayExclude) link.sendTo(to, { kind: 'excluded', nextId: consenters().ids.next })
   }
 }

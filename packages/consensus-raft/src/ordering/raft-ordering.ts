@@ -18,11 +18,11 @@ import {
 } from '../membership/consenters.ts'
 import { type ChannelOptions, channelOptions } from '../membership/metadata-rules.ts'
 import type { BootstrapMode } from '../options.ts'
-import { contactAll, haltIfDiverged, isExcludedOnPeers, isOvertaken, isProvisional } from '../recovery/exclusion.ts'
+import { contactAll, haltIfDiverged, hasChainContinued, isExcludedOnPeers, isProvisional } from '../recovery/exclusion.ts'
 import { LogRecovery } from '../recovery/log-recovery.ts'
 import { ClusterLink } from './cluster-link.ts'
 import { RaftError } from './errors.ts'
-import { type HeldBack, MessageDispatcher } from './message-dispatcher.ts'
+import { type ExclusionCheck, MessageDispatcher } from './message-dispatcher.ts'
 import { RaftMetrics } from './raft-metrics.ts'
 import { RunningConsenter } from './running-consenter.ts'
 import { decodeSnapshotData, type SnapshotData } from './snapshot-data.ts'
@@ -56,7 +56,7 @@ export class RaftOrdering implements LeaderDriver {
   /** The recovery or the check for an exclusion, whichever the start began. */
   private startup: Promise<void> | undefined
   /** Set while the check for an exclusion must end before this node participates. */
-  private heldBack: HeldBack | undefined
+  private exclusionCheck: ExclusionCheck | undefined
   /** The id under which this node last participated. */
   private lastId = 0
   /** The configuration from which `consenters` and `options` were read. */
@@ -97,7 +97,7 @@ export class RaftOrdering implements LeaderDriver {
       consenters: () => this.consenters,
       running: () => this.running,
       recovery: () => this.recovery,
-      heldBack: () => this.stored && this.heldBack,
+      exclusionCheck: () => this.stored && this.exclusionCheck,
       isRetired: () => this.retired !== false,
       onExcluded: (survivor, nextId) => this.handleExcluded(survivor, nextId),
     })
@@ -192,10 +192,11 @@ export class RaftOrdering implements LeaderDriver {
       firstIndex: core?.firstIndex ?? 0,
       snapshotIndex: core?.snapshotIndex ?? 0,
       silent:
-        this.silent?.reason ?? core?.silent ?? (this.heldBack ? 'returning' : this.recovery === undefined ? 'no' : 'recovering'),
+        this.silent?.reason ??
+        core?.silent ??
+        (this.exclusionCheck ? 'returning' : this.recovery === undefined ? 'no' : 'recovering'),
       needsReadmission: this.own !== undefined && this.retired !== false,
-      // A committed entry is in the logs of a majority, so a majority whose logs end before the chain has lost entries.
-      hasLostState: core !== undefined && (core.lastIndex < core.applied || (core.silent === 'survey' && this.isLeftBehind)),
+      hasLostState: this.hasLostState,
       changing: core?.changing ?? false,
       members: this.consenters.consenters.map(({ id, host }) => ({
         id,
@@ -249,17 +250,18 @@ export class RaftOrdering implements LeaderDriver {
     // The survivors of a recovery would elect a leader without contacting those that they have excluded.
     if (consenters.ids.ids.includes(EXCLUDED)) {
       const provisional = isProvisional(host, id)
-      this.heldBack = { isProvisional: provisional, mayExclude: false }
+      this.exclusionCheck = { isProvisional: provisional, mayExclude: false }
       // A recovery that no block records is void if the chain has continued without it. It must then exclude nobody.
-      const isVoid = async () => (await askPeers(EXCLUSION_CHECK_TIMEOUTS)) || isOvertaken(host, link, consenters, stored, signal)
+      const isVoid = async () =>
+        (await askPeers(EXCLUSION_CHECK_TIMEOUTS)) || hasChainContinued(host, link, consenters, stored, signal)
       if (provisional && (await isVoid())) this.exclude(id)
       else {
-        this.heldBack = { isProvisional: provisional, mayExclude: stored.hardState !== undefined }
+        this.exclusionCheck = { isProvisional: provisional, mayExclude: stored.hardState !== undefined }
         await contactAll(host, link, options, signal)
         // The excluded consenters could order until they were told.
         if (provisional && (await askPeers(0))) this.exclude(id)
       }
-      this.heldBack = undefined
+      this.exclusionCheck = undefined
       await this.join()
       if (provisional) return
     }
@@ -268,12 +270,14 @@ export class RaftOrdering implements LeaderDriver {
   }
 
   /**
-   * Whether a node that still probes the others has given up its log for a recovery that they have not followed, for example because they
-   * have canceled it. Normally they follow within a heartbeat.
+   * Whether this node's log ends before its chain, or was given up for a recovery that the others have not followed. Either is normal for a
+   * moment, for example in a new consenter, so it counts only after there was time to elect a leader.
    */
-  private get isLeftBehind(): boolean {
+  private get hasLostState(): boolean {
+    const core = this.running?.status()
     const waited = this.host.environment.clock.monotonic() - this.runningSince
-    return this.logStart !== undefined && waited > RECOVERY_WARNING_TIMEOUTS * this.options.electionTimeout
+    if (core === undefined || waited <= RECOVERY_WARNING_TIMEOUTS * this.options.electionTimeout) return false
+    return core.lastIndex < core.applied || (core.silent === 'survey' && this.logStart !== undefined)
   }
 
   /** Replaces the log, if necessary, and then joins consensus. */
@@ -321,7 +325,7 @@ export class RaftOrdering implements LeaderDriver {
     const { host } = this
     const { log, bootstrap } = this.deps
     const id = this.ownId
-    if (this.running !== undefined || this.recovery !== undefined || this.heldBack || this.state !== 'serving') return
+    if (this.running !== undefined || this.recovery !== undefined || this.exclusionCheck || this.state !== 'serving') return
     if (id === 0 || id === this.silent?.id) {
       this.pipeline.follower.follow()
       return

@@ -60,7 +60,7 @@ export async function isExcludedOnPeers(
  * That is certain only if each of its quorums includes this node. Otherwise the blocks may be those that the other survivors have given up
  * and replaced, and the consenter that has them must halt.
  */
-export async function isOvertaken(
+export async function hasChainContinued(
   host: ChannelHost,
   link: ClusterLink,
   { consenters }: ConsenterSet,
