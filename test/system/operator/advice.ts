@@ -44,6 +44,7 @@ const NOTES: readonly (readonly [RegExp, (reading: Reading) => Outcome | Promise
   [/^wait until (\S+) is ready/, ({ named }) => waitUntilReady(named[0]!)],
   [/^find out the greatest height .* recovery of (.*) needs(?: to set the blocks from (\d+) on aside)?/, recoverWithHeight],
   [/^its log names the first block that differs/, setAsideByLog],
+  [/joined by a snapshot of an abandoned chain must join again/, retireIfAbandoned],
   [/^agree with the other organizations on the chain/, ({ world }) => chooseChain(world)],
 ]
 
@@ -138,10 +139,23 @@ async function recoverOffline(world: World, orderers: readonly Node[], setAside?
   return done((await world.offline(orderers, run)) === undefined)
 }
 
-/** The organizations choose the longest chain of a peer. The nodes that have another give it up, as the guide says. */
+/** A peer whose snapshot is of a chain that the orderers do not have stays off. Its replacement would be an ordinary new peer. */
+async function retireIfAbandoned({ world, nodes }: Reading): Promise<Outcome> {
+  const abandoned = nodes.filter(({ name }) => world.record.hasOtherBase(name, world.orderers[0]!.name))
+  await world.retire(abandoned)
+  return done(abandoned.length > 0)
+}
+
+/**
+ * The organizations choose the longest chain of a peer among those with the chaincodes, which a chain that began again at the genesis block
+ * lacks. The nodes that have another give it up, as the guide says.
+ */
 async function chooseChain(world: World): Promise<Outcome> {
   const { record } = world
-  const [chosen] = world.peers.map(({ name }) => record.copyOf(name)).sort((a, b) => b.length - a.length)
+  const isOriginal = (chain: readonly string[]): number => Number(chain[1] === record.firstHash)
+  const [chosen] = world.peers
+    .map(({ name }) => record.copyOf(name))
+    .sort((a, b) => isOriginal(b) - isOriginal(a) || b.length - a.length)
   const partingOf = ({ name }: Node) =>
     chosen!.findIndex((hash, n) => hash !== undefined && (record.hashAt(name, n) ?? hash) !== hash)
   const peers = world.peers.filter((peer) => partingOf(peer) >= 0)

@@ -4,6 +4,10 @@
 export class ChainRecord {
   /** Whether the operator has wrongly told emptied orderers that the channel is new, since the network last settled. */
   mayFork = false
+  /** The header hash of the first block that was ordered on the channel. */
+  firstHash: string | undefined
+  /** The last block in the snapshot by which a peer has joined. */
+  readonly bases = new Map<string, { readonly number: number; readonly hash: string | undefined }>()
   /** The header hashes of each node's blocks, by number. */
   private readonly chains = new Map<string, string[]>()
   /** The blocks that stand, with a node that stored each. */
@@ -20,6 +24,7 @@ export class ChainRecord {
     // A crash may have cost the node the end of its chain.
     chain.length = Math.min(chain.length, number)
     chain[number] = hash
+    if (number === 1) this.firstHash ??= hash
     for (const id of transactions) this.blockOf.set(id, (this.blockOf.get(id) ?? new Set()).add(hash))
     this.standing[number] ??= { hash, node }
     const known = this.standing[number]
@@ -33,6 +38,12 @@ export class ChainRecord {
 
   hashAt(node: string, number: number): string | undefined {
     return this.chains.get(node)?.[number]
+  }
+
+  /** Returns whether a peer has joined by a snapshot that is not of another node's chain. */
+  hasOtherBase(peer: string, other: string): boolean {
+    const base = this.bases.get(peer)
+    return base !== undefined && base.hash !== this.hashAt(other, base.number)
   }
 
   copyOf(node: string): readonly string[] {

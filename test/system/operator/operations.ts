@@ -102,9 +102,16 @@ async function replacePeers(world: World, organization: string): Promise<void> {
     await world.startNodes(added)
     await eventually('remedy', `${organization} cannot publish its peers`, () => consortium.publish(organization))
   })
-  const height = Math.max(...namesOf(old).map((name) => world.record.height(name)))
+  const { record } = world
+  const height = Math.max(...namesOf(old).map((name) => record.height(name)))
+  // The height alone would not do, because the new peers may have been given another chain.
+  const isReplaced = ({ name }: Node): boolean => {
+    const last = Math.min(height, record.height(name)) - 1
+    return added.some((peer) => record.hashAt(peer.name, last) === record.hashAt(name, last))
+  }
   await eventually('remedy', `the new peers of ${organization} do not catch up`, async () => {
-    if (!added.some(({ name }) => world.record.height(name) >= height)) throw new Error(`they lack block ${height - 1}`)
+    const heights = world.nodes.map(({ name }) => `${name} ${record.height(name)}`).join(', ')
+    if (!old.every(isReplaced)) throw new Error(`they lack block ${height - 1}; cut links: ${world.links}; heights: ${heights}`)
     if (await world.reserve(old, () => world.retire(old))) throw new Error('an old peer is busy')
   })
 }
@@ -211,7 +218,10 @@ export const OPERATIONS: Record<OperationName, Operation> = {
   async joinBySnapshot(world, rng) {
     const source = world.network.peer(rng.pick(world.gateways).name)
     const snapshot = await source.snapshots(CHANNEL).create()
-    await world.network.organization(source.organization).addPeer(`extra${++serial}`, { snapshot })
+    const [name, { record }] = [`extra${++serial}`, world]
+    const hash = record.hashAt(source.name, snapshot.block) ?? record.bases.get(source.name)?.hash
+    record.bases.set(name, { number: snapshot.block, hash })
+    await world.network.organization(source.organization).addPeer(name, { snapshot })
   },
 
   async prune(world, rng) {
