@@ -194,9 +194,10 @@ describe('an emptied orderer', () => {
     await startOrderers()
     await recover({ peerHeight: 1 })
     await expect.poll(() => statusOf().notReadyReason).toBeUndefined()
-    await startPeers()
+    // No peer is running that could prove a block, so the gateway's height alone must be enough.
     const host = componentsOf(network).nodes.orderers.get(FIRST)!.host('main')!
-    await expect(host.broadcast(envelope, undefined, height)).rejects.toThrow('has 1 blocks of main, but')
+    await expect(host.broadcast(envelope, undefined, height)).rejects.toThrow(`has 1 blocks of main, but the peer has ${height}`)
+    await startPeers()
     await expect(put('fork')).rejects.toMatchObject({ code: 'SUBMIT_UNAVAILABLE' })
     expect(statusOf().height).toBe(1)
   })

@@ -461,9 +461,9 @@ export class OrderingHost {
   /** Ordering anything while a peer has more blocks could begin a second chain. A height without proof affects only that peer's envelopes. */
   private assertNotBehind(peerHeight: number): void {
     const { recovery } = this.support
-    if (peerHeight <= this.height && !recovery.isOutrun) return
+    if (peerHeight <= this.height && !recovery.isProvenBehind) return
     recovery.recheck()
-    const message = `this orderer has ${this.height} blocks of ${this.channel}, but ${recovery.isOutrun ? 'a peer has more' : `the peer has ${peerHeight}`}; see \`heddle status --channel ${this.channel}\``
+    const message = `this orderer has ${this.height} blocks of ${this.channel}, but ${recovery.isProvenBehind ? 'a peer has more' : `the peer has ${peerHeight}`}; see \`heddle status --channel ${this.channel}\``
     throw new OrderError('ORDER_UNAVAILABLE', message, { channel: this.channel })
   }
 

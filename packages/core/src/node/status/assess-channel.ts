@@ -294,8 +294,8 @@ function channelFaults(observation: ChannelObservation, canOrder: boolean): Faul
   const hasBegun = ({ recovery }: ChannelNode): boolean =>
     recovery !== undefined && (recovery.cause === 'requested' || recovery.needsHeight || recovery.waitingFor.length > 0)
   if (!canOrder && consenters.some(hasBegun)) return []
-  // One that reports a problem may be fetching the blocks already.
-  // Those that decline envelopes although they have a leader or their log have heard of the missing blocks, and are not getting them.
+  // A consenter that reports a problem may be fetching the blocks already. That does not hold for one that declines envelopes although the
+  // channel has a leader or an external log: it knows of the missing blocks, and consensus is not supplying them.
   const couldOrder = consenters.some(({ isLeader, hasExternalLog }) => isLeader || hasExternalLog)
   const isIdle = ({ problem, isStalled, recovery }: ChannelNode): boolean =>
     problem === undefined || isStalled === true || (couldOrder && problem === REPORTED_PROBLEMS.cannot_order && !recovery)

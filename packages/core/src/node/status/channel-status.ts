@@ -264,3 +264,9 @@ export function isSilent({ height }: ChannelNode): boolean {
 export function namesOf(nodes: readonly ChannelNode[]): string[] {
   return nodes.map(({ name }) => name)
 }
+
+/** Returns the names of those of `others` that have a broken link to one of `nodes`. If it is broken in one direction, only the caller knows. */
+export function cutOffFrom(nodes: readonly ChannelNode[], others: readonly ChannelNode[]): string[] {
+  const misses = (from: ChannelNode, to: ChannelNode): boolean => from.unreachable?.includes(to.name) === true
+  return namesOf(others.filter((other) => nodes.some((each) => misses(each, other) || misses(other, each))))
+}

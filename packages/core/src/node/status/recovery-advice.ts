@@ -2,7 +2,7 @@
 // silent nodes may be ordering on the other side of a partition, and a recovery that only some orderers start keeps the channel down.
 
 import type { Advice, ChannelNode, ChannelObservation } from './channel-status.ts'
-import { differenceOf, isSilent, namesOf, orders, selfOf } from './channel-status.ts'
+import { cutOffFrom, differenceOf, isSilent, namesOf, orders, selfOf } from './channel-status.ts'
 import { REPORTED_PROBLEMS } from './node-progress.ts'
 import { commandStep, type RemedyStep, whileStopped } from './remedy-steps.ts'
 
@@ -126,18 +126,18 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
   const self = selfOf(observation)
   if (needsHeight && self?.role === 'peer' && orderers.some(({ height }) => height! < self.height!))
     return finish({ note: `make sure that ${self.name} can be reached from the orderers, and wait until they have its blocks` })
-  const stateHeight = recoverSteps(observation, namesOf(orderers), { lost }, true)
-  if (needsHeight && statedHeight === 0) return finish(...stateHeight)
+  const heightSteps = recoverSteps(observation, namesOf(orderers), { lost }, true)
+  if (needsHeight && statedHeight === 0) return finish(...heightSteps)
   if (needsHeight) {
     const named = namesOf(nodes.filter(({ role, height = 0 }) => role === 'peer' && height >= statedHeight)).join(', ')
     const connect = named
       ? `make sure that ${named} can be reached from the orderers`
       : `find the peer with ${statedHeight} blocks, and let it connect to the orderers; ${LATER_MEMBER}`
-    return { steps: [{ note: connect }], alternative: [{ note: 'only if no peer has that many' }, ...stateHeight] }
+    return { steps: [{ note: connect }], alternative: [{ note: 'only if no peer has that many' }, ...heightSteps] }
   }
   // A config may name an anchor peer at which nothing has ever listened.
   if (waitingFor.length > 0 && !nodes.some(({ name }) => waitingFor.includes(name)))
-    return { steps: [reconnect], alternative: [{ note: 'only if no peer runs there any more' }, ...stateHeight] }
+    return { steps: [reconnect], alternative: [{ note: 'only if no peer runs there any more' }, ...heightSteps] }
   if (waitingFor.length > 0) return finish(reconnect)
 
   const hasJoined = ({ recovery }: ChannelNode): boolean => recovery?.cause === 'requested' && `${recovery.lost}` === `${lost}`
@@ -149,7 +149,7 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
     const condition = lost.length === 0 ? 'orderers have lost data' : `${lost.join(', ')} will never run again`
     return { steps: cancel, alternative: [{ note: `only if ${condition}, finish it` }, ...join] }
   }
-  const cutOff = namesOf(consenters.filter(({ name }) => orderers.some(({ unreachable }) => unreachable?.includes(name))))
+  const cutOff = cutOffFrom(orderers, consenters)
   if (cutOff.length > 0) return finish({ note: `restore its connection to ${cutOff.join(', ')}` })
   // Restored Raft consenters wait for each other, which ends when all but one have left the channel.
   const [first, ...rest] = consenters.filter(({ recovery, hasLostState }) => hasLostState && recovery?.waitingFor.length === 0)

@@ -1,5 +1,5 @@
 import type { Advice, ChannelNode, ChannelObservation, FindingKind } from './channel-status.ts'
-import { differenceOf, isSilent, namesOf, orders, selfOf } from './channel-status.ts'
+import { cutOffFrom, differenceOf, isSilent, namesOf, orders, selfOf } from './channel-status.ts'
 import { REFUSALS, REPORTED_PROBLEMS } from './node-progress.ts'
 import { consenterStep, lossSteps, recoverSteps, recoveryAdvice } from './recovery-advice.ts'
 import { commandStep, describeAdvice, type RemedyStep, whileStopped } from './remedy-steps.ts'
@@ -136,9 +136,7 @@ function quorumNote(orderers: readonly ChannelNode[], { nodes, bft }: ChannelObs
       node.recovery !== undefined ||
       (node.problem ?? REPORTED_PROBLEMS.cannot_order) !== REPORTED_PROBLEMS.cannot_order)
   const absent = namesOf(consenters.filter(isAbsent))
-  // A link may be broken in one direction only, and then only the calling side knows.
-  const misses = (from: ChannelNode, to: ChannelNode): boolean => from.unreachable?.includes(to.name) === true
-  const cutOff = namesOf(consenters.filter((other) => orderers.some((each) => misses(each, other) || misses(other, each))))
+  const cutOff = cutOffFrom(orderers, consenters)
   if (orderers[0]!.hasExternalLog) return 'start the brokers that are down, or restore the connection to them; its log says more'
   if (absent.length > 0) return `solve the problem of ${absent.join(', ')} first`
   if (cutOff.length > 0) return `restore its connection to ${cutOff.join(', ')}`

@@ -103,7 +103,7 @@ export class ChannelRecovery implements Recovery {
   private resumed: { tip: number; lost: readonly string[]; signal: AbortSignal } | undefined
   private isRechecking = false
   /** The tip beyond which a peer has proved a block. */
-  private outrunTip: number | undefined
+  private provenBehindAt: number | undefined
   /** When the channel was founded, in milliseconds since 1970. It is read only while the chain has no other block. */
   private foundedAt = 0
 
@@ -175,7 +175,9 @@ export class ChannelRecovery implements Recovery {
   }
 
   get notReadyReason(): string | undefined {
-    return this.search?.reason ?? this.importReason ?? (this.isOutrun ? 'a peer has blocks that this orderer lacks' : undefined)
+    return (
+      this.search?.reason ?? this.importReason ?? (this.isProvenBehind ? 'a peer has blocks that this orderer lacks' : undefined)
+    )
   }
 
   /**
@@ -187,8 +189,8 @@ export class ChannelRecovery implements Recovery {
   }
 
   /** Whether a peer has proved a block that this orderer has lacked since its plugin started. The other consenters may lack it too. */
-  get isOutrun(): boolean {
-    return this.outrunTip === this.deps.chain.tip.number
+  get isProvenBehind(): boolean {
+    return this.provenBehindAt === this.deps.chain.tip.number
   }
 
   /** Takes note of a peer that says that it has `height` blocks. That proves nothing, and never stops an orderer that is ordering. */
@@ -200,10 +202,10 @@ export class ChannelRecovery implements Recovery {
 
   /**
    * Asks the peers for later blocks, without delaying the start. If one proves the next block, a sole orderer has lost blocks. Any other may
-   * merely be catching up, so it only declines envelopes until its chain grows. A pruned peer's proof counts until another peer disagrees.
+   * merely be catching up, so it only declines envelopes until its chain grows. A pruned peer's proof counts until another peer has no further block.
    */
   recheck(): void {
-    if (this.isRechecking || !this.isAtStartingTip || this.isOutrun) return
+    if (this.isRechecking || !this.isAtStartingTip || this.isProvenBehind) return
     const { chain, channel, environment, restart, members } = this.deps
     const { lost, signal } = this.resumed!
     const run = async (): Promise<void> => {
@@ -212,9 +214,9 @@ export class ChannelRecovery implements Recovery {
         const ignored = [...lost, ...(isSole ? [environment.transport.self] : members())]
         const found = await lookBeyondTip(this.deps, ignored, signal)
         if (!this.isAtStartingTip || signal.aborted) return
-        if (found !== 'unknown') this.outrunTip = found === 'end' ? undefined : chain.tip.number
+        if (found !== 'unknown') this.provenBehindAt = found === 'end' ? undefined : chain.tip.number
         if (found === 'next') return isSole ? restore() : undefined
-      } while (this.isOutrun)
+      } while (this.isProvenBehind)
     }
     const restore = async (): Promise<void> => {
       this.resumed = undefined
