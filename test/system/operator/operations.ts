@@ -29,7 +29,7 @@ const SKEWS_MS = [-HOUR_MS, HOUR_MS, 400 * 24 * HOUR_MS]
 /** The latest backup of each node. */
 const backups = new Map<string, Backup>()
 let serial = 0
-let hasReplacedFounders = false
+let founders: 'original' | 'changing' | 'replaced' = 'original'
 
 class Killed extends Error {}
 
@@ -193,7 +193,7 @@ export const OPERATIONS: Record<OperationName, Operation> = {
   async fork(world, rng) {
     const { orderers, peers } = world
     const envelope = await unsentEnvelope(world)
-    if (envelope === undefined) return 'inapplicable'
+    if (envelope === undefined || founders === 'changing') return 'inapplicable'
     return world.offline(rng.shuffle([...peers]), async () => {
       const outcome = await world.offline(orderers, async () => {
         await wipeOrderers(world)
@@ -295,9 +295,11 @@ export const OPERATIONS: Record<OperationName, Operation> = {
 
   /** Afterward, no peer that the genesis block names is left. */
   async replaceFounders(world) {
-    if (hasReplacedFounders) return 'inapplicable'
-    hasReplacedFounders = true
+    // Peers that are listed only on a chain that is then abandoned are unknown to status, so no advice could reach them.
+    if (founders !== 'original' || world.record.mayFork) return 'inapplicable'
+    founders = 'changing'
     for (const organization of MEMBERS) await replacePeers(world, organization)
+    founders = 'replaced'
     return undefined
   },
 
