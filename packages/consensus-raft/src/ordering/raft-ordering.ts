@@ -226,12 +226,13 @@ export class RaftOrdering implements LeaderDriver {
   private handleExcluded(survivor: string, nextId: number): void {
     const id = this.ownId
     if (id === 0 || id >= nextId) return
-    this.exclude(id)
-    haltIfDiverged(this.host, survivor, this.stopping.signal).catch((error) => this.fail(error))
+    this.exclude(id, survivor)
   }
 
-  private exclude(id: number): void {
+  /** @param survivor the consenter that has reported the recovery, if it was not a peer's block that showed it */
+  private exclude(id: number, survivor?: string): void {
     if (this.state === 'serving' && this.ownId === id && this.silent?.reason !== 'excluded') this.abandonLog('excluded')
+    haltIfDiverged(this.host, survivor, this.stopping.signal).catch((error) => this.fail(error))
   }
 
   /** Follows the chain under the ids of its last block, because the channel has continued without this node's log and the ids in it. */

@@ -76,11 +76,15 @@ export async function hasChainContinued(
 /**
  * Halts the channel if this excluded node has blocks from before the recovery that a survivor lacks. The survivors reuse their numbers, so
  * no peer may receive them.
+ *
+ * @param survivor an orderer that is known to have recovered. Without one, any orderer counts whose chain is different and longer.
  */
-export async function haltIfDiverged(host: ChannelHost, survivor: string, signal: AbortSignal): Promise<void> {
+export async function haltIfDiverged(host: ChannelHost, survivor: string | undefined, signal: AbortSignal): Promise<void> {
   const { number } = host.tip
-  const comparison = (await host.compareChains(signal)).find(({ orderer }) => orderer === survivor)
-  if (comparison === undefined || (comparison.agrees && comparison.compared >= number)) return
-  const message = `channel ${host.channel} was recovered without this orderer, whose block ${number} is not in the chain of ${survivor}`
+  const other = (await host.compareChains(signal)).find(({ orderer, agrees, compared, tip }) =>
+    survivor === undefined ? !agrees && tip > number : orderer === survivor && (!agrees || compared < number),
+  )
+  if (other === undefined) return
+  const message = `channel ${host.channel} was recovered without this orderer, whose block ${number} is not in the chain of ${other.orderer}`
   host.halt(new OrderError('ORDER_CHAIN_DIVERGED', message, { block: number }))
 }

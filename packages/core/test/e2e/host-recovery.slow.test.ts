@@ -317,12 +317,13 @@ describe('after a recovery that has abandoned blocks', () => {
     await put('after')
   })
 
-  it('the lost orderers do not form a cluster of their own once they are removed', async () => {
+  it('the lost orderers halt once they are removed, instead of forming a cluster of their own', async () => {
     await abandon(1)
     const lost = network.orderers.slice(1)
     for (const { name } of lost) await network.channel('main').update((config) => removeConsenter(config, name))
     await Promise.all(lost.map((orderer) => orderer.start()))
     for (const { name } of lost) await expect.poll(() => statusOf(name).consensus.silent).toBe('excluded')
+    for (const { name } of lost) await expect.poll(() => statusOf(name).halted).toMatchObject({ code: 'ORDER_CHAIN_DIVERGED' })
   })
 })
 

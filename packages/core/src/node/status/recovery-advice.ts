@@ -135,9 +135,10 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
       : `find the peer with ${statedHeight} blocks, and let it connect to the orderers; ${LATER_MEMBER}`
     return { steps: [{ note: connect }], alternative: [{ note: 'only if no peer has that many' }, ...heightSteps] }
   }
-  // A config may name an anchor peer at which nothing has ever listened.
+  // A config may name an anchor peer at which nothing has ever listened. During a migration, the peers do not know the new consenters yet.
+  const lookUp = { note: 'its /readyz has the names of the nodes that it waits for' }
   if (waitingFor.length > 0 && !nodes.some(({ name }) => waitingFor.includes(name)))
-    return { steps: [reconnect], alternative: [{ note: 'only if no peer runs there any more' }, ...heightSteps] }
+    return { steps: [reconnect, lookUp], alternative: [{ note: 'only if no peer runs there any more' }, ...heightSteps] }
   if (waitingFor.length > 0) return finish(reconnect)
 
   const hasJoined = ({ recovery }: ChannelNode): boolean => recovery?.cause === 'requested' && `${recovery.lost}` === `${lost}`
