@@ -28,7 +28,8 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
     file: recovery,
     find: 'return this.record !== undefined || chain.tip.number === 0 || this.isSoleOrderer()',
     replace: 'return this.isPending',
-    isExposedBy: startsWith(['loseOrderers'], { isRecovered: false, arePeersDown: false }),
+    // A peer that is running would stop the orderer anyway, by proving a later block.
+    isExposedBy: startsWith(['loseOrderers'], { isRecovered: false, arePeersDown: true }),
   },
   {
     name: 'recovery: an emptied orderer takes silence for agreement',
