@@ -8,28 +8,36 @@ export class Follower {
   /** The snapshot that the state machine is installing. */
   private installing: Snapshot | undefined
   private installIssued = false
+  /** The highest index at which an append has matched this log since the node started, and that append's term. */
+  private matched = { term: 0, index: 0 }
+  /** The highest commit index of a heartbeat that was not followed. The log matches up to it unless entries were lost. */
+  private unverifiedCommit = 0
 
   constructor(node: NodeState) {
     this.node = node
   }
 
-  handleAppend(message: Message): void {
+  /** Returns `impossible-index` if the append contradicts an entry that this node has acknowledged. */
+  handleAppend(message: Message): DropReason | undefined {
     const node = this.node
     const { log, outbox } = node
     if (message.index < log.commit) {
       // The append is stale. Committed entries match the log of every later leader.
       outbox.hold(appendAccepted(node, message.from, log.commit), node.term, node.vote)
-      return
+      return undefined
     }
     if (log.termAt(message.index) !== message.logTerm) {
+      if (message.index > 0 && message.index <= this.unverifiedCommit) return 'impossible-index'
       this.rejectAppend(message)
-      return
+      return undefined
     }
     const truncated = log.merge(message.entries)
     if (truncated > 0) outbox.truncated(truncated)
     const matched = message.index + message.entries.length
+    if (this.matched.term < node.term || this.matched.index < matched) this.matched = { term: node.term, index: matched }
     log.commitTo(Math.min(message.commit, matched))
     outbox.hold(appendAccepted(node, message.from, matched), node.term, node.vote)
+    return undefined
   }
 
   /** Rejects an append. The hint is the last local index whose term is not above the term that failed to match. */
@@ -40,11 +48,18 @@ export class Follower {
     this.node.sendDurably('append-result', message.from, fields)
   }
 
-  /** Rejects a commit index beyond the log. The leader sends only acknowledged indexes, so this node has lost entries. */
+  /**
+   * Rejects a commit index beyond the log. The leader sends only acknowledged indexes, so this node has lost entries.
+   *
+   * A heartbeat names no entry's term, and an older copy of the disk may hold other entries than those that were
+   * acknowledged. It therefore commits only entries known to be the leader's, and leaves the rest to the next append.
+   */
   handleHeartbeat(message: Message): DropReason | undefined {
-    const { log } = this.node
-    if (message.commit > log.last) return 'impossible-index'
-    log.commitTo(message.commit)
+    const { log, term } = this.node
+    const { commit } = message
+    if (commit > log.last) return 'impossible-index'
+    if (log.lastTerm === term || (this.matched.term === term && commit <= this.matched.index)) log.commitTo(commit)
+    else if (commit > log.commit) this.unverifiedCommit = Math.max(this.unverifiedCommit, commit)
     this.node.send('heartbeat-result', message.from, { context: message.context })
     return undefined
   }

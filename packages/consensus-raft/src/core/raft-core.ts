@@ -255,14 +255,13 @@ export class RaftCore {
     node.leader = message.from
     node.contactAt = node.now
     node.restartElectionTimer()
-    if (message.type === 'append') this.follower.handleAppend(message)
-    else if (message.type === 'snapshot') this.follower.snapshot(message)
-    else {
-      const dropped = this.follower.handleHeartbeat(message)
-      if (dropped !== undefined) this.becomeDisowned()
-      return dropped
+    if (message.type === 'snapshot') {
+      this.follower.snapshot(message)
+      return undefined
     }
-    return undefined
+    const dropped = message.type === 'append' ? this.follower.handleAppend(message) : this.follower.handleHeartbeat(message)
+    if (dropped !== undefined) this.becomeDisowned()
+    return dropped
   }
 
   private handleVoteResponse(message: Message): DropReason | undefined {

@@ -118,3 +118,58 @@ describe('a restarted member, whose disk may be an older copy', () => {
     expect(node.status.silent).toBe('no')
   })
 })
+
+describe('a restarted member whose log ends with uncommitted entries of an earlier term', () => {
+  /** Member 3 leads in term 3. It has committed index 4, which it counts this node as having acknowledged. */
+  const ofLeader = { index: 4, commit: 4, hint: 6, logTerm: 3 }
+  const ofFollower = { commit: 3, hint: 3, logTerm: 2 }
+
+  /** Returns a node whose disk is from term 3, so that the probe cannot tell whether its entry 4 is the leader's. */
+  const admitted = (): TestNode => {
+    const node = restarted({ hardState: { term: 3, vote: 3, commit: 3 } })
+    node.from(2, 'restart-probe-result', ofFollower, 3)
+    node.from(3, 'restart-probe-result', ofLeader, 3)
+    return node
+  }
+
+  it('is disowned if it acknowledged entries in a term that its disk never saw, even if a follower responds first', () => {
+    const node = restarted()
+    node.from(2, 'restart-probe-result', ofFollower, 3)
+    node.from(3, 'restart-probe-result', ofLeader, 3)
+    expect(node.status.silent).toBe('disowned')
+  })
+
+  it('is not disowned by a late response that counts what it has acknowledged since the restart', () => {
+    const node = restarted()
+    while (node.now < T) node.wait()
+    node.from(3, 'append', { index: 3, logTerm: 2, entries: entriesOf(4, 3) }, 3)
+    node.from(3, 'restart-probe-result', ofLeader, 3)
+    expect(node.status.silent).toBe('no')
+  })
+
+  it('does not commit them on a heartbeat, and is disowned once an append shows that the leader has others', () => {
+    const node = admitted()
+    node.from(3, 'heartbeat', { commit: 4 })
+    expect(node.status).toMatchObject({ commit: 3, silent: 'no' })
+    node.from(3, 'append', { index: 4, logTerm: 3, commit: 4 })
+    expect(node.status).toMatchObject({ commit: 3, silent: 'disowned' })
+  })
+
+  it('commits them as far as an append of the current leader has matched them', () => {
+    const node = admitted()
+    node.from(3, 'heartbeat', { commit: 4 })
+    // A mismatch beyond what the leader counts on is an ordinary one.
+    node.from(3, 'append', { index: 5, logTerm: 3, commit: 4 })
+    node.from(3, 'append', { index: 4, logTerm: 2, commit: 3 })
+    node.from(3, 'heartbeat', { commit: 4 })
+    node.from(3, 'heartbeat', { commit: 5 })
+    expect(node.status).toMatchObject({ commit: 4, silent: 'no' })
+  })
+
+  it('does not rely on what matched the log of an earlier leader', () => {
+    const node = admitted()
+    node.from(3, 'append', { index: 5, logTerm: 2, commit: 3 })
+    node.from(2, 'heartbeat', { commit: 4 }, 4)
+    expect(node.status.commit).toBe(3)
+  })
+})
