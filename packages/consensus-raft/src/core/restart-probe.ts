@@ -20,7 +20,8 @@ import type { MemberId, Message } from './types.ts'
  *
  * The node waits at most T for all responses, so that a member that is down cannot block an election. A stale disk is
  * therefore safe only if all other members are running when the node starts, and a leader updates or retires the node
- * before the restriction on its votes expires.
+ * before the restriction on its votes expires. Until then the node must not restart, because the responses are kept
+ * only in memory, and no other member may lose its disk or have it replaced.
  */
 export class RestartProbe {
   private readonly node: NodeState

@@ -1,6 +1,6 @@
 import { allMembers, isJoint, nonJointMembership } from '../../../src/core/membership.ts'
 import type { MemberId, Membership, RaftOptions } from '../../../src/core/types.ts'
-import { copyOf, type Disk, type Machine } from './sim-machine.fixture.ts'
+import { copyOf, type Disk, diskHas, type Machine } from './sim-machine.fixture.ts'
 import { type Coverage, type Faults, idOf, World } from './sim-world.fixture.ts'
 
 /** The parameters drawn from a seed. They are printed on failure. */
@@ -210,7 +210,10 @@ export class Scenario {
     else world.loseDisk(machine)
   }
 
-  /** Restores a backup as a careful operator would: while all other machines are running and connected. */
+  /**
+   * Restores a backup within the conditions of the restart probe: all other machines answer it, and no machine
+   * restarts or is restored until this one has caught up or retired its id.
+   */
   private restoreBackup(machine: Machine): void {
     const { world } = this
     const leader = world.leader()
@@ -225,6 +228,8 @@ export class Scenario {
     const isQuiet = this.down.size === 0 && world.lost.size === 0 && !world.isBootstrapping && !isJoint(membership)
     if (!isQuiet || membershipIndex > commit || voters.length < 3 || !voters.includes(machine.disk.id)) return
     if (world.machines.some(({ core }) => core === undefined || core.status.membershipIndex > membershipIndex)) return
+    // Nobody could report a candidacy that only this machine knows. Forgetting it is harmless, but counts as a second vote.
+    if (machine.core.status.term > leader.core!.status.term) return
     world.heal()
     const { loss, maxDelay } = world.faults
     Object.assign(world.faults, { loss: 0, maxDelay: Math.min(maxDelay, 5) })
@@ -232,8 +237,25 @@ export class Scenario {
     world.runUntil(world.now + world.random() * world.pick([10, 2000])!)
     world.start(machine)
     while (machine.core?.status.silent === 'returning') world.runUntil(world.now + 5)
+    if (machine.disk.id === copy.disk.id) {
+      // A partition tempts the stale machine to vote. It ends well before the restriction on its votes does.
+      this.partition()
+      world.runUntil(world.now + world.random() * 4 * T)
+      world.heal()
+    }
+    const end = world.now + CONVERGENCE_TIMEOUT_MS
+    while (machine.disk.id === copy.disk.id && !this.hasCaughtUp(machine)) {
+      if (world.now > end) world.check.fail('liveness', `${copy.disk.id} neither caught up nor retired after its restore`)
+      world.runUntil(world.now + 20)
+    }
     Object.assign(world.faults, { loss, maxDelay })
     this.copies.delete(machine)
+  }
+
+  /** Whether a machine's disk holds the whole log of the leader. */
+  private hasCaughtUp(machine: Machine): boolean {
+    const status = this.world.leader()?.core?.status
+    return status !== undefined && diskHas(machine.disk, Math.max(status.lastIndex, this.world.check.committed), status.term)
   }
 
   /** Checks liveness: without faults, all members converge and a proposal is committed. */
