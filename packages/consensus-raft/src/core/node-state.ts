@@ -40,12 +40,15 @@ const restoreLog = (id: MemberId, restored: Restored): { log: RaftLog; hardState
 }
 
 /** The position of a log's last entry. Positions compare by term, then by index (5.4.1). */
-interface LogEnd {
+export interface LogEnd {
   readonly term: number
   readonly index: number
 }
 
 const NO_LOG: LogEnd = { term: 0, index: 0 }
+
+/** Whether a log that ends at `a` is less up-to-date than one that ends at `b`. */
+export const isBefore = (a: LogEnd, b: LogEnd): boolean => a.term < b.term || (a.term === b.term && a.index < b.index)
 
 /** The state shared by all components of the core: identity, term, vote, role, log and outbox. */
 export class NodeState {
@@ -113,8 +116,7 @@ export class NodeState {
 
   /** Whether a log with this last term and index is as up-to-date as every log reported after the restart. */
   reachesReportedEnd(term: number, index: number): boolean {
-    const { reportedLogEnd } = this
-    return term > reportedLogEnd.term || (term === reportedLogEnd.term && index >= reportedLogEnd.index)
+    return !isBefore({ term, index }, this.reportedLogEnd)
   }
 
   /** Stops requiring candidates to reach the reported log position. */

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { TestCluster } from '../../test/support/core/test-cluster.fixture.ts'
 import { entriesOf, initialSnapshot, T, TestNode } from '../../test/support/core/test-node.fixture.ts'
 import type { Restored } from './types.ts'
 
@@ -116,6 +117,51 @@ describe('a restarted member, whose disk may be an older copy', () => {
   it('does not probe as a single voter', () => {
     const node = new TestNode({ voters: [1], restored: { ...log, snapshot: initialSnapshot(1) } })
     expect(node.status.silent).toBe('no')
+  })
+})
+
+describe('a restarted member that is behind a reported log', () => {
+  /** Returns a node to which member 2 has reported entries up to 9, and which has asked both members again. */
+  const waiting = (): TestNode => {
+    const node = restarted()
+    node.from(2, 'restart-probe-result', { ...same, hint: 9 })
+    node.from(3, 'restart-probe-result', same)
+    node.elapse(100)
+    return node
+  }
+
+  const grants = (node: TestNode, index: number): boolean => {
+    node.sent()
+    node.from(3, 'pre-vote', { index, logTerm: 2 }, 3)
+    return !node.sent('pre-vote-result')[0]!.reject
+  }
+
+  it('is elected if it alone has a committed entry, and the reporting member returns with an older disk', () => {
+    // Member 2 led term 2 and committed entry 6 with this member, but neither knows that any more.
+    const intact = new TestNode({ restored: { ...log, entries: entriesOf(1, 2, 2, 2, 2, 2, 2) }, random: 0.9 })
+    intact.from(2, 'restart-probe-result', { ...same, hint: 8 })
+    // The stale member has the shortest election timeout, so it wins if both wait until their restrictions expire.
+    const stale = new TestNode({ id: 2, options: { incarnation: 1002 }, restored: log, random: 0 })
+    const lagging = new TestNode({ id: 3, restored: { ...log, restarted: false }, random: 0.9 })
+    const cluster = new TestCluster(intact, stale, lagging)
+    while (intact.now < 13 * T) cluster.elapse(50)
+    expect(intact.status.role).toBe('leader')
+    for (const member of [intact, stale, lagging]) expect(member.committed.find(({ index }) => index === 6)?.term).toBe(2)
+  })
+
+  it('stops waiting for lost entries only when every member has responded since the loss', () => {
+    const node = waiting()
+    node.from(2, 'restart-probe-result', same)
+    node.from(2, 'restart-probe-result', same)
+    expect(grants(node, 7)).toBe(false)
+    node.from(3, 'restart-probe-result', { ...same, hint: 7 })
+    expect([grants(node, 6), grants(node, 7)]).toEqual([false, true])
+  })
+
+  it('does not wait for entries that were appended after the first responses', () => {
+    const node = waiting()
+    node.from(2, 'restart-probe-result', { ...same, hint: 12 })
+    expect([grants(node, 8), grants(node, 9)]).toEqual([false, true])
   })
 })
 

@@ -1,6 +1,6 @@
 import { RESTART_PROBE_TIMEOUTS } from './limits.ts'
 import { allMembers } from './membership.ts'
-import type { NodeState } from './node-state.ts'
+import { isBefore, type LogEnd, type NodeState } from './node-state.ts'
 import type { MemberId, Message } from './types.ts'
 
 /**
@@ -15,17 +15,24 @@ import type { MemberId, Message } from './types.ts'
  *   because an entry committed with a lost acknowledgement is in one of those logs. This expires, since an entry held
  *   only by a member that has since died was not committed unless this log is stale. `NodeState.knownCommit` is
  *   required permanently.
+ * - While it is behind and has no leader, it asks again, and stops waiting for entries that no member has any more.
+ *   Otherwise an intact member could wait for what a stale one reported before its disk was replaced, and no leader
+ *   would be elected until the restrictions of both had expired.
  * - If the leader reports a match index beyond this log, or in a term that the disk never saw, the log was certainly
  *   replaced and the id is retired. A log that is long enough but holds other entries is detected in `follower.ts`.
  *
  * The node waits at most T for all responses, so that a member that is down cannot block an election. A stale disk is
- * therefore safe only if all other members are running when the node starts, and a leader updates or retires the node
- * before the restriction on its votes expires. Until then the node must not restart, because the responses are kept
- * only in memory, and no other member may lose its disk or have it replaced.
+ * therefore safe only under the conditions in the package's README. The responses are not persisted: after a second
+ * restart, an intact node would wait for a dead member's uncommitted entries, which look the same as lost ones.
  */
 export class RestartProbe {
   private readonly node: NodeState
+  private readonly others: readonly MemberId[]
   private readonly missing: Set<MemberId>
+  /** Each member's latest report, counting only those since a log last shrank. */
+  private readonly reports = new Map<MemberId, LogEnd>()
+  /** Whether all members have responded and were asked again. From then on, a response can only lower the reported end. */
+  private isRepeating = false
   private readonly startedAt: number
   /** The term that was read from the disk. */
   private readonly startTerm: number
@@ -33,8 +40,8 @@ export class RestartProbe {
 
   constructor(node: NodeState) {
     this.node = node
-    this.missing = new Set(allMembers({ ...node.log.membership, learners: [] }))
-    this.missing.delete(node.id)
+    this.others = allMembers({ ...node.log.membership, learners: [] }).filter((id) => id !== node.id)
+    this.missing = new Set(this.others)
     this.startedAt = node.now
     this.startTerm = node.term
     this.sendAt = node.now
@@ -53,7 +60,9 @@ export class RestartProbe {
   send(): void {
     const node = this.node
     this.sendAt = node.now + node.options.heartbeat
-    for (const id of this.missing) node.send('restart-probe', id, {})
+    const repeats = this.missing.size === 0 && node.leader === 0
+    this.isRepeating ||= repeats
+    for (const id of repeats ? this.others : this.missing) node.send('restart-probe', id, {})
   }
 
   /** Handles a response. Returns false if this member has acknowledged entries that its log does not contain. */
@@ -65,9 +74,7 @@ export class RestartProbe {
     if (index > 0 && (term > lastActiveTerm || (term === node.term && index > node.log.last))) return false
     this.missing.delete(from)
     node.knownCommit = Math.max(node.knownCommit, commit)
-    const { reportedLogEnd: longest } = node
-    if (logTerm > longest.term || (logTerm === longest.term && hint > longest.index))
-      node.reportedLogEnd = { term: logTerm, index: hint }
+    this.recordLogEnd(from, { term: logTerm, index: hint })
     if (node.silent !== 'returning') return true
     if (term > node.term) {
       node.term = term
@@ -76,6 +83,18 @@ export class RestartProbe {
     // The node may have voted in this term and lost the record, so it must not vote again.
     if (term === node.term && node.vote === 0) node.vote = node.id
     return true
+  }
+
+  private recordLogEnd(from: MemberId, end: LogEnd): void {
+    const { node, reports } = this
+    if (!this.isRepeating && isBefore(node.reportedLogEnd, end)) node.reportedLogEnd = end
+    if (!this.others.includes(from)) return
+    // The entries that this member has lost may have reached another one since that one responded.
+    if (isBefore(end, reports.get(from) ?? end)) reports.clear()
+    else reports.set(from, end)
+    if (reports.size < this.others.length) return
+    const longest = [...reports.values()].reduce((a, b) => (isBefore(a, b) ? b : a))
+    if (isBefore(longest, node.reportedLogEnd)) node.reportedLogEnd = longest
   }
 
   private hasElapsed(timeouts: number): boolean {
