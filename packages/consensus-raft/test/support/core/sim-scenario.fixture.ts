@@ -19,6 +19,8 @@ const T = 600
 /** The duration of the fault phase, and the time allowed to converge afterward. */
 const FAULT_PHASE_MS = 25_000
 const CONVERGENCE_TIMEOUT_MS = 60_000
+/** How long faults continue around a stale machine. The rest of its ten election timeouts is for a leader to update it. */
+const STALE_FAULTS_MS = 4 * T
 
 export const draw = (seed: number, random: () => number): Draw => {
   const initialMembers = [1, 2, 3, 3, 3, 4, 5, 5][Math.floor(random() * 8)]!
@@ -62,6 +64,8 @@ export class Scenario {
   private readonly down = new Map<Machine, number>()
   /** Backups, with the membership index at the time of each. */
   private readonly copies = new Map<Machine, { readonly disk: Disk; readonly membershipIndex: number }>()
+  /** Restored machines that have neither caught up nor retired their id, with the time of their first start. */
+  private readonly stale = new Map<Machine, { readonly id: MemberId; readonly since: number }>()
 
   constructor(drawn: Draw, coverage: Coverage) {
     this.draw = drawn
@@ -83,7 +87,9 @@ export class Scenario {
       this.act()
       if (world.chance(0.2)) world.check.logsMatch(world.machines)
       world.runUntil(world.now + world.random() * 150)
+      this.awaitStale(STALE_FAULTS_MS)
     }
+    this.awaitStale(0)
     this.converge()
   }
 
@@ -106,7 +112,8 @@ export class Scenario {
       () => this.transfer(),
       () => world.compact(machine),
       () => this.loseDisk(machine),
-      () => world.jump(machine, (world.random() - 0.5) * world.pick([100, 5000, 1e7])!),
+      // A stale machine measures its ten election timeouts on its own clock.
+      () => world.jump(machine, (world.random() - 0.5) * world.pick(this.stale.has(machine) ? [100] : [100, 5000, 1e7])!),
       () => world.with(machine, () => machine.core!.unreachable(world.pick(world.machines)!.disk.id)),
       () => this.restoreBackup(machine),
     ]
@@ -116,10 +123,17 @@ export class Scenario {
   private crash(machine: Machine): void {
     const { world } = this
     if (machine.core === undefined) return
+    if (this.stale.has(machine)) {
+      if (!this.canBeAnswered(machine)) return
+      world.crash(machine)
+      this.startStale(machine)
+      return
+    }
     world.crash(machine)
     const until = world.now + world.random() * world.pick([10, 500, 4000])!
     this.down.set(machine, until)
     world.at(until, () => {
+      if (this.down.get(machine) !== until) return
       this.down.delete(machine)
       if (machine.core === undefined) world.start(machine)
     })
@@ -146,7 +160,7 @@ export class Scenario {
     const members = allMembers(membership)
     const { lost } = world
     // An operator would not shrink a cluster while a member is down, since that could lose the quorum.
-    if (lost.size > 0 || world.isBootstrapping) return
+    if (lost.size > 0 || this.stale.size > 0 || world.isBootstrapping) return
     const returning = new Set(lost.values())
     const outside = world.machines.map(({ disk }) => disk.id).filter((id) => !members.includes(id) && !returning.has(id))
     // Ids that lost their disk are only replaced, never promoted, demoted or removed.
@@ -205,14 +219,15 @@ export class Scenario {
       world.check.lostDisks.length === 0 &&
       machine.core.status.lastIndex === 0
     if (pristine) world.restartWiped(machine, this.initialMembers)
-    else if (!world.mayLose(machine)) return
+    else if (!world.mayLose(machine) || !this.mayForget(machine, world.leader()!)) return
     else if (isInitialMember && world.chance(0.5)) world.restartWiped(machine, this.initialMembers)
     else world.loseDisk(machine)
   }
 
   /**
-   * Restores a backup within the conditions of the restart probe: all other machines answer it, and no machine
-   * restarts or is restored until this one has caught up or retired its id.
+   * Restores a backup within the conditions in the README. Until the machine has caught up or retired its id, the
+   * membership stays the same, all others answer each of its probes, and a majority of the voters stays intact.
+   * Other faults continue for {@link STALE_FAULTS_MS}.
    */
   private restoreBackup(machine: Machine): void {
     const { world } = this
@@ -230,26 +245,63 @@ export class Scenario {
     if (world.machines.some(({ core }) => core === undefined || core.status.membershipIndex > membershipIndex)) return
     // Nobody could report a candidacy that only this machine knows. Forgetting it is harmless, but counts as a second vote.
     if (machine.core.status.term > leader.core!.status.term) return
-    world.heal()
-    const { loss, maxDelay } = world.faults
-    Object.assign(world.faults, { loss: 0, maxDelay: Math.min(maxDelay, 5) })
+    if (!this.canBeAnswered(machine) || !this.mayForget(machine, leader)) return
     world.restoreBackup(machine, copy.disk)
-    world.runUntil(world.now + world.random() * world.pick([10, 2000])!)
-    world.start(machine)
-    while (machine.core?.status.silent === 'returning') world.runUntil(world.now + 5)
-    if (machine.disk.id === copy.disk.id) {
-      // A partition tempts the stale machine to vote. It ends well before the restriction on its votes does.
-      this.partition()
-      world.runUntil(world.now + world.random() * 4 * T)
-      world.heal()
-    }
-    const end = world.now + CONVERGENCE_TIMEOUT_MS
-    while (machine.disk.id === copy.disk.id && !this.hasCaughtUp(machine)) {
-      if (world.now > end) world.check.fail('liveness', `${copy.disk.id} neither caught up nor retired after its restore`)
-      world.runUntil(world.now + 20)
-    }
-    Object.assign(world.faults, { loss, maxDelay })
     this.copies.delete(machine)
+    this.startStale(machine)
+  }
+
+  /** Whether a majority of the voters stays intact if this machine loses its state as well. */
+  private mayForget(machine: Machine, leader: Machine): boolean {
+    return new Set([...this.stale.keys(), machine]).size * 2 < leader.core!.status.membership.voters.length
+  }
+
+  /** Whether every voter that a running machine knows still has its id. */
+  private canBeAnswered(machine: Machine): boolean {
+    return machine.core!.status.membership.voters.every((id) => this.world.machines.some(({ disk }) => disk.id === id))
+  }
+
+  /** Starts a machine whose disk is stale, so that all others answer its probe. */
+  private startStale(machine: Machine): void {
+    const { world } = this
+    this.withoutFaults(machine, () => {
+      world.runUntil(world.now + world.random() * world.pick([10, this.stale.size === 0 ? 2000 : T])!)
+      this.stale.set(machine, { id: machine.disk.id, since: this.stale.get(machine)?.since ?? world.now })
+      world.start(machine)
+      while (machine.core?.status.silent === 'returning') world.runUntil(world.now + 5)
+    })
+    // A partition tempts the stale machine to vote.
+    if (world.chance(0.7)) this.partition()
+  }
+
+  /** Runs an action while the network is reliable and all machines are running, except `stopped`. */
+  private withoutFaults(stopped: Machine | undefined, action: () => void): void {
+    const { world } = this
+    const { loss, maxDelay } = world.faults
+    world.heal()
+    Object.assign(world.faults, { loss: 0, maxDelay: Math.min(maxDelay, 5) })
+    for (const machine of world.machines) if (machine !== stopped && machine.core === undefined) world.start(machine)
+    this.down.clear()
+    action()
+    Object.assign(world.faults, { loss, maxDelay })
+  }
+
+  /** Suspends the faults once a machine has been stale for `patience` milliseconds, until no machine is stale. */
+  private awaitStale(patience: number): void {
+    const { world, stale } = this
+    const update = (): number => {
+      for (const [machine, { id }] of stale) if (machine.disk.id !== id || this.hasCaughtUp(machine)) stale.delete(machine)
+      return stale.size
+    }
+    update()
+    if (![...stale.values()].some(({ since }) => world.now >= since + patience)) return
+    this.withoutFaults(undefined, () => {
+      const end = world.now + CONVERGENCE_TIMEOUT_MS
+      while (update() > 0) {
+        if (world.now > end) world.check.fail('liveness', 'a restored machine neither caught up nor retired')
+        world.runUntil(world.now + 20)
+      }
+    })
   }
 
   /** Whether a machine's disk holds the whole log of the leader. */
