@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto'
-import { type CallOptions, EndorseError, type Gateway, type LedgerReader, TxValidationCode } from '@heddle/core'
+import { type CallOptions, EndorseError, type Gateway, type LedgerReader, SubmitError, TxValidationCode } from '@heddle/core'
 import { actionOf, commitError, invocationOf } from '@heddle/core/inspect'
 import { CommitStatusRequest, SignedCommitStatusRequest, transactionId } from '@heddle/core/model'
 import { KeyedMutex } from '@heddle/core/plugin/utilities'
 import { RestError } from './errors.ts'
 import { MAX_KEY_ATTEMPTS } from './limits.ts'
+
+const DUPLICATE_CODES: readonly unknown[] = ['ENDORSER_DUPLICATE_TRANSACTION', 'ORDER_DUPLICATE_TRANSACTION']
 
 /** A call of a chaincode function. */
 export interface Call {
@@ -73,9 +75,9 @@ async function submitOnce(gateway: Gateway, ledger: LedgerReader, call: Call, ke
       // Another server may have submitted the same ID first, with another result or other arguments.
       return wait ? await committed(gateway, ledger, call, id) : submitted
     } catch (error) {
-      // The transaction may have committed since the lookup. The endorser then rejects it, or the chaincode sees its effects and refuses.
-      if (!(error instanceof EndorseError)) throw error
-      const isDuplicate = error.data.details?.some(({ code }) => code === 'ENDORSER_DUPLICATE_TRANSACTION') === true
+      // The transaction may have committed since the lookup. An endorser or orderer then rejects it, or the chaincode sees its effects and refuses.
+      if (!(error instanceof EndorseError || error instanceof SubmitError)) throw error
+      const isDuplicate = error.data.details?.some(({ code }) => DUPLICATE_CODES.includes(code)) === true
       if (!isDuplicate && !(await ledger.hasTransaction(id))) throw error
       return { ...(await committed(gateway, ledger, call, id)), isReplay: true }
     }

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
-import { createNetwork, type Network } from '@heddle/core'
+import { createNetwork, type Network, Transaction } from '@heddle/core'
 import { TlsFolder } from '@heddle/fabric'
 import { rest, restApi, type ServerOptions } from '@heddle/rest'
 import { conformance, freePorts } from '@heddle/testkit'
@@ -158,6 +158,25 @@ it('commits once if a request is repeated at the servers of two peers, and after
     const answers = await Promise.all(keys.flatMap((key) => ['peer0.org1', 'peer0.org2'].map((peer) => add(network, peer, key))))
     expect(answers.map(({ body }) => body.result?.text ?? body)).toEqual(answers.map(() => '1'))
   }
+})
+
+it('answers with the first result if another server commits the key after this one has endorsed it', async () => {
+  await using network = await createNetwork({
+    ...definition(),
+    peerServices: { rest: rest({ port: 0, anonymous: 'Org1/client' }) },
+  })
+  const add = (peer: string) =>
+    call(`${urlOf(network, peer)}/channels/main/chaincodes/counter/submit/add`, {
+      body: { args: ['k'] },
+      headers: { 'idempotency-key': 'k' },
+    })
+  const { submit } = Transaction.prototype
+  using late = vi.spyOn(Transaction.prototype, 'submit').mockImplementationOnce(async function (this: Transaction, ...args) {
+    await add('peer0.org2')
+    return submit.apply(this, args)
+  })
+  expect((await add('peer0.org1')).body).toMatchObject({ result: { text: '1' } })
+  expect(late.mock.settledResults[0]).toMatchObject({ type: 'rejected', value: { code: 'SUBMIT_REFUSED' } })
 })
 
 it("runs inside the application's own Fastify app, with its own authentication", async () => {
