@@ -7,6 +7,7 @@ import { checkMetadata } from './membership/metadata-rules.ts'
 import { BOOTSTRAP_BY_FOUNDING, DEFAULTS, optionsSchema, type RaftOptions, type ResolvedRaftOptions } from './options.ts'
 import { RaftError } from './ordering/errors.ts'
 import { RaftOrdering } from './ordering/raft-ordering.ts'
+import { generationOf } from './recovery/exclusion.ts'
 
 export { RaftLogError } from './errors.ts'
 export { addConsenter, removeConsenter, replaceCertificate } from './membership/edit-consenters.ts'
@@ -84,6 +85,7 @@ function createConsenter({ node, environment }: PluginContext, options: RaftOpti
     },
     driver: (pipeline) => new RaftOrdering({ pipeline, log: () => log!, bootstrap: all.bootstrap }),
     validateMetadata: checkMetadata,
+    generationOf: (_config, tip) => generationOf(tip),
     isConsenter(config, identity) {
       const own = certificateOf(identity)
       return metadataOf(config).consenters.some(({ clientTlsCert }) => certificateKey(clientTlsCert) === own)

@@ -187,6 +187,7 @@ export interface RaftStatus {
   readonly leaderNode: string | null
   readonly term: number
   readonly silent: string
+  readonly hasLostState: boolean
   readonly firstIndex: number
   readonly lastIndex: number
   readonly snapshotIndex: number

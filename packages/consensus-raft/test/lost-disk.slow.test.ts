@@ -1,6 +1,7 @@
 import { until } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'
-import { Cluster, type ClusterNode, consenterOf, WAIT_TIMEOUT_MS } from './cluster.fixture.ts'
+import { RECOVERY_WARNING_TIMEOUTS } from '../src/limits.ts'
+import { Cluster, type ClusterNode, consenterOf, QUICK, WAIT_TIMEOUT_MS } from './cluster.fixture.ts'
 
 let cluster: Cluster
 
@@ -165,6 +166,17 @@ describe('a lost disk', () => {
     await victim.start()
     await cluster.submit(victim, 'after')
     expect(await cluster.agree()).toHaveLength(6)
+  })
+
+  it('a log that ends before the chain counts as lost only after there was time to elect a leader', async () => {
+    cluster = new Cluster(3)
+    const nodes = [...cluster.nodes.values()]
+    await (await backedUp(nodes[0]!, nodes))()
+    const before = performance.now()
+    await nodes[0]!.start()
+    await until(WAIT_TIMEOUT_MS, () => nodes[0]!.raft.hasLostState, 'the loss to be reported')
+    // A slow machine can only make this later.
+    expect(performance.now() - before).toBeGreaterThan(RECOVERY_WARNING_TIMEOUTS * QUICK.electionTimeout!)
   })
 
   it('a single orderer reports a log that is older than its blocks', async () => {

@@ -196,7 +196,7 @@ export class RaftOrdering implements LeaderDriver {
         core?.silent ??
         (this.exclusionCheck ? 'returning' : this.recovery === undefined ? 'no' : 'recovering'),
       needsReadmission: this.own !== undefined && this.retired !== false,
-      hasLostState: this.hasLostState,
+      hasLostState: core !== undefined && this.hasLostState(core),
       changing: core?.changing ?? false,
       members: this.consenters.consenters.map(({ id, host }) => ({
         id,
@@ -226,13 +226,12 @@ export class RaftOrdering implements LeaderDriver {
   private handleExcluded(survivor: string, nextId: number): void {
     const id = this.ownId
     if (id === 0 || id >= nextId) return
-    this.exclude(id, survivor)
+    this.exclude(id)
+    haltIfDiverged(this.host, survivor, this.stopping.signal).catch((error) => this.fail(error))
   }
 
-  /** @param survivor the consenter that has reported the recovery, if it was not a peer's block that showed it */
-  private exclude(id: number, survivor?: string): void {
+  private exclude(id: number): void {
     if (this.state === 'serving' && this.ownId === id && this.silent?.reason !== 'excluded') this.abandonLog('excluded')
-    haltIfDiverged(this.host, survivor, this.stopping.signal).catch((error) => this.fail(error))
   }
 
   /** Follows the chain under the ids of its last block, because the channel has continued without this node's log and the ids in it. */
@@ -274,10 +273,9 @@ export class RaftOrdering implements LeaderDriver {
    * Whether this node's log ends before its chain, or was given up for a recovery that the others have not followed. Either is normal for a
    * moment, for example in a new consenter, so it counts only after there was time to elect a leader.
    */
-  private get hasLostState(): boolean {
-    const core = this.running?.status()
+  private hasLostState(core: Pick<RaftCore['status'], 'lastIndex' | 'applied' | 'silent'>): boolean {
     const waited = this.host.environment.clock.monotonic() - this.runningSince
-    if (core === undefined || waited <= RECOVERY_WARNING_TIMEOUTS * this.options.electionTimeout) return false
+    if (waited <= RECOVERY_WARNING_TIMEOUTS * this.options.electionTimeout) return false
     return core.lastIndex < core.applied || (core.silent === 'survey' && this.logStart !== undefined)
   }
 

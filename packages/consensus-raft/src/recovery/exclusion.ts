@@ -1,7 +1,7 @@
 // A consenter that was declared lost may come back with its disk. Together with other such consenters it could elect a leader and fork the
 // chain, so it must learn of the recovery first: from any survivor that it contacts, or from the newest block of a peer.
 
-import { type ChannelHost, OrderError } from '@heddle/core/plugin/ordering-service'
+import { type ChannelHost, OrderError, type Tip } from '@heddle/core/plugin/ordering-service'
 import { sleep } from '@heddle/core/plugin/utilities'
 import type { StoredLog } from '../log/write-ahead-log.ts'
 import { type ConsenterSet, EXCLUDED, initialConsenterIds, readBlockMetadata } from '../membership/consenters.ts'
@@ -73,18 +73,25 @@ export async function hasChainContinued(
   return ahead.some(({ orderer }) => consenters.some((each) => link.names.search(each) === orderer))
 }
 
+/** Returns the lowest consenter id in a block. A recovery gives each survivor an unused id, which is greater than all before it. */
+export function generationOf(tip: Tip): number | undefined {
+  try {
+    const ids = readBlockMetadata(tip)?.ids.ids.filter((id) => id !== EXCLUDED) ?? []
+    return ids.length === 0 ? undefined : ids.reduce((a, b) => Math.min(a, b))
+  } catch {
+    // The block is from another consensus plugin.
+    return undefined
+  }
+}
+
 /**
- * Halts the channel if this excluded node has blocks from before the recovery that a survivor lacks. The survivors reuse their numbers, so
- * no peer may receive them.
- *
- * @param survivor an orderer that is known to have recovered. Without one, any orderer counts whose chain is different and longer.
+ * Halts the channel if this excluded node has blocks from before the recovery that a survivor lacks. The survivor is about to reuse their
+ * numbers, so no peer may receive them. Once it has, the host finds that by `generationOf` too.
  */
-export async function haltIfDiverged(host: ChannelHost, survivor: string | undefined, signal: AbortSignal): Promise<void> {
+export async function haltIfDiverged(host: ChannelHost, survivor: string, signal: AbortSignal): Promise<void> {
   const { number } = host.tip
-  const other = (await host.compareChains(signal)).find(({ orderer, agrees, compared, tip }) =>
-    survivor === undefined ? !agrees && tip > number : orderer === survivor && (!agrees || compared < number),
-  )
-  if (other === undefined) return
-  const message = `channel ${host.channel} was recovered without this orderer, whose block ${number} is not in the chain of ${other.orderer}`
+  const other = (await host.compareChains(signal)).find(({ orderer }) => orderer === survivor)
+  if (other === undefined || (other.agrees && other.compared >= number)) return
+  const message = `channel ${host.channel} was recovered without this orderer, whose block ${number} is not in the chain of ${survivor}`
   host.halt(new OrderError('ORDER_CHAIN_DIVERGED', message, { block: number }))
 }

@@ -450,6 +450,12 @@ export interface Consenter extends Lifecycle {
    * follows the chain with `pull`.
    */
   isConsenter(config: OrderingConfig, identity: Uint8Array): boolean
+  /**
+   * For a plugin whose recovery can give up blocks: returns a number that each recovery raises,
+   * from the metadata of the tip's block. An orderer halts at its start if another node has a block of a greater generation in place of
+   * one of its own. Returns undefined if the block does not say.
+   */
+  generationOf?(config: OrderingConfig, tip: Tip): number | undefined
   /** The logs behind a consenter from `orderingFromLog`. Only the conformance suite uses this, to test them directly. */
   readonly logProvider?: OrderedLogProvider
 }

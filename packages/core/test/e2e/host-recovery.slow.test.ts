@@ -290,13 +290,15 @@ describe('an emptied orderer', () => {
 
 describe('after a recovery that has abandoned blocks', () => {
   /** The first orderer and the first peer continue the chain without the blocks that only the other nodes have. */
-  async function abandon(count: number): Promise<void> {
+  async function abandon(count: number, prunes = true): Promise<void> {
     await start('raft', 3)
     const [survivor, ...lost] = network.orderers
     await Promise.all([survivor!.stop(), network.peer(PEER).stop()])
     for (let i = 0; i < count; i++) await put(`abandoned${i}`)
-    await network.peers[1]!.snapshots('main').create()
-    await network.peers[1]!.snapshots('main').prune()
+    if (prunes) {
+      await network.peers[1]!.snapshots('main').create()
+      await network.peers[1]!.snapshots('main').prune()
+    }
     await Promise.all([network.peers[1]!, ...lost].map((node) => node.stop()))
     await network.peer(PEER).start()
     await recover({ lost: [network.peers[1]!, ...lost].map(({ name }) => name), orderers: [FIRST] })
@@ -324,6 +326,19 @@ describe('after a recovery that has abandoned blocks', () => {
     await Promise.all(lost.map((orderer) => orderer.start()))
     for (const { name } of lost) await expect.poll(() => statusOf(name).consensus.silent).toBe('excluded')
     for (const { name } of lost) await expect.poll(() => statusOf(name).halted).toMatchObject({ code: 'ORDER_CHAIN_DIVERGED' })
+  })
+
+  it('a peer that has them does not halt an emptied orderer once a Byzantine quorum has continued the chain', async () => {
+    await abandon(1, false)
+    const orderers = { organization: 'Orderer', nodes: ['orderer0', 'orderer3', 'orderer4', 'orderer5'] }
+    await network.channel('main').migrate({ ordering: 'bft', orderers })
+    await put('migrated')
+    const { height } = statusOf()
+    await network.peers[1]!.start()
+    await network.orderer(FIRST).stop()
+    await rm(nodeFolder(FIRST), { recursive: true })
+    await network.orderer(FIRST).start()
+    await expect.poll(() => statusOf(), { timeout: 60_000 }).toMatchObject({ height, halted: undefined, recovery: undefined })
   })
 })
 

@@ -29,7 +29,9 @@ export interface OrderingFromLeaderOptions<Message = unknown, State = unknown> e
 }
 
 /** Options of `orderingFromLeader` for a protocol that must keep its own formats for batches, messages and block metadata. */
-export interface OrderingFromDriverOptions extends CommonOptions, Pick<Consenter, 'validateMetadata' | 'isConsenter'> {
+export interface OrderingFromDriverOptions
+  extends CommonOptions,
+    Pick<Consenter, 'validateMetadata' | 'isConsenter' | 'generationOf'> {
   driver(pipeline: LeaderPipeline): LeaderDriver
 }
 
@@ -74,6 +76,7 @@ export function orderingFromLeader<Message = unknown, State = unknown>(
     isConsenter,
     ...(forget && { forget }),
     ...(preflight && { preflight }),
+    ...('generationOf' in options && { generationOf: options.generationOf }),
     // No leader would be elected under a manual clock. The order of envelopes does not depend on time.
     join: (host) => new LeaderOrdering(host, realClock(host.environment.clock), routing, createDriver),
   }

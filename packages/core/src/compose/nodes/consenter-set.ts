@@ -7,6 +7,7 @@ import type {
   OrderingCapabilities,
   OrderingConfig,
   OrderingService,
+  Tip,
 } from '../../ports/ordering-service.ts'
 import type { PluginContext } from '../../ports/plugin.ts'
 import { coreToken } from '../../ports/tokens.ts'
@@ -110,6 +111,10 @@ export class ConsenterSet implements Consenter {
   /** Without the plugin, any orderer may be a consenter. */
   isConsenter(config: OrderingConfig, identity: Uint8Array): boolean {
     return this.running.get(config.consensusType)?.consenter.isConsenter(config, identity) ?? true
+  }
+
+  generationOf(config: OrderingConfig, tip: Tip): number | undefined {
+    return this.running.get(config.consensusType)?.consenter.generationOf?.(config, tip)
   }
 
   /** Defined only if every plugin can forget a channel. */

@@ -20,7 +20,7 @@ import { commitHashIn } from '../commit/commit-hash.ts'
  * - `agrees`: it has no block that this node lacks.
  * - `ahead`: it has proved `block`, which is beyond the tip. With `isPruned`, it no longer has the block after the tip.
  * - `contradicts`: it has proved that the orderers signed another block with the number `block`. With `mayPartEarlier`, one side has
- *   pruned the blocks that would show whether it is the first.
+ *   pruned the blocks that would show whether it is the first. Otherwise `first` is that block's signed header.
  * - `silent`: it does not answer, or its answer proves nothing. With `isDisputed`, it has shown another block, but no valid signature.
  *   With `isPruned`, it says that its chain starts after the tip, at a snapshot, and has no block to prove that.
  */
@@ -28,7 +28,7 @@ export type Finding =
   | { readonly kind: 'agrees' }
   | { readonly kind: 'silent'; readonly isDisputed?: true; readonly isPruned?: true }
   | { readonly kind: 'ahead'; readonly block: number; readonly isPruned: boolean }
-  | { readonly kind: 'contradicts'; readonly block: number; readonly mayPartEarlier?: true }
+  | { readonly kind: 'contradicts'; readonly block: number; readonly first?: Block; readonly mayPartEarlier?: true }
 
 export interface ChainProbeDeps {
   readonly channel: string
@@ -134,7 +134,7 @@ class ChainProbe {
     // A node that has pruned its blocks may lack the config that the first one needs.
     for (const block of new Set([first, differing])) {
       const isFirst = await unlessSilent(this.verify(block).then(() => this.follows(block)))
-      if (isFirst === true) return { kind: 'contradicts', block: block.number }
+      if (isFirst === true) return { kind: 'contradicts', block: block.number, first: block }
       if (isFirst === false) return { kind: 'contradicts', block: Math.min(first.number, block.number - 1), mayPartEarlier: true }
     }
     return DISPUTED

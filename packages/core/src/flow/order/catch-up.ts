@@ -107,30 +107,28 @@ export class CatchUp {
     return chain.tip.number > before
   }
 
-  /** Asks each node once for all its blocks beyond the tip, and returns those that are known to have no more. */
-  async pullFromEach(nodes: readonly string[], signal: AbortSignal): Promise<string[]> {
-    // Unreachable nodes time out together here, instead of one after the other in a pull.
-    const ahead = await Promise.all(nodes.map((node) => this.isAhead(node, signal)))
-    const exhausted: string[] = []
-    const pass = this.round(0)
-    for (const [i, node] of nodes.entries())
-      if (ahead[i] === false || (ahead[i] === true && (await this.pullRest(node, pass, signal)))) exhausted.push(node)
-    return exhausted
+  /** Starts a pass over sources, whose time `pullRest` divides among their organizations. Each further round allows twice the time. */
+  round(number = 0): SourceRound {
+    const { chain, mspIdOf } = this.deps
+    const timeoutMs = chain.isBft ? CATCH_UP_BFT_SOURCE_TIMEOUT_MS : CATCH_UP_SOURCE_TIMEOUT_MS
+    return new SourceRound(timeoutMs * 2 ** number, (node) => mspIdOf?.(node) ?? node)
   }
 
-  /** Returns undefined if the node does not respond. */
-  private async isAhead(node: string, signal: AbortSignal): Promise<boolean | undefined> {
+  /** Asks each node once for all its blocks beyond the tip. */
+  async pullFromEach(nodes: readonly string[], signal: AbortSignal, round = this.round()): Promise<void> {
+    // Unreachable nodes time out together here, instead of one after the other in a pull.
+    const ahead = await Promise.all(nodes.map((node) => this.isAhead(node, signal)))
+    for (const [i, node] of nodes.entries()) if (ahead[i]) await this.pullRest(node, round, signal)
+  }
+
+  private async isAhead(node: string, signal: AbortSignal): Promise<boolean> {
     const { chain, environment, channel } = this.deps
     const next = chain.tip.number + 1
-    const probe = async (bounded: AbortSignal): Promise<boolean | undefined> => {
+    const probe = async (bounded: AbortSignal): Promise<boolean> => {
       for await (const _ of fetchBlocks(environment.transport, node, { channel, from: next, to: next }, bounded)) return true
-      return undefined
+      return false
     }
-    try {
-      return await withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, probe, { signal })
-    } catch (error) {
-      return isNotFound(error) ? false : undefined
-    }
+    return withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, probe, { signal }).catch(() => false)
   }
 
   /** Only orderers are expected to respond, and any of them may be behind. Other failures are logged at debug level. */
@@ -140,12 +138,6 @@ export class CatchUp {
     environment.logger[level]({ ...fields, node }, 'failed to fetch missing blocks from node')
   }
 
-  private round(number: number): SourceRound {
-    const { chain, mspIdOf } = this.deps
-    const timeoutMs = chain.isBft ? CATCH_UP_BFT_SOURCE_TIMEOUT_MS : CATCH_UP_SOURCE_TIMEOUT_MS
-    return new SourceRound(timeoutMs * 2 ** number, (node) => mspIdOf?.(node) ?? node)
-  }
-
   private sources(): readonly string[] {
     const { members, peers = () => [], environment } = this.deps
     const all = [...members(), ...peers()].filter((name) => name !== environment.transport.self)
@@ -153,7 +145,7 @@ export class CatchUp {
   }
 
   /** Returns whether all of the node's blocks beyond the tip were fetched. */
-  private async pullRest(member: string, round: SourceRound, signal: AbortSignal): Promise<boolean> {
+  async pullRest(member: string, round: SourceRound, signal: AbortSignal): Promise<boolean> {
     if (!round.mayAsk(member)) return false
     const from = this.deps.chain.tip.number + 1
     try {

@@ -56,8 +56,8 @@ export const RECOVERY_PROBE_TIMEOUT_MS = 5_000
  * has no other way to learn that the channel is new. Later, it is likelier that these nodes have lost their data together.
  */
 export const NEW_CHANNEL_MAX_AGE_MS = 24 * 3_600_000
-/** How often a node may prove a block and not deliver it before the others are asked for that block. */
-export const RECOVERY_MAX_FAILED_PULLS = 3
+/** How often a node may prove a block and then have none to deliver before the others are asked for that block. */
+export const RECOVERY_MAX_EMPTY_PULLS = 3
 
 export const ONBOARDING_INITIAL_BACKOFF_MS = 200
 export const ONBOARDING_MAX_BACKOFF_MS = 30_000

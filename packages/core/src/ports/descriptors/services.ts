@@ -32,6 +32,7 @@ export const CONSENTER = describePort<Consenter>({
     join: { ...SYNC, returns: ORDERING_SERVICE },
     validateMetadata: SYNC,
     isConsenter: { ...SYNC, result: BOOLEAN },
+    generationOf: SYNC,
   },
 })
 

@@ -10,6 +10,7 @@ import {
   RECOVERY_RETRY_INTERVAL_MS,
   RECOVERY_WARNING_INTERVAL_MS,
 } from '../limits.ts'
+import { haltIfAbandoned } from './abandoned-chain.ts'
 import { type LongestChainDeps, LongestChainSearch, lookBeyondTip, type SearchRules } from './longest-chain.ts'
 
 /** The durable record that an orderer may lack blocks that it once had. It lasts until the orderer's plugin has made up for that. */
@@ -74,14 +75,12 @@ export interface RecoveryOptions {
 
 export interface ChannelRecoveryDeps extends LongestChainDeps, RecoveryOptions {
   readonly isSharedWithFabric?: boolean
-  readonly consenter: Pick<Consenter, 'isConsenter'>
+  readonly consenter: Pick<Consenter, 'isConsenter' | 'generationOf'>
   /** The SerializedIdentity of this node. */
   readonly identity: Uint8Array
   /** Returns the channel's orderers, including this one. */
   readonly members: () => readonly string[]
   readonly identityOf: (node: string) => Uint8Array | undefined
-  /** Returns the MSP ID of a node, if it is known. */
-  readonly mspIdOf: (node: string) => string | undefined
   /** Returns whether this node runs the plugin for a consensus type. */
   readonly runs: (consensusType: string) => boolean
 }
@@ -235,7 +234,12 @@ export class ChannelRecovery implements Recovery {
   /** Call it before the plugin starts, with a signal that aborts when the channel stops. */
   resume(signal: AbortSignal): void {
     this.resumed = { tip: this.deps.chain.tip.number, lost: this.lost ?? [], signal }
-    if (this.searchedEpoch === undefined && this.deps.peers !== undefined) this.recheck()
+    if (this.searchedEpoch !== undefined || this.deps.peers === undefined) return
+    this.recheck()
+    const { channel, environment } = this.deps
+    haltIfAbandoned(this.deps, signal).catch((err: unknown) =>
+      environment.logger.warn({ err, channel }, 'failed to compare chains'),
+    )
   }
 
   private get height(): number {

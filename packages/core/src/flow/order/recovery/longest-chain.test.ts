@@ -1,19 +1,24 @@
-import { beforeAll, expect, it } from 'vitest'
+import { once } from 'node:events'
+import { beforeAll, describe, expect, it } from 'vitest'
 import { plainSigner } from '../../../../test/support/channel/plain-identity.fixture.ts'
 import {
   envelope,
   HeldStore,
+  ScriptedConsensus,
   settled,
   testEnvironment,
   testGenesis,
   testOrderer,
 } from '../../../../test/support/order/ordering.fixture.ts'
-import { systemClock } from '../../../adapters/environment/clock.ts'
+import { ManualClock, systemClock } from '../../../adapters/environment/clock.ts'
 import { InProcessHub } from '../../../adapters/environment/in-process-transport.ts'
 import { Block } from '../../../model/block.ts'
 import { SeekContentType, SeekInfo } from '../../../model/messages/orderer.ts'
 import { PrunedError } from '../../../ports/block-store.ts'
+import type { Clock } from '../../../ports/clock.ts'
+import type { Consenter } from '../../../ports/ordering-service.ts'
 import { OrderError } from '../errors.ts'
+import { CATCH_UP_SOURCE_TIMEOUT_MS, CATCH_UP_TIMEOUTS_PER_ORGANIZATION } from '../limits.ts'
 import type { RecoveryRecord } from './channel-recovery.ts'
 
 const { identity } = plainSigner('OrdererMSP', 'orderer', 'orderer0')
@@ -46,31 +51,52 @@ interface Peer {
   readonly first?: number
   /** It proves its blocks, and fails when it is asked for their transactions. */
   readonly withholds?: true
+  /** Is called for each request, which fails if it returns false. */
+  readonly answers?: () => boolean
+  /** If set, it proves its blocks, and calls this instead of answering when it is asked for their transactions. */
+  readonly onStall?: () => void
 }
 
 /** Starts a sole orderer with some blocks among peers, of which those that are undefined do not answer. */
-async function start(own: readonly Block[], peers: Record<string, Peer | undefined>, record?: Omit<RecoveryRecord, 'clear'>) {
+async function start(
+  own: readonly Block[],
+  peers: Record<string, Peer | undefined>,
+  record?: Omit<RecoveryRecord, 'clear'>,
+  { clock = systemClock, generationOf }: { clock?: Clock; generationOf?: Consenter['generationOf'] } = {},
+) {
   const hub = new InProcessHub()
   for (const [name, peer] of Object.entries(peers)) {
     if (peer === undefined) continue
-    const { blocks, first = 0, withholds } = peer
+    const { blocks, first = 0, withholds, onStall, answers } = peer
     const transport = hub.connect({ name, identity: Buffer.from(name) })
     await transport.start()
-    transport.onStream('deliver', 'trade', async function* (_from, request) {
+    transport.onStream('deliver', 'trade', async function* (_from, request, signal) {
+      if (answers?.() === false) throw new OrderError('ORDER_UNAVAILABLE', 'not yet')
       const { start, stop, contentType } = SeekInfo.decode(request)
       const [from, to] = [start, stop].map((each) => Number(each!.specified?.number ?? blocks.length - 1)) as [number, number]
       if (from < first) throw PrunedError.of(`block ${from}`, first)
       if (withholds && contentType === SeekContentType.BLOCK && from < blocks.length)
         throw new OrderError('ORDER_UNAVAILABLE', 'no')
+      if (onStall && contentType === SeekContentType.BLOCK && from < blocks.length) {
+        onStall()
+        await once(signal, 'abort')
+      }
       for (const block of blocks.slice(from, to + 1)) yield block.encode()
       if (to >= blocks.length) throw new OrderError('ORDER_BLOCK_NOT_FOUND', 'not yet', { height: blocks.length })
     })
   }
   const transport = hub.connect({ name: 'orderer0', identity })
   await transport.start()
-  const environment = { ...testEnvironment(transport), clock: systemClock }
+  const environment = { ...testEnvironment(transport), clock }
   const recovery = record && { ...record, clear: async () => {} }
-  return testOrderer({ store: new HeldStore([...own]), options: { environment, recovery, peers: () => Object.keys(peers) } })
+  const identityOf = (node: string) => plainSigner(node.split('.')[1] ?? 'Org1MSP', 'peer', node).identity
+  const consenter = Object.assign(new ScriptedConsensus(), generationOf && { generationOf })
+  const members = generationOf && ['orderer0', 'orderer1']
+  return testOrderer({
+    ...(members && { members }),
+    store: new HeldStore([...own]),
+    options: { environment, recovery, identityOf, consenter, peers: () => Object.keys(peers) },
+  })
 }
 
 const recovering = { isRestored: false, lost: [] }
@@ -129,4 +155,46 @@ it.each<[string, () => Peer | undefined, string]>([
   await using orderer = await start(common, { peer: peer() }, recovering)
   expect(orderer.host.status()).toMatchObject({ notReadyReason: expect.stringContaining(reason), halted: undefined })
   await expect(orderer.host.broadcast(await envelope('fork'))).rejects.toMatchObject({ code: 'ORDER_UNAVAILABLE' })
+})
+
+it('gives a member no more time to stall because it lists more peers', async () => {
+  const clock = new ManualClock()
+  let stalls = 0
+  const onStall = (): void => {
+    stalls++
+    setImmediate(() => clock.advance(CATCH_UP_SOURCE_TIMEOUT_MS))
+  }
+  const hostile = Array.from({ length: 8 }, (_, i) => [`peer${i}.Hostile`, { blocks: long, onStall }])
+  await using orderer = await start(common, { ...Object.fromEntries(hostile), honest: { blocks: long } }, recovering, { clock })
+  await expect.poll(() => orderer.host.status()).toMatchObject({ height: long.length, notReadyReason: undefined })
+  expect(stalls).toBe(CATCH_UP_TIMEOUTS_PER_ORGANIZATION)
+})
+
+it('fetches from its own organization first', async () => {
+  await using orderer = await start(common, { foreign: { blocks: fork }, 'own.OrdererMSP': { blocks: long } }, recovering)
+  await expect.poll(() => orderer.host.status().halted).toEqual(diverged(4))
+  expect(orderer.host.tip.headerHash).toEqual(long.at(-1)!.hash())
+})
+
+describe('an orderer that starts beside another chain', () => {
+  /** Only the first block of `fork` shows its recovery, as if the channel had migrated after it. */
+  const generationOf: Consenter['generationOf'] = (_, tip) => (Buffer.compare(tip.headerHash, fork[4]!.hash()) === 0 ? 2 : 1)
+
+  it.each([5, 9])('halts once a node shows that a recovery has replaced the last of its %i blocks', async (height) => {
+    let isUp = false
+    await using orderer = await start(long.slice(0, height), { peer: { blocks: fork, answers: () => isUp } }, undefined, {
+      generationOf,
+    })
+    isUp = true
+    await expect.poll(() => orderer.host.status().halted).toEqual(diverged(4))
+  })
+
+  it('is not halted by the blocks that its own recovery has replaced', async () => {
+    // The second peer is asked again only after the first one's answer has been judged.
+    let asked = 0
+    const peers = { abandoned: { blocks: long }, down: { blocks: long, answers: () => ++asked < 0 } }
+    await using orderer = await start(fork, peers, undefined, { generationOf })
+    await expect.poll(() => asked).toBeGreaterThan(2)
+    expect(orderer.host.status().halted).toBeUndefined()
+  })
 })

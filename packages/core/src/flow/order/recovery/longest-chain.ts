@@ -9,7 +9,7 @@ import { type CatchUp, fetchBlocks } from '../catch-up.ts'
 import { OrderError } from '../errors.ts'
 import {
   RECOVERY_FIRST_WARNING_MS,
-  RECOVERY_MAX_FAILED_PULLS,
+  RECOVERY_MAX_EMPTY_PULLS,
   RECOVERY_PROBE_TIMEOUT_MS,
   RECOVERY_RETRY_INTERVAL_MS,
   RECOVERY_WARNING_INTERVAL_MS,
@@ -25,6 +25,8 @@ export interface LongestChainDeps {
   readonly catchUp: CatchUp
   /** Returns the channel's orderers and peers, as far as this orderer knows them. */
   readonly nodes: () => readonly string[]
+  /** Returns the MSP ID of a node, if it is known. */
+  readonly mspIdOf: (node: string) => string | undefined
   /**
    * Returns the names of all peers that may have the channel. Those that are not among `nodes` are asked, but not awaited. Without it, the
    * orderers run alone, as in a test of a plugin.
@@ -54,7 +56,7 @@ export class LongestChainSearch {
   private readonly rules: SearchRules
   /** The latest finding for each node. One that agrees is not asked again, because this chain only grows. */
   private readonly findings = new Map<string, Finding>()
-  private readonly failedPulls = new Map<string, number>()
+  private readonly emptyPulls = new Map<string, number>()
 
   constructor(deps: LongestChainDeps, rules: SearchRules) {
     this.deps = deps
@@ -103,6 +105,7 @@ export class LongestChainSearch {
     const waits = this.waitingFor.map((node) => {
       const finding = this.findings.get(node)
       if (finding?.kind === 'silent' && finding.isPruned) return `${node}, which starts at a snapshot of a later block`
+      if (finding?.kind === 'silent' && finding.isDisputed) return `${node}, which claims another chain`
       if (finding?.kind !== 'ahead') return `${node}, which ${finding === undefined ? 'is being asked' : 'does not answer'}`
       return `${node}, which has block ${finding.block}${finding.isPruned ? ' but has pruned those that this orderer needs first' : ''}`
     })
@@ -168,14 +171,15 @@ export class LongestChainSearch {
     return this.rules.isEnough(this)
   }
 
-  /** Probes nodes together, so that the silent ones share a timeout, and then fetches from each that is ahead. */
+  /** Probes nodes, and then fetches from each that is ahead. */
   private async ask(nodes: readonly string[], signal: AbortSignal): Promise<void> {
     const findings = await probeAll(this.deps, nodes, signal)
     for (const [i, node] of nodes.entries()) this.record(node, findings[i]!)
-    for (const [i, node] of nodes.entries()) {
+    const proofs = nodes.flatMap((node, i) => {
       const finding = findings[i]!
-      if (finding.kind === 'ahead' && !signal.aborted) await this.pull(node, finding.block, signal)
-    }
+      return finding.kind === 'ahead' ? { node, block: finding.block } : []
+    })
+    if (proofs.length > 0 && !signal.aborted) await this.pull(proofs, signal)
   }
 
   private record(node: string, finding: Finding): void {
@@ -185,29 +189,46 @@ export class LongestChainSearch {
     if (!isProved || finding.kind === 'ahead' || finding.kind === 'contradicts') this.findings.set(node, finding)
   }
 
-  private async pull(node: string, proved: number, signal: AbortSignal): Promise<void> {
-    const { catchUp, chain } = this.deps
+  /** Fetches from the nodes that have proved a block. They share one round, so that a member gains no time by listing more nodes. */
+  private async pull(proofs: readonly { readonly node: string; readonly block: number }[], signal: AbortSignal): Promise<void> {
+    const { catchUp, chain, environment, mspIdOf } = this.deps
     await this.rules.beforePull()
-    const before = chain.tip.number
-    const isExhausted = (await catchUp.pullFromEach([node], signal)).length > 0
-    // If the node supplied no block, it has yet to be compared with the blocks that others supplied since its probe.
-    if (isExhausted && chain.tip.number > before && chain.tip.number >= proved) {
-      this.findings.set(node, { kind: 'agrees' })
-      return
+    const round = catchUp.round()
+    // Any orderer can sign a second chain for the time in which the channel tolerated only crashes, and the first one fetched is kept.
+    const isForeign = (node: string): number => Number(mspIdOf(node) !== mspIdOf(environment.transport.self))
+    const withheld = []
+    for (const proof of proofs.toSorted((a, b) => isForeign(a.node) - isForeign(b.node))) {
+      if (signal.aborted) return
+      const { node, block } = proof
+      const before = chain.tip.number
+      const isExhausted = await catchUp.pullRest(node, round, signal)
+      // If the node supplied no block, it has yet to be compared with the blocks that others supplied since its probe.
+      if (isExhausted && chain.tip.number > before && chain.tip.number >= block) this.findings.set(node, { kind: 'agrees' })
+      else if (!isExhausted || this.countEmptyPull(node) >= RECOVERY_MAX_EMPTY_PULLS) withheld.push(proof)
     }
-    const failures = (this.failedPulls.get(node) ?? 0) + 1
-    this.failedPulls.set(node, failures)
-    if (failures < RECOVERY_MAX_FAILED_PULLS) return
+    if (withheld.length === 0) return
     // On a busy channel, a member could otherwise keep this orderer out by proving each new block and delivering none.
     const agreeing = this.others().filter((other) => this.hasAgreed(other))
     await catchUp.pullFromEach(agreeing, signal)
-    if (chain.tip.number >= proved) this.findings.set(node, { kind: 'silent' })
+    for (const { node, block } of withheld) if (chain.tip.number >= block) this.findings.set(node, { kind: 'silent' })
+  }
+
+  private countEmptyPull(node: string): number {
+    const count = (this.emptyPulls.get(node) ?? 0) + 1
+    this.emptyPulls.set(node, count)
+    return count
   }
 
   private checkContradictions(): void {
-    const { channel, environment } = this.deps
+    const { channel, chain, environment } = this.deps
+    // A Byzantine quorum that has built on a block outweighs another signature from before the migration, which one member can make.
+    const settled = chain.isBft && chain.tip.number > chain.epoch.number ? chain.epoch.number : 0
     const found = this.waitingFor.flatMap((node) => {
       const finding = this.findings.get(node)
+      if (finding?.kind === 'contradicts' && finding.block <= settled) {
+        this.findings.set(node, { kind: 'silent', isDisputed: true })
+        return []
+      }
       return finding?.kind === 'contradicts' ? { node, block: finding.block } : []
     })
     if (found.length === 0) return
@@ -248,7 +269,8 @@ export async function lookBeyondTip(
   return findings.some(({ kind }) => kind === 'ahead') ? 'later' : 'unknown'
 }
 
-function probeAll(deps: LongestChainDeps, nodes: readonly string[], signal: AbortSignal): Promise<Finding[]> {
+/** Probes nodes together, so that the silent ones share a timeout. */
+export function probeAll(deps: LongestChainDeps, nodes: readonly string[], signal: AbortSignal): Promise<Finding[]> {
   const { chain, environment } = deps
   const probe = { ...deps, transport: environment.transport, tip: chain.tip, config: chain.config }
   const run = (bounded: AbortSignal) => Promise.all(nodes.map((node) => probeChain(probe, node, bounded)))

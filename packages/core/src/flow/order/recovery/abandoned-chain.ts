@@ -1,0 +1,57 @@
+import { checkBlockSignatures } from '../../../channel/block/block-acceptance.ts'
+import { BlockRefused } from '../../../channel/block/errors.ts'
+import { backoffDelay } from '../../../concurrency/backoff.ts'
+import { sleep } from '../../../concurrency/sleep.ts'
+import type { Block } from '../../../model/block.ts'
+import type { Consenter } from '../../../ports/ordering-service.ts'
+import { tipOf } from '../block-assembly.ts'
+import { OrderError } from '../errors.ts'
+import { RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '../limits.ts'
+import { type LongestChainDeps, probeAll } from './longest-chain.ts'
+
+export interface AbandonedChainDeps extends LongestChainDeps {
+  readonly consenter: Pick<Consenter, 'generationOf'>
+}
+
+/**
+ * Halts a starting orderer whose last blocks a recovery has given up. The survivors have reused their numbers, so no peer may receive them.
+ *
+ * The evidence is the first block in which another chain differs. Unlike that chain's tip, it is in this orderer's format and has a signature
+ * that it can check, whatever the channel has become since. Each node is asked until it answers or the chain grows.
+ */
+export async function haltIfAbandoned(deps: AbandonedChainDeps, signal: AbortSignal): Promise<void> {
+  const { channel, chain, consenter, environment, nodes, peers } = deps
+  const { tip, config } = chain
+  if (consenter.generationOf?.(config.ordering, tip) === undefined) return
+  let pending = [...new Set([...nodes(), ...(peers?.() ?? [])])].filter((node) => node !== environment.transport.self)
+  for (let retry = 0; !signal.aborted && chain.tip.number === tip.number; retry++) {
+    const findings = await probeAll(deps, pending, signal)
+    for (const [i, finding] of findings.entries()) {
+      if (finding.kind !== 'contradicts' || finding.first === undefined || !(await replaces(deps, finding.first))) continue
+      const { block } = finding
+      const message =
+        `channel ${channel} was recovered without this orderer, and ${pending[i]} has other blocks from ${block} on; ` +
+        `stop this orderer and run \`heddle channel recover --channel ${channel} --node ${environment.transport.self} --set-aside ${block}\``
+      return chain.halt(new OrderError('ORDER_CHAIN_DIVERGED', message, { channel, block }))
+    }
+    pending = pending.filter((_, i) => findings[i]!.kind === 'silent')
+    if (pending.length === 0) return
+    await sleep(environment.clock, backoffDelay(retry, RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS), signal)
+  }
+}
+
+/** Returns whether another node's block comes from a later recovery than this orderer's block with the same number. */
+async function replaces({ chain, consenter, store, provider }: AbandonedChainDeps, theirs: Block): Promise<boolean> {
+  const { config, epoch } = chain
+  const ours = theirs.number > epoch.number ? await store.get(theirs.number) : undefined
+  if (ours === undefined) return false
+  try {
+    // The probe has checked the signature under the config of that time, but a key that was revoked since must not stop this orderer.
+    const verified = await checkBlockSignatures(theirs, config, provider)
+    const [own = 0, other = 0] = [ours, verified].map((block) => consenter.generationOf?.(config.ordering, tipOf(block)))
+    return other > own
+  } catch (error) {
+    if (error instanceof BlockRefused) return false
+    throw error
+  }
+}
