@@ -451,9 +451,9 @@ export interface Consenter extends Lifecycle {
    */
   isConsenter(config: OrderingConfig, identity: Uint8Array): boolean
   /**
-   * For a plugin whose recovery can give up blocks: returns a number that each recovery raises,
-   * from the metadata of the tip's block. An orderer halts at its start if another node has a block of a greater generation in place of
-   * one of its own. Returns undefined if the block does not say.
+   * For a plugin whose recovery can give up blocks: returns a number that each recovery raises, from the metadata of the tip's block. A
+   * starting orderer halts if another node has, in place of one of its blocks, a block of a greater generation than its tip. Returns
+   * undefined if the block does not say.
    */
   generationOf?(config: OrderingConfig, tip: Tip): number | undefined
   /** The logs behind a consenter from `orderingFromLog`. Only the conformance suite uses this, to test them directly. */

@@ -106,6 +106,7 @@ export class ConsensusSwitch implements OrderingService {
       await this.epochStored
     }
     if (stopped.signal.aborted || this.chain.halted !== undefined || migration?.runs(this.consensusType) === false) return
+    support.recovery.watch(stopped.signal)
     // The chain of a node that is new or was retired may end in an earlier epoch of the same plugin. Ordering there would fork it.
     if (migration?.isNewcomer(this.consensusType) === true)
       this.confirmBy = this.base.environment.clock.monotonic() + EPOCH_CONFIRMATION_TIMEOUT_MS

@@ -40,15 +40,14 @@ export async function haltIfAbandoned(deps: AbandonedChainDeps, signal: AbortSig
   }
 }
 
-/** Returns whether another node's block comes from a later recovery than this orderer's block with the same number. */
-async function replaces({ chain, consenter, store, provider }: AbandonedChainDeps, theirs: Block): Promise<boolean> {
-  const { config, epoch } = chain
-  const ours = theirs.number > epoch.number ? await store.get(theirs.number) : undefined
-  if (ours === undefined) return false
+/** Returns whether another node's block comes from a later recovery than this orderer's tip. */
+async function replaces({ chain, consenter, provider }: AbandonedChainDeps, theirs: Block): Promise<boolean> {
+  const { config, epoch, tip } = chain
+  if (theirs.number <= epoch.number) return false
   try {
     // The probe has checked the signature under the config of that time, but a key that was revoked since must not stop this orderer.
     const verified = await checkBlockSignatures(theirs, config, provider)
-    const [own = 0, other = 0] = [ours, verified].map((block) => consenter.generationOf?.(config.ordering, tipOf(block)))
+    const [own = 0, other = 0] = [tip, tipOf(verified)].map((each) => consenter.generationOf?.(config.ordering, each))
     return other > own
   } catch (error) {
     if (error instanceof BlockRefused) return false

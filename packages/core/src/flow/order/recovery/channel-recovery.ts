@@ -234,9 +234,13 @@ export class ChannelRecovery implements Recovery {
   /** Call it before the plugin starts, with a signal that aborts when the channel stops. */
   resume(signal: AbortSignal): void {
     this.resumed = { tip: this.deps.chain.tip.number, lost: this.lost ?? [], signal }
-    if (this.searchedEpoch !== undefined || this.deps.peers === undefined) return
-    this.recheck()
-    const { channel, environment } = this.deps
+    if (this.searchedEpoch === undefined && this.deps.peers !== undefined) this.recheck()
+  }
+
+  /** Halts the channel, in the background, if a recovery turns out to have given up this orderer's last blocks. Call it once. */
+  watch(signal: AbortSignal): void {
+    const { channel, environment, peers } = this.deps
+    if (peers === undefined) return
     haltIfAbandoned(this.deps, signal).catch((err: unknown) =>
       environment.logger.warn({ err, channel }, 'failed to compare chains'),
     )

@@ -193,7 +193,7 @@ describe('an orderer that starts beside another chain', () => {
     // The second peer is asked again only after the first one's answer has been judged.
     let asked = 0
     const peers = { abandoned: { blocks: long }, down: { blocks: long, answers: () => ++asked < 0 } }
-    await using orderer = await start(fork, peers, undefined, { generationOf })
+    await using orderer = await start(fork.slice(0, 5), peers, undefined, { generationOf })
     await expect.poll(() => asked).toBeGreaterThan(2)
     expect(orderer.host.status().halted).toBeUndefined()
   })
