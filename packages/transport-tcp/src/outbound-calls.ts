@@ -35,6 +35,9 @@ interface OpenStream {
   readonly onUnresponsive: (() => void) | undefined
 }
 
+/** Whether a frame is the first of several, and so begins with the length of the transfer. */
+const hasLength = ({ flags }: Frame): boolean => (flags & Flag.FIRST) !== 0 && (flags & Flag.LAST) === 0
+
 /** Sends the requests and streams of one connection, and dispatches their responses. */
 export class OutboundCalls {
   private readonly deps: OutboundCallsDeps
@@ -186,11 +189,26 @@ export class OutboundCalls {
     if (!unknown) this.outbox.control(FrameType.CANCEL, 0, id)
   }
 
+  /** Returns the error for a transfer whose first frame shows that it is larger than the caller accepts. */
+  private tooLarge(frame: Frame, { maxResponseBytes: limit = Infinity }: RouteName): TransportError | undefined {
+    const bytes = hasLength(frame) && frame.body.length >= 4 ? frame.body.readUInt32BE(0) : frame.body.length
+    if (bytes <= limit) return undefined
+    const message = `a response of ${bytes} bytes from ${this.deps.to} exceeds the limit of ${limit}`
+    return new TransportError('TRANSPORT_TOO_LARGE', message, { bytes, limit })
+  }
+
   private onResponse(frame: Frame): void {
     const { flags, id } = frame
     const waiting = this.waiting.get(id)
     // The request was canceled while its response was in transit.
     if (waiting === undefined) return
+    const refusal = this.tooLarge(frame, waiting.route)
+    if (refusal !== undefined) {
+      this.waiting.delete(id)
+      this.cancel(id, waiting.flow, FrameType.RESPONSE)
+      waiting.reject(refusal)
+      return
+    }
     const arrived = this.inbox.take(frame)
     if (arrived === undefined) return
     this.waiting.delete(id)
@@ -199,12 +217,19 @@ export class OutboundCalls {
   }
 
   private item(frame: Frame): void {
-    const { flags, id, body } = frame
+    const { id, body } = frame
     const reading = this.reading.get(id)
     if (reading === undefined) return
-    const hasLength = (flags & Flag.FIRST) !== 0 && (flags & Flag.LAST) === 0
+    const refusal = this.tooLarge(frame, reading.route)
+    if (refusal !== undefined) {
+      this.reading.delete(id)
+      this.cancel(id, reading.flow, FrameType.ITEM)
+      reading.reader.end(refusal)
+      return
+    }
     const arrived = this.inbox.take(frame)
-    if (!reading.reader.arrived(body.length - (hasLength ? 4 : 0))) throw new FrameError('stream data beyond the granted credit')
+    if (!reading.reader.arrived(body.length - (hasLength(frame) ? 4 : 0)))
+      throw new FrameError('stream data beyond the granted credit')
     if (arrived !== undefined) reading.reader.item(arrived.data)
   }
 

@@ -35,6 +35,8 @@ export interface RouteName {
   readonly key: string
   readonly service: string
   readonly channel: string
+  /** See `Route.maxResponseBytes`. It is not sent. */
+  readonly maxResponseBytes?: number
 }
 
 /** A sequence of transfers that are sent in order. Flows are served round-robin. */

@@ -365,7 +365,7 @@ export class TcpTransport implements RemoteTransport {
     }
   }
 
-  private routeName({ service, channel, urgent = false }: Route): RouteName {
+  private routeName({ service, channel, urgent = false, maxResponseBytes }: Route): RouteName {
     const routes = urgent ? this.urgentRoutes : this.routes
     let channels = routes.get(service)
     if (channels === undefined) {
@@ -383,7 +383,7 @@ export class TcpTransport implements RemoteTransport {
       name = { key: `${serviceKey(service, channel)}${urgent ? '\0urgent' : ''}`, service, channel }
       channels.set(channel, name)
     }
-    return name
+    return maxResponseBytes === undefined ? name : { ...name, maxResponseBytes }
   }
 
   private checkSize(message: Uint8Array): void {

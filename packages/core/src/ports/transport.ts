@@ -23,6 +23,11 @@ export interface Route {
    * megabytes of data.
    */
   readonly urgent?: boolean
+  /**
+   * The size in bytes of the largest response or stream item that the caller accepts. A larger one fails the call with
+   * `TRANSPORT_TOO_LARGE`, if possible before it is buffered. Default: the transport's own limit.
+   */
+  readonly maxResponseBytes?: number
 }
 
 /**

@@ -315,7 +315,7 @@ export class SimTransport implements Transport {
         () => this.network.find(route.to),
         (target) => target.requests.get(serviceKey(route)),
       )
-      return await link.call(() => handler(this.identity, message.slice(), link.signal))
+      return accepted(await link.call(() => handler(this.identity, message.slice(), link.signal)), route)
     } catch (error) {
       throw remoteError(error, route)
     } finally {
@@ -339,7 +339,7 @@ export class SimTransport implements Transport {
       for (;;) {
         const response = await link.call(() => responses!.next())
         if (response.done === true) return
-        yield response.value
+        yield accepted(response.value, route)
       }
     } catch (error) {
       throw remoteError(error, route)
@@ -369,6 +369,12 @@ export class SimTransport implements Transport {
     if (!this.started) throw new TransportError('TRANSPORT_CLOSED', `${this.self} is stopped`, { node: this.self })
     return new SimLink(this, route, signal)
   }
+}
+
+function accepted(response: Uint8Array, { maxResponseBytes: limit = Infinity }: Route): Uint8Array {
+  const bytes = response.length
+  if (bytes <= limit) return response
+  throw new TransportError('TRANSPORT_TOO_LARGE', `a response of ${bytes} bytes exceeds the limit of ${limit}`, { bytes, limit })
 }
 
 function remoteError(error: unknown, route: Route): Error {

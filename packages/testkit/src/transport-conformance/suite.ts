@@ -345,6 +345,26 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
     await assert.rejects(b.request({ ...route, to: 'a' }, bytes('')), hasCode('TRANSPORT_CLOSED'))
   },
 
+  "rejects a response above the caller's bound, and no other call": async ({ a, b }) => {
+    const sized = (message: Uint8Array) => new Uint8Array(Number(string(message)))
+    b.onRequest('echo', 'c', async (_from, message) => sized(message))
+    b.onStream('echo', 'c', async function* (_from, message) {
+      yield sized(message)
+    })
+    for (const size of [2000, 200_000]) {
+      const [fits, exceeds] = [size, size - 1].map((maxResponseBytes) => ({ ...route, maxResponseBytes }))
+      const message = bytes(`${size}`)
+      const [response, items] = await Promise.all([
+        a.request(fits!, message),
+        drain(a.stream(fits!, message)),
+        assert.rejects(a.request(exceeds!, message), hasCode('TRANSPORT_TOO_LARGE')),
+        assert.rejects(drain(a.stream(exceeds!, message)), hasCode('TRANSPORT_TOO_LARGE')),
+      ])
+      assert.deepEqual([response.length, items.length], [size, 1])
+      assert.equal((await a.request(route, message)).length, size)
+    }
+  },
+
   'rejects an oversized message': async ({ a, b }, suite) => {
     if (suite.tooLarge === undefined) throw new NotTested('`tooLarge` was not given')
     const large = new Uint8Array(suite.tooLarge)

@@ -136,7 +136,9 @@ class InProcessTransport implements Transport {
       await undefined
       const handler = target.handlers.requests.get(serviceKey(route.service, route.channel))
       if (handler === undefined) throw noService(route)
-      return await raceAbort(handler(this.identity, message, link.signal), link)
+      const response = await raceAbort(handler(this.identity, message, link.signal), link)
+      this.checkSize(response, route.maxResponseBytes ?? Infinity)
+      return response
     } catch (error) {
       throw remoteError(error, route, link)
     } finally {
@@ -159,7 +161,7 @@ class InProcessTransport implements Transport {
       for (;;) {
         const item = await raceAbort(items.next(), link)
         if (item.done === true) return
-        this.checkSize(item.value)
+        this.checkSize(item.value, route.maxResponseBytes)
         yield item.value
       }
     } catch (error) {
@@ -276,8 +278,7 @@ class InProcessTransport implements Transport {
     return { target, link, end }
   }
 
-  private checkSize(message: Uint8Array): void {
-    const { maxMessageBytes } = this.hub.limits
+  private checkSize(message: Uint8Array, maxMessageBytes = this.hub.limits.maxMessageBytes): void {
     if (message.length > maxMessageBytes) {
       const data = { bytes: message.length, limit: maxMessageBytes }
       throw new TransportError(

@@ -10,13 +10,14 @@ import { NodeError } from '../errors.ts'
 import { isFarBehind } from '../far-behind.ts'
 import type { NetworkDirectory } from '../network-directory.ts'
 import { decodePeerState, encodePeerState, type PeerState } from '../peer-state.ts'
-import { MAX_PEER_STATE_BYTES, PEER_STATE_TIMEOUT_MS } from './limits.ts'
+import { MAX_PEER_STATE_BYTES, MAX_REPORT_BYTES, PEER_STATE_TIMEOUT_MS } from './limits.ts'
 import { Reachability } from './reachability.ts'
 
 const ENDORSE = 'endorse'
 
 /** The request type, which is the first byte of a request. */
 const RequestType = { ENDORSE: 0, EVALUATE: 1, REACH: 2, STATE: 3 } as const
+const STATE_BOUND = { maxResponseBytes: MAX_REPORT_BYTES }
 
 /** Added to ENDORSE or EVALUATE after NODE_BACKEND_DOWN: the caller has been warned, and waits for the backend to return. */
 const WAIT_FOR_BACKEND = 0x80
@@ -199,10 +200,10 @@ export class RemoteEndorser implements EndorserEndpoint {
       this.reachability.markUnresponsive()
       onUnresponsive?.()
     }
+    const route = { to: node, service: ENDORSE, channel, ...(request[0] === RequestType.STATE && STATE_BOUND) }
     let answer: Uint8Array
     try {
-      const ask = () =>
-        this.reachability.track(via().request({ to: node, service: ENDORSE, channel }, request, signal, notifyUnresponsive))
+      const ask = () => this.reachability.track(via().request(route, request, signal, notifyUnresponsive))
       // Retry once on a new connection. A live peer responds immediately, and one that is down refuses just as quickly.
       answer = await ask().catch((error) => (wasClosed(error) ? ask() : Promise.reject(error)))
     } catch (cause) {
@@ -229,7 +230,7 @@ export async function askPeerState(
   route: { readonly to: string; readonly channel: string },
   signal: AbortSignal,
 ): Promise<PeerState | undefined> {
-  const answer = await transport.request({ ...route, service: ENDORSE }, Uint8Array.of(RequestType.STATE), signal)
+  const answer = await transport.request({ ...route, service: ENDORSE, ...STATE_BOUND }, Uint8Array.of(RequestType.STATE), signal)
   return peerStateIn(answer.subarray(HEIGHT_BYTES))
 }
 

@@ -25,6 +25,12 @@ export const PEER_STATE_TIMEOUT_MS = 3000
 /** Maximum size of that state, which discovery passes on to its clients. It is enough for about a thousand chaincodes. */
 export const MAX_PEER_STATE_BYTES = 64 * 1024
 
+/** Maximum size of a node's answer about itself, such as its progress. An honest one needs little more than half of it at worst. */
+export const MAX_REPORT_BYTES = 256 * 1024
+
+/** Maximum size of a name in such an answer. Other organizations choose some of these names. */
+export const MAX_REPORTED_NAME_BYTES = 512
+
 /** How often a node compares its config sequence with each other node of a channel. With many nodes, it asks one in this time for each. */
 export const DIRECTORY_REFRESH_MS = 15_000
 export const DIRECTORY_REFRESH_PER_NODE_MS = 1_000

@@ -58,3 +58,28 @@ it('passes on the details of a node, and tells it the organization that asks', a
   const progress = await progressAsker(client!, 'main')({ name: 'a', role: 'orderer' }, new AbortController().signal)
   expect(progress?.details).toEqual({ ...details, reason: 'bMSP', hasExternalLog: false })
 })
+
+it('does not decode a huge answer', async () => {
+  const hub = new InProcessHub()
+  const [server, client] = ['a', 'b'].map((name) => hub.connect({ name, identity: NONE }))
+  for (const each of [server, client]) await each!.start()
+  // The field of the height, repeated, is a valid message.
+  server!.onRequest('orderer-progress', 'main', async () => Buffer.alloc(1e6, Uint8Array.of(8, 15)))
+  const codes: string[] = []
+  await progressAsker(client!, 'main')({ name: 'a', role: 'peer' }, new AbortController().signal, ({ code }) => codes.push(code))
+  expect(codes).toEqual(['TRANSPORT_TOO_LARGE'])
+})
+
+it.each([500, 5000])('fits the answer of an honest node that knows very many names of %i characters', async (length) => {
+  const hub = new InProcessHub()
+  const [server, client] = ['a', 'b'].map((name) => hub.connect({ name, identity: NONE }))
+  for (const each of [server, client]) await each!.start()
+  const names = Array<string>(2000).fill('n'.repeat(length))
+  const claim = { node: names.join(), height: 9 }
+  const recovery = { cause: 'requested', lost: names, waitingFor: names, needsHeight: false, claim } as const
+  const details = { time: 1, reason: names.join(), unreachable: names, missingPrivateData: names, recovery }
+  const identity = new Uint8Array(100_000)
+  serveProgress(server!, { channel: 'main', progress: async () => ({ ...PROGRESS, identity, problem: '', details }) })
+  const progress = await progressAsker(client!, 'main')({ name: 'a', role: 'orderer' }, new AbortController().signal)
+  expect(progress?.details?.recovery?.waitingFor).toHaveLength(64)
+})

@@ -4,10 +4,12 @@ import { decoded } from '../../model/protobuf/errors.ts'
 import { bool, bytes, embed, repeated, string, uint64 } from '../../model/protobuf/field.ts'
 import { type Infer, message } from '../../model/protobuf/message.ts'
 import type { RemoteNode, Transport } from '../../ports/transport.ts'
+import { MAX_REASON_CHARS, MAX_REPORTED_NAMES } from '../limits.ts'
 import type { DirectoryNode } from '../network-directory.ts'
 import { type PeerState, statedIdentity } from '../peer-state.ts'
 import { knownProblem, type NodeProgress } from '../status/node-progress.ts'
 import { askPeerState } from './endorser-over-transport.ts'
+import { MAX_REPORT_BYTES, MAX_REPORTED_NAME_BYTES } from './limits.ts'
 
 /** In release 0.2, only orderers serve it. */
 const SERVICE = 'orderer-progress'
@@ -50,10 +52,33 @@ export function serveProgress(
 ): () => void {
   transport.onRequest(SERVICE, source.channel, async (from) => {
     const { details, ...progress } = await source.progress(mspIdOf(from))
-    const round = details?.unreachable && { unreachable: details.unreachable }
-    return Progress.encode({ ...progress, details: details && { ...details, round } })
+    return Progress.encode({ ...progress, details: details && shortened(details) })
   })
   return () => transport.withdraw(SERVICE, source.channel)
+}
+
+/** Makes the details fit into an answer. Otherwise a member that lists many nodes could make an honest node look silent. */
+function shortened({
+  reason = '',
+  unreachable,
+  missingPrivateData = [],
+  recovery,
+  ...rest
+}: NonNullable<NodeProgress['details']>) {
+  const short = (name: string): string => (Buffer.byteLength(name) > MAX_REPORTED_NAME_BYTES ? 'an overlong name' : name)
+  const list = (names: readonly string[]): string[] => names.slice(0, MAX_REPORTED_NAMES).map(short)
+  return {
+    ...rest,
+    reason: reason.slice(0, MAX_REASON_CHARS),
+    round: unreachable && { unreachable: list(unreachable) },
+    missingPrivateData: list(missingPrivateData),
+    recovery: recovery && {
+      ...recovery,
+      lost: list(recovery.lost),
+      waitingFor: list(recovery.waitingFor),
+      claim: recovery.claim && { ...recovery.claim, node: short(recovery.claim.node) },
+    },
+  }
 }
 
 /** Returns the organization under which a caller has authenticated. */
@@ -77,7 +102,7 @@ export function progressAsker(transport: Transport, channel: string) {
     }
     try {
       const progress = await transport
-        .request({ to, service: SERVICE, channel }, NONE, signal)
+        .request({ to, service: SERVICE, channel, maxResponseBytes: MAX_REPORT_BYTES }, NONE, signal)
         .then((answer) => Progress.decode(answer), askOlderPeer)
       if (progress === undefined) return undefined
       const { height, problem, details } = progress
