@@ -16,8 +16,8 @@ interface Reading {
   readonly match: RegExpExecArray
 }
 
-/** `done`: the operator has changed something. `stop`: a condition does not hold, so the remaining steps do not apply. */
-type Outcome = 'done' | 'stop' | undefined
+/** `done`: the operator has changed something. `stop`: a condition does not hold, so the remaining steps do not apply. `else`: take the alternative. */
+type Outcome = 'done' | 'stop' | 'else' | undefined
 
 const done = (hasChanged: boolean): Outcome => (hasChanged ? 'done' : undefined)
 const heal = ({ links }: World, some: readonly Node[], others: readonly Node[]) =>
@@ -38,6 +38,7 @@ const NOTES: readonly (readonly [RegExp, (reading: Reading) => Outcome | Promise
     ({ world, named }) => (named.some(({ name }) => world.skews.has(name)) ? 'stop' : undefined),
   ],
   [/^end it unless a migration is running/, ({ world }) => (world.isIdle ? undefined : 'stop')],
+  [/^have the loss confirmed by/, ({ world }) => (world.hasLostData ? 'else' : undefined)],
   [/^only if orderers have lost data/, ({ world }) => (world.hasLostData ? undefined : 'stop')],
   [/^only if /, () => 'stop'],
   [/^make sure that no peer that is not listed here has more than (\d+) blocks/, checkUnlistedPeers],
@@ -61,11 +62,11 @@ export function checkAdvice({ hasLostData, record }: World, { kind, steps, remed
     throw new Halt('advice', `status advises a recovery for ${kind}, although no orderer has lost data: ${remedy}`)
 }
 
-/** Takes the recommended steps, and the alternative ones if a command fails. Returns whether the operator has done anything. */
+/** Takes the recommended steps, and the alternative ones if a command fails or a note leads there. Returns whether the operator has done anything. */
 export async function follow(world: World, { nodes, steps, alternative }: ChannelFinding): Promise<boolean> {
   const first = await takeSteps(world, world.named(nodes), steps)
-  if (first.hasFailed && alternative !== undefined) await takeSteps(world, world.named(nodes), alternative)
-  return first.hasActed
+  if (!first.hasFailed || alternative === undefined) return first.hasActed
+  return (await takeSteps(world, world.named(nodes), alternative)).hasActed || first.hasActed
 }
 
 async function takeSteps(world: World, nodes: readonly Node[], steps: readonly RemedyStep[]) {
@@ -88,6 +89,7 @@ async function takeSteps(world: World, nodes: readonly Node[], steps: readonly R
     for (const step of steps) {
       const outcome = await take(step)
       if (outcome === 'stop') return
+      result.hasFailed ||= outcome === 'else'
       result.hasActed ||= outcome === 'done'
     }
   })

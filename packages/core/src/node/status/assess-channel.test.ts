@@ -365,7 +365,7 @@ describe('a recovery', () => {
   })
 
   it.each([
-    ['lost logs', { ...orderers(LEADERLESS), 'orderer0.a': LOST, 'orderer0.b': LOST }],
+    ['lost logs', { ...orderers(LOST), 'orderer0.own': LEADERLESS }],
     ['restored orderers', orderers(recovering({ cause: 'restored' }))],
     ['lost votes', orderers({ ...LEADERLESS, hasLostState: true })],
     ['orderers that are behind the peer', orderers({ height: 9 })],
@@ -408,7 +408,7 @@ describe('a recovery', () => {
       assess({ ...waiting, 'peer0.own': { height }, 'peer0.b': { height }, 'peer0.a': DOWN }).findings[0]!
     expect(actions(finding(1).steps)).toEqual([{ start: ['peer0.a'] }])
     expect(finding(1).remedy).toContain('`heddle channel recover --channel main --node orderer0.own --peer-height 1`')
-    expect(finding(2).alternative).toBeUndefined()
+    expect(finding(2).remedy).not.toContain('--peer-height')
   })
 
   it("gets the peers' height only if the observer has seen all of them, and has that height", () => {
@@ -483,5 +483,88 @@ describe('a recovery', () => {
       )!.steps
     expect(actions(stepsIf('orderer0.own'))).toEqual([])
     expect(actions(stepsIf('orderer0.b'))).toEqual([{ start: ['peer0.a'] }])
+  })
+})
+
+describe('the word of a node that may lie', () => {
+  const RESTORED = { ...LEADERLESS, hasLostState: true }
+  const allActions = ({ findings }: ChannelStatus) =>
+    findings.flatMap(({ steps, alternative }) => [...actions(steps), ...actions(alternative)])
+
+  it('does not make orderers give up their chain, nor become unready', () => {
+    const forged = { 'peer0.own': DOWN, 'peer0.a': { chain: FORK }, 'peer1.a': { chain: FORK } }
+    for (const changes of [forged, { ...forged, 'peer0.own': { height: 7 } }, { ...forged, 'orderer0.a': { chain: FORK } }]) {
+      const status = assess(changes, { ...BFT, observer: 'orderer0.own' })
+      expect(status.findings[0]).toMatchObject({ kind: 'diverged', isClaim: true, remedy: expect.stringMatching(/^agree with/) })
+      expect(advice(status)).not.toContain('set-aside')
+      expect(status.ownFindings).toEqual([])
+    }
+  })
+
+  it("counts for the peers' chain if a second organization has it, and no peer may have another", () => {
+    const first = (own: Partial<ChannelNode>) =>
+      assess({ 'peer0.a': { chain: FORK }, 'peer0.b': { chain: FORK }, 'peer0.own': own }, { observer: 'orderer0.own' })
+        .findings[0]!
+    expect(first({ height: 7 })).toMatchObject({ isClaim: false, remedy: expect.stringContaining('--set-aside 7') })
+    for (const unseen of [DOWN, { chain: undefined }]) expect(first(unseen).remedy).toMatch(/^agree with/)
+  })
+
+  it.each([
+    ['gives up nodes that respond', { 'orderer0.a': recovering({ lost: ['@own', '@b'] }) }],
+    ['gives up a silent node', { 'orderer0.a': recovering({ lost: ['@b'] }), 'orderer0.b': DOWN }],
+  ])('changes no other node with a recovery that %s', (_, changes) => {
+    const [finding] = assess(changes, BFT).findings
+    expect([actions(finding!.steps), finding!.alternative]).toEqual([recoverAll(['orderer0.a'], '--cancel'), undefined])
+    expect(assess(changes).findings[0]!.alternative).toBeDefined()
+  })
+
+  it.each([
+    ['peer0.a', {}],
+    ['orderer0.a', BFT],
+  ])('does not end a migration if %s claims maintenance mode', (name, more) => {
+    const status = assess({ [name]: { problem: 'maintenance mode' } }, more)
+    expect([status.findings.length, allActions(status)]).toEqual([1, []])
+  })
+
+  it('begins a recovery only once operators have confirmed the loss', () => {
+    const changes = { 'orderer0.own': RESTORED, 'orderer0.a': RESTORED }
+    const [finding] = assess(changes, BFT).findings
+    expect(finding!.steps).toEqual([{ note: expect.stringContaining('confirmed by the operators of orderer0.a,') }])
+    expect(actions(finding!.alternative)).toEqual(recoverAll(ORDERERS))
+    expect(actions(assess({ ...orderers(LEADERLESS), ...changes }).findings[0]!.steps)).toEqual(recoverAll(ORDERERS))
+  })
+
+  it('does not turn one loss into a lost quorum by posing as a follower', () => {
+    expect(advice(assess({ 'orderer0.own': RESTORED, 'orderer0.a': { isFollower: true } }, BFT))).not.toContain('channel recover')
+  })
+
+  it('does not hide a lost quorum behind a recovery', () => {
+    const [finding] = assess({ ...orderers(RESTORED), 'orderer0.a': recovering() }, BFT).findings
+    expect(actions(finding!.steps)).toEqual(recoverAll(ORDERERS))
+  })
+})
+
+describe('orderers that have lost data and wait for silent nodes', () => {
+  const alternative = (down: string[], cause: 'empty' | 'restored' = 'restored') => {
+    const silent = Object.fromEntries(
+      down.filter((name) => name.startsWith('peer') || ORDERERS.includes(name)).map((name) => [name, DOWN]),
+    )
+    return assess({ ...orderers(recovering({ cause, waitingFor: down })), ...silent }).findings[0]!.alternative
+  }
+
+  it.each(['empty', 'restored'] as const)('may give up an organization that is gone, if they are %s', (cause) => {
+    const steps = alternative(['peer0.c', 'orderer0.c'], cause)
+    expect(steps![0]).toEqual({ note: expect.stringMatching(/^only if the nodes of c are stopped for good/) })
+    expect(actions(steps)).toEqual(recoverAll(ORDERERS.slice(0, 3), '--lost', '@c'))
+  })
+
+  it('give up nodes that respond only if the others of their organization cannot be named', () => {
+    expect(actions(alternative(['peer1.a']))).toEqual(recoverAll(ORDERERS, '--lost', 'peer1.a'))
+    for (const down of [['peer;id.c'], ['peer1.c', '127.0.0.1:9@c'], ['peer1.c', 'an unknown node']])
+      expect(actions(alternative(down))).toEqual(recoverAll(ORDERERS.slice(0, 3), '--lost', '@c'))
+  })
+
+  it('are not told to give up a quorum, which may be ordering', () => {
+    expect(alternative(ORDERERS.slice(1))).toBeUndefined()
   })
 })

@@ -14,7 +14,7 @@ import type {
   ForecastPeer,
   StatusCaller,
 } from './channel-status.ts'
-import { differenceOf, isSilent, namesOf, orders, selfOf } from './channel-status.ts'
+import { credible, differenceOf, isSilent, isWitnessed, namesOf, orders, selfOf } from './channel-status.ts'
 import { REPORTED_PROBLEMS } from './node-progress.ts'
 import { areOrderersBehind, lostQuorum, quorumOf } from './recovery-advice.ts'
 import { adviceFor, hasFoundFork, type NodeFindingKind } from './remedies.ts'
@@ -241,17 +241,19 @@ function faultsOf(node: ChannelNode, observation: ChannelObservation, height: nu
 /** Returns the worst problem that a node has with the chain or with consensus. */
 function mainFault(
   node: ChannelNode,
-  { mspId, nodes }: ChannelObservation,
+  observation: ChannelObservation,
   height: number,
 ): (Pick<Fault, 'kind' | 'problem'> & Partial<Fault>) | undefined {
+  const { mspId, nodes } = observation
   const { problem, reason, recovery } = node
   const difference = differenceOf(node)
   if (difference !== undefined) {
     const what = difference.result === 'other-block' ? 'another chain' : 'another commit hash'
+    const witnesses = nodes.filter((each) => differenceOf(each)?.isProved)
     return {
       kind: 'diverged',
       problem: difference.block === undefined ? what : `${what} from block ${difference.block} on`,
-      isClaim: node.mspId !== mspId && !difference.isProved,
+      isClaim: node.mspId !== mspId && !(difference.isProved && isWitnessed(witnesses, observation)),
     }
   }
   if (problem === REPORTED_PROBLEMS.cannot_order && recovery !== undefined && node.role === 'orderer')
@@ -261,7 +263,8 @@ function mainFault(
   if (node.isConsenter === true && node.isFollower === true) return { kind: 'not_consenter', problem: 'not a consenter' }
   const consenters = nodes.filter(orders)
   // Orderers send no blocks to peers during maintenance.
-  if (node.role === 'peer' && consenters.some((each) => each.problem === REPORTED_PROBLEMS.maintenance)) return reported
+  const paused = consenters.filter((each) => each.problem === REPORTED_PROBLEMS.maintenance)
+  if (node.role === 'peer' && credible(paused, observation).length > 0) return reported
   const isCutOff = consenters.every(({ name }) => node.unreachable?.includes(name))
   if (node.role === 'peer' && node.height! < height && isCutOff) return { kind: 'no_orderer', problem: 'reaches no orderer' }
   if (node.isStalled === true) return { kind: 'stalled', problem: 'stalled' }
@@ -293,7 +296,7 @@ function channelFaults(observation: ChannelObservation, canOrder: boolean): Faul
   // The advice for a recovery that has begun covers the cases below.
   const hasBegun = ({ recovery }: ChannelNode): boolean =>
     recovery !== undefined && (recovery.cause === 'requested' || recovery.needsHeight || recovery.waitingFor.length > 0)
-  if (!canOrder && consenters.some(hasBegun)) return []
+  if (!canOrder && credible(consenters.filter(hasBegun), observation).length > 0) return []
   // A consenter that reports a problem may be fetching the blocks already. That does not hold for one that declines envelopes although the
   // channel has a leader or an external log: it knows of the missing blocks, and consensus is not supplying them.
   const couldOrder = consenters.some(({ isLeader, hasExternalLog }) => isLeader || hasExternalLog)

@@ -257,6 +257,23 @@ export function orders({ role, isFollower, isConsenter }: ChannelNode): boolean 
   return role === 'orderer' && isFollower !== true && isConsenter !== false
 }
 
+/**
+ * Returns those of some nodes that remain if as many lie as the channel tolerates: any peer or follower of another organization, and under
+ * BFT f of their consenters. What all of `nodes` say is true if one remains, and holds for at least as many nodes as remain.
+ */
+export function credible(nodes: readonly ChannelNode[], { mspId, bft }: ChannelObservation): ChannelNode[] {
+  const foreign = nodes.filter((node) => node.mspId !== mspId && orders(node))
+  return [...nodes.filter((node) => node.mspId === mspId), ...foreign.slice(bft?.faults ?? 0)]
+}
+
+/**
+ * Whether a chain that these nodes show cannot be the work of one other organization. Its signatures do not settle that, because the key of
+ * a former orderer can still sign blocks of its time.
+ */
+export function isWitnessed(nodes: readonly ChannelNode[], observation: ChannelObservation): boolean {
+  return credible(nodes, observation).length > 0 || new Set(nodes.map(({ mspId }) => mspId)).size > 1
+}
+
 export function isSilent({ height }: ChannelNode): boolean {
   return height === undefined
 }

@@ -1,10 +1,11 @@
 // The advice for orderers that have lost data or are recovering. A recovery is advised only on evidence of a loss. Silence is none: the
 // silent nodes may be ordering on the other side of a partition, and a recovery that only some orderers start keeps the channel down.
 
+import { MAX_REPORTED_NAMES } from '../limits.ts'
 import type { Advice, ChannelNode, ChannelObservation } from './channel-status.ts'
-import { cutOffFrom, differenceOf, isSilent, namesOf, orders, selfOf } from './channel-status.ts'
+import { credible, cutOffFrom, differenceOf, isSilent, namesOf, orders, selfOf } from './channel-status.ts'
 import { REPORTED_PROBLEMS } from './node-progress.ts'
-import { commandStep, type RemedyStep, whileStopped } from './remedy-steps.ts'
+import { commandStep, isPlainWord, type RemedyStep, whileStopped } from './remedy-steps.ts'
 
 const LATER_MEMBER =
   'if a member was admitted in a block that these nodes lack, they cannot hear its peers; see "How an orderer finds the longest chain" in the guide "Back up and recover"'
@@ -19,7 +20,28 @@ export function quorumOf({ nodes, bft }: ChannelObservation): number {
 export function lostQuorum(observation: ChannelObservation): readonly ChannelNode[] {
   const consenters = observation.nodes.filter(orders)
   const lost = consenters.filter(({ problem, hasLostState }) => hasLostState || problem === REPORTED_PROBLEMS.not_consenter)
-  return consenters.length - lost.length < quorumOf(observation) ? lost : []
+  return lost.length > spareConsenters(observation) ? lost : []
+}
+
+/** Returns how many consenters the channel can do without. One that hides, or says that it only follows, does not lower that below f. */
+function spareConsenters(observation: ChannelObservation): number {
+  return Math.max(observation.nodes.filter(orders).length - quorumOf(observation), observation.bft?.faults ?? 0)
+}
+
+/** Whether the quorum is lost even if as many consenters lie as the channel tolerates. */
+function isLossCertain(observation: ChannelObservation): boolean {
+  return credible(lostQuorum(observation), observation).length > spareConsenters(observation)
+}
+
+/** Returns how to continue if too many consenters say that they have lost data. A recovery makes the others forget their votes too. */
+export function lostQuorumAdvice(observation: ChannelObservation): Advice {
+  const steps = lossSteps(observation)
+  if (isLossCertain(observation)) return { steps }
+  const foreign = namesOf(lostQuorum(observation).filter(({ mspId }) => mspId !== observation.mspId)).join(', ')
+  return {
+    steps: [{ note: `have the loss confirmed by the operators of ${foreign}, because a faulty consenter can claim one` }],
+    alternative: [{ note: 'only if orderers have lost data as they say' }, ...steps],
+  }
 }
 
 /**
@@ -87,11 +109,34 @@ export function consenterStep(channel: string, option: 'add' | 'remove', { name,
   return commandStep('channel update', { channel, [option]: name }, option === 'add' ? name : undefined)
 }
 
+/**
+ * Returns the recovery that no longer waits for some silent nodes; undefined if the silent consenters are enough to be ordering elsewhere.
+ * It gives up a whole organization if none of its nodes responds, or if a command cannot name the silent ones.
+ */
+function giveUpSteps(observation: ChannelObservation, awaited: readonly string[]): RemedyStep[] | undefined {
+  const { nodes } = observation
+  // An anchor peer that no list has appears as `ADDRESS@MSPID`, or without its organization if another's orderer reports it.
+  const unlisted = awaited.filter((name) => !namesOf(nodes).includes(name))
+  const lost = [...Map.groupBy(nodes, ({ mspId }) => mspId)].flatMap(([mspId, own]) => {
+    const silent = namesOf(own.filter(isSilent))
+    if (!silent.some((name) => awaited.includes(name))) return []
+    const hasUnlisted = mspId !== observation.mspId && unlisted.some((name) => name.endsWith(`@${mspId}`) || !name.includes('@'))
+    const canName = !hasUnlisted && awaited.length < MAX_REPORTED_NAMES && silent.every(isPlainWord)
+    return canName && silent.length < own.length ? silent : `@${mspId}`
+  })
+  const consenters = nodes.filter(orders)
+  if (consenters.filter(isSilent).length >= quorumOf(observation)) return undefined
+  const remaining = namesOf(consenters.filter((node) => !isSilent(node) && !lost.includes(`@${node.mspId}`)))
+  const note = `only if ${lost.join(', ').replace(/(^| )@/g, '$1the nodes of ')} are stopped for good, or never existed`
+  return [{ note }, ...recoverSteps(observation, remaining, { lost })]
+}
+
 /** Returns how to end the recovery for which some orderers wait in the same way. */
 export function recoveryAdvice(observation: ChannelObservation, orderers: readonly ChannelNode[], canOrder: boolean): Advice {
   const { channel, nodes } = observation
   const { cause, lost, waitingFor, needsHeight, statedHeight = 0, needsPrunedBlocks } = orderers[0]!.recovery!
-  const requested = namesOf(nodes.filter(({ recovery }) => recovery?.cause === 'requested'))
+  const concerned = credible(orderers, observation).length > 0 ? nodes : orderers
+  const requested = namesOf(concerned.filter(({ recovery }) => recovery?.cause === 'requested'))
   const withdraw = requested.map((node) => commandStep('channel recover', { channel, node, cancel: true }, node))
   // At the end of a recovery, the orderers that have just finished it look like ones that have never started it.
   const cancel = [
@@ -116,7 +161,10 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
     const condition = { note: 'only if the channel is new, so that no node has a block after the genesis block' }
     return { steps: [...(down.length > 0 ? [{ start: down }] : []), reconnect], alternative: [condition, ...begin] }
   }
-  if (down.length > 0) return finish({ start: down }, reconnect, { note: `if their data is destroyed, ${GUIDE}` })
+  if (down.length > 0) {
+    const advice = finish({ start: down }, reconnect, { note: `if their data is destroyed, ${GUIDE}` })
+    return cause === 'requested' || canOrder ? advice : { ...advice, alternative: giveUpSteps(observation, awaited) }
+  }
   if (needsPrunedBlocks) {
     const note =
       'the nodes that are ahead have pruned the blocks that it lacks; start a node that still has them, or restore a newer backup'
@@ -145,7 +193,7 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
   const others = namesOf(consenters.filter((node) => !hasJoined(node)))
   if (cause === 'requested' && !canOrder && others.length > 0) {
     const join = [{ note: `let ${others.join(', ')} start the same recovery` }, ...recoverSteps(observation, others, { lost })]
-    const hasEvidence = lostQuorum(observation).length > 0 || areOrderersBehind(observation)
+    const hasEvidence = isLossCertain(observation) || areOrderersBehind(observation)
     if (hasEvidence && lost.length === 0) return finish(...join)
     const condition = lost.length === 0 ? 'orderers have lost data' : `${lost.join(', ')} will never run again`
     return { steps: cancel, alternative: [{ note: `only if ${condition}, finish it` }, ...join] }
@@ -153,8 +201,9 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
   const cutOff = cutOffFrom(orderers, consenters)
   if (cutOff.length > 0) return finish({ note: `restore its connection to ${cutOff.join(', ')}` })
   // Restored Raft consenters wait for each other, which ends when all but one have left the channel.
-  const [first, ...rest] = consenters.filter(({ recovery, hasLostState }) => hasLostState && recovery?.waitingFor.length === 0)
-  if (!canOrder || rest.length === 0)
+  const restored = consenters.filter(({ recovery, hasLostState }) => hasLostState && recovery?.waitingFor.length === 0)
+  const [first, ...rest] = restored
+  if (!canOrder || credible(restored, observation).length < 2)
     return finish({ note: 'wait; it continues by itself once the other consenters have no problem' })
   const update = (option: 'add' | 'remove') => rest.map((node) => consenterStep(channel, option, node))
   return finish(...update('remove'), { note: `wait until ${first!.name} is ready` }, ...update('add'))

@@ -1,7 +1,7 @@
 import type { Advice, ChannelNode, ChannelObservation, FindingKind } from './channel-status.ts'
-import { cutOffFrom, differenceOf, isSilent, namesOf, orders, selfOf } from './channel-status.ts'
+import { credible, cutOffFrom, differenceOf, isSilent, isWitnessed, namesOf, orders, selfOf } from './channel-status.ts'
 import { REFUSALS, REPORTED_PROBLEMS } from './node-progress.ts'
-import { consenterStep, lossSteps, recoverSteps, recoveryAdvice } from './recovery-advice.ts'
+import { consenterStep, lossSteps, lostQuorumAdvice, recoverSteps, recoveryAdvice } from './recovery-advice.ts'
 import { commandStep, describeAdvice, type RemedyStep, whileStopped } from './remedy-steps.ts'
 
 const GUIDE = 'see "Repair a diverged orderer" in the guide "Back up and recover"'
@@ -39,15 +39,28 @@ export function adviceFor(
   observation: ChannelObservation,
   canOrder: boolean,
 ): Advice {
-  if (kind === 'maintenance') return maintenanceAdvice(observation.channel)
-  if (kind === 'recovering') return recoveryAdvice(observation, nodes, canOrder)
+  if (kind === 'maintenance') return onWordOf(nodes, observation, maintenanceAdvice(observation.channel))
+  if (kind === 'recovering') return onWordOf(nodes, observation, recoveryAdvice(observation, nodes, canOrder))
+  if (kind === 'state_lost') return lostQuorumAdvice(observation)
   const steps = stepsFor(kind, nodes, observation, canOrder)
   return { steps: typeof steps === 'string' ? [{ note: steps }] : steps }
 }
 
+/** Returns advice that rests on what some nodes say. If they may all be lying, it keeps only the choices that stop or change no other node. */
+function onWordOf(claimants: readonly ChannelNode[], observation: ChannelObservation, advice: Advice): Advice {
+  if (credible(claimants, observation).length > 0) return advice
+  const names = namesOf(claimants)
+  const affected = (step: RemedyStep): readonly (string | undefined)[] =>
+    'stop' in step ? step.stop : 'run' in step ? [step.at] : []
+  const choices = [advice.steps, advice.alternative].filter((each) => each !== undefined)
+  const kept = choices.filter((steps) => steps.flatMap(affected).every((name) => name !== undefined && names.includes(name)))
+  if (kept.length === choices.length) return advice
+  return { steps: [{ note: 'too few nodes confirm this, so ask its operator, and change no other node' }, ...(kept[0] ?? [])] }
+}
+
 /** A string is a single note. */
 function stepsFor(
-  kind: Exclude<NodeFindingKind, 'maintenance' | 'recovering'>,
+  kind: Exclude<NodeFindingKind, 'maintenance' | 'recovering' | 'state_lost'>,
   nodes: readonly ChannelNode[],
   observation: ChannelObservation,
   canOrder: boolean,
@@ -116,8 +129,6 @@ function stepsFor(
       return "ask that node's operator for its height; if it has these blocks, the orderer must get them before it orders"
     case 'orderers_behind':
       return [{ note: 'submit nothing, because a new block would fork the channel' }, ...lossSteps(observation)]
-    case 'state_lost':
-      return lossSteps(observation)
     case 'diverged':
       return divergenceSteps(observation, node)
     case 'read_only':
@@ -144,7 +155,7 @@ function quorumNote(orderers: readonly ChannelNode[], { nodes, bft }: ChannelObs
   return 'wait for an election; if the problem stays, its log and its /readyz say what it waits for'
 }
 
-/** Returns how to end the difference between the observer and a node. It names a chain only if the peers all have it. */
+/** Returns how to end the difference between the observer and a node. It names a chain only if it has seen that no peer has another. */
 function divergenceSteps(observation: ChannelObservation, node: ChannelNode): string | RemedyStep[] {
   const { nodes } = observation
   if (node.chain?.result === 'other-commit')
@@ -161,8 +172,11 @@ function divergenceSteps(observation: ChannelObservation, node: ChannelNode): st
   const hasObserversChain = (each: ChannelNode): boolean =>
     each.chain !== undefined && differenceOf(each) === undefined && (each.height ?? 0) > block
   const peers = nodes.filter(({ role }) => role === 'peer')
-  const arePeersSplit = peers.some(hasObserversChain) && peers.some((peer) => provedFork(peer) !== undefined)
-  if (arePeersSplit || selfOf(observation)?.role === node.role)
+  const witnesses = peers.filter((peer) => (node.role === 'peer' ? provedFork(peer) === block : hasObserversChain(peer)))
+  const mayHaveOther = (peer: ChannelNode): boolean =>
+    peer.chain === undefined ? (peer.height ?? Infinity) > block : hasObserversChain(peer) || provedFork(peer) !== undefined
+  const isSettled = isWitnessed(witnesses, observation) && peers.every((peer) => witnesses.includes(peer) || !mayHaveOther(peer))
+  if (!isSettled || selfOf(observation)?.role === node.role)
     return `agree with the other organizations on the chain that continues; ${GUIDE}`
   // They must stop together, or one that was repaired would fetch the same blocks from another.
   const orderers = nodes.filter(
