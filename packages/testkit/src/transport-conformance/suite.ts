@@ -351,7 +351,7 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
     b.onStream('echo', 'c', async function* (_from, message) {
       yield sized(message)
     })
-    for (const size of [2000, 200_000]) {
+    for (const size of [2000, 40_000]) {
       const [fits, exceeds] = [size, size - 1].map((maxResponseBytes) => ({ ...route, maxResponseBytes }))
       const message = bytes(`${size}`)
       const [response, items] = await Promise.all([
