@@ -192,8 +192,8 @@ export class NodeRenewals implements NetworkCertificates {
     }
     // A certificate of ten years, as from cryptogen, is due when it still outlasts a new one. An equal end is that of the CA.
     const isBrief = issued.notAfter < this.now() + MIN_SHORTENED_VALIDITY_MS
-    const endsNoLater = issued.notAfter === before.notAfter || (issued.notAfter < before.notAfter && isBrief)
-    if (endsNoLater && before.notBefore <= this.now())
+    const gainsNothing = issued.notAfter === before.notAfter || (issued.notAfter < before.notAfter && isBrief)
+    if (gainsNothing && before.notBefore <= this.now())
       throw rejected(member, "it does not last longer than the old one; check the CA's clock, and when its own certificate ends")
     // The certificate is persisted before it is used, so that a crash leaves the node with either the old or the new one.
     await this.install(node, next, () => this.deps.organizations.store.persist(next))

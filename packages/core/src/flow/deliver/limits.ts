@@ -16,3 +16,6 @@ export const RESERVED_BLOCK_BYTES = 8 * 1024 * 1024
 
 /** How often a stream checks whether its orderer has stopped receiving blocks. */
 export const IDLE_CHECK_INTERVAL_MS = 5_000
+
+/** The largest answer in which another node shows the end of its chain: a block's header and signatures, or less. */
+export const MAX_TIP_BYTES = 1024 * 1024

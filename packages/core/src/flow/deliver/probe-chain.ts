@@ -14,6 +14,7 @@ import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Tip } from '../../ports/ordering-service.ts'
 import type { Transport } from '../../ports/transport.ts'
 import { commitHashIn } from '../commit/commit-hash.ts'
+import { MAX_TIP_BYTES } from './limits.ts'
 
 /**
  * What a node has shown of its chain:
@@ -178,12 +179,19 @@ class ChainProbe {
   }
 
   private async fetch(at: number | 'newest', contentType: number): Promise<Block | 'missing' | 'pruned'> {
-    const { transport, channel } = this.deps
+    const { transport, channel, config } = this.deps
+    // A config block arrives whole even if only its header is requested.
+    const maxResponseBytes = config.ordering.batchSize.absoluteMaxBytes + MAX_TIP_BYTES
+    const route = {
+      to: this.node,
+      service: 'deliver',
+      channel,
+      ...(contentType !== SeekContentType.BLOCK && { maxResponseBytes }),
+    }
     const position = at === 'newest' ? { newest: {} } : { specified: { number: at } }
     const seek = SeekInfo.encode({ start: position, stop: position, behavior: SeekBehavior.FAIL_IF_NOT_READY, contentType })
     try {
-      for await (const bytes of transport.stream({ to: this.node, service: 'deliver', channel }, seek, this.signal))
-        return Block.decode(bytes)
+      for await (const bytes of transport.stream(route, seek, this.signal)) return Block.decode(bytes)
     } catch (error) {
       const code = error instanceof HeddleError ? error.code : undefined
       if (code === 'ORDER_BLOCK_NOT_FOUND') return 'missing'

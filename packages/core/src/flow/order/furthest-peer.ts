@@ -13,6 +13,7 @@ import type { PeerTip } from '../../ports/ordering-service.ts'
 import type { Transport } from '../../ports/transport.ts'
 import type { DeliverServiceDeps } from '../deliver/deliver-service.ts'
 import { DeliverService } from '../deliver/deliver-service.ts'
+import { MAX_TIP_BYTES } from '../deliver/limits.ts'
 import { tipOf } from './block-assembly.ts'
 import { fetchBlocks } from './catch-up.ts'
 import { OrderError } from './errors.ts'
@@ -138,7 +139,11 @@ export class FurthestPeerFinder {
   private async queryTip(peer: string, signal: AbortSignal): Promise<TipResponse[]> {
     const { environment, channel } = this.deps
     try {
-      const response = await environment.transport.request({ to: peer, service: SERVICE, channel }, EMPTY, signal)
+      const response = await environment.transport.request(
+        { to: peer, service: SERVICE, channel, maxResponseBytes: MAX_TIP_BYTES },
+        EMPTY,
+        signal,
+      )
       return [response.length === 0 ? { peer } : { peer, block: Block.decode(response, requestDecodeLimits) }]
     } catch {
       // The peer is down or has not joined the channel.

@@ -2,6 +2,7 @@ import { withTimeout } from '../../../concurrency/with-timeout.ts'
 import { uint64 } from '../../../model/protobuf/field.ts'
 import { message } from '../../../model/protobuf/message.ts'
 import type { Environment } from '../../../ports/environment.ts'
+import { MAX_TIP_BYTES } from '../../deliver/limits.ts'
 import { CHAIN_POSITION_TIMEOUT_MS } from '../limits.ts'
 
 const SERVICE = 'chain-position'
@@ -53,7 +54,11 @@ export class ChainPositions {
     const found = new AbortController()
     const positions: ChainPosition[] = []
     const ask = async (to: string, bounded: AbortSignal): Promise<void> => {
-      const response = await environment.transport.request({ to, service: SERVICE, channel }, EMPTY, bounded)
+      const response = await environment.transport.request(
+        { to, service: SERVICE, channel, maxResponseBytes: MAX_TIP_BYTES },
+        EMPTY,
+        bounded,
+      )
       const { last, epoch } = PositionMessage.decode(response)
       const position = { last: Number(last), epoch: Number(epoch) }
       positions.push(position)
