@@ -452,6 +452,13 @@ describe('a recovery', () => {
     expect(finding!.alternative).toBeUndefined()
   })
 
+  it.each([true, false])('may give up a peer that responds but supplies no blocks (pruned: %s)', (needsPrunedBlocks) => {
+    const waiting = recovering({ cause: 'restored', waitingFor: ['peer0.a'], needsPrunedBlocks })
+    const [finding] = assess(orderers(waiting)).findings
+    expect(finding!.alternative![0]).toEqual({ note: expect.stringMatching(/^only if .* only peer0.a may have/) })
+    expect(actions(finding!.alternative!)).toEqual(recoverAll(ORDERERS, '--lost', 'peer0.a'))
+  })
+
   it('is explained, but not begun, if the consenters that respond are behind the peer', () => {
     const status = assess({ ...orderers({ height: 9 }), 'orderer0.c': DOWN })
     expect(status.canCommit).toBe(false)

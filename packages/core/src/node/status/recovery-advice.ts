@@ -165,10 +165,19 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
     const advice = finish({ start: down }, reconnect, { note: `if their data is destroyed, ${GUIDE}` })
     return cause === 'requested' || canOrder ? advice : { ...advice, alternative: giveUpSteps(observation, awaited) }
   }
+  // A peer can respond to status and still give the orderers no blocks, or have only those of an abandoned chain.
+  const peers = namesOf(nodes.filter(({ role }) => role === 'peer')).filter((name) => waitingFor.includes(name))
+  const withoutPeers =
+    canOrder || cause === 'requested' || peers.length === 0
+      ? undefined
+      : [
+          { note: `only if the organizations agree to give up the blocks that only ${peers.join(', ')} may have` },
+          ...recoverSteps(observation, namesOf(consenters), { lost: peers }),
+        ]
   if (needsPrunedBlocks) {
     const note =
       'the nodes that are ahead have pruned the blocks that it lacks; start a node that still has them, or restore a newer backup'
-    return { steps: [{ note }] }
+    return { steps: [{ note }], alternative: withoutPeers }
   }
   // No figure helps an orderer before it has the blocks, and a restart would only interrupt its search for them.
   const self = selfOf(observation)
@@ -187,7 +196,7 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
   const lookUp = { note: 'its /readyz has the names of the nodes that it waits for' }
   if (waitingFor.length > 0 && !nodes.some(({ name }) => waitingFor.includes(name)))
     return { steps: [reconnect, lookUp], alternative: [{ note: 'only if no peer runs there any more' }, ...heightSteps] }
-  if (waitingFor.length > 0) return finish(reconnect)
+  if (waitingFor.length > 0) return withoutPeers ? { steps: [reconnect], alternative: withoutPeers } : finish(reconnect)
 
   const hasJoined = ({ recovery }: ChannelNode): boolean => recovery?.cause === 'requested' && `${recovery.lost}` === `${lost}`
   const others = namesOf(consenters.filter((node) => !hasJoined(node)))

@@ -10,6 +10,8 @@ import { RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '../lim
 import { type LongestChainDeps, probeAll } from './longest-chain.ts'
 
 export interface AbandonedChainDeps extends LongestChainDeps {
+  /** Returns the channel's orderers. */
+  readonly members: () => readonly string[]
   readonly consenter: Pick<Consenter, 'generationOf'>
 }
 
@@ -18,20 +20,27 @@ export interface AbandonedChainDeps extends LongestChainDeps {
  *
  * The evidence is the first block in which another chain differs. Unlike that chain's tip, it is in this orderer's format and has a signature
  * that it can check, whatever the channel has become since. Each node is asked until it answers or the chain grows.
+ *
+ * Such a block proves that a recovery took place, but the operators may have undone it since. Other organizations' peers can keep the block
+ * forever, so only orderers and this organization's peers are asked.
  */
 export async function haltIfAbandoned(deps: AbandonedChainDeps, signal: AbortSignal): Promise<void> {
-  const { channel, chain, consenter, environment, nodes, peers } = deps
+  const { channel, chain, consenter, environment, members, mspIdOf, nodes } = deps
   const { tip, config } = chain
   if (consenter.generationOf?.(config.ordering, tip) === undefined) return
-  let pending = [...new Set([...nodes(), ...(peers?.() ?? [])])].filter((node) => node !== environment.transport.self)
+  const { self } = environment.transport
+  const isOwn = (node: string): boolean => mspIdOf(node) === mspIdOf(self)
+  let pending = [...new Set([...members(), ...nodes().filter(isOwn)])].filter((node) => node !== self)
   for (let retry = 0; !signal.aborted && chain.tip.number === tip.number; retry++) {
     const findings = await probeAll(deps, pending, signal)
     for (const [i, finding] of findings.entries()) {
       if (finding.kind !== 'contradicts' || finding.first === undefined || !(await replaces(deps, finding.first))) continue
       const { block } = finding
+      const command = `heddle channel recover --channel ${channel}`
       const message =
         `channel ${channel} was recovered without this orderer, and ${pending[i]} has other blocks from ${block} on; ` +
-        `stop this orderer and run \`heddle channel recover --channel ${channel} --node ${environment.transport.self} --set-aside ${block}\``
+        `if the organizations agree that its chain continues, stop this orderer and run \`${command} --node ${self} --set-aside ${block}\`; ` +
+        'otherwise stop that node, and restart this orderer'
       return chain.halt(new OrderError('ORDER_CHAIN_DIVERGED', message, { channel, block }))
     }
     pending = pending.filter((_, i) => findings[i]!.kind === 'silent')

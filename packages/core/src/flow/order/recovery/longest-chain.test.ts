@@ -182,19 +182,33 @@ describe('an orderer that starts beside another chain', () => {
 
   it.each([5, 9])('halts once a node shows that a recovery has replaced the last of its %i blocks', async (height) => {
     let isUp = false
-    await using orderer = await start(long.slice(0, height), { peer: { blocks: fork, answers: () => isUp } }, undefined, {
-      generationOf,
-    })
+    await using orderer = await start(
+      long.slice(0, height),
+      { 'own.OrdererMSP': { blocks: fork, answers: () => isUp } },
+      undefined,
+      {
+        generationOf,
+      },
+    )
     isUp = true
     await expect.poll(() => orderer.host.status().halted).toEqual(diverged(4))
   })
 
-  it('is not halted by the blocks that its own recovery has replaced', async () => {
-    // The second peer is asked again only after the first one's answer has been judged.
+  it.each([
+    ['the blocks that its own recovery has replaced', () => [fork.slice(0, 5), { 'own.OrdererMSP': { blocks: long } }] as const],
+    ["another organization's peer, whose recovery may have been undone", () => [long, { foreign: { blocks: fork } }] as const],
+  ])('is not halted by %s', async (_, setup) => {
+    const [own, peers] = setup()
+    // A peer that is down is asked again only after the other one's answer has been judged.
     let asked = 0
-    const peers = { abandoned: { blocks: long }, down: { blocks: long, answers: () => ++asked < 0 } }
-    await using orderer = await start(fork.slice(0, 5), peers, undefined, { generationOf })
+    const down = { blocks: long, answers: () => ++asked < 0 }
+    await using orderer = await start(own, { ...peers, 'down.OrdererMSP': down }, undefined, { generationOf })
     await expect.poll(() => asked).toBeGreaterThan(2)
     expect(orderer.host.status().halted).toBeUndefined()
   })
+})
+
+it('waits for a pruned peer that is ahead of a sole orderer, since a peer that agrees may have been rolled back with it', async () => {
+  await using orderer = await start(common, { pruned: { blocks: long, first: 8 }, peer: { blocks: common } })
+  expect(orderer.host.status().notReadyReason).toContain('has pruned')
 })
