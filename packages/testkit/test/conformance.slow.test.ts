@@ -76,7 +76,8 @@ for (const [kind, use] of [
   ['dissemination', 'deliver'],
 ] as const)
   test(await builtIn(kind, use), { module: use })
-for (const plugin of [ca, tcp, solo]) test(plugin)
+const withGeneration: typeof solo.create = async (...args) => ({ ...(await solo.create(...args)), generationOf: () => 1 })
+for (const plugin of [ca, tcp, { ...solo, create: withGeneration }]) test(plugin)
 test(service, { contents: (each) => each.status!() })
 // This runtime cannot load the module that the other rules use.
 test(processes, { ...only(/package|idempotent/), describe: withoutNetwork })

@@ -155,6 +155,17 @@ export const memberTests: Rules<Subject> = {
     await new Submissions(running).verify()
   },
 
+  'ordinary blocks have the same generation on every node': async ({ cluster }) => {
+    const running = await cluster()
+    const made = new Submissions(running)
+    const generations = new Set<number | undefined>()
+    for (let round = 0; round < 2; round++) {
+      await made.verify()
+      for (const { consenter, host } of running.nodes) generations.add(consenter.generationOf?.(host.config.ordering, host.tip))
+    }
+    assert.equal(generations.size, 1, `the generations are ${[...generations].join(', ')}, although there was no recovery`)
+  },
+
   'preflight settles when its signal aborts': async ({ cluster }) => {
     const abort = new AbortController()
     const settled = Promise.allSettled([(await cluster()).node(0).preflight(abort.signal)])
