@@ -7,7 +7,7 @@ import type { Consenter } from '../../../ports/ordering-service.ts'
 import { tipOf } from '../block-assembly.ts'
 import { OrderError } from '../errors.ts'
 import { RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '../limits.ts'
-import { type LongestChainDeps, probeAll } from './longest-chain.ts'
+import { intactNodes, type LongestChainDeps, probeAll } from './longest-chain.ts'
 
 export interface AbandonedChainDeps extends LongestChainDeps {
   /** Returns the channel's orderers. */
@@ -35,6 +35,11 @@ export async function haltIfAbandoned(deps: AbandonedChainDeps, signal: AbortSig
     const findings = await probeAll(deps, pending, signal)
     for (const [i, finding] of findings.entries()) {
       if (finding.kind !== 'contradicts' || finding.first === undefined || !(await replaces(deps, finding.first))) continue
+      // An orderer that is still recovering may have fetched the block from such a peer.
+      if ((await intactNodes(deps, [pending[i]!], signal)).length === 0) {
+        findings[i] = { kind: 'silent' }
+        continue
+      }
       const { block } = finding
       const command = `heddle channel recover --channel ${channel}`
       const message =

@@ -51,6 +51,7 @@ interface Peer {
   readonly first?: number
   /** It proves its blocks, and fails when it is asked for their transactions. */
   readonly withholds?: true
+  readonly isRecovering?: true
   /** Is called for each request, which fails if it returns false. */
   readonly answers?: () => boolean
   /** If set, it proves its blocks, and calls this instead of answering when it is asked for their transactions. */
@@ -67,7 +68,7 @@ async function start(
   const hub = new InProcessHub()
   for (const [name, peer] of Object.entries(peers)) {
     if (peer === undefined) continue
-    const { blocks, first = 0, withholds, onStall, answers } = peer
+    const { blocks, first = 0, withholds, onStall, answers, isRecovering } = peer
     const transport = hub.connect({ name, identity: Buffer.from(name) })
     await transport.start()
     transport.onStream('deliver', 'trade', async function* (_from, request, signal) {
@@ -82,7 +83,7 @@ async function start(
         await once(signal, 'abort')
       }
       for (const block of blocks.slice(from, to + 1)) yield block.encode()
-      if (to >= blocks.length) throw new OrderError('ORDER_BLOCK_NOT_FOUND', 'not yet', { height: blocks.length })
+      if (to >= blocks.length) throw new OrderError('ORDER_BLOCK_NOT_FOUND', 'not yet', { height: blocks.length, isRecovering })
     })
   }
   const transport = hub.connect({ name: 'orderer0', identity })
@@ -197,6 +198,7 @@ describe('an orderer that starts beside another chain', () => {
   it.each([
     ['the blocks that its own recovery has replaced', () => [fork.slice(0, 5), { 'own.OrdererMSP': { blocks: long } }] as const],
     ["another organization's peer, whose recovery may have been undone", () => [long, { foreign: { blocks: fork } }] as const],
+    ['an orderer that is still recovering', () => [long, { orderer1: { blocks: fork, isRecovering: true } }] as const],
   ])('is not halted by %s', async (_, setup) => {
     const [own, peers] = setup()
     // A peer that is down is asked again only after the other one's answer has been judged.

@@ -75,21 +75,12 @@ export class LongestChainSearch {
   }
 
   /** Returns those of some orderers that have agreed, and that do not doubt their own chains. */
-  async intactAmong(orderers: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
-    const { channel, environment } = this.deps
-    const beyond = { channel, from: Number.MAX_SAFE_INTEGER, to: Number.MAX_SAFE_INTEGER }
-    const ask = async (node: string, bounded: AbortSignal): Promise<string[]> => {
-      try {
-        for await (const _ of fetchBlocks(environment.transport, node, beyond, bounded)) break
-      } catch (error) {
-        if (error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND' && error.data.isRecovering !== true)
-          return [node]
-      }
-      return []
-    }
-    const askAll = (bounded: AbortSignal) =>
-      Promise.all(orderers.filter((node) => this.hasAgreed(node)).map((node) => ask(node, bounded)))
-    return (await withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, askAll, { signal })).flat()
+  intactAmong(orderers: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
+    return intactNodes(
+      this.deps,
+      orderers.filter((node) => this.hasAgreed(node)),
+      signal,
+    )
   }
 
   /** Whether a node that the search waits for has pruned the blocks that this orderer needs next. */
@@ -238,7 +229,7 @@ export class LongestChainSearch {
     const message =
       `the chain of ${nodes.join(', ')} contradicts that of this orderer from block ${block} on, and both are signed; ` +
       `to continue with theirs, stop this orderer and run \`${command} --node ${environment.transport.self} --set-aside ${block}\`; ` +
-      'to keep this one, stop those nodes, set their blocks aside instead, and restart this orderer'
+      'to keep this one, stop those nodes, set their blocks aside instead, and restart this orderer; if they are not yours to stop, give them up with --lost'
     const err = new OrderError('ORDER_CHAIN_DIVERGED', message, { channel, block, nodes })
     if (this.rules.stopsAtContradiction()) throw err
     environment.logger.error({ err, channel }, 'other nodes have a different chain')
@@ -275,4 +266,21 @@ export function probeAll(deps: LongestChainDeps, nodes: readonly string[], signa
   const probe = { ...deps, transport: environment.transport, tip: chain.tip, config: chain.config }
   const run = (bounded: AbortSignal) => Promise.all(nodes.map((node) => probeChain(probe, node, bounded)))
   return withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, run, { signal })
+}
+
+/** Returns those of some nodes that answer, and do not doubt their own chains. */
+export async function intactNodes(deps: LongestChainDeps, nodes: readonly string[], signal: AbortSignal): Promise<string[]> {
+  const { channel, environment } = deps
+  const beyond = { channel, from: Number.MAX_SAFE_INTEGER, to: Number.MAX_SAFE_INTEGER }
+  const ask = async (node: string, bounded: AbortSignal): Promise<string[]> => {
+    try {
+      for await (const _ of fetchBlocks(environment.transport, node, beyond, bounded)) break
+    } catch (error) {
+      if (error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND' && error.data.isRecovering !== true)
+        return [node]
+    }
+    return []
+  }
+  const askAll = (bounded: AbortSignal) => Promise.all(nodes.map((node) => ask(node, bounded)))
+  return (await withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, askAll, { signal })).flat()
 }
