@@ -115,9 +115,10 @@ export class CatchUp {
   }
 
   /** Asks each node once for all its blocks beyond the tip. */
-  async pullFromEach(nodes: readonly string[], signal: AbortSignal, round = this.round()): Promise<void> {
+  async pullFromEach(nodes: readonly string[], signal: AbortSignal): Promise<void> {
     // Unreachable nodes time out together here, instead of one after the other in a pull.
     const ahead = await Promise.all(nodes.map((node) => this.isAhead(node, signal)))
+    const round = this.round()
     for (const [i, node] of nodes.entries()) if (ahead[i]) await this.pullRest(node, round, signal)
   }
 

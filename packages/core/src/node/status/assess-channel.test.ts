@@ -409,6 +409,7 @@ describe('a recovery', () => {
     expect(actions(finding(1).steps)).toEqual([{ start: ['peer0.a'] }])
     expect(finding(1).remedy).toContain('`heddle channel recover --channel main --node orderer0.own --peer-height 1`')
     expect(finding(2).remedy).not.toContain('--peer-height')
+    expect(finding(2).alternative![0]).toEqual({ note: expect.stringMatching(/^only if .* are stopped for good/) })
   })
 
   it("gets the peers' height only if the observer has seen all of them, and has that height", () => {
