@@ -7,7 +7,8 @@ export type { BlockFilesOptions } from './adapters/block-store/block-file-store.
 export type { WorkerRuntimeOptions } from './adapters/chaincode/worker/worker-runtime.ts'
 export type { DeliverOptions } from './adapters/dissemination/deliver-dissemination.ts'
 export { type ManualClock, manualClock, systemClock } from './adapters/environment/clock.ts'
-export { MemoryMetrics, noMetrics, type PrometheusMetrics, prometheusMetrics } from './adapters/environment/metrics.ts'
+export { MemoryMetrics, type PrometheusMetrics, prometheusMetrics } from './adapters/environment/metrics.ts'
+export { noMetrics } from './adapters/environment/metrics-decorators.ts'
 export { type LogOptions, pinoLogger } from './adapters/environment/pino-logger.ts'
 export { seededRandom, systemRandom } from './adapters/environment/random.ts'
 export { silentLogger } from './adapters/environment/silent-logger.ts'
@@ -83,8 +84,8 @@ export type {
   PublicMembers,
   Resolver,
 } from './compose/container.ts'
-export { builtin } from './compose/plugins/builtin-plugins.ts'
-export { type LoadedPlugin, loadPlugin } from './compose/plugins/load-plugin.ts'
+export { builtin, loadPlugin } from './compose/plugins/builtin-plugins.ts'
+export type { LoadedPlugin } from './compose/plugins/load-plugin.ts'
 export { Tokens } from './compose/tokens.ts'
 export type { ChaincodeValue } from './config/chaincode-value.ts'
 export type { CollectionDefinition } from './config/collections.ts'
@@ -92,7 +93,6 @@ export type {
   Address,
   BatchDefinition,
   ChaincodeDefinition,
-  ChaincodeIndex,
   ChaincodeMode,
   ChaincodeServerDefinition,
   ChannelDefinition,
@@ -130,7 +130,6 @@ export type { ReplayDifference } from './inspect/replay/differences.ts'
 export { ReplayError } from './inspect/replay/errors.ts'
 export type { ReplayResult } from './inspect/replay/replay-transaction.ts'
 export type { MissingSignatures } from './inspect/update-preview.ts'
-export type { HotKey, KeyView } from './inspect/views.ts'
 export { type ExportSnapshotOptions, exportSnapshot } from './ledger-tools/verify/export-snapshot.ts'
 export type { Difference, DifferenceKind, VerifyReport } from './ledger-tools/verify/report.ts'
 export type { StoredState } from './ledger-tools/verify/stored-state.ts'
@@ -170,7 +169,8 @@ export { Organization } from './network/organization-handle.ts'
 export type { ReplayOptions } from './network/replay.ts'
 export { NodeError } from './node/errors.ts'
 export type { ParticipationInfo } from './node/orderer/participation.ts'
-export type { CommitEvent, LedgerReader } from './node/peer/ledger-reader.ts'
+export type { HotKey, KeyView } from './node/peer/holds/hot-key.ts'
+export type { LedgerReader } from './node/peer/ledger-reader.ts'
 export type { PeerChannelStatus } from './node/peer/peer-channel.ts'
 export type { MissingPrivateData } from './node/peer/private-data/reconciler.ts'
 export type { LocalUser, PeerHost } from './node/peer/service-plugins/peer-host.ts'
@@ -206,6 +206,8 @@ export type { HistoryEntry, HistoryOptions } from './ports/history.ts'
 export type { Signer } from './ports/identity.ts'
 export { ContainerError, NetworkError, PluginError } from './ports/network-errors.ts'
 export { definePlugin, type Plugin, type PluginFactory } from './ports/plugin.ts'
+export type { CommitEvent } from './ports/service.ts'
+export type { ChaincodeIndex } from './ports/state-db.ts'
 export { createToken, type Token } from './ports/tokens.ts'
 export { type Chaincode, type ChaincodeFunction, defineChaincode } from './shim/chaincode.ts'
 export { ChaincodeStub } from './shim/chaincode-stub.ts'

@@ -31,9 +31,7 @@ export type {
   ConflictView,
   DefinitionView,
   Failure,
-  HotKey,
   IdentityView,
-  KeyView,
   PolicyFailure,
   RangeView,
   ReadView,
@@ -45,3 +43,4 @@ export type {
   WriteView,
 } from './inspect/views.ts'
 export { privateNamespace } from './model/namespace.ts'
+export type { HotKey, KeyView } from './node/peer/holds/hot-key.ts'

@@ -8,7 +8,8 @@ export { type MemoryDisk, memoryDisk } from './adapters/disk/memory-disk.ts'
 export { DeliverDissemination } from './adapters/dissemination/deliver-dissemination.ts'
 export { manualClock, systemClock } from './adapters/environment/clock.ts'
 export { InProcessHub } from './adapters/environment/in-process-transport.ts'
-export { MemoryMetrics, noMetrics } from './adapters/environment/metrics.ts'
+export { MemoryMetrics } from './adapters/environment/metrics.ts'
+export { noMetrics } from './adapters/environment/metrics-decorators.ts'
 export { seededRandom } from './adapters/environment/random.ts'
 export { silentLogger } from './adapters/environment/silent-logger.ts'
 export { MemoryHistory } from './adapters/history/memory-history.ts'
@@ -19,6 +20,7 @@ export { createSignaturePool } from './adapters/signature-pool/threaded-signatur
 export { MemoryStateDB } from './adapters/state-db/memory/memory-state-db.ts'
 export type { ChannelConfig } from './channel/config/channel-config.ts'
 export { channelConfigFrom, channelConfigFromBlock } from './channel/config/load-config.ts'
+export { setConsensusMetadata } from './channel/genesis/consensus-metadata.ts'
 export type { BatchLimits, ChannelDefinition } from './channel/genesis/definition.ts'
 export { genesisBlock } from './channel/genesis/genesis-block.ts'
 export { computeConfigUpdate } from './channel/update/compute-update.ts'
@@ -27,7 +29,6 @@ export {
   addConsenter,
   removeConsenter,
   setBatchSize,
-  setConsensusMetadata,
   setConsensusType,
   setConsenterIdentity,
   setConsenterMapping,

@@ -1,4 +1,5 @@
-import { definePlugin, type PluginContext, type Service, type ServiceHost } from '@heddle/core/plugin/service'
+import type { PeerServiceHost } from '@heddle/core/host'
+import { definePlugin, type PluginContext, type Service } from '@heddle/core/plugin/service'
 import type { PluginFactory } from '@heddle/core/plugin/utilities'
 import { addRoutes } from './api.ts'
 import { RestError } from './errors.ts'
@@ -34,11 +35,11 @@ export const rest: PluginFactory<'service', ServerOptions> = definePlugin({
 /** Returns a service that runs an HTTP server for as long as its peer runs. */
 export function httpService(
   { environment: { logger } }: PluginContext,
-  start: (host: ServiceHost, report: (error: unknown) => void) => Promise<HttpServer>,
+  start: (host: PeerServiceHost, report: (error: unknown) => void) => Promise<HttpServer>,
 ): Service {
   let server: HttpServer | undefined
   return {
-    async start(host) {
+    async start(host: PeerServiceHost) {
       server = await start(host, (err) => logger.error({ err, service: host.name }, 'a request failed unexpectedly'))
       logger.info({ service: host.name, url: server.url }, 'listening for HTTP requests')
     },

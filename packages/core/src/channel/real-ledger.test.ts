@@ -12,7 +12,8 @@ import { genesisBlock } from './genesis/genesis-block.ts'
 import { implicitMetaPolicyToString } from './policy/implicit-meta.ts'
 import { verifiedIdentities } from './policy/signed-data.ts'
 import { computeConfigUpdate } from './update/compute-update.ts'
-import { extractConfigUpdate, validateConfigTransaction } from './update/config-transaction.ts'
+import { extractConfigUpdate } from './update/config-envelope.ts'
+import { validateConfigTransaction } from './update/config-transaction.ts'
 
 const provider = realProvider()
 const blocks = realConfigBlocks()

@@ -1,7 +1,7 @@
 import { memoryDisk } from '../adapters/disk/memory-disk.ts'
 import { systemClock } from '../adapters/environment/clock.ts'
 import { inProcessHub } from '../adapters/environment/in-process-transport.ts'
-import { noMetrics, withLabels } from '../adapters/environment/metrics.ts'
+import { noMetrics, withLabels } from '../adapters/environment/metrics-decorators.ts'
 import { seededRandom, systemRandom } from '../adapters/environment/random.ts'
 import { silentLogger } from '../adapters/environment/silent-logger.ts'
 import type { NetworkConfig } from '../config/definition.ts'
@@ -11,7 +11,8 @@ import type { Logger } from '../ports/logger.ts'
 import type { Metrics } from '../ports/metrics.ts'
 import { coreToken } from '../ports/tokens.ts'
 import { Context } from './context.ts'
-import { loadPlugins } from './plugins/network-plugins.ts'
+import { loadPlugins } from './plugins/load-plugins.ts'
+import { ProcessContext } from './process-context.ts'
 import { close, type Provider, useFactory } from './provider.ts'
 import { Tokens } from './tokens.ts'
 
@@ -19,7 +20,8 @@ import { Tokens } from './tokens.ts'
 export const NetworkEnvironmentToken = coreToken<Environment>('NetworkEnvironment')
 
 const { Clock, Random, SignaturePool, IdentityProvider } = Tokens
-const { Config, Hub, Plugins, PluginContext } = Context
+const { Config, Plugins, PluginContext } = Context
+const { Hub } = ProcessContext
 
 /** The components that all nodes of a process share. Dynamic imports keep unused dependencies out of the start-up time. */
 export const NETWORK_PROVIDERS: readonly Provider[] = [

@@ -7,20 +7,14 @@ import { openChain } from '../node/open-chain.ts'
 import { OrdererNode, OrdererNodeToken } from '../node/orderer/orderer-node.ts'
 import { Context } from './context.ts'
 import { CHANNEL_BLOCK_STORE, NODE_PROVIDERS } from './node.ts'
-import { ConsenterSet, ConsenterSetToken } from './nodes/consenter-set.ts'
 import { type Provider, useClass, useFactory } from './provider.ts'
 import { Tokens } from './tokens.ts'
 
 const { NodeName, ChannelName, Environment, IdentityProvider, Signer, BlockStore, Consenter, ChannelHost } = Tokens
 
-/** The node scope of an orderer. */
+/** The node scope of an orderer. The caller provides the `Consenter`. */
 export const ORDERER_PROVIDERS: readonly Provider[] = [
   ...NODE_PROVIDERS,
-  // One plugin, or during a migration several
-  useFactory(ConsenterSetToken, [Context.Setups, Context.PluginContext], {
-    create: (setups, context) => new ConsenterSet(setups, context),
-  }),
-  useFactory(Consenter, [ConsenterSetToken], { create: (consenters) => consenters }),
   // Starts and stops the consenter and the channels, which must stop before any store closes.
   useClass(OrdererNodeToken, OrdererNode),
 ]

@@ -1,9 +1,6 @@
 // The pipeline of a peer: endorse, serve as a gateway, receive blocks, validate, commit, read.
 // The order of a list is for the reader. The scope creates each component after its dependencies.
 
-import { openHistory } from '../adapters/history/open-history.ts'
-import { PrivateFileStore } from '../adapters/private-data/private-file-store.ts'
-import { remoteProvider } from '../adapters/state-db/remote/remote-provider.ts'
 import { RetrierToken } from '../concurrency/retrier.ts'
 import { PeerLedgerToken } from '../flow/commit/peer-ledger.ts'
 import { Endorser, EndorserOptionsToken } from '../flow/endorse/endorser.ts'
@@ -14,6 +11,7 @@ import { OwnSignatures, OwnSignaturesToken } from '../flow/validate/own-signatur
 import { ChaincodeLoader } from '../node/peer/chaincode/chaincode-loader.ts'
 import { ChaincodePreloader } from '../node/peer/chaincode/chaincode-preloader.ts'
 import { ChaincodeRegistry, ChaincodeRegistryToken } from '../node/peer/chaincode/chaincode-registry.ts'
+import { ChaincodePluginsToken } from '../node/peer/chaincode/chaincode-runtimes.ts'
 import { ChannelIndexes, ChannelIndexesToken } from '../node/peer/chaincode/channel-indexes.ts'
 import { type CommitSettings, Committer, CommitterOptionsToken } from '../node/peer/committer.ts'
 import { AttemptTurnsToken } from '../node/peer/deaths/block-attempts.ts'
@@ -30,11 +28,11 @@ import { PeerExchange, type PrivateDataOptions } from '../node/peer/private-data
 import { PrivateDataService, PrivateDataServiceToken } from '../node/peer/private-data/private-data-service.ts'
 import { TrustedMsps, TrustedMspsToken } from '../node/peer/private-data/trusted-msps.ts'
 import { ChannelSnapshots, ChannelSnapshotsToken } from '../node/peer/snapshots/channel-snapshots.ts'
+import { StateSupportToken } from '../ports/state-support.ts'
 import { coreToken } from '../ports/tokens.ts'
 import { ledgerFolder } from '../storage/data-folder.ts'
 import { Context } from './context.ts'
 import { CHANNEL_BLOCK_STORE, NODE_PROVIDERS } from './node.ts'
-import { chaincodePlugins } from './plugins/chaincode-plugins.ts'
 import { pluginStep } from './plugins/plugin-step.ts'
 import { close, type Provider, stop, useClass, useFactory } from './provider.ts'
 import { Tokens } from './tokens.ts'
@@ -48,7 +46,7 @@ const PeerExchangeToken = coreToken<PeerExchange>('PeerExchange')
 const { NodeName, ChannelName, Disk, Environment, Signer, BlockStore, StateDB, HistoryStore } = Tokens
 const { Config, Plugins, PluginContext } = Context
 
-/** The node scope of a peer. */
+/** The node scope of a peer. The caller provides the `ChaincodePlugins`, the `StateSupport` and `ExplainTransaction`. */
 export const PEER_PROVIDERS: readonly Provider[] = [
   ...NODE_PROVIDERS,
 
@@ -83,10 +81,10 @@ export const PEER_PROVIDERS: readonly Provider[] = [
   }),
   useFactory(
     ChaincodeLoaderToken,
-    [Tokens.ChaincodeRuntime, ChaincodeRegistryToken, ChaincodePreloaderToken, Config, Plugins, PluginContext],
+    [Tokens.ChaincodeRuntime, ChaincodeRegistryToken, ChaincodePreloaderToken, ChaincodePluginsToken, PluginContext],
     {
-      create: (runtime, registry, preloader, config, plugins, context) =>
-        new ChaincodeLoader({ ...context, runtime, registry, preloader, plugins: chaincodePlugins(config, plugins, context) }),
+      create: (runtime, registry, preloader, plugins, context) =>
+        new ChaincodeLoader({ ...context, runtime, registry, preloader, plugins }),
       start: (loader) => loader.start(),
       stop,
     },
@@ -108,11 +106,11 @@ export const PEER_PROVIDERS: readonly Provider[] = [
   useFactory(Tokens.Dissemination, [Plugins, PluginContext], {
     create: (plugins, context) => plugins.dissemination.create(context),
   }),
-  useFactory(Tokens.StateDBProvider, [Plugins, PluginContext, Config, RetrierToken], {
-    async create(plugins, context, { limits }, retrier) {
+  useFactory(Tokens.StateDBProvider, [Plugins, PluginContext, Config, RetrierToken, StateSupportToken], {
+    async create(plugins, context, { limits }, retrier, support) {
       const plugin = plugins.stateDbOf(context.node)
       const provider = await plugin.create(context)
-      return plugin.capabilities.remote ? remoteProvider(provider, limits.stateCacheBytes, retrier) : provider
+      return plugin.capabilities.remote ? support.withCache(provider, limits.stateCacheBytes, retrier) : provider
     },
     stop: close,
   }),
@@ -124,7 +122,7 @@ export const PEER_PROVIDERS: readonly Provider[] = [
 /** The gateway scope: it collects endorsements for clients and submits their transactions. It outlives the restart of a peer. */
 export const GATEWAY_PROVIDERS: readonly Provider[] = [useClass(Tokens.GatewayService, GatewayService)]
 
-/** The channel scope of a peer. */
+/** The channel scope of a peer. The caller provides the `HistoryStore` and the `PrivateDataStore`. */
 export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
   // Stores
   CHANNEL_BLOCK_STORE,
@@ -133,16 +131,6 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
       pluginStep(plugins.stateDbOf(context.node), context, () => stores.open(channel)),
     // A store in plain JavaScript may have nothing to open.
     start: (db, _stores, _channel, plugins, context) => pluginStep(plugins.stateDbOf(context.node), context, () => db.open?.()),
-    stop: close,
-  }),
-  useFactory(HistoryStore, [Disk, ChannelName], { create: openHistory, stop: close }),
-  useFactory(Tokens.PrivateDataStore, [Environment, ChannelName], {
-    async create({ disk, random }, channel) {
-      const folder = `${ledgerFolder(channel)}/private`
-      // The folder exists even without private data, so that a rebuild can tell when it was lost.
-      await disk.makeFolder(folder)
-      return new PrivateFileStore(disk, folder, random)
-    },
     stop: close,
   }),
 
@@ -155,15 +143,25 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
   // Commit
   useFactory(
     PeerLedgerToken,
-    [ChannelName, NodeName, Environment, BlockStore, StateDB, HistoryStore, Tokens.PrivateDataStore, LedgerOriginToken],
+    [
+      ChannelName,
+      NodeName,
+      Environment,
+      BlockStore,
+      StateDB,
+      HistoryStore,
+      Tokens.PrivateDataStore,
+      LedgerOriginToken,
+      StateSupportToken,
+    ],
     {
-      create: (channel, node, { logger, clock, disk }, blocks, state, history, privateStore, origin) =>
+      create: (channel, node, { logger, clock, disk }, blocks, state, history, privateStore, origin, support) =>
         openLedger(
           {
             channel,
             node,
             blocks,
-            state,
+            state: state.capabilities.snapshot ? state : support.withSnapshots(state),
             history,
             privateStore,
             clock,

@@ -15,6 +15,7 @@ import type { PrivateDataOptions } from '../node/peer/private-data/peer-exchange
 import type { HistoryStore } from '../ports/history.ts'
 import type { StateDB } from '../ports/state-db.ts'
 import { Context } from './context.ts'
+import { LEDGER_SUPPORT, PEER_CHANNEL_DEFAULTS } from './node-defaults.ts'
 import { ORDERER_CHANNEL_PROVIDERS } from './orderer.ts'
 import { CommitSettingsToken, PEER_CHANNEL_PROVIDERS, PrivateDataOptionsToken } from './peer.ts'
 import { Scope } from './scope.ts'
@@ -63,7 +64,7 @@ export async function openPeerChannel(ports: PeerChannelPorts): Promise<PeerChan
       transientStoreBytes: DEFAULTS['limits.transientStoreBytes'].value,
     })
     .set(ChaincodeRegistryToken, new ChaincodeRegistry())
-  await scope.open(PEER_CHANNEL_PROVIDERS)
+  await scope.open([...PEER_CHANNEL_PROVIDERS, ...PEER_CHANNEL_DEFAULTS, ...LEDGER_SUPPORT])
   return scope.get(PeerChannelToken)
 }
 

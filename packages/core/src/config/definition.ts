@@ -1,7 +1,7 @@
 import type { Address } from '../model/address.ts'
 import type { CertificateSubjects } from '../ports/certificate-authority.ts'
 import type { Plugin, PluginKind, PluginReference } from '../ports/plugin.ts'
-import type { IndexDefinition } from '../ports/state-db.ts'
+import type { ChaincodeIndex } from '../ports/state-db.ts'
 import type { ChaincodeValue } from './chaincode-value.ts'
 import type { CollectionDefinition } from './collections.ts'
 import { type FabricChannelConfig } from './fabric-channel.ts'
@@ -138,14 +138,6 @@ export interface ChaincodeDefinition {
 
 /** Where a chaincode runs: in the peer's own process, in a child process, in a sandbox, or as an external server. */
 export type ChaincodeMode = 'module' | 'process' | 'sandbox' | 'external'
-
-/** An index for the rich queries of a chaincode. */
-export interface ChaincodeIndex extends IndexDefinition {
-  /** The private collection whose values are indexed. Default: the public state. */
-  readonly collection?: string | undefined
-  /** CouchDB's `partial_filter_selector`. A query that names the index gets only the values that match it. */
-  readonly partialFilter?: Readonly<Record<string, unknown>> | undefined
-}
 
 /** An external chaincode process that uses Fabric's chaincode protocol. Files are PEM, relative to the config file. */
 export interface ChaincodeServerDefinition {

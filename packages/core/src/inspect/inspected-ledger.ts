@@ -1,11 +1,11 @@
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import type { Block } from '../model/block.ts'
+import type { HotKey } from '../node/peer/holds/hot-key.ts'
 import type { TransactionLocation } from '../ports/block-store.ts'
 import type { HistoryEntry, HistoryOptions } from '../ports/history.ts'
 import type { IdentityProvider } from '../ports/identity.ts'
 import type { BlockWriteSet } from '../ports/private-data.ts'
 import type { Height, StateReader } from '../ports/state-db.ts'
-import type { HotKey } from './views.ts'
 
 /** A ledger that can be inspected: the `LedgerReader` of a running peer, or the result of `openOfflineLedger`. The members are those of `LedgerReader`. */
 export interface InspectedLedger {

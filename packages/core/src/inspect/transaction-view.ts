@@ -14,6 +14,7 @@ import { type KVMetadataEntry, KVMetadataWrite } from '../model/messages/kv-rwse
 import { LIFECYCLE_NAMESPACE } from '../model/namespace.ts'
 import { DecodeError, decoded } from '../model/protobuf/errors.ts'
 import type { NsRwSet } from '../model/rwset-view.ts'
+import type { KeyView } from '../node/peer/holds/hot-key.ts'
 import type { Height } from '../ports/state-db.ts'
 import { actionOf, invocationOf, transactionSummary } from './block-view.ts'
 import { configDocument, type GroupDocument } from './config-document.ts'
@@ -24,7 +25,7 @@ import type { LedgerPast } from './ledger-past.ts'
 import { lifecycleArgument, lifecycleValue } from './lifecycle-view.ts'
 import { DETAIL_VALUE_BYTES, LIFECYCLE_BYTE_STEPS, MAX_LIST_ITEMS } from './limits.ts'
 import { type Plain, toPlain } from './plain.ts'
-import type { ConfigChange, KeyView, TransactionView, ValueView, WriteView } from './views.ts'
+import type { ConfigChange, TransactionView, ValueView, WriteView } from './views.ts'
 import { WorkBudget } from './work-budget.ts'
 
 /** Decides whether the caller may see the keys and values of a collection. */

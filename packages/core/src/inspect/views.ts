@@ -1,5 +1,6 @@
 // The results of inspecting a ledger. They are plain JSON data of bounded size, whatever the ledger contains. All text in them was written by
 // other parties and may be hostile: escape it before showing it in a page or a terminal.
+import type { HotKey, KeyView } from '../node/peer/holds/hot-key.ts'
 import type { Height } from '../ports/state-db.ts'
 import type { Plain } from './plain.ts'
 
@@ -66,16 +67,6 @@ export interface TransactionPage {
   readonly transactions: readonly TransactionSummary[]
   /** The position before which the next page starts. Undefined after the last page. */
   readonly next: Height | undefined
-}
-
-/** A key of the public state or of a collection. */
-export interface KeyView {
-  readonly chaincode: string
-  readonly collection?: string
-  /** In a composite key, U+0000 precedes the object type and follows each part. For a collection it is the hex hash, unless the key is known. */
-  readonly key: string
-  /** Present if `key` is a hash. */
-  readonly isHash?: true
 }
 
 /** A key that a transaction read. */
@@ -170,11 +161,6 @@ export interface RuleView {
   readonly satisfied: boolean
   readonly required?: number
   readonly rules?: readonly RuleView[]
-}
-
-/** A key for which proposals have waited at a peer's gateway. A write of it is in a block, so readers of blocks know the key. */
-export interface HotKey extends KeyView {
-  readonly waits: number
 }
 
 /** The keys with the most read conflicts in the latest blocks. */

@@ -1,5 +1,5 @@
 import { Context } from '../compose/context.ts'
-import { loadPlugin } from '../compose/plugins/load-plugin.ts'
+import { loadPlugin } from '../compose/plugins/builtin-plugins.ts'
 import type { AuthorityConfig } from '../config/definition.ts'
 import { isWildcardAddress } from '../model/address.ts'
 import { DiskWatch } from '../node/disk-watch.ts'

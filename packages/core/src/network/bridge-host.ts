@@ -1,4 +1,4 @@
-import { withLabels } from '../adapters/environment/metrics.ts'
+import { withLabels } from '../adapters/environment/metrics-decorators.ts'
 import { mayHaveRole } from '../channel/policy/roles.ts'
 import { sharesPort } from '../config/listeners.ts'
 import { HeddleError } from '../model/errors.ts'

@@ -1,6 +1,6 @@
 import { isAbsolute } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { noMetrics } from '../adapters/environment/metrics.ts'
+import { noMetrics } from '../adapters/environment/metrics-decorators.ts'
 import type { Overrides } from '../compose/container.ts'
 import { Tokens } from '../compose/tokens.ts'
 import type {

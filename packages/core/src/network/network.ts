@@ -1,4 +1,4 @@
-import { withLabels } from '../adapters/environment/metrics.ts'
+import { withLabels } from '../adapters/environment/metrics-decorators.ts'
 import { channelConfigFromBlock } from '../channel/config/load-config.ts'
 import type { Gateway } from '../client/gateway.ts'
 import type { KnownName, NetworkNames } from '../client/names.ts'

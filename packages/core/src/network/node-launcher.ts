@@ -1,3 +1,4 @@
+import { openSnapshot } from '../adapters/disk/snapshot-folder.ts'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import { OrdererSupervisor } from '../compose/nodes/orderer-supervisor.ts'
 import { type PeerDeps, PeerSupervisor } from '../compose/nodes/peer-supervisor.ts'
@@ -6,7 +7,7 @@ import type { OrderingSetups } from '../compose/plugins/ordering-setups.ts'
 import type { NetworkConfig, OrganizationConfig } from '../config/definition.ts'
 import { ConfigError } from '../config/errors.ts'
 import { SnapshotError } from '../flow/snapshot/errors.ts'
-import { type JoinBySnapshotOptions, LedgerSnapshot } from '../node/peer/snapshots/ledger-snapshot.ts'
+import { type JoinBySnapshotOptions, type LedgerSnapshot } from '../node/peer/snapshots/ledger-snapshot.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { ChannelRegistry } from './channel-registry.ts'
 import type { NetworkChaincodes } from './deployment/network-chaincodes.ts'
@@ -114,7 +115,7 @@ export class NodeLauncher {
         ({ organizations: members, peers = [organization] }) => members.includes(organization) && peers.includes(organization),
       )
       .map((channel) => channel.name)
-    const snapshot = options.snapshot === undefined ? undefined : await LedgerSnapshot.open(options.snapshot)
+    const snapshot = options.snapshot === undefined ? undefined : await openSnapshot(options.snapshot)
     if (snapshot !== undefined && !own.includes(snapshot.info.channel)) {
       const message = `the snapshot ${snapshot.source.place} belongs to channel ${snapshot.info.channel}, which ${organization} is not on`
       throw new SnapshotError('SNAPSHOT_FOREIGN', message, { ...snapshot.info })

@@ -7,6 +7,7 @@ import { NodeDisks } from '../compose/nodes/node-disks.ts'
 import type { PeerDeps } from '../compose/nodes/peer-supervisor.ts'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
 import { OrderingSetups } from '../compose/plugins/ordering-setups.ts'
+import { ProcessContext } from '../compose/process-context.ts'
 import { Scope } from '../compose/scope.ts'
 import { Tokens } from '../compose/tokens.ts'
 import { keepAlive } from '../concurrency/keep-alive.ts'
@@ -69,7 +70,7 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   const disks = new NodeDisks(configured.folder)
   const topology = new Topology(setups.withAllOrderers(), selected)
   const config = setups.withAllOrderers({ chaincodes: await keptChaincodes(scope, disks, topology) })
-  scope.set(Context.Setups, setups).set(Context.Config, config)
+  scope.set(ProcessContext.Setups, setups).set(Context.Config, config)
   const provider = scope.get(Tokens.IdentityProvider)
   const environment = scope.get(NetworkEnvironmentToken)
   const { clock } = environment
@@ -94,7 +95,7 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
     () => [...nodes.orderers.keys(), ...nodes.peers.keys()],
     () => disks.common(),
   )
-  scope.set(Context.Resources, { disks, wire, local })
+  scope.set(ProcessContext.Resources, { disks, wire }).set(Context.LocalNodes, local)
 
   const shared = { config, setups, topology, scope, environment, clock, organizations, channels, directory, nodes, generation }
   const consentersOf = consenterLookup(directory)

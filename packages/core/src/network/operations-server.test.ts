@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { systemClock } from '../adapters/environment/clock.ts'
-import { noMetrics } from '../adapters/environment/metrics.ts'
+import { noMetrics } from '../adapters/environment/metrics-decorators.ts'
 import { silentLogger } from '../adapters/environment/silent-logger.ts'
 import type { Problem } from './health/problems.ts'
 import { serveOperations } from './operations-server.ts'

@@ -1,4 +1,4 @@
-import { withLabels } from '../adapters/environment/metrics.ts'
+import { withLabels } from '../adapters/environment/metrics-decorators.ts'
 import { memberOf } from '../channel/policy/signed-data.ts'
 import type { PeerSupervisor } from '../compose/nodes/peer-supervisor.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'

@@ -1,4 +1,4 @@
-import { loadPlugin } from '../compose/plugins/load-plugin.ts'
+import { loadPlugin } from '../compose/plugins/builtin-plugins.ts'
 import type { NetworkConfig } from '../config/definition.ts'
 import type { OrganizationIdentities } from '../pki/identities.ts'
 import type { RegistryEntry } from '../ports/certificate-authority.ts'

@@ -1,10 +1,7 @@
 import { bftQuorum, consenterNode } from '../channel/config/consenters.ts'
-import type { ConsenterNodes } from '../client/orderers/broadcast-endpoint.ts'
+import type { ConsenterLookup, ConsenterNodes } from '../client/orderers/broadcast-endpoint.ts'
 import type { OrderingConfig } from '../ports/ordering-service.ts'
 import type { NetworkDirectory } from './network-directory.ts'
-
-/** Returns the consenters of a channel config, or undefined if the channel does not use BFT ordering. */
-export type ConsenterLookup = (channel: string, ordering: OrderingConfig) => ConsenterNodes | undefined
 
 /**
  * Returns the consenters of a BFT channel among some orderers.

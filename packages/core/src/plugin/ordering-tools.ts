@@ -11,8 +11,9 @@ export {
   etcdraftMetadata,
   type RaftConsenter,
   readEtcdraftMetadata,
+  setConsensusMetadata,
 } from '../channel/genesis/consensus-metadata.ts'
-export { addBlockSigners, setConsensusMetadata } from '../channel/update/edit-config.ts'
+export { addBlockSigners } from '../channel/update/edit-config.ts'
 export { type BatchingOptions, BatchPacer, type BatchPacerDeps, resolveBatching } from '../flow/order/batch-pacer.ts'
 export { BatchCutter } from '../flow/order/block-cutter.ts'
 export { claimEpochFolder } from '../flow/order/epoch-folder.ts'
@@ -29,7 +30,7 @@ export {
   type Rejection,
 } from '../flow/order/leader/pipeline-messages.ts'
 export { MAX_CONFIG_SIZE_FACTOR } from '../flow/order/limits.ts'
-export { replayKey } from '../flow/order/ordered-envelopes.ts'
+export { replayKey } from '../flow/order/replay-key.ts'
 export { queueWeight, submissionOf } from '../flow/order/submission.ts'
 export { uniqueNumber } from '../flow/order/unique-number.ts'
 export type { OrderingLoad } from '../ports/ordering-service.ts'

@@ -6,16 +6,9 @@
 export type { GatewayConnection } from '../client/connection.ts'
 export { listState, queryState, type StatePage, type StatePageOptions } from '../flow/endorse/state-pages.ts'
 export type { RecoveryStatus } from '../flow/order/recovery/channel-recovery.ts'
-export type { CommitEvent, LedgerReader } from '../node/peer/ledger-reader.ts'
+export type { LedgerReader } from '../node/peer/ledger-reader.ts'
 export type { LocalUser, PeerHost } from '../node/peer/service-plugins/peer-host.ts'
-export type {
-  ResumeEvent,
-  Service,
-  ServiceEvent,
-  ServiceHost,
-  ServiceProgress,
-  ServiceStatus,
-} from '../node/peer/service-plugins/service.ts'
+export type { ServiceProgress, ServiceStatus } from '../node/peer/service-plugins/service.ts'
 export type {
   Advice,
   AssessedNode,
@@ -30,3 +23,4 @@ export type {
 } from '../node/status/channel-status.ts'
 export type { RemedyStep } from '../node/status/remedy-steps.ts'
 export { definePlugin, type PluginContext, type PluginFactory } from '../ports/plugin.ts'
+export type { CommitEvent, ResumeEvent, Service, ServiceEvent, ServiceHost, ServiceLedger } from '../ports/service.ts'

@@ -12,7 +12,7 @@ export {
   serviceKey,
 } from '../adapters/environment/handlers.ts'
 export { type HubOptions, type InProcessHub, inProcessHub } from '../adapters/environment/in-process-transport.ts'
-export { countRefusal, withLabels } from '../adapters/environment/metrics.ts'
+export { countRefusal, withLabels } from '../adapters/environment/metrics-decorators.ts'
 export { TransportError } from '../adapters/environment/transport-errors.ts'
 export { decodeError, encodeError } from '../adapters/environment/wire-error.ts'
 export { nodeTenant } from '../concurrency/fair-queue.ts'

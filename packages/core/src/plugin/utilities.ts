@@ -13,7 +13,7 @@ export {
   type TlsOptions,
   tlsSchema,
 } from '../adapters/environment/connection-options.ts'
-export { noMetrics } from '../adapters/environment/metrics.ts'
+export { noMetrics } from '../adapters/environment/metrics-decorators.ts'
 export { seededRandom } from '../adapters/environment/random.ts'
 export { serverNameOf } from '../adapters/environment/server-name.ts'
 export { silentLogger } from '../adapters/environment/silent-logger.ts'

@@ -8,6 +8,7 @@ import type { Environment } from './environment.ts'
 import type { IdentityProvider } from './identity.ts'
 import type { Awaitable } from './lifecycle.ts'
 import type { Consenter, OrderingCapabilities } from './ordering-service.ts'
+import type { Service } from './service.ts'
 import type { StateDBProvider } from './state-db.ts'
 import type { TransportProvider } from './transport-provider.ts'
 
@@ -62,7 +63,7 @@ export interface BlockStoreProvider {
   close(): Promise<void>
 }
 
-/** For each kind of plugin, what `create` returns and which capabilities the plugin declares. `Service` adds the kind `service`. */
+/** For each kind of plugin, what `create` returns and which capabilities the plugin declares. */
 export interface PluginKinds {
   ordering: { product: Consenter; capabilities: OrderingCapabilities }
   stateDb: {
@@ -104,6 +105,7 @@ export interface PluginKinds {
   }
   transport: { product: TransportProvider; capabilities: Record<never, never> }
   certificateAuthority: { product: AuthorityService; capabilities: Record<never, never> }
+  service: { product: Service; capabilities: Record<never, never> }
 }
 
 /** The name of a port that plugins can implement. */

@@ -171,3 +171,11 @@ export interface StateDBProvider {
   promoteStaging?(channel: string): Promise<void>
   close(): Promise<void>
 }
+
+/** An index for the rich queries of a chaincode. */
+export interface ChaincodeIndex extends IndexDefinition {
+  /** The private collection whose values are indexed. Default: the public state. */
+  readonly collection?: string | undefined
+  /** CouchDB's `partial_filter_selector`. A query that names the index gets only the values that match it. */
+  readonly partialFilter?: Readonly<Record<string, unknown>> | undefined
+}

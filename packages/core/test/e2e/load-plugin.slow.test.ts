@@ -10,7 +10,7 @@ import type { Logger } from '@heddle/core/plugin/utilities'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { silentLogger } from '../../src/adapters/environment/silent-logger.ts'
 import { MemoryStateDB } from '../../src/adapters/state-db/memory/memory-state-db.ts'
-import { resolveModule } from '../../src/compose/plugins/find-plugin.ts'
+import { resolveModule } from '../../src/compose/plugins/builtin-plugins.ts'
 
 /** The folder of a third-party application with its own node_modules. */
 let folder: string

@@ -3,9 +3,10 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import type { PeerServiceHost } from '@heddle/core/host'
+import type { Service } from '@heddle/core/plugin/service'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, createNetwork, defineChaincode, definePlugin, type Network, type NetworkOptions } from '../../src/index.ts'
-import type { Service, ServiceHost } from '../../src/plugin.ts'
 
 const PEER = 'peer0.org1'
 const kv = defineChaincode({ put: (stub, key) => stub.putState(key, Buffer.from('value')) })
@@ -17,7 +18,7 @@ function recorder(behavior: Partial<Service> = {}) {
     blocks: [] as number[],
     resumed: [] as number[],
     calls: [] as string[],
-    host: undefined as ServiceHost | undefined,
+    host: undefined as PeerServiceHost | undefined,
   }
   const plugin = definePlugin<'service'>({
     name: 'recorder',
@@ -25,7 +26,7 @@ function recorder(behavior: Partial<Service> = {}) {
     capabilities: {},
     create: () => ({
       ...behavior,
-      start(host) {
+      start(host: PeerServiceHost) {
         Object.assign(seen, { host, blocks: [] }).calls.push('start')
         return behavior.start?.(host)
       },

@@ -2,6 +2,7 @@ import { createReadStream } from 'node:fs'
 import { join } from 'node:path'
 import { CHUNK_BYTES } from '../../flow/snapshot/format.ts'
 import { SnapshotReader } from '../../flow/snapshot/snapshot-reader.ts'
+import { LedgerSnapshot } from '../../node/peer/snapshots/ledger-snapshot.ts'
 
 /**
  * Opens a snapshot anywhere in the file system. Its files may be read-only.
@@ -13,4 +14,13 @@ export function openSnapshotFolder(folder: string): Promise<SnapshotReader> {
     place: folder,
     read: (name) => createReadStream(join(folder, name), { highWaterMark: CHUNK_BYTES }),
   })
+}
+
+/**
+ * Opens a snapshot that is given as an object or as the path of its folder.
+ *
+ * @throws SnapshotError
+ */
+export async function openSnapshot(snapshot: LedgerSnapshot | string): Promise<SnapshotReader> {
+  return typeof snapshot === 'string' ? openSnapshotFolder(snapshot) : LedgerSnapshot.readerOf(snapshot)
 }

@@ -4,7 +4,7 @@ import { HeddleError } from '../../model/errors.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 import type { RemoteNode, Route, Transport } from '../../ports/transport.ts'
 import { Handlers, type MessageHandler, type RequestHandler, type StreamHandler, serviceKey } from './handlers.ts'
-import { noMetrics } from './metrics.ts'
+import { noMetrics } from './metrics-decorators.ts'
 import { TransportError } from './transport-errors.ts'
 
 /** Options of {@link inProcessHub}. */

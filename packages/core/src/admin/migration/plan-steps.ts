@@ -1,5 +1,5 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { channelGroupOf, nextVersion } from '../../channel/config/config-map.ts'
+import { nextVersion } from '../../channel/config/config-map.ts'
 import { withEarlierLists } from '../../channel/config/listed-nodes.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import type { ConsensusDefinition } from '../../channel/genesis/definition.ts'
@@ -14,6 +14,7 @@ import {
   setMaintenance,
   setNodes,
 } from '../../channel/update/edit-config.ts'
+import { channelGroupOf } from '../../channel/update/edit-tree.ts'
 import { withPrecondition } from '../../channel/update/precondition.ts'
 import { type Config, type ConfigGroup, ConfigUpdate } from '../../model/messages/configtx.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'

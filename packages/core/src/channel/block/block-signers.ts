@@ -1,11 +1,12 @@
 import { SerializedIdentity } from '../../model/messages/identities.ts'
 import { type MSPPrincipal, MSPPrincipalClassification, MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { channelGroupOf } from '../config/config-map.ts'
 import { consenterKey, findConsenter } from '../config/consenters.ts'
-import { fabricMspOf, hasOrdererRole } from '../genesis/default-policies.ts'
-import { isSatisfiableWith, mspIdOf, roleOf } from '../policy/satisfiability.ts'
+import { fabricMspOf, hasOrdererRole } from '../config/fabric-msp.ts'
+import { mspIdOf } from '../policy/roles.ts'
+import { isSatisfiableWith, roleOf } from '../policy/satisfiability.ts'
 import { memberOf } from '../policy/signed-data.ts'
+import { channelGroupOf } from '../update/edit-tree.ts'
 
 /** The policy that a block's signatures must satisfy. */
 export const BLOCK_VALIDATION = '/Channel/Orderer/BlockValidation'

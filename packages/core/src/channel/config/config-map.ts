@@ -1,4 +1,4 @@
-import type { Config, ConfigGroup, ConfigPolicy, ConfigValue } from '../../model/messages/configtx.ts'
+import type { ConfigGroup, ConfigPolicy, ConfigValue } from '../../model/messages/configtx.ts'
 import type { Long } from '../../model/protobuf/reader.ts'
 import { MAX_CONFIG_GROUP_DEPTH } from '../../model/protocol-limits.ts'
 import { ChannelError } from '../errors.ts'
@@ -130,14 +130,4 @@ class TreeBuilder {
 /** Returns the next version or sequence number. */
 export function nextVersion(version: Long): Long {
   return version === Number.MAX_SAFE_INTEGER ? BigInt(version) + 1n : typeof version === 'bigint' ? version + 1n : version + 1
-}
-
-/**
- * Returns the root group of a configuration.
- *
- * @throws ChannelError CHANNEL_MISSING_GROUP
- */
-export function channelGroupOf(config: Config): ConfigGroup {
-  if (config.channelGroup === undefined) throw new ChannelError('CHANNEL_MISSING_GROUP', 'the configuration has no channel group')
-  return config.channelGroup
 }

@@ -1,5 +1,5 @@
-import { fabricMspOf } from '../genesis/default-policies.ts'
 import { type ChannelConfig } from './channel-config.ts'
+import { fabricMspOf } from './fabric-msp.ts'
 
 /** Returns the TLS root and intermediate certificates of a channel's member, in PEM. */
 export function tlsAuthoritiesOf({ config, organizations }: ChannelConfig, mspId: string): string[] {

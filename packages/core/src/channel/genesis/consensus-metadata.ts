@@ -1,7 +1,9 @@
+import type { Config } from '../../model/messages/configtx.ts'
 import { EtcdRaftConfigMetadata, type EtcdRaftOptions } from '../../model/messages/etcdraft.ts'
 import { DecodeError } from '../../model/protobuf/errors.ts'
 import type { Input } from '../../model/protobuf/message.ts'
 import { ChannelError } from '../errors.ts'
+import { editConsensus } from '../update/edit-tree.ts'
 
 /** The consensus type under which Fabric's format lists the consenters in the consensus metadata. */
 export const ETCDRAFT = 'etcdraft'
@@ -42,4 +44,9 @@ export function readEtcdraftMetadata(metadata: Uint8Array): EtcdRaftConfigMetada
     if (!(cause instanceof DecodeError)) throw cause
     throw new ChannelError('CHANNEL_MALFORMED', 'the consensus metadata is not valid etcdraft metadata', {}, { cause })
   }
+}
+
+/** Replaces the consensus metadata, which is in the ordering plugin's own format. */
+export function setConsensusMetadata(config: Config, metadata: Uint8Array): Config {
+  return editConsensus(config, (current) => ({ ...current, metadata }))
 }

@@ -1,6 +1,4 @@
-import { FabricMSPConfig, MSPConfig } from '../../model/messages/msp-config.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
-import { ChannelError } from '../errors.ts'
+import { fabricMspOf, hasOrdererRole } from '../config/fabric-msp.ts'
 import { anyOf, type PolicyExpression, signaturePolicy, signedBy } from '../policy/policy-expression.ts'
 import type { PolicyDefinitions } from './definition.ts'
 
@@ -43,11 +41,6 @@ export function ordererOrganizationPolicies(mspId: string, mspConfig: Uint8Array
   return { Readers: one(admin, orderer), Writers: one(admin, orderer), Admins: one(admin) }
 }
 
-/** Whether an MSP tells orderers from its other members. */
-export function hasOrdererRole({ fabricNodeOus }: FabricMSPConfig): boolean {
-  return fabricNodeOus?.enable === true && fabricNodeOus.ordererOuIdentifier !== undefined
-}
-
 function policiesWithoutRoles(mspId: string): PolicyDefinitions {
   const member = one(signedBy(mspId, 'member'))
   return { Readers: member, Writers: member, Admins: one(signedBy(mspId, 'admin')) }
@@ -55,28 +48,4 @@ function policiesWithoutRoles(mspId: string): PolicyDefinitions {
 
 function one(...rules: PolicyExpression[]) {
   return signaturePolicy(anyOf(...rules))
-}
-
-/** Returns the X.509 definition in a serialized msp.MSPConfig, or undefined for another MSP type. */
-export function fabricMspOf(mspConfig: Uint8Array, organization: string): FabricMSPConfig | undefined {
-  if (!(mspConfig instanceof Uint8Array))
-    throw new ChannelError(
-      'CHANNEL_BAD_DEFINITION',
-      `the MSP definition of ${organization} is invalid: mspConfig must be bytes`,
-      {
-        organization,
-      },
-    )
-  try {
-    const { type, config } = MSPConfig.decode(mspConfig)
-    return type === 0 ? FabricMSPConfig.decode(config) : undefined
-  } catch (cause) {
-    if (!(cause instanceof DecodeError)) throw cause
-    throw new ChannelError(
-      'CHANNEL_BAD_DEFINITION',
-      `the MSP definition of ${organization} does not decode`,
-      { organization },
-      { cause },
-    )
-  }
 }

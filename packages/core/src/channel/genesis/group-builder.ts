@@ -5,9 +5,9 @@ import { isElementName } from '../config/names.ts'
 import { ChannelError, PolicyError } from '../errors.ts'
 import { isImplicitMetaText, parseImplicitMetaPolicy } from '../policy/implicit-meta.ts'
 import { parseSignaturePolicy } from '../policy/policy-text.ts'
+import { ADMINS } from '../update/edit-tree.ts'
 import type { PolicyDefinition, PolicyDefinitions } from './definition.ts'
 
-export const ADMINS = 'Admins'
 export const ORDERER_ADMINS = '/Channel/Orderer/Admins'
 
 /** Creates an empty config group whose mod_policy is Admins. */

@@ -2,8 +2,9 @@ import type { ConfigGroup } from '../../model/messages/configtx.ts'
 import { serializeIdentity } from '../../model/messages/identities.ts'
 import { MSPConfig } from '../../model/messages/msp-config.ts'
 import { OrdererList, PeerList } from '../../model/messages/node-list.ts'
+import { fabricMspOf } from '../config/fabric-msp.ts'
 import { anchorPeersOf, endpointsOf, nodeEntries } from '../config/listed-nodes.ts'
-import { applicationOrganizationPolicies, fabricMspOf, ordererOrganizationPolicies } from './default-policies.ts'
+import { applicationOrganizationPolicies, ordererOrganizationPolicies } from './default-policies.ts'
 import type {
   ApplicationOrganizationDefinition,
   OrdererOrganizationDefinition,

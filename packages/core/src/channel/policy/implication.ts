@@ -1,7 +1,8 @@
 import { type MSPPrincipal, MSPRoleType } from '../../model/messages/msp-principal.ts'
 import type { SignaturePolicy } from '../../model/messages/policies.ts'
 import type { PolicyShape } from './policy.ts'
-import { mspIdOf, roleOf } from './satisfiability.ts'
+import { mspIdOf } from './roles.ts'
+import { roleOf } from './satisfiability.ts'
 
 /** Every subset of a policy's principals is tried, so a policy with more is not analyzed. */
 const MAX_PRINCIPALS = 12

@@ -1,8 +1,8 @@
-import { SerializedIdentity } from '../../model/messages/identities.ts'
-import { type MSPPrincipal, MSPPrincipalClassification, MSPRole, OrganizationUnit } from '../../model/messages/msp-principal.ts'
+import { type MSPPrincipal, MSPPrincipalClassification, MSPRole } from '../../model/messages/msp-principal.ts'
 import type { SignaturePolicy } from '../../model/messages/policies.ts'
 import { decoded } from '../../model/protobuf/errors.ts'
 import type { PolicyShape } from './policy.ts'
+import { mspIdOf } from './roles.ts'
 
 /**
  * Explains why members of these MSPs cannot satisfy a policy: it names missing MSPs or policies. Returns undefined if
@@ -75,17 +75,6 @@ function missingIn(shape: PolicyShape, mspIds: ReadonlySet<string>): readonly st
     .flatMap((principal) => mspIdOf(principal) ?? [])
     .filter((mspId) => !mspIds.has(mspId))
   return [...new Set(unknownMspIds)].map((mspId) => `${mspId} is not an MSP of the channel`)
-}
-
-/** Returns a principal's MSP id, or undefined for a kind of principal that has none. */
-export function mspIdOf(principal: MSPPrincipal | undefined): string | undefined {
-  if (principal === undefined) return undefined
-  const { principalClassification: kind, principal: bytes } = principal
-  return decoded(() => {
-    if (kind === MSPPrincipalClassification.ROLE) return MSPRole.decode(bytes).mspIdentifier
-    if (kind === MSPPrincipalClassification.ORGANIZATION_UNIT) return OrganizationUnit.decode(bytes).mspIdentifier
-    return kind === MSPPrincipalClassification.IDENTITY ? SerializedIdentity.decode(bytes).mspid : undefined
-  })
 }
 
 /** Returns the role that a principal requires, as an `MSPRoleType`, or undefined for another kind of principal. */

@@ -3,11 +3,12 @@ import type { ConfigSignature, ConfigUpdate, ConfigUpdateEnvelope } from '../../
 import { MAX_CONFIG_UPDATE_ELEMENTS } from '../../model/protocol-limits.ts'
 import type { Identity, IdentityProvider, SignedData } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { type ConfigElement, type ConfigMap, channelGroupOf, configMap, nextVersion } from '../config/config-map.ts'
+import { type ConfigElement, type ConfigMap, configMap, nextVersion } from '../config/config-map.ts'
 import { isElementName } from '../config/names.ts'
 import { ConfigUpdateError } from '../errors.ts'
 import type { Policy } from '../policy/policy.ts'
 import { LazySignedData, verifiedIdentities } from '../policy/signed-data.ts'
+import { channelGroupOf } from './edit-tree.ts'
 
 /**
  * Authorizes an update and applies it to the current configuration (Fabric: common/configtx/update.go). Each changed

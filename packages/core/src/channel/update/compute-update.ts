@@ -1,7 +1,8 @@
 import type { Config, ConfigGroup, ConfigPolicy, ConfigUpdate, ConfigValue } from '../../model/messages/configtx.ts'
 import type { Long } from '../../model/protobuf/reader.ts'
-import { channelGroupOf, nextVersion } from '../config/config-map.ts'
+import { nextVersion } from '../config/config-map.ts'
 import { ConfigUpdateError } from '../errors.ts'
+import { channelGroupOf } from './edit-tree.ts'
 
 const NONE = new Uint8Array(0)
 

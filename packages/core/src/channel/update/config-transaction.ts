@@ -1,7 +1,6 @@
 import { EnvelopeView } from '../../model/envelope-view.ts'
 import { Envelope, HeaderType } from '../../model/messages/common.ts'
 import { Config, ConfigEnvelope, type ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
 import { defaultDecodeLimits } from '../../model/protobuf/limits.ts'
 import { MAX_CONFIG_UPDATE_DECODED_ELEMENTS } from '../../model/protocol-limits.ts'
 import type { Identity, IdentityProvider } from '../../ports/identity.ts'
@@ -12,6 +11,7 @@ import { withEarlierLists } from '../config/listed-nodes.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
 import { ConfigUpdateError } from '../errors.ts'
 import { authorizeUpdate } from './authorize-update.ts'
+import { checkType, decodingUpdate, malformed, readConfigEnvelope } from './config-envelope.ts'
 
 const decodeLimits = { ...defaultDecodeLimits, maxElements: MAX_CONFIG_UPDATE_DECODED_ELEMENTS }
 
@@ -117,23 +117,6 @@ export async function validateConfigTransaction(
   return next
 }
 
-/**
- * Extracts the CONFIG_UPDATE from a CONFIG envelope, so that it can be rechecked against a newer configuration.
- * @throws ConfigUpdateError CONFIG_UPDATE_MALFORMED
- */
-export function extractConfigUpdate(transaction: EnvelopeView): Uint8Array {
-  const { lastUpdate } = readConfigEnvelope(transaction)
-  if (lastUpdate === undefined) throw new ConfigUpdateError('CONFIG_UPDATE_MALFORMED', 'the config transaction lacks its update')
-  return Envelope.encode(lastUpdate)
-}
-
-function readConfigEnvelope(view: EnvelopeView): ConfigEnvelope {
-  return decodingUpdate(() => {
-    checkType(view, HeaderType.CONFIG)
-    return ConfigEnvelope.decode(view.data)
-  })
-}
-
 /** @throws ConfigUpdateError CONFIG_UPDATE_MALFORMED */
 export function readUpdate(view: EnvelopeView): { envelope: ConfigUpdateEnvelope; update: ConfigUpdate } {
   return decodingUpdate(() => {
@@ -143,32 +126,10 @@ export function readUpdate(view: EnvelopeView): { envelope: ConfigUpdateEnvelope
   })
 }
 
-function checkType(view: EnvelopeView, type: number): void {
-  if (view.hasHeader && view.type === type) return
-  throw new ConfigUpdateError(
-    'CONFIG_UPDATE_MALFORMED',
-    `envelope of type ${view.hasHeader ? view.type : 'none'}, expected ${type}`,
-  )
-}
-
-/** Runs `read`, and reports a DecodeError as CONFIG_UPDATE_MALFORMED. */
-export function decodingUpdate<T>(read: () => T): T {
-  try {
-    return read()
-  } catch (cause) {
-    throw malformed(cause)
-  }
-}
-
 async function decodedAsync<T>(read: () => Promise<T>): Promise<T> {
   try {
     return await read()
   } catch (cause) {
     throw malformed(cause)
   }
-}
-
-function malformed(cause: unknown): unknown {
-  if (!(cause instanceof DecodeError)) return cause
-  return new ConfigUpdateError('CONFIG_UPDATE_MALFORMED', `the config update does not decode: ${cause.message}`, {}, { cause })
 }

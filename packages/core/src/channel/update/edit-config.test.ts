@@ -4,6 +4,7 @@ import { plainIdentity, plainMsp, plainProvider, plainSigner } from '../../../te
 import { Config } from '../../model/messages/configtx.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
+import { setConsensusMetadata } from '../genesis/consensus-metadata.ts'
 import {
   addOrdererOrganization,
   addOrganization,
@@ -14,7 +15,6 @@ import {
   setAnchorPeers,
   setBatchTimeout,
   setCapabilities,
-  setConsensusMetadata,
   setConsensusType,
   setEndpoints,
   setMaintenance,

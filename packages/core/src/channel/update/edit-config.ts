@@ -7,27 +7,27 @@ import { ACLs } from '../../model/messages/peer-configuration.ts'
 import { splitRevocationLists } from '../../model/revocation-lists.ts'
 import { aclResources, isLegacyAclResource } from '../config/acls.ts'
 import type { ListedNode } from '../config/channel-config.ts'
-import { channelGroupOf } from '../config/config-map.ts'
 import { formatDuration } from '../config/duration.ts'
+import { fabricMspOf } from '../config/fabric-msp.ts'
 import { anchorPeersOf, endpointsOf, listFields, mergeAddresses, readListedNodes } from '../config/listed-nodes.ts'
 import { trustAnchorOf } from '../config/trust-anchor.ts'
 import { ChannelError } from '../errors.ts'
 import { ETCDRAFT } from '../genesis/consensus-metadata.ts'
-import { fabricMspOf } from '../genesis/default-policies.ts'
 import type {
   ApplicationOrganizationDefinition,
   BatchLimits,
   OrdererOrganizationDefinition,
   PolicyDefinition,
 } from '../genesis/definition.ts'
-import { ADMINS, addGroup, policyMessage } from '../genesis/group-builder.ts'
+import { addGroup, policyMessage } from '../genesis/group-builder.ts'
 import { applicationOrganizationGroup, ordererOrganizationGroup, orderersOf } from '../genesis/organization-group.ts'
 import { addBlockSigners, removeBlockSigner } from './edit-block-signers.ts'
-import { change, editConfig, groupAt, notFound } from './edit-tree.ts'
+import { ADMINS, change, channelGroupOf, editConfig, editConsensus, groupAt, notFound } from './edit-tree.ts'
 
 // Each function returns a changed copy of a configuration, for `computeConfigUpdate`. The result is validated only when
 // the update is applied.
 
+export { setConsensusMetadata } from '../genesis/consensus-metadata.ts'
 export { setBlockSigners } from './edit-block-signers.ts'
 export {
   addConsenter,
@@ -287,11 +287,6 @@ export function setCapabilities(
   return editConfig(config, (root) => change(groupAt(root, path), 'Capabilities', Capabilities, () => ({ capabilities })))
 }
 
-/** Replaces the consensus metadata, which is in the ordering plugin's own format. */
-export function setConsensusMetadata(config: Config, metadata: Uint8Array): Config {
-  return editConsensus(config, (current) => ({ ...current, metadata }))
-}
-
 /** Sets the consensus type and its metadata. Orderers accept a new type only as part of a migration. */
 export function setConsensusType(config: Config, type: string, metadata: Uint8Array): Config {
   return editConsensus(config, (current) => ({ ...current, type, metadata }))
@@ -301,10 +296,6 @@ export function setConsensusType(config: Config, type: string, metadata: Uint8Ar
 export function setMaintenance(config: Config, on: boolean): Config {
   const state = on ? ConsensusTypeState.STATE_MAINTENANCE : ConsensusTypeState.STATE_NORMAL
   return editConsensus(config, (current) => ({ ...current, state }))
-}
-
-function editConsensus(config: Config, edit: (current: ConsensusType) => ConsensusType): Config {
-  return editConfig(config, (root) => change(groupAt(root, '/Channel/Orderer'), 'ConsensusType', ConsensusType, edit))
 }
 
 function checkAddress(address: string): void {

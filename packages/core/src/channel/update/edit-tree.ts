@@ -1,8 +1,7 @@
 import { Config, type ConfigGroup, type ConfigValue } from '../../model/messages/configtx.ts'
+import { ConsensusType } from '../../model/messages/orderer-configuration.ts'
 import type { MessageType } from '../../model/protobuf/message.ts'
-import { channelGroupOf } from '../config/config-map.ts'
 import { ChannelError } from '../errors.ts'
-import { ADMINS } from '../genesis/group-builder.ts'
 
 /** Returns a copy of the configuration, modified by `change`. */
 export function editConfig(config: Config, change: (root: ConfigGroup) => void): Config {
@@ -28,4 +27,21 @@ export function groupAt(root: ConfigGroup, path: string): ConfigGroup {
 
 export function notFound(path: string): ChannelError {
   return new ChannelError('CHANNEL_BAD_DEFINITION', `the configuration has no ${path}`, { path })
+}
+
+/**
+ * Returns the root group of a configuration.
+ *
+ * @throws ChannelError CHANNEL_MISSING_GROUP
+ */
+export function channelGroupOf(config: Config): ConfigGroup {
+  if (config.channelGroup === undefined) throw new ChannelError('CHANNEL_MISSING_GROUP', 'the configuration has no channel group')
+  return config.channelGroup
+}
+
+export const ADMINS = 'Admins'
+
+/** Returns a copy of the configuration with another value for `ConsensusType`. */
+export function editConsensus(config: Config, edit: (current: ConsensusType) => ConsensusType): Config {
+  return editConfig(config, (root) => change(groupAt(root, '/Channel/Orderer'), 'ConsensusType', ConsensusType, edit))
 }

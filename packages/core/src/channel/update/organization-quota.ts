@@ -10,9 +10,9 @@ import { PolicyType, type SignaturePolicy, SignaturePolicyEnvelope } from '../..
 import { decoded } from '../../model/protobuf/errors.ts'
 import { MAX_MSP_CERTIFICATES, MAX_MSP_CRL_BYTES, MAX_MSP_CRLS } from '../../model/protocol-limits.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { channelGroupOf } from '../config/config-map.ts'
 import { MAX_LISTED_NODES } from '../config/listed-nodes.ts'
 import { ChannelError } from '../errors.ts'
+import { channelGroupOf } from './edit-tree.ts'
 import {
   MAX_ORGANIZATION_BYTES,
   MAX_ORGANIZATION_POLICIES,

@@ -1,6 +1,6 @@
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import type { HeddleError } from '../../model/errors.ts'
-import type { Ordered } from '../../ports/ordering-service.ts'
+import type { Ordered, OrderingConfig } from '../../ports/ordering-service.ts'
 
 /** An orderer that accepts envelopes for a channel. */
 export interface BroadcastEndpoint {
@@ -35,3 +35,6 @@ export function isOutdated({ data }: HeddleError, configSequence: number): boole
 
 /** The answer of one of Fabric's orderers, which has queued the envelope and may still lose it. No envelope is ever in block 0. */
 export const QUEUED: Ordered = Object.freeze({ blockNumber: 0 })
+
+/** Returns the consenters of a channel config, or undefined if the channel does not use BFT ordering. */
+export type ConsenterLookup = (channel: string, ordering: OrderingConfig) => ConsenterNodes | undefined

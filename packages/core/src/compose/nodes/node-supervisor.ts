@@ -16,7 +16,8 @@ import type { Transport } from '../../ports/transport.ts'
 import { DataFolder } from '../../storage/data-folder.ts'
 import type { Container, NodeScope } from '../container.ts'
 import { Context } from '../context.ts'
-import { RotatingSignerToken } from '../node.ts'
+import { RotatingSignerToken } from '../node-defaults.ts'
+import { ProcessContext } from '../process-context.ts'
 import type { Provider } from '../provider.ts'
 import { Scope } from '../scope.ts'
 import { Tokens } from '../tokens.ts'
@@ -112,8 +113,8 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   rotate(member: Member): void {
     this.credentials = member
     this.rotateSigner?.(member)
-    this.deps.scope.get(Context.Resources).wire?.rotate(member)
-    this.deps.scope.get(Context.Hub).rotate(member)
+    this.deps.scope.get(ProcessContext.Resources).wire?.rotate(member)
+    this.deps.scope.get(ProcessContext.Hub).rotate(member)
   }
 
   /** Prevents any further start. The node is no longer part of the network, which would therefore not stop it. */
@@ -149,7 +150,7 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
 
   protected async openScope(scope: Scope, providers: readonly Provider[]): Promise<void> {
     const { member, info } = this
-    scope.set(Tokens.NodeName, this.name).set(Context.Node, info).set(Context.Member, member).set(NodeDepsToken, this.deps)
+    scope.set(Tokens.NodeName, this.name).set(Context.Node, info).set(ProcessContext.Member, member).set(NodeDepsToken, this.deps)
     scope.set(DiskWatchToken, this.disk)
     await scope.open(providers, (container) => {
       this.addServices(container, scope, 'node')
@@ -171,7 +172,7 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
     // A renewal in the meantime has brought its own delegation.
     if (this.member === member) this.rotate({ ...member, tls })
     scope.assertOpen()
-    await this.deps.scope.get(Context.Resources).wire?.start(this.name)
+    await this.deps.scope.get(ProcessContext.Resources).wire?.start(this.name)
   }
 
   /** Makes the scope stop the node first, then the channel scopes, and then its own components. */

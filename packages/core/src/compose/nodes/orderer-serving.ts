@@ -26,6 +26,7 @@ import { coreToken } from '../../ports/tokens.ts'
 import { Context } from '../context.ts'
 import { ordererNames } from '../plugins/ordering-setup.ts'
 import { pluginStep } from '../plugins/plugin-step.ts'
+import { ProcessContext } from '../process-context.ts'
 import type { Provider } from '../provider.ts'
 import { useFactory, useStep } from '../provider.ts'
 import { Tokens } from '../tokens.ts'
@@ -55,7 +56,8 @@ const ChannelMigrationToken = coreToken<ChannelMigration>('ChannelMigration')
 const DirectoryRoleToken = coreToken<Pick<DirectorySyncDeps, 'chain' | 'onUnlistedPeer'>>('DirectoryRole')
 
 const { NodeName, ChannelName, Environment, IdentityProvider, Transport } = Tokens
-const { Config, Setups, Genesis, PluginContext } = Context
+const { Config, Genesis, PluginContext } = Context
+const { Setups } = ProcessContext
 
 /** What the pipeline of a channel needs to know of the configuration and of other nodes. */
 export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [

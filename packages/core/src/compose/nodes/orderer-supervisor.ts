@@ -9,9 +9,11 @@ import { UnlistedPeers } from '../../node/orderer/unlisted-peers.ts'
 import { delegateTls } from '../../pki/external-key.ts'
 import type { Member } from '../../pki/identities.ts'
 import { Context } from '../context.ts'
+import { ORDERER_DEFAULTS } from '../node-defaults.ts'
 import { ORDERER_CHANNEL_PROVIDERS, ORDERER_PROVIDERS } from '../orderer.ts'
 import { ordererNames } from '../plugins/ordering-setup.ts'
 import { pluginStep } from '../plugins/plugin-step.ts'
+import { ProcessContext } from '../process-context.ts'
 import type { Scope } from '../scope.ts'
 import { Tokens } from '../tokens.ts'
 import type { NodeDeps } from './node-deps.ts'
@@ -34,7 +36,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
 
   constructor(deps: NodeDeps, name: string, member: Member) {
     super(deps, name, 'orderer', member)
-    const setups = deps.scope.get(Context.Setups)
+    const setups = deps.scope.get(ProcessContext.Setups)
     this.channels = new OrdererChannels({
       name,
       config: deps.scope.get(Context.Config),
@@ -84,7 +86,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
     void this.disk.cancel()
     return this.lifecycle.stop(async () => {
       if (this.scope === undefined) return
-      this.deps.scope.get(Context.Resources).disks.sever(this.name)
+      this.deps.scope.get(ProcessContext.Resources).disks.sever(this.name)
       await this.transport?.stop()
       // Some components fail to stop, since the disk is gone.
       await this.shutDown().catch(() => {})
@@ -92,11 +94,11 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
   }
 
   protected async run(scope: Scope): Promise<void> {
-    await this.openScope(scope, ORDERER_PROVIDERS)
+    await this.openScope(scope, [...ORDERER_PROVIDERS, ...ORDERER_DEFAULTS])
     await this.adoptClusterKey()
     const node = scope.get(OrdererNodeToken)
     this.ownNode(scope, node)
-    await pluginStep(scope.get(Context.Setups).preferred, scope.get(Context.PluginContext), () => node.start())
+    await pluginStep(scope.get(ProcessContext.Setups).preferred, scope.get(Context.PluginContext), () => node.start())
     scope.assertOpen()
     this.components = {
       node,
@@ -136,7 +138,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
       takeover: () => this.takeover(channel),
       adoptClusterKey: (config) => this.adoptClusterKey(config),
       importProblem: async (source, height) => {
-        const bridge = parent.get(Context.Resources).wire?.bridges.get(this.name)
+        const bridge = parent.get(ProcessContext.Resources).wire?.bridges.get(this.name)
         return bridge === undefined
           ? "its services, which look for Fabric's orderers, are not running"
           : bridge.importProblem(channel, source, height)

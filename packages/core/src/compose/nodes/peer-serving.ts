@@ -2,10 +2,10 @@
 
 import type { ConfigChain } from '../../channel/config/config-history.ts'
 import type { GatewayConnection } from '../../client/connection.ts'
+import type { ConsenterLookup } from '../../client/orderers/broadcast-endpoint.ts'
 import { peerAddress } from '../../config/node-address.ts'
 import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '../../flow/order/furthest-peer.ts'
 import type { Address } from '../../model/address.ts'
-import type { ConsenterLookup } from '../../node/consenter-nodes.ts'
 import { MAX_REPORTED_NAMES } from '../../node/limits.ts'
 import { BlockSourcesToken } from '../../node/peer/dissemination-host.ts'
 import { EndorsementForecaster } from '../../node/peer/gateway/endorsement-forecast.ts'

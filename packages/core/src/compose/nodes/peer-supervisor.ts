@@ -21,6 +21,7 @@ import type { IdentityProvider, Membership } from '../../ports/identity.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import type { Container } from '../container.ts'
 import { Context } from '../context.ts'
+import { PEER_CHANNEL_DEFAULTS, PEER_DEFAULTS } from '../node-defaults.ts'
 import { ChaincodeLoaderToken, ChaincodePreloaderToken, PEER_CHANNEL_PROVIDERS, PEER_PROVIDERS } from '../peer.ts'
 import { pluginStep } from '../plugins/plugin-step.ts'
 import type { Scope } from '../scope.ts'
@@ -140,7 +141,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     }
     scope.set(OtherNodesToken, this.deps).set(HostedServicesToken, this.services)
     scope.set(PeerGatewayToken, () => this.deps.hostOf(this).gateway)
-    await this.openScope(scope, PEER_PROVIDERS)
+    await this.openScope(scope, [...PEER_PROVIDERS, ...PEER_DEFAULTS])
     this.localMembership = localMembership
     this.preloader = scope.get(ChaincodePreloaderToken)
     const loader = scope.get(ChaincodeLoaderToken)
@@ -195,7 +196,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
       },
     })
     try {
-      await this.openChannelScope(scope, channel, [...PEER_CHANNEL_INPUTS, ...PEER_CHANNEL_PROVIDERS])
+      await this.openChannelScope(scope, channel, [...PEER_CHANNEL_INPUTS, ...PEER_CHANNEL_PROVIDERS, ...PEER_CHANNEL_DEFAULTS])
       scope.get(PeerChannelToken).committer.failed.catch((error: unknown) => this.onHalt(parent, error))
       await scope.add(PEER_CHANNEL_SERVING)
     } catch (error) {

@@ -1,3 +1,4 @@
+import { openSnapshot } from '../../adapters/disk/snapshot-folder.ts'
 import { sleep } from '../../concurrency/sleep.ts'
 import { SnapshotError } from '../../flow/snapshot/errors.ts'
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
@@ -8,7 +9,11 @@ import { JOIN_BY_SNAPSHOT_WAIT_MS } from '../../node/limits.ts'
 import type { LedgerOrigin } from '../../node/peer/open-ledger.ts'
 import { TrustedMsps } from '../../node/peer/private-data/trusted-msps.ts'
 import { retainedSnapshot, retainFork, retainSnapshot } from '../../node/peer/snapshots/base.ts'
-import { type JoinBySnapshotOptions, LedgerSnapshot, type SnapshotProgress } from '../../node/peer/snapshots/ledger-snapshot.ts'
+import {
+  type JoinBySnapshotOptions,
+  type LedgerSnapshot,
+  type SnapshotProgress,
+} from '../../node/peer/snapshots/ledger-snapshot.ts'
 import { progressLog } from '../../node/peer/snapshots/progress-log.ts'
 import { NetworkError } from '../../ports/network-errors.ts'
 import { Context } from '../context.ts'
@@ -55,7 +60,7 @@ export class SnapshotJoins {
     const folder = snapshots?.[scope.get(Tokens.NodeName)]
     const fromSnapshot = async () => {
       const { checkSnapshot } = await import('../../node/peer/snapshots/check-snapshot.ts')
-      const snapshot = offer?.snapshot ?? (await LedgerSnapshot.open(folder!))
+      const snapshot = offer?.snapshot ?? (await openSnapshot(folder!))
       const expected = { channel, hash: offer?.hash, member: genesis && scope.get(Tokens.Signer).identity }
       const provider = scope.get(Tokens.IdentityProvider)
       const config = await checkSnapshot(snapshot, expected, provider, (records) => progress('checking', records))
@@ -64,8 +69,7 @@ export class SnapshotJoins {
     }
     if (offer !== undefined || folder !== undefined) return { genesis, createBase: fromSnapshot, progress }
     if (fork === undefined || genesis === undefined) return { genesis, progress }
-    const fromFork = async () =>
-      retainFork(disk, genesis, await LedgerSnapshot.open(fork), (records) => progress('writing', records))
+    const fromFork = async () => retainFork(disk, genesis, await openSnapshot(fork), (records) => progress('writing', records))
     return { genesis, createBase: fromFork, progress }
   }
 
@@ -101,7 +105,7 @@ export class SnapshotJoins {
       )
     this.current = { folder: typeof source === 'string' ? source : (source.path ?? 'memory'), progress: undefined }
     try {
-      const snapshot = await LedgerSnapshot.open(source)
+      const snapshot = await openSnapshot(source)
       const { channel, hash } = snapshot.info
       const disk = scope.get(Tokens.Disk)
       await exclusively(channel, async () => {

@@ -2,10 +2,11 @@ import { existsSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { dirname, join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { ChaincodeConfig, ChaincodeIndex } from '../../config/definition.ts'
+import type { ChaincodeConfig } from '../../config/definition.ts'
 import { ConfigError } from '../../config/errors.ts'
 import { INDEX_FOLDER, isFieldName, isIndexFile, parseIndexFiles } from '../../flow/lifecycle/packages/index-files.ts'
-import { resolveModule } from './find-plugin.ts'
+import type { ChaincodeIndex } from '../../ports/state-db.ts'
+import { resolveModule } from './builtin-plugins.ts'
 
 /**
  * Returns the indexes of a configured chaincode: those in its configuration, and those in the META-INF folder of its code.

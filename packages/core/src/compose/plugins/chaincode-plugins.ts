@@ -3,9 +3,9 @@ import type { NetworkConfig } from '../../config/definition.ts'
 import type { ChaincodePlugins } from '../../node/peer/chaincode/chaincode-runtimes.ts'
 import type { ChaincodeSource } from '../../ports/chaincode.ts'
 import type { PluginContext } from '../../ports/plugin.ts'
+import { loadPlugin } from './builtin-plugins.ts'
 import { indexesOf } from './chaincode-indexes.ts'
 import { mainModuleOf, sourceOf } from './chaincode-source.ts'
-import { loadPlugin } from './load-plugin.ts'
 import type { NetworkPlugins } from './network-plugins.ts'
 import { pluginStep } from './plugin-step.ts'
 
@@ -27,6 +27,7 @@ export function chaincodePlugins(
     sourceOf: (chaincode) => sourceOf(chaincode, context.node, base),
     indexesOf: (chaincode) => indexesOf(chaincode, base),
     mainModuleOf,
+    loadCopy: async (...parameters) => (await import('../../shim/debug/module-copy.ts')).loadCopy(...parameters),
     async load(runtime, name, source) {
       const load = (code: ChaincodeSource) => pluginStep(runtime, context, () => runtime.load(name, code))
       const determinism = debug.determinism && runtime.name === 'inline'

@@ -6,7 +6,7 @@ import { ConfigError } from '../../config/errors.ts'
 import { configuredPackageId } from '../../flow/lifecycle/packages/configured-package.ts'
 import type { ChaincodeConnection, ChaincodeListener, ChaincodeSource } from '../../ports/chaincode.ts'
 import { ChaincodeError } from '../../ports/chaincode-errors.ts'
-import { resolveModule } from './find-plugin.ts'
+import { resolveModule } from './builtin-plugins.ts'
 import { projectType } from './project-type.ts'
 
 /** Returns whether two chaincode configurations refer to the same code. */

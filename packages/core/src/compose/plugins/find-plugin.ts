@@ -3,8 +3,15 @@ import { isAbsolute, resolve as resolvePath } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { nearest } from '../../config/nearest.ts'
 import { PluginError } from '../../ports/network-errors.ts'
-import type { PluginKind } from '../../ports/plugin.ts'
-import { BUILTIN_PLUGINS } from './builtin-plugins.ts'
+import type { Plugin, PluginKind } from '../../ports/plugin.ts'
+
+/** The plugins that come with the program which assembles the nodes. */
+export interface PluginCatalog {
+  /** By configuration name, functions that load a plugin. The host trusts these plugins to keep the contracts of their ports. */
+  readonly builtins: Readonly<Record<string, () => Promise<Plugin<PluginKind, never>>>>
+  /** The URL of a module from which package names are resolved last, because a configuration may be in a folder without node_modules. */
+  readonly base: string
+}
 
 const SHORT_NAME = /^[a-z][a-z0-9-]*$/
 /** The package in a specifier such as `@scope/name/subpath`. */
@@ -28,10 +35,14 @@ export function pluginSpecifiers(kind: PluginKind, use: string): readonly string
 }
 
 /** Resolves a name to a built-in plugin, or else to the default export of a module. */
-export async function findPlugin(kind: PluginKind, use: string, base: string | undefined): Promise<unknown> {
-  const builtin = Object.hasOwn(BUILTIN_PLUGINS, use) ? BUILTIN_PLUGINS[use] : undefined
-  if (builtin !== undefined) return builtin()
-  const url = await resolveFirst(use, pluginSpecifiers(kind, use), base, '')
+export async function findPlugin(
+  catalog: PluginCatalog,
+  kind: PluginKind,
+  use: string,
+  base: string | undefined,
+): Promise<unknown> {
+  if (Object.hasOwn(catalog.builtins, use)) return catalog.builtins[use]!()
+  const url = await resolveFirst(catalog, use, pluginSpecifiers(kind, use), base, '')
   let module: Record<string, unknown>
   try {
     module = (await import(url)) as Record<string, unknown>
@@ -47,21 +58,12 @@ export async function findPlugin(kind: PluginKind, use: string, base: string | u
 }
 
 /**
- * Resolves a package name, path (of a file or a package folder) or URL to a module URL, using the `import` conditions.
+ * Returns the URL of the first candidate for a specifier that exists: from `base`, else from the working directory, else from the catalog.
  *
- * It first resolves from `base`, so that the application's own node_modules apply wherever core is installed, and then
- * from the working directory. A package name is finally resolved from core itself, because a configuration may be in a
- * folder without node_modules.
- *
- * @param messagePrefix identifies the referrer in the error message if the module is not a plugin
  * @throws PluginError PLUGIN_NOT_FOUND
  */
-export function resolveModule(specifier: string, base: string | undefined, messagePrefix = ''): Promise<string> {
-  return resolveFirst(specifier, [specifier], base, messagePrefix)
-}
-
-/** Resolves the first of the candidates for a specifier that exists. */
-async function resolveFirst(
+export async function resolveFirst(
+  catalog: PluginCatalog,
   specifier: string,
   candidates: readonly string[],
   base: string | undefined,
@@ -72,7 +74,7 @@ async function resolveFirst(
   const { resolve } = await import('import-meta-resolve')
   const isPath = /^[./]/.test(specifier) || isAbsolute(specifier)
   const wanted = isAbsolute(specifier) ? [pathToFileURL(specifier).href] : candidates
-  const attempts = new Set([from, folder, ...(isPath ? [] : [import.meta.url])])
+  const attempts = new Set([from, folder, ...(isPath ? [] : [catalog.base])])
   let cause: unknown
   for (const [candidate, parent] of wanted.flatMap((each) => [...attempts].map((parent) => [each, parent] as const))) {
     try {
@@ -86,7 +88,7 @@ async function resolveFirst(
     const file = path === undefined ? undefined : await moduleAt(path)
     if (file !== undefined) return pathToFileURL(file).href
   }
-  let hint = installHint(specifier, candidates)
+  let hint = installHint(catalog, specifier, candidates)
   if (isPath) hint = (await statOf(new URL(wanted[0]!, from).href))?.isDirectory() === true ? ': the folder has no main file' : ''
   throw new PluginError(
     'PLUGIN_NOT_FOUND',
@@ -96,8 +98,8 @@ async function resolveFirst(
   )
 }
 
-function installHint(specifier: string, candidates: readonly string[]): string {
-  const near = nearest(specifier, Object.keys(BUILTIN_PLUGINS))
+function installHint(catalog: PluginCatalog, specifier: string, candidates: readonly string[]): string {
+  const near = nearest(specifier, Object.keys(catalog.builtins))
   const [own, thirdParty] = candidates.map((each) => PACKAGE_NAME.exec(each)?.[0])
   if (own === undefined) return ''
   const other = thirdParty === undefined ? '' : ` (or, for a third-party plugin, \`npm install ${thirdParty}\`)`

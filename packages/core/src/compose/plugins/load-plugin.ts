@@ -10,8 +10,7 @@ import {
   type PluginKinds,
   pluginBrand,
 } from '../../ports/plugin.ts'
-import { BUILTIN_PLUGINS } from './builtin-plugins.ts'
-import { findPlugin } from './find-plugin.ts'
+import { findPlugin, type PluginCatalog } from './find-plugin.ts'
 import { attributeFaults, type HostedContext, RETRIER } from './plugin-faults.ts'
 import { PLUGIN_KINDS } from './plugin-kinds.ts'
 import { checkOptions, effectiveOptions } from './plugin-options.ts'
@@ -36,14 +35,15 @@ export interface LoadedPlugin<K extends PluginKind = PluginKind> {
  * @param base the URL against which names are resolved; default: the working directory
  * @throws PluginError
  */
-export async function loadPlugin<K extends PluginKind>(
+export async function loadFromCatalog<K extends PluginKind>(
+  catalog: PluginCatalog,
   kind: K,
   reference: PluginReference<K>,
   base?: string,
 ): Promise<LoadedPlugin<K>> {
   const { use } = reference
-  const value: unknown = typeof use === 'string' ? await findPlugin(kind, use, base) : use
-  const isBuiltin = typeof use === 'string' && Object.hasOwn(BUILTIN_PLUGINS, use)
+  const value: unknown = typeof use === 'string' ? await findPlugin(catalog, kind, use, base) : use
+  const isBuiltin = typeof use === 'string' && Object.hasOwn(catalog.builtins, use)
   const label = typeof use === 'string' ? `'${use}'` : `the ${kind} plugin`
   const plugin = checkMetadata(kind, value, label)
   const options = effectiveOptions(plugin, reference.options)
@@ -80,7 +80,7 @@ function checkMetadata<K extends PluginKind>(kind: K, value: unknown, label: str
     const found = brand !== undefined && brand !== PLUGIN_API ? brand : api
     throw new PluginError(
       'PLUGIN_WRONG_API',
-      `${label} was built for version ${found} of the plugin interface, this is version ${PLUGIN_API}: it may be using a second copy of @heddle/core`,
+      `${label} was built for version ${found} of the plugin interface, this is version ${PLUGIN_API}: it may be using a second copy of @heddle/api`,
       { kind, found, wanted: PLUGIN_API },
     )
   }

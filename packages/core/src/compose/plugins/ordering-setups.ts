@@ -1,8 +1,9 @@
 import { CONSORTIUM_ORDERING } from '../../config/defaults.ts'
 import type { NetworkConfig, OrdererOrganizationConfig, OrderingChoice } from '../../config/definition.ts'
 import { PluginError } from '../../ports/network-errors.ts'
-import { type LoadedPlugin, loadPlugin } from './load-plugin.ts'
-import { checkOrderers } from './network-plugins.ts'
+import { loadPlugin } from './builtin-plugins.ts'
+import { type LoadedPlugin } from './load-plugin.ts'
+import { checkOrderers } from './load-plugins.ts'
 import { type OrderingSetup, ordererNames } from './ordering-setup.ts'
 
 type Addresses = Pick<NetworkConfig, 'nodes' | 'services'>

@@ -3,7 +3,7 @@ import { applyVectorBlock, fakeConfig, object, vectorBlock } from '../../../test
 import { kv } from '../../../test/support/endorse/recorded-kv.fixture.ts'
 import { InlineRuntime } from '../../adapters/chaincode/inline/inline-runtime.ts'
 import { ManualClock } from '../../adapters/environment/clock.ts'
-import { noMetrics } from '../../adapters/environment/metrics.ts'
+import { noMetrics } from '../../adapters/environment/metrics-decorators.ts'
 import { MemoryStateDB } from '../../adapters/state-db/memory/memory-state-db.ts'
 import type { Block } from '../../model/block.ts'
 import { ChaincodeInvocationSpec } from '../../model/messages/chaincode.ts'

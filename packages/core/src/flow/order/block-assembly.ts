@@ -8,13 +8,9 @@ import {
   OrdererBlockMetadata,
 } from '../../model/messages/common.ts'
 import type { Batch, Tip } from '../../ports/ordering-service.ts'
+import { envelopeBytes } from './submission.ts'
 
 const EMPTY = new Uint8Array(0)
-
-/** Returns the serialized form of an envelope in a batch. */
-export function envelopeBytes(envelope: Uint8Array | EnvelopeView): Uint8Array {
-  return envelope instanceof Uint8Array ? envelope : envelope.bytes
-}
 
 /** Returns the serialized envelopes of a batch, in order. */
 export function batchData(batch: Batch): Uint8Array[] {

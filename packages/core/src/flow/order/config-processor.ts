@@ -1,6 +1,7 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { admitConfigUpdate, checkNotStale } from '../../channel/update/admit-update.ts'
-import { type AppliedUpdate, extractConfigUpdate, validateConfigTransaction } from '../../channel/update/config-transaction.ts'
+import { extractConfigUpdate } from '../../channel/update/config-envelope.ts'
+import { type AppliedUpdate, validateConfigTransaction } from '../../channel/update/config-transaction.ts'
 import { isForced } from '../../channel/update/force.ts'
 import { MAX_UPDATE_FRAMING_BYTES } from '../../channel/update/limits.ts'
 import { configEnvelope } from '../../channel/update/sign-update.ts'

@@ -1,6 +1,6 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { mayHaveRole } from '../../channel/policy/roles.ts'
-import { extractConfigUpdate } from '../../channel/update/config-transaction.ts'
+import { extractConfigUpdate } from '../../channel/update/config-envelope.ts'
 import { andThen } from '../../concurrency/awaitable.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { Block } from '../../model/block.ts'
@@ -23,9 +23,9 @@ import type { InFlightEnvelopes, PendingEnvelope } from './in-flight-envelopes.t
 import { checked } from './ingress-filters.ts'
 import type { Epoch, Handover } from './migration/epoch.ts'
 import type { OrderedChain } from './ordered-chain.ts'
-import { replayKey } from './ordered-envelopes.ts'
 import { OrderingMetrics } from './ordering-metrics.ts'
 import type { RecoveryStatus } from './recovery/channel-recovery.ts'
+import { replayKey } from './replay-key.ts'
 import { submissionOf } from './submission.ts'
 
 /** The status of one channel on one orderer, for operators. */

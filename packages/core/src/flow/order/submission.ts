@@ -26,3 +26,8 @@ export function costRefusal({ cost }: EnvelopeView, config: CostContext): OrderE
 export function queueWeight({ bytes, cost }: EnvelopeView): number {
   return Math.max(bytes.length, Math.ceil(cost.total / 2))
 }
+
+/** Returns the serialized form of an envelope in a batch. */
+export function envelopeBytes(envelope: Uint8Array | EnvelopeView): Uint8Array {
+  return envelope instanceof Uint8Array ? envelope : envelope.bytes
+}

@@ -9,7 +9,7 @@ import { EnvelopeView } from '../../model/envelope-view.ts'
 import { Envelope, HeaderType, Payload } from '../../model/messages/common.ts'
 import { type Config, ConfigEnvelope } from '../../model/messages/configtx.ts'
 import type { IdentityProvider, Signer } from '../../ports/identity.ts'
-import { replayKey } from './ordered-envelopes.ts'
+import { replayKey } from './replay-key.ts'
 
 const code = (value: string) => expect.objectContaining({ code: value })
 const verify = (orderers: BftOrderers, ...envelopes: Uint8Array[]) => orderers.host().verify({ envelopes, isConfig: false })

@@ -8,7 +8,7 @@ import { OrderError } from './errors.ts'
 import type { InFlightEnvelopes } from './in-flight-envelopes.ts'
 import type { IngressFilters } from './ingress-filters.ts'
 import type { OrderedChain } from './ordered-chain.ts'
-import { replayKey } from './ordered-envelopes.ts'
+import { replayKey } from './replay-key.ts'
 import { submissionOf } from './submission.ts'
 
 export interface VerifyBatchDeps {

@@ -1,4 +1,4 @@
-import { mspIdOf } from '../../channel/policy/satisfiability.ts'
+import { mspIdOf } from '../../channel/policy/roles.ts'
 import type { StaticCollectionConfig } from '../../model/messages/collection.ts'
 import type { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
 import { implicitCollectionOwner } from '../../model/namespace.ts'

@@ -1,6 +1,6 @@
+import { loadPlugin } from '../../compose/plugins/builtin-plugins.ts'
 import type { LoadedPlugin } from '../../compose/plugins/load-plugin.ts'
-import { loadPlugin } from '../../compose/plugins/load-plugin.ts'
-import { loadPlugins } from '../../compose/plugins/network-plugins.ts'
+import { loadPlugins } from '../../compose/plugins/load-plugins.ts'
 import { OrderingSetups } from '../../compose/plugins/ordering-setups.ts'
 import type { NetworkConfig } from '../../config/definition.ts'
 import { PluginError } from '../../ports/network-errors.ts'

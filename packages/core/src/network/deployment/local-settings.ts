@@ -2,7 +2,7 @@
 
 import { type SettingChange, settingChange } from '../../admin/chaincode/upgrade.ts'
 import type { NodeDisks } from '../../compose/nodes/node-disks.ts'
-import { loadPlugin } from '../../compose/plugins/load-plugin.ts'
+import { loadPlugin } from '../../compose/plugins/builtin-plugins.ts'
 import { storable } from '../../compose/plugins/ordering-record.ts'
 import { projectType } from '../../compose/plugins/project-type.ts'
 import type { ChaincodeConfig, NetworkConfig, PluginReference } from '../../config/definition.ts'

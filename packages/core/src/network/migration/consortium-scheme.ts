@@ -1,7 +1,7 @@
 import type { MigrateOptions } from '../../admin/migration/types.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { ConsensusDefinition } from '../../channel/genesis/definition.ts'
-import { checkOrderers } from '../../compose/plugins/network-plugins.ts'
+import { checkOrderers } from '../../compose/plugins/load-plugins.ts'
 import type { OrderingSetup } from '../../compose/plugins/ordering-setup.ts'
 import { resolveOrdering } from '../../config/resolve-config.ts'
 import { ConfigUpdate } from '../../model/messages/configtx.ts'

@@ -1,5 +1,6 @@
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { channelGroupOf, configMap } from '../../channel/config/config-map.ts'
+import { configMap } from '../../channel/config/config-map.ts'
+import { channelGroupOf } from '../../channel/update/edit-tree.ts'
 import { MAX_NEW_ELEMENTS, MAX_ORGANIZATION_BYTES } from '../../channel/update/limits.ts'
 import { checkQuotas } from '../../channel/update/organization-quota.ts'
 import { OrderError } from '../../flow/order/errors.ts'

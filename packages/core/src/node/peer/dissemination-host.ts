@@ -1,5 +1,5 @@
 import type { AnchorPeerAddress } from '../../channel/config/channel-config.ts'
-import type { ConsenterNodes } from '../../client/orderers/broadcast-endpoint.ts'
+import type { ConsenterLookup, ConsenterNodes } from '../../client/orderers/broadcast-endpoint.ts'
 import { inject, injectable } from '../../injection.ts'
 import type { Block } from '../../model/block.ts'
 import type {
@@ -15,7 +15,6 @@ import type {
 import type { Environment } from '../../ports/environment.ts'
 import type { IdentityProvider, Signer } from '../../ports/identity.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
-import type { ConsenterLookup } from '../consenter-nodes.ts'
 import { NodeError } from '../errors.ts'
 import { channelMember } from './channel-member.ts'
 import { type Committer, CommitterToken } from './committer.ts'

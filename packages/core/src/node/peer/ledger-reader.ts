@@ -3,31 +3,24 @@ import type { Tenant } from '../../concurrency/fair-queue.ts'
 import { type PeerLedger, PeerLedgerToken } from '../../flow/commit/peer-ledger.ts'
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import { inject, injectable } from '../../injection.ts'
-import type { HotKey } from '../../inspect/views.ts'
 import type { Block } from '../../model/block.ts'
 import { PrunedError, type TransactionLocation } from '../../ports/block-store.ts'
 import type { HistoryEntry, HistoryOptions } from '../../ports/history.ts'
 import type { IdentityProvider } from '../../ports/identity.ts'
 import type { Awaitable } from '../../ports/lifecycle.ts'
 import type { BlockWriteSet } from '../../ports/private-data.ts'
+import type { CommitEvent, ServiceLedger } from '../../ports/service.ts'
 import type { Height, StateReader, StateSnapshot } from '../../ports/state-db.ts'
 import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { type Committer, CommitterToken } from './committer.ts'
+import type { HotKey } from './holds/hot-key.ts'
 import { type KeyHolds, KeyHoldsToken } from './holds/key-holds.ts'
-
-/** A block that a peer has just committed. */
-export interface CommitEvent {
-  /** The block as it was stored, with the validation codes in its metadata. */
-  readonly block: Block
-  /** In block order. `code` is a `TxValidationCode`; `transactionId` is empty if the envelope cannot be decoded. */
-  readonly transactions: readonly { readonly transactionId: string; readonly code: number }[]
-}
 
 export const LedgerReaderToken = coreToken<LedgerReader>('LedgerReader')
 
 /** Read-only access to the ledger of one channel on one peer. It applies no access control. */
 @injectable()
-export class LedgerReader {
+export class LedgerReader implements ServiceLedger {
   constructor(
     @inject(PeerLedgerToken) private readonly ledger: PeerLedger,
     @inject(CommitterToken) private readonly committer: Committer,

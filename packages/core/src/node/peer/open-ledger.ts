@@ -1,5 +1,4 @@
 import { legacyApprovals } from '../../adapters/private-data/legacy-approvals.ts'
-import { withSnapshots } from '../../adapters/state-db/snapshots/with-snapshots.ts'
 import { withListsFromChain } from '../../channel/config/earlier-lists.ts'
 import { yieldToEventLoop } from '../../concurrency/yield.ts'
 import { PeerLedgerError } from '../../flow/commit/errors.ts'
@@ -45,8 +44,7 @@ export async function openLedger(
   deps: PeerLedgerDeps & { readonly node: string; readonly disk: Disk },
   { genesis, createBase, progress, onReplay, attempts }: LedgerOrigin,
 ): Promise<PeerLedger> {
-  const { disk, node, channel, blocks } = deps
-  const state = deps.state.capabilities.snapshot ? deps.state : withSnapshots(deps.state)
+  const { disk, node, channel, blocks, state } = deps
   let base = await retainedSnapshot(disk, channel)
   if (base === undefined && createBase !== undefined && blocks.height === 0 && (await state.savePoint()) === undefined) {
     assertSupportsSnapshots(blocks)
@@ -61,7 +59,6 @@ export async function openLedger(
     await blocks.append(genesis.withMetadata({ [BlockMetadataIndex.TRANSACTIONS_FILTER]: new Uint8Array(genesis.data.length) }))
   const ledger = await PeerLedger.open({
     ...deps,
-    state,
     base,
     onReplay,
     attempts,

@@ -1,4 +1,3 @@
-import { applyNamedIndex } from '../../adapters/state-db/rich-query/named-index.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { encodeLists } from '../../channel/config/listed-nodes.ts'
 import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
@@ -42,6 +41,10 @@ export interface PeerChannelStatus {
   readonly isMaintenance: boolean
 }
 
+/** Returns a readable account of a transaction as JSON data, or undefined if the ledger lacks it. */
+export type ExplainTransaction = (ledger: LedgerReader, transactionId: string) => Promise<object | undefined>
+
+export const ExplainTransactionToken = coreToken<ExplainTransaction>('ExplainTransaction')
 export const PeerChannelToken = coreToken<PeerChannel>('PeerChannel')
 
 /** One channel of a peer: its components, and whether its ledger is current enough to answer clients. */
@@ -65,6 +68,7 @@ export class PeerChannel {
     @inject(ChannelIndexesToken) private readonly indexes: ChannelIndexes,
     @inject(PrivateDataServiceToken) readonly privateData: PrivateDataService,
     @inject(KeyHoldsToken) readonly holds: KeyHolds,
+    @inject(ExplainTransactionToken) private readonly explain: ExplainTransaction,
   ) {
     this.channel = host.channel
     this.node = host.node
@@ -169,7 +173,7 @@ export class PeerChannel {
       distribute: (...parameters) => this.privateData.distribute(...parameters),
       trustedMember: (identity) => this.privateData.trust.member(identity),
       acceptMspChange: (fingerprint) => this.privateData.acceptMspChange(fingerprint),
-      applyIndex: (definition, query, collection) => applyNamedIndex(query, chaincodes.indexesOf(definition) ?? [], collection),
+      applyIndex: (definition, query, collection) => this.indexes.apply(definition, query, collection),
       refusalOf: committer.fabric && ((rwset) => this.refusalOf(rwset)),
       onQuery: (namespace, query) => void this.indexes.check(namespace, query),
       history: (namespace, key, options) => ledger.history(namespace, key, options),
@@ -189,7 +193,7 @@ export class PeerChannel {
         transaction: (txId) => blockStore.transaction(txId),
       },
       missingPrivateData: () => this.privateData.missing(),
-      explain: async (txId) => (await import('../../inspect/ledger-inspector.ts')).LedgerInspector.of(ledger).transaction(txId),
+      explain: (txId) => this.explain(ledger, txId),
       lastConfigBlock: () => committer.configBlock,
       mapError: (cause) => this.retryableIfBehind(cause),
     }

@@ -11,11 +11,6 @@ const SET_ASIDE_BY_LOG = `its log names the first block that differs, the nodes 
 /** The kinds of findings that concern nodes. Those about endorsement come with their own advice. */
 export type NodeFindingKind = Exclude<FindingKind, 'cannot_endorse'>
 
-/** Returns the command with which an operator lets a peer try a fatal block again. */
-export function retryCommand(node: string, channel: string): string {
-  return `heddle node retry --node ${node} --channel ${channel}`
-}
-
 /** Returns the commands that end the maintenance mode of a channel, as advice. */
 export function maintenanceRemedy(channel: string): string {
   return describeAdvice(maintenanceAdvice(channel))

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { InlineRuntime } from '../../../src/adapters/chaincode/inline/inline-runtime.ts'
 import { ManualClock } from '../../../src/adapters/environment/clock.ts'
-import { noMetrics } from '../../../src/adapters/environment/metrics.ts'
+import { noMetrics } from '../../../src/adapters/environment/metrics-decorators.ts'
 import { IdentityError } from '../../../src/adapters/identity/errors.ts'
 import { MemoryStateDB } from '../../../src/adapters/state-db/memory/memory-state-db.ts'
 import { Endorser, type EndorserOptions } from '../../../src/flow/endorse/endorser.ts'

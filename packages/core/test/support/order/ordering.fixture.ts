@@ -1,5 +1,5 @@
 import { ManualClock } from '../../../src/adapters/environment/clock.ts'
-import { noMetrics } from '../../../src/adapters/environment/metrics.ts'
+import { noMetrics } from '../../../src/adapters/environment/metrics-decorators.ts'
 import { seededRandom } from '../../../src/adapters/environment/random.ts'
 import { silentLogger } from '../../../src/adapters/environment/silent-logger.ts'
 import type { ChannelDefinition } from '../../../src/channel/genesis/definition.ts'

@@ -1,5 +1,5 @@
-import type { ChaincodeIndex } from '../../../config/definition.ts'
 import { compareUtf8 } from '../../../model/utf8.ts'
+import type { ChaincodeIndex } from '../../../ports/state-db.ts'
 import { malformed } from './errors.ts'
 import { formatField, parseField } from './field-path.ts'
 import { canonicalJson, isDeeper, isObject, type Json, type JsonObject } from './json.ts'

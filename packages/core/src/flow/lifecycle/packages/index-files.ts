@@ -1,5 +1,5 @@
-import type { ChaincodeIndex } from '../../../config/definition.ts'
 import { compareUtf8 } from '../../../model/utf8.ts'
+import type { ChaincodeIndex } from '../../../ports/state-db.ts'
 import { MAX_DESCRIPTION_BYTES } from './chaincode-package.ts'
 
 /** Where Fabric looks for the indexes of a chaincode, relative to its folder or to the root of its package's code. */

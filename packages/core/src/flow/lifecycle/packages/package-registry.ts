@@ -1,7 +1,7 @@
 import { Mutex } from '../../../concurrency/mutex.ts'
-import type { ChaincodeIndex } from '../../../config/definition.ts'
 import { sha256Hex } from '../../../model/sha256.ts'
 import type { Logger } from '../../../ports/logger.ts'
+import type { ChaincodeIndex } from '../../../ports/state-db.ts'
 import { LifecycleRefusal } from '../system-chaincode/refusal.ts'
 import { type ChaincodePackage, codeFiles, parseChaincodePackage } from './chaincode-package.ts'
 import { parseIndexFiles } from './index-files.ts'

@@ -17,7 +17,7 @@ import {
 import { chaincodePackage, tar } from '../../../../test/support/lifecycle/packages/package.fixture.ts'
 import { memoryDisk } from '../../../adapters/disk/memory-disk.ts'
 import { ManualClock } from '../../../adapters/environment/clock.ts'
-import { noMetrics } from '../../../adapters/environment/metrics.ts'
+import { noMetrics } from '../../../adapters/environment/metrics-decorators.ts'
 import { silentLogger } from '../../../adapters/environment/silent-logger.ts'
 import { MemoryStateDB } from '../../../adapters/state-db/memory/memory-state-db.ts'
 import type { Block } from '../../../model/block.ts'

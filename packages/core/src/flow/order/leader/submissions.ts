@@ -1,8 +1,8 @@
 import { type InFlightHandle, InFlightMap, InFlightSet } from '../../../concurrency/in-flight.ts'
 import type { EnvelopeView } from '../../../model/envelope-view.ts'
 import type { Ordered, Submission } from '../../../ports/ordering-service.ts'
-import { envelopeBytes } from '../block-assembly.ts'
 import { OrderError } from '../errors.ts'
+import { envelopeBytes } from '../submission.ts'
 
 /**
  * The state of an envelope submitted to this node:

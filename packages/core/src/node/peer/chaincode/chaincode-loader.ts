@@ -86,8 +86,7 @@ export class ChaincodeLoader {
     const load = async (code: typeof source) =>
       this.limited(await this.runtimes.load(name, code, chaincode.runtime), name, timeout)
     if (!isFresh || source.kind !== 'module') return load(source)
-    const { loadCopy } = await import('../../../shim/debug/module-copy.ts')
-    return loadCopy(source.url, chaincode.version, (url) => load({ ...source, url }))
+    return this.deps.plugins.loadCopy(source.url, chaincode.version, (url) => load({ ...source, url }))
   }
 
   private limited(instance: ChaincodeInstance, name: string, timeout: number): ChaincodeInstance {

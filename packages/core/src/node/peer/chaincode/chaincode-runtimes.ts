@@ -1,8 +1,10 @@
 import { awaitAll } from '../../../concurrency/await-all.ts'
-import type { ChaincodeConfig, ChaincodeIndex, ChaincodeMode, PluginReference } from '../../../config/definition.ts'
+import type { ChaincodeConfig, ChaincodeMode, PluginReference } from '../../../config/definition.ts'
 import type { ChaincodeInstance, ChaincodeRuntime, ChaincodeSource } from '../../../ports/chaincode.ts'
 import { ChaincodeError } from '../../../ports/chaincode-errors.ts'
 import type { PluginKinds } from '../../../ports/plugin.ts'
+import type { ChaincodeIndex } from '../../../ports/state-db.ts'
+import { coreToken } from '../../../ports/tokens.ts'
 import { notRunning } from '../../errors.ts'
 
 type RuntimeReference = PluginReference<'chaincodeRuntime'>
@@ -25,7 +27,11 @@ export interface ChaincodePlugins {
   /** Returns the URL of the main module of a Node.js project. */
   mainModuleOf(folder: string): Promise<string>
   load(runtime: ChaincodeRuntime, name: string, source: ChaincodeSource): Promise<ChaincodeInstance>
+  /** Calls `load` with the URL of a copy of a module, which this process has not loaded yet. */
+  loadCopy(url: string, version: string, load: (url: string) => Promise<ChaincodeInstance>): Promise<ChaincodeInstance>
 }
+
+export const ChaincodePluginsToken = coreToken<ChaincodePlugins>('ChaincodePlugins')
 
 const MODE_PHRASES: Readonly<Record<ChaincodeMode, string>> = {
   module: "in the peer's own process",

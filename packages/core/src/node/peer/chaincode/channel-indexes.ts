@@ -1,5 +1,3 @@
-import { planQuery } from '../../../adapters/state-db/rich-query/index-plan.ts'
-import { OrderedIndex } from '../../../adapters/state-db/rich-query/ordered-index.ts'
 import { Mutex } from '../../../concurrency/mutex.ts'
 import { yieldToEventLoop } from '../../../concurrency/yield.ts'
 import { readDefinition } from '../../../flow/lifecycle/definitions.ts'
@@ -9,6 +7,7 @@ import { hashedNamespace, implicitCollection, LIFECYCLE_NAMESPACE, privateNamesp
 import type { Timer } from '../../../ports/clock.ts'
 import type { Logger } from '../../../ports/logger.ts'
 import type { IndexDefinition, StateDB } from '../../../ports/state-db.ts'
+import { type StateSupport, StateSupportToken } from '../../../ports/state-support.ts'
 import { coreToken, PortTokens } from '../../../ports/tokens.ts'
 import { type Committer, CommitterToken } from '../committer.ts'
 import { type DisseminationHost, DisseminationHostToken } from '../dissemination-host.ts'
@@ -32,7 +31,7 @@ export const ChannelIndexesToken = coreToken<ChannelIndexes>('ChannelIndexes')
 export class ChannelIndexes {
   private readonly logger: Logger
   /** The indexes of the current code, by namespace. */
-  private readonly declared = new Map<string, OrderedIndex[]>()
+  private readonly declared = new Map<string, IndexDefinition[]>()
   /** What the state database has built since the peer started, as JSON by namespace. */
   private readonly built = new Map<string, string>()
   private readonly reads = new Mutex()
@@ -51,6 +50,7 @@ export class ChannelIndexes {
     @inject(LedgerReaderToken) private readonly ledger: LedgerReader,
     @inject(DisseminationHostToken) private readonly host: DisseminationHost,
     @inject(ChaincodeRegistryToken) private readonly chaincodes: ChaincodeRegistry,
+    @inject(StateSupportToken) private readonly support: StateSupport,
   ) {
     this.logger = host.environment.logger.child({ subsystem: 'ledger', channel: host.channel })
   }
@@ -73,16 +73,21 @@ export class ChannelIndexes {
     for (const each of this.unsubscribe) each()
   }
 
+  /** Returns the query that the state database must run for a chaincode; see `StateSupport.applyNamedIndex`. */
+  apply(definition: Parameters<ChaincodeRegistry['indexesOf']>[0], query: string, collection?: string): string {
+    return this.support.applyNamedIndex(query, this.chaincodes.indexesOf(definition) ?? [], collection)
+  }
+
   /** Logs a warning for the first query of its kind that no index serves. It names fields, but no values. */
   async check(namespace: string, text: string): Promise<void> {
     if (this.warned.size >= MAX_WARNINGS || this.queuedChecks >= MAX_QUEUED_CHECKS) return
     this.queuedChecks++
     try {
-      const { parseQuery } = await import('../../../adapters/state-db/rich-query/parse-query.ts')
-      const query = await this.checks.run(() => yieldToEventLoop().then(() => parseQuery(text)))
       await this.reads.idle()
-      if (planQuery(this.declared.get(namespace) ?? [], query) !== undefined) return
-      const fields = query.conditions.slice(0, 10).map(({ field }) => field.slice(0, 100))
+      const findFields = () => this.support.unindexedFields(text, this.declared.get(namespace) ?? [])
+      const unindexed = await this.checks.run(() => yieldToEventLoop().then(findFields))
+      if (unindexed === undefined) return
+      const fields = unindexed.slice(0, 10).map((field) => field.slice(0, 100))
       const kind = JSON.stringify([namespace, ...fields.toSorted()])
       if (this.warned.has(kind)) return
       this.warned.add(kind)
@@ -134,14 +139,14 @@ export class ChannelIndexes {
       for (const { collection, partialFilter: _, ...index } of indexes) {
         const namespace = collection === undefined ? name : privateNamespace(name, collection)
         // The peer holds no values of a collection that is undefined or belongs to another organization.
-        this.declared.get(namespace)?.push(new OrderedIndex(index))
+        this.declared.get(namespace)?.push(index)
       }
     }
   }
 
   private async build(): Promise<void> {
     for (const [namespace, indexes] of this.declared) {
-      const definitions: IndexDefinition[] = indexes.map(({ definition }) => definition)
+      const definitions = [...indexes]
       const text = JSON.stringify(definitions)
       if (this.isStopped || this.state.setIndexes === undefined || this.built.get(namespace) === text) continue
       this.built.delete(namespace)

@@ -5,7 +5,7 @@ import type { Environment } from '../../../ports/environment.ts'
 import { coreToken } from '../../../ports/tokens.ts'
 import { NodeError } from '../../errors.ts'
 import { ATTEMPT_OUTAGE_CHECK_MS } from '../../limits.ts'
-import { retryCommand } from '../../status/remedies.ts'
+
 import { type DeathRecord, isFatal, writeDeaths } from './death-record.ts'
 
 export const AttemptTurnsToken = coreToken<AttemptTurns>('AttemptTurns')
@@ -149,4 +149,9 @@ export class BlockAttempts {
   private write(record: DeathRecord | undefined): Promise<void> {
     return this.writes.run(() => writeDeaths(this.deps.environment.disk, this.deps.channel, record))
   }
+}
+
+/** Returns the command with which an operator lets a peer try a fatal block again. */
+export function retryCommand(node: string, channel: string): string {
+  return `heddle node retry --node ${node} --channel ${channel}`
 }

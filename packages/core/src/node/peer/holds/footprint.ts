@@ -1,7 +1,7 @@
 import { keyOfHash } from '../../../flow/validate/block-state.ts'
-import type { KeyView } from '../../../inspect/views.ts'
 import { hashedNamespace } from '../../../model/namespace.ts'
 import type { NsRwSet, TxRwSet } from '../../../model/rwset-view.ts'
+import type { KeyView } from './hot-key.ts'
 import { KEY_BYTES, MAX_FOOTPRINT_KEYS, MAX_KEY_CHARS } from './limits.ts'
 
 /** What a transaction reads and writes, in all chaincodes and collections. Each key starts with its namespace. */

@@ -1,7 +1,6 @@
 import { realClock } from '../../../adapters/environment/clock.ts'
 import { BoundedMap } from '../../../concurrency/bounded-map.ts'
 import { inject, injectable } from '../../../injection.ts'
-import type { HotKey } from '../../../inspect/views.ts'
 import { isConflict, TxValidationCode } from '../../../model/validation-code.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Environment } from '../../../ports/environment.ts'
@@ -10,6 +9,7 @@ import { coreToken, PortTokens } from '../../../ports/tokens.ts'
 import { type Committer, CommitterToken } from '../committer.ts'
 import { splitKey } from './footprint.ts'
 import { HoldTable } from './hold-table.ts'
+import type { HotKey } from './hot-key.ts'
 import { MAX_HOT_KEYS } from './limits.ts'
 
 export interface HoldLimits {

@@ -4,7 +4,7 @@ import { BlockFileStore } from '../../../adapters/block-store/block-file-store.t
 import { memoryDisk } from '../../../adapters/disk/memory-disk.ts'
 import { systemClock } from '../../../adapters/environment/clock.ts'
 import { inProcessHub } from '../../../adapters/environment/in-process-transport.ts'
-import { noMetrics } from '../../../adapters/environment/metrics.ts'
+import { noMetrics } from '../../../adapters/environment/metrics-decorators.ts'
 import { seededRandom } from '../../../adapters/environment/random.ts'
 import { silentLogger } from '../../../adapters/environment/silent-logger.ts'
 import { MemoryHistory } from '../../../adapters/history/memory-history.ts'

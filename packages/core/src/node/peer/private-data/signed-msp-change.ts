@@ -1,7 +1,7 @@
 // What the administrators of a member have agreed to when they signed a config update.
 
 import { isDeepStrictEqual } from 'node:util'
-import { fabricMspOf } from '../../../channel/genesis/default-policies.ts'
+import { fabricMspOf } from '../../../channel/config/fabric-msp.ts'
 import { verifiedIdentities } from '../../../channel/policy/signed-data.ts'
 import { signedData } from '../../../channel/update/authorize-update.ts'
 import { EnvelopeView } from '../../../model/envelope-view.ts'

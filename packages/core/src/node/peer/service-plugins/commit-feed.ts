@@ -11,15 +11,16 @@ import type { Environment } from '../../../ports/environment.ts'
 import type { Logger } from '../../../ports/logger.ts'
 import type { Counter, Gauge } from '../../../ports/metrics.ts'
 import { PluginError } from '../../../ports/network-errors.ts'
+import type { CommitEvent, Service } from '../../../ports/service.ts'
 import {
   SERVICE_CHECKPOINT_INTERVAL_MS,
   SERVICE_INITIAL_BACKOFF_MS,
   SERVICE_MAX_BACKOFF_MS,
   SERVICE_STOP_TIMEOUT_MS,
 } from '../../limits.ts'
-import type { CommitEvent, LedgerReader } from '../ledger-reader.ts'
+import type { LedgerReader } from '../ledger-reader.ts'
 import { CheckpointFile } from './checkpoint-file.ts'
-import type { Service, ServiceProgress } from './service.ts'
+import type { ServiceProgress } from './service.ts'
 
 export interface CommitFeedDeps {
   readonly name: string

@@ -136,7 +136,7 @@ export class ChannelSnapshots {
       const behind = this.services().find(({ height }) => height <= at)
       if (behind !== undefined)
         throw new SnapshotError('SNAPSHOT_BUSY', `service ${behind.name} has yet to handle block ${behind.height}`, { ...behind })
-      const snapshot = await LedgerSnapshot.open(await this.open(at))
+      const snapshot = LedgerSnapshot.readerOf(await this.open(at))
       const own = await ledger.blocks.get(at)
       if (own === undefined || snapshot.info.channel !== channel || snapshot.info.blockHash !== hex(own.hash()))
         throw new SnapshotError('SNAPSHOT_FOREIGN', `${snapshot.source.place} is not a snapshot of this ledger`, { block: at })

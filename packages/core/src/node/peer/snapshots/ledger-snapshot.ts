@@ -42,10 +42,8 @@ export class LedgerSnapshot implements SnapshotInfo {
     this.#reader = reader
   }
 
-  /** @internal Opens a snapshot that is given as an object or as the path of its folder. */
-  static async open(snapshot: LedgerSnapshot | string): Promise<SnapshotReader> {
-    if (typeof snapshot !== 'string') return snapshot.#reader
-    const { openSnapshotFolder } = await import('../../../adapters/disk/snapshot-folder.ts')
-    return openSnapshotFolder(snapshot)
+  /** @internal */
+  static readerOf(snapshot: LedgerSnapshot): SnapshotReader {
+    return snapshot.#reader
   }
 }
