@@ -11,7 +11,6 @@ import { createMessage, isWellFormed } from './message.ts'
 import { resolveOptions } from './options.ts'
 import { Progress } from './progress.ts'
 import { isQuorum, majority, reachedByQuorum, tally } from './quorum.ts'
-import { ReadQueue } from './read-index.ts'
 import type { Entry, Membership } from './types.ts'
 import { isLeased, mayVote, randomizedTimeout } from './votes.ts'
 
@@ -251,21 +250,6 @@ describe('votes', () => {
       expect(randomizedTimeout(600, random)).toBeGreaterThanOrEqual(600)
       expect(randomizedTimeout(600, random)).toBeLessThan(1200)
     }
-  })
-})
-
-describe('reads', () => {
-  it('confirms a read only with a round that started after it arrived', () => {
-    const queue = new ReadQueue(10)
-    queue.add(1, 100, 5)
-    queue.add(2, 101, 5)
-    expect(queue.round).toBe(1)
-    queue.markSent()
-    queue.add(1, 102, 6)
-    expect(queue.confirm(0)).toEqual([])
-    expect(queue.confirm(1).map(({ context }) => context)).toEqual([100, 101])
-    expect(queue.confirm(1)).toEqual([])
-    expect(queue.confirm(2)).toEqual([{ from: 1, context: 102, index: 6, round: 2 }])
   })
 })
 

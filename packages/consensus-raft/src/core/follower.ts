@@ -60,7 +60,7 @@ export class Follower {
     if (commit > log.last) return 'impossible-index'
     if (log.lastTerm === term || (this.matched.term === term && commit <= this.matched.index)) log.commitTo(commit)
     else if (commit > log.commit) this.unverifiedCommit = Math.max(this.unverifiedCommit, commit)
-    this.node.send('heartbeat-result', message.from, { context: message.context })
+    this.node.send('heartbeat-result', message.from, {})
     return undefined
   }
 

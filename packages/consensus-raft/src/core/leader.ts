@@ -1,7 +1,5 @@
-import { MAX_PENDING_READS } from './limits.ts'
 import { beginChange, isJoint, leaveJoint, nonJointMembership, sameMembership, withIncarnations } from './membership.ts'
 import type { NodeState } from './node-state.ts'
-import { ReadQueue } from './read-index.ts'
 import { Replication } from './replication.ts'
 import type {
   DropReason,
@@ -18,13 +16,12 @@ import type {
 const NO_BYTES = new Uint8Array(0)
 
 /**
- * The leader role for one term: proposals, commitment, membership changes, leadership transfer and reads. It is created
+ * The leader role for one term: proposals, commitment, membership changes and leadership transfer. It is created
  * when the node wins an election and discarded when the node steps down.
  */
 export class Leader {
   private readonly node: NodeState
   private readonly replication: Replication
-  private readonly reads = new ReadQueue(MAX_PENDING_READS)
   private readonly stepDown: () => void
   /** Index of the first entry of this term. Once it is committed, all earlier entries are known to be committed. */
   private readonly termStart: number
@@ -123,8 +120,7 @@ export class Leader {
 
   private heartbeat(): void {
     this.heartbeatAt = this.node.now + this.node.options.heartbeat
-    this.reads.markSent()
-    this.replication.heartbeat(this.reads.round)
+    this.replication.heartbeat()
   }
 
   /** Handles a response to an append or a heartbeat. */
@@ -132,8 +128,7 @@ export class Leader {
     const progress = this.replication.peer(message.from)
     if (progress === undefined) return 'unknown-sender'
     if (message.type === 'heartbeat-result') {
-      this.replication.handleHeartbeatResponse(progress, message.context)
-      this.confirmReads()
+      this.replication.handleHeartbeatResponse(progress)
       return undefined
     }
     const outcome = this.replication.handleAppendResponse(progress, message)
@@ -151,13 +146,9 @@ export class Leader {
     this.advanceCommit()
   }
 
-  /** Sends pending appends and read confirmations. */
+  /** Sends pending appends. */
   flush(): void {
     this.replication.flush()
-    if (!this.reads.hasUnsentRound) return
-    this.heartbeat()
-    // A single voter is its own quorum.
-    this.confirmReads()
   }
 
   unreachable(id: MemberId): void {
@@ -174,7 +165,6 @@ export class Leader {
 
   private advanceCommit(): void {
     if (!this.replication.advanceCommit()) return
-    this.reads.startPostponed(this.node.log.commit)
     this.leaveJoint()
     this.stepDownIfRemoved()
   }
@@ -280,22 +270,5 @@ export class Leader {
     if (progress === undefined) return
     if (progress.match === this.node.log.last) this.node.send('timeout-now', this.transferee, {})
     else progress.mustSend = true
-  }
-
-  /** Queues a read from this node or a follower. Returns false if the queue is full. */
-  read(from: MemberId, context: number): boolean {
-    if (this.reads.full) return false
-    if (this.hasCommittedInTerm) this.reads.add(from, context, this.node.log.commit)
-    else this.reads.postpone(from, context)
-    return true
-  }
-
-  private confirmReads(): void {
-    if (this.reads.isEmpty) return
-    const node = this.node
-    for (const { from, context, index } of this.reads.confirm(this.replication.confirmedRound())) {
-      if (from === node.id) node.reads.push({ context, index })
-      else node.send('read-index-result', from, { context, index })
-    }
   }
 }

@@ -13,5 +13,3 @@ export const BOOTSTRAP_PROBE_TIMEOUTS = 10
 export const RESTART_PROBE_TIMEOUTS = 10
 /** A probe larger than this is not resent before a response: on a slow link it is still in flight when heartbeats return. */
 export const LARGE_PROBE_BYTES = 64 * 1024
-/** Maximum number of reads that wait for confirmation at a leader. */
-export const MAX_PENDING_READS = 10_000

@@ -97,8 +97,6 @@ const TYPES: ReadonlySet<string> = new Set<MessageType>([
   'vote',
   'vote-result',
   'timeout-now',
-  'read-index',
-  'read-index-result',
   'bootstrap-probe',
   'bootstrap-probe-result',
   'disown',

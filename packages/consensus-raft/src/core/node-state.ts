@@ -4,7 +4,7 @@ import { RaftLog } from './log.ts'
 import { createMessage, isSnapshot, type MessageFields } from './message.ts'
 import { type ResolvedOptions, resolveOptions } from './options.ts'
 import { Outbox } from './outbox.ts'
-import type { HardState, MemberId, MessageType, RaftOptions, ReadState, Restored, Role } from './types.ts'
+import type { HardState, MemberId, MessageType, RaftOptions, Restored, Role } from './types.ts'
 import { randomizedTimeout } from './votes.ts'
 
 /**
@@ -79,8 +79,6 @@ export class NodeState {
   readonly incarnations = new Map<MemberId, number>()
   /** `no`, or why this node does not participate; see {@link CoreStatus.silent}. */
   silent: 'no' | 'survey' | 'returning' | 'disowned' = 'no'
-  /** This node's confirmed reads that `take` has not returned yet. */
-  reads: ReadState[] = []
 
   constructor(options: RaftOptions, restored: Restored, random: () => number, now: number) {
     this.options = resolveOptions(options)

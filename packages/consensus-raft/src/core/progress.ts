@@ -33,8 +33,6 @@ export class Progress {
   /** Index and send time of the snapshot in flight. Valid in state `snapshot`. */
   pendingSnapshot = 0
   snapshotSentAt = 0
-  /** The highest read confirmation round that the follower has acknowledged. */
-  readRound = 0
   readonly inflights: Inflights
 
   constructor(id: MemberId, next: number, active: boolean, maxInflight: number, maxInflightBytes: number) {

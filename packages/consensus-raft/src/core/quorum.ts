@@ -25,7 +25,7 @@ const reachedByMajority = (voters: readonly MemberId[], valueFor: (id: MemberId)
 }
 
 /**
- * Returns the highest value (log index or read round) that a quorum has reached. A joint configuration needs a majority
+ * Returns the highest log index that a quorum has reached. A joint configuration needs a majority
  * of both the incoming and the outgoing voters (section 6). Returns 0 if there are no voters.
  */
 export const reachedByQuorum = (membership: Membership, valueFor: (id: MemberId) => number): number => {

@@ -16,13 +16,11 @@ import type {
   Message,
   ProposeResult,
   RaftOptions,
-  ReadState,
   Restored,
   RoleState,
   Snapshot,
 } from './types.ts'
 
-const NO_READS: readonly ReadState[] = Object.freeze([])
 
 const isFromLeader = ({ type }: Message): boolean => type === 'append' || type === 'heartbeat' || type === 'snapshot'
 
@@ -237,12 +235,6 @@ export class RaftCore {
         return this.leader === undefined ? 'not-leader' : this.leader.handleResponse(message)
       case 'timeout-now':
         return this.handleTimeoutNow(message)
-      case 'read-index':
-        return this.handleReadIndex(message)
-      case 'read-index-result':
-        if (message.from !== this.node.leader) return 'unexpected'
-        this.node.reads.push({ context: message.context, index: message.index })
-        return undefined
       default:
         return 'unexpected'
     }
@@ -343,29 +335,6 @@ export class RaftCore {
   }
 
   /**
-   * Requests a read index on any node. The result arrives in `Effects.reads` with the same context, or never if the
-   * leader changes or a message is lost; retry with a new context after a timeout. Contexts are non-negative safe
-   * integers and must not repeat for an id, even across restarts, so start at a random number.
-   */
-  readIndex(context: number, now: number): ProposeResult {
-    const node = this.node
-    node.clock.advance(now)
-    if (this.leader !== undefined) {
-      if (!this.leader.read(node.id, context)) return { accepted: false, reason: 'too-many-reads', leader: node.id }
-    } else if (node.leader !== 0 && node.silent === 'no') {
-      node.send('read-index', node.leader, { context })
-    } else {
-      return this.notLeader()
-    }
-    return { accepted: true, index: node.log.commit, term: node.term }
-  }
-
-  private handleReadIndex(message: Message): DropReason | undefined {
-    if (this.leader === undefined) return 'not-leader'
-    return this.leader.read(message.from, message.context) ? undefined : 'too-many-reads'
-  }
-
-  /**
    * Reports that all batches up to `sequence` are durable. Never call it after a failed write; stop the node instead.
    * @throws RaftInvariantError for a batch that was never issued
    */
@@ -424,8 +393,8 @@ export class RaftCore {
   }
 
   /**
-   * Returns the effects produced since the last call, or undefined. Call it after each batch of events. Appends and
-   * read confirmations are generated here, so that a batch's proposals, commits and reads share messages.
+   * Returns the effects produced since the last call, or undefined. Call it after each batch of events. Appends are
+   * generated here, so that a batch's proposals and commits share messages.
    */
   take(now: number): Effects | undefined {
     const node = this.node
@@ -436,7 +405,6 @@ export class RaftCore {
     const messages = outbox.takeMessages()
     const committed = log.takeCommitted()
     const install = this.follower.takeInstall()
-    const { reads } = node
     const reported = this.reportedRole
     const roleChanged = reported.role !== node.role || reported.term !== node.term || reported.leader !== node.leader
     const membershipAt = log.membershipAt
@@ -447,13 +415,11 @@ export class RaftCore {
       messages.length === 0 &&
       committed.length === 0 &&
       install === undefined &&
-      reads.length === 0 &&
       !roleChanged &&
       !membershipChanged &&
       !disowned
     )
       return undefined
-    if (reads.length > 0) node.reads = []
     if (roleChanged) this.reportedRole = { role: node.role, term: node.term, leader: node.leader }
     if (membershipChanged) {
       this.reportedMembership = membershipAt
@@ -465,7 +431,6 @@ export class RaftCore {
       messages,
       committed,
       install,
-      reads: reads.length > 0 ? reads : NO_READS,
       role: roleChanged ? this.reportedRole : undefined,
       membership: membershipChanged ? membershipAt : undefined,
       disowned,

@@ -16,7 +16,6 @@ const MINIMUM: Partial<Coverage> = {
   unsyncedLost: 150,
   wipes: 200,
   partitions: 3000,
-  reads: 2000,
   transfers: 600,
   blocks: 100_000,
   disowned: 50,

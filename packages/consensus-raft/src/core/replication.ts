@@ -21,13 +21,10 @@ export class Replication {
   private slice: readonly Entry[] = []
   private sliceBytes = 0
   private readonly matchOf: (id: MemberId) => number
-  private readonly roundOf: (id: MemberId) => number
-  private round = 0
 
   constructor(node: NodeState) {
     this.node = node
     this.matchOf = (id) => this.peers.get(id)?.match ?? 0
-    this.roundOf = (id) => (id === node.id ? this.round : (this.peers.get(id)?.readRound ?? 0))
     const { log } = node
     for (let index = log.commit + 1; index <= log.last; index++) this.uncommitted += log.entryAt(index)!.payload.length
     this.syncMembership()
@@ -183,11 +180,10 @@ export class Replication {
   }
 
   /** Handles a heartbeat response. The follower is alive, so resend what may have been lost. */
-  handleHeartbeatResponse(progress: Progress, round: number): void {
+  handleHeartbeatResponse(progress: Progress): void {
     const { log, now, options } = this.node
     progress.active = true
     progress.paused = false
-    if (round > progress.readRound && round <= this.round) progress.readRound = round
     if (progress.state === 'snapshot') {
       if (now - progress.snapshotSentAt >= options.electionTimeout && log.snapshot !== undefined) this.sendSnapshot(progress)
     } else if (progress.match < log.last || progress.state === 'probe') {
@@ -200,20 +196,14 @@ export class Replication {
     return this.others.length > 0
   }
 
-  /** Broadcasts a heartbeat with a read confirmation round. */
-  heartbeat(round: number): void {
+  /** Broadcasts a heartbeat. */
+  heartbeat(): void {
     const { log } = this.node
-    this.round = round
     for (const progress of this.others) {
       const commit = Math.min(progress.match, log.commit)
-      this.node.send('heartbeat', progress.id, { commit, context: round })
+      this.node.send('heartbeat', progress.id, { commit })
       if (commit > progress.sentCommit) progress.sentCommit = commit
     }
-  }
-
-  /** Returns the highest round that a quorum has acknowledged. */
-  confirmedRound(): number {
-    return reachedByQuorum(this.node.log.membership, this.roundOf)
   }
 
   /** Returns whether a quorum was active since the last check, and starts the next interval. */

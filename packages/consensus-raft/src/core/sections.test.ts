@@ -1,4 +1,4 @@
-/** Membership changes, snapshots, pre-vote, CheckQuorum, leadership transfer and ReadIndex, from the paper and dissertation. */
+/** Membership changes, snapshots, pre-vote, CheckQuorum and leadership transfer, from the paper and dissertation. */
 import { describe, expect, it } from 'vitest'
 import { TestCluster } from '../../test/support/core/test-cluster.fixture.ts'
 import { bytes, entriesOf, entry, initialSnapshot, sizeOf, T, TestNode } from '../../test/support/core/test-node.fixture.ts'
@@ -684,70 +684,5 @@ describe('dissertation 3.10: leadership transfer', () => {
     node.from(2, 'timeout-now')
     expect(node.status).toMatchObject({ role: 'candidate', term: 2 })
     expect(node.sent('vote')).toMatchObject([{ context: 1 }, { context: 1 }])
-  })
-})
-
-describe('dissertation 6.4: ReadIndex', () => {
-  const reads = (node: TestNode): readonly { context: number; index: number }[] =>
-    node.effects.flatMap((effects) => effects.reads)
-
-  it('a leader returns its commit index once a quorum confirms a later round', () => {
-    const node = new TestNode({ voters: sizeOf(5) }).settle()
-    node.core.readIndex(70, node.now)
-    node.core.readIndex(71, node.now)
-    node.pump()
-    expect(node.transcript().slice(0, 2)).toEqual(['→2 t1 heartbeat commit 1 round 1', '→3 t1 heartbeat commit 1 round 1'])
-    node.from(2, 'heartbeat-result', { context: 1 })
-    expect(reads(node)).toEqual([])
-    node.from(2, 'heartbeat-result', { context: 1 })
-    node.from(3, 'heartbeat-result', { context: 0 })
-    expect(reads(node)).toEqual([])
-    node.from(3, 'heartbeat-result', { context: 1 })
-    expect(reads(node)).toEqual([
-      { context: 70, index: 1 },
-      { context: 71, index: 1 },
-    ])
-  })
-
-  it('ignores confirmations of a round that was never sent', () => {
-    const node = new TestNode().settle()
-    node.core.readIndex(1, node.now)
-    node.pump()
-    node.from(2, 'heartbeat-result', { context: 99 })
-    expect(reads(node)).toEqual([])
-  })
-
-  it('waits until the leader has committed an entry of its term', () => {
-    const node = new TestNode({ restored: { hardState: { term: 1, vote: 0, commit: 0 }, entries: entriesOf(1, 1) } }).lead()
-    node.core.readIndex(7, node.now)
-    node.pump()
-    node.from(2, 'heartbeat-result')
-    expect(reads(node)).toEqual([])
-    node.acceptAll([2])
-    node.acceptAll([2])
-    node.from(2, 'heartbeat-result', { context: 1 })
-    expect(reads(node)).toEqual([{ context: 7, index: 2 }])
-  })
-
-  it('a single server responds immediately once it has committed', () => {
-    const node = new TestNode({ voters: [1] }).settle()
-    node.core.readIndex(7, node.now)
-    node.pump()
-    expect(reads(node)).toEqual([{ context: 7, index: 1 }])
-  })
-
-  it('a follower forwards the request to its leader, and rejects it without one', () => {
-    const { group, leader } = elected(3)
-    const follower = group.member(2)
-    follower.core.readIndex(42, follower.now)
-    group.settle()
-    expect(reads(follower)).toEqual([{ context: 42, index: leader.status.commit }])
-    expect(new TestNode().core.readIndex(1, 0)).toEqual({ accepted: false, reason: 'not-leader', leader: 0 })
-  })
-
-  it('limits the number of pending reads', () => {
-    const node = new TestNode().settle()
-    for (let i = 0; i < 10_000; i++) expect(node.core.readIndex(i, node.now).accepted).toBe(true)
-    expect(node.core.readIndex(1, node.now)).toMatchObject({ reason: 'too-many-reads' })
   })
 })

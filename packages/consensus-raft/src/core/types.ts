@@ -10,7 +10,7 @@
  *
  * T is the election timeout. Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm
  * (Extended Version)", 2014, cited by section (5.1 to 7); Ongaro's dissertation "Consensus: Bridging Theory and
- * Practice", 2014 (3.10 leadership transfer, 6.4 ReadIndex, 9.6 pre-vote); and etcd-io/raft.
+ * Practice", 2014 (3.10 leadership transfer, 9.6 pre-vote); and etcd-io/raft.
  */
 
 /**
@@ -87,14 +87,12 @@ export interface HardState {
  * | --- | --- | --- |
  * | `append` | leader | `index`, `logTerm` of the entry before `entries`; `entries`, `commit` |
  * | `append-result` | follower | `index`: the match index; with `reject`, the rejected index, and `hint`, `logTerm` to retry at |
- * | `heartbeat` | leader | `commit` (at most the follower's match index); `context`: the read confirmation round |
- * | `heartbeat-result` | follower | `context` as received |
+ * | `heartbeat` | leader | `commit` (at most the follower's match index) |
+ * | `heartbeat-result` | follower | none |
  * | `snapshot` | leader | `snapshot` |
  * | `pre-vote`, `vote` | candidate | `index`, `logTerm` of its last entry; `term` it campaigns for; `context` 1 for a transfer |
  * | `pre-vote-result`, `vote-result` | voter | `reject`; `term`: the candidate's if granted, the voter's if rejected |
  * | `timeout-now` | leader | none; the receiver campaigns immediately (3.10) |
- * | `read-index` | follower | `context` of the request |
- * | `read-index-result` | leader | `index`, `context` |
  * | `bootstrap-probe` | initial member | `hint`: its {@link Restored.fingerprint} |
  * | `bootstrap-probe-result` | any | `index` of its last entry; `context`: the receiver's incarnation as it saw it, or 0; `hint` |
  * | `restart-probe` | restarted member | none |
@@ -112,8 +110,6 @@ export type MessageType =
   | 'vote'
   | 'vote-result'
   | 'timeout-now'
-  | 'read-index'
-  | 'read-index-result'
   | 'bootstrap-probe'
   | 'bootstrap-probe-result'
   | 'disown'
@@ -230,12 +226,6 @@ export interface Persist {
   readonly sync: boolean
 }
 
-/** The result of `readIndex`: once `index` is applied, a read of the state machine is linearizable. */
-export interface ReadState {
-  readonly context: number
-  readonly index: number
-}
-
 /** The current role, term and leader. `leader` is 0 if unknown. */
 export interface RoleState {
   readonly role: Role
@@ -266,7 +256,6 @@ export interface Effects {
   readonly messages: readonly Message[]
   readonly committed: readonly Entry[]
   readonly install: Snapshot | undefined
-  readonly reads: readonly ReadState[]
   /** Set when role, term or leader changed since the last `take`. */
   readonly role: RoleState | undefined
   /** Set when the current membership changed, whether or not its entry is committed (section 6). */
@@ -293,8 +282,6 @@ export type RejectionReason =
   | 'empty-proposal'
   /** The transferee is not a voter, or is this node. */
   | 'invalid-target'
-  /** Too many reads are waiting for confirmation. */
-  | 'too-many-reads'
 
 export type ProposeResult =
   /** Appended starting at `index`. The proposal succeeds only if the entry committed at that index has this term. */
@@ -313,7 +300,6 @@ export type DropReason =
   | 'not-leader'
   | 'second-leader'
   | 'amnesiac-sender'
-  | 'too-many-reads'
   | 'silent'
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot'

@@ -3,7 +3,7 @@ import { membershipOf } from '../core/membership.ts'
 import type { Entry, EntryKind, Membership, Message, MessageType, Snapshot } from '../core/types.ts'
 
 /** The index is the type's number on the wire. Never reorder; only append. */
-const TYPES: readonly MessageType[] = [
+const TYPES: readonly (MessageType | undefined)[] = [
   'append',
   'append-result',
   'heartbeat',
@@ -14,8 +14,9 @@ const TYPES: readonly MessageType[] = [
   'vote',
   'vote-result',
   'timeout-now',
-  'read-index',
-  'read-index-result',
+  // Numbers 10 and 11 are reserved. No release has sent them.
+  undefined,
+  undefined,
   'bootstrap-probe',
   'bootstrap-probe-result',
   'disown',

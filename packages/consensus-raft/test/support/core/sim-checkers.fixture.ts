@@ -147,9 +147,4 @@ export class Checkers {
   forget(id: MemberId): void {
     this.durableTerm.delete(id)
   }
-
-  read(id: MemberId, index: number, atLeast: number): void {
-    if (index < atLeast)
-      this.fail('linearizable reads', `${id} may read at ${index}, but ${atLeast} was committed before the request`)
-  }
 }

@@ -41,7 +41,6 @@ export interface Coverage {
   unsyncedLost: number
   wipes: number
   partitions: number
-  reads: number
   transfers: number
   blocks: number
   messages: number
@@ -62,7 +61,6 @@ export const noCoverage = (): Coverage => ({
   unsyncedLost: 0,
   wipes: 0,
   partitions: 0,
-  reads: 0,
   transfers: 0,
   blocks: 0,
   messages: 0,
@@ -90,8 +88,6 @@ export class World {
   private stuck = 0
   private readonly cutLinks = new Set<string>()
   private readonly options: Partial<RaftOptions>
-  private readonly reads = new Map<number, { asked: number; machine: number }>()
-  private nextRead = 1
   private proposals = 0
   constructor(seed: number, options: Partial<RaftOptions>, faults: Faults, coverage: Coverage) {
     this.random = seeded(seed)
@@ -219,12 +215,6 @@ export class World {
         this.at(machine.applyFreeAt, () => this.apply(machine, epoch, blocks, last))
       }
       if (effects.install !== undefined) this.install(machine, epoch, effects.install)
-      for (const { context, index } of effects.reads) {
-        const read = this.reads.get(context)
-        if (read === undefined) continue
-        this.coverage.reads++
-        this.check.read(core.id, index, read.asked)
-      }
       if (effects.disowned) {
         this.coverage.disowned++
         this.loseDisk(machine)
@@ -372,13 +362,6 @@ export class World {
     const count = 1 + this.int(3)
     const payloads = Array.from({ length: count }, () => new TextEncoder().encode(`tx${++this.proposals}`))
     this.with(machine, (now) => machine.core!.propose(payloads, now))
-  }
-
-  read(machine: Machine | undefined): void {
-    if (machine === undefined) return
-    const context = this.nextRead++
-    this.reads.set(context, { asked: this.check.committed, machine: machine.number })
-    this.with(machine, (now) => machine.core!.readIndex(context, now))
   }
 
   change(target: { voters: MemberId[]; learners: MemberId[] }): boolean {

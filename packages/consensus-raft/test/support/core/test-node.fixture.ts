@@ -47,7 +47,7 @@ export const line = (message: Message): string => {
     case 'append-result':
       return `→${to} t${term} ${message.reject ? `reject ${message.index}, try ${message.hint}/${message.logTerm}` : `have ${message.index}`}`
     case 'heartbeat':
-      return `→${to} t${term} heartbeat commit ${message.commit}${message.context === 0 ? '' : ` round ${message.context}`}`
+      return `→${to} t${term} heartbeat commit ${message.commit}`
     case 'snapshot':
       return `→${to} t${term} snapshot ${message.snapshot?.index}/${message.snapshot?.term}`
     case 'vote':
