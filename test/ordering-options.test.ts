@@ -24,17 +24,13 @@ describe.each(['solo', 'raft', 'kafka'])('batching options of %s in network.yaml
 
   it('accepts batching', () => start(plugin, batching))
 
-  it('accepts the deprecated alias pace', () => start(plugin, pace))
-
-  it('rejects both together', async () => {
-    await expect(start(plugin, `${batching}, ${pace}`)).rejects.toMatchObject({ code: 'CONFIG_CONTRADICTION' })
-  })
+  it('refuses an unknown key', () => expect(start(plugin, pace)).rejects.toMatchObject({ code: 'PLUGIN_BAD_OPTIONS' }))
 })
 
 describe('the bootstrap option of raft in network.yaml', () => {
-  it.each(['bootstrap: trust', 'founding: assured', 'founding: survey'])('accepts %s', (options) => start('raft', options))
+  it('accepts trust', () => start('raft', 'bootstrap: trust'))
 
-  it('rejects bootstrap together with its deprecated alias founding', async () => {
-    await expect(start('raft', 'bootstrap: trust, founding: assured')).rejects.toMatchObject({ code: 'RAFT_BAD_OPTIONS' })
-  })
+  it.each(['founding: assured', 'bootstrap: blocks'])('refuses %s', (options) =>
+    expect(start('raft', options)).rejects.toMatchObject({ code: 'PLUGIN_BAD_OPTIONS' }),
+  )
 })

@@ -7,15 +7,11 @@ export interface Options {
   readonly passwordAttempts?: number
   /** The maximum number of times that an identity may enroll with its secret. -1 means no limit. */
   readonly maxEnrollments?: number
-  /** @deprecated Use `maxEnrollments`. */
-  readonly maxEnrolments?: number
   /** Allows removing identities, which revokes their certificates. */
   readonly removeIdentities?: boolean
   readonly removeAffiliations?: boolean
   /** Allows re-enrolling with an expired certificate. */
   readonly reenrollExpired?: boolean
-  /** @deprecated Use `reenrollExpired`. */
-  readonly reenrolExpired?: boolean
   /** Accepts tokens from Fabric 1.3 clients, which do not cover the method and path. */
   readonly legacyTokens?: boolean
   /** The initial affiliations. The default is the organization's name and its `department1`. */
@@ -47,8 +43,6 @@ export interface BootstrapIdentity {
 /** Limits on the resources that clients can use. Times are in milliseconds. */
 export interface Limits {
   readonly connections: number
-  /** @deprecated It has no effect: behind a proxy, all clients have one address. */
-  readonly connectionsPerAddress: number
   readonly requests: number
   readonly bodyBytes: number
   /** The timeout for the TLS handshake and for receiving the request headers. */
@@ -70,7 +64,6 @@ export interface Limits {
 
 export const DEFAULT_LIMITS: Limits = {
   connections: 1000,
-  connectionsPerAddress: 250,
   requests: 250,
   bodyBytes: 128 * 1024,
   head: 10_000,
@@ -106,11 +99,10 @@ export function settingsOf(options: Options, organization: string): Settings {
   const { lifetimes = {} } = options
   return {
     passwordAttempts: options.passwordAttempts ?? 10,
-    // The alias comes first, because the host fills in the default of the current name.
-    maxEnrollments: options.maxEnrolments ?? options.maxEnrollments ?? -1,
+    maxEnrollments: options.maxEnrollments ?? -1,
     removeIdentities: options.removeIdentities ?? false,
     removeAffiliations: options.removeAffiliations ?? false,
-    reenrollExpired: options.reenrolExpired ?? options.reenrollExpired ?? false,
+    reenrollExpired: options.reenrollExpired ?? false,
     legacyTokens: options.legacyTokens ?? false,
     affiliations: options.affiliations ?? [own, `${own}.department1`],
     registrar: options.registrar ?? 'admin',
@@ -141,11 +133,9 @@ export const OPTIONS_SCHEMA = {
       description: 'Consecutive wrong secrets that lock an identity; 0 disables the lockout.',
     },
     maxEnrollments: { ...count(-1, 1_000_000_000), default: -1, description: 'Maximum enrollments per secret; -1 for no limit.' },
-    maxEnrolments: { ...count(-1, 1_000_000_000), deprecated: true, description: 'Alias of maxEnrollments.' },
     removeIdentities: { type: 'boolean', default: false, description: 'Allow removing identities.' },
     removeAffiliations: { type: 'boolean', default: false, description: 'Allow removing affiliations.' },
     reenrollExpired: { type: 'boolean', default: false, description: 'Allow re-enrolling with an expired certificate.' },
-    reenrolExpired: { type: 'boolean', deprecated: true, description: 'Alias of reenrollExpired.' },
     legacyTokens: {
       type: 'boolean',
       default: false,

@@ -163,8 +163,8 @@ describe('a network with a CA service', () => {
     second.channel('later').config.membership.identity(admin.identity)
   })
 
-  it('accepts the option aliases maxEnrolments and reenrolExpired', async () => {
-    const options = { maxEnrolments: 1, reenrolExpired: true }
+  it('applies the options maxEnrollments and reenrollExpired', async () => {
+    const options = { maxEnrollments: 1, reenrollExpired: true }
     expect(settingsOf(options, 'Org1')).toMatchObject({ maxEnrollments: 1, reenrollExpired: true })
     const network = await start({ ...(await definition()), certificateAuthority: { use: ca, options } })
     const secret = (await readFile(join(folder, SECRET), 'utf8')).trim()

@@ -4,7 +4,7 @@ import { WriteAheadLog } from './log/write-ahead-log.ts'
 import { certificateKey, certificateOf, metadataOf } from './membership/consenters.ts'
 import { consenterOf } from './membership/edit-consenters.ts'
 import { checkMetadata } from './membership/metadata-rules.ts'
-import { BOOTSTRAP_BY_FOUNDING, DEFAULTS, optionsSchema, type RaftOptions, type ResolvedRaftOptions } from './options.ts'
+import { DEFAULTS, optionsSchema, type RaftOptions, type ResolvedRaftOptions } from './options.ts'
 import { RaftError } from './ordering/errors.ts'
 import { RaftOrdering } from './ordering/raft-ordering.ts'
 import { generationOf } from './recovery/exclusion.ts'
@@ -45,15 +45,8 @@ export const raft = definePlugin<'ordering', RaftOptions>({
 export default raft
 
 /** @throws RaftError RAFT_BAD_OPTIONS */
-function resolveOptions({ founding, ...options }: RaftOptions): ResolvedRaftOptions {
-  if (founding !== undefined && options.bootstrap !== undefined)
-    throw new RaftError('RAFT_BAD_OPTIONS', "'bootstrap' and its deprecated alias 'founding' are both set; remove 'founding'")
-  const bootstrap = options.bootstrap ?? (founding === undefined ? DEFAULTS.bootstrap : BOOTSTRAP_BY_FOUNDING[founding])
-  const all = {
-    ...DEFAULTS,
-    ...options,
-    bootstrap: bootstrap === 'blocks' ? 'probe' : bootstrap,
-  }
+function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
+  const all = { ...DEFAULTS, ...options, bootstrap: options.bootstrap ?? DEFAULTS.bootstrap }
   const { electionTimeout, heartbeat, submitTimeout, outcomeTimeout } = all
   if (heartbeat >= electionTimeout)
     throw new RaftError(

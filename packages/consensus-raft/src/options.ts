@@ -19,19 +19,13 @@ export interface RaftOptions extends BatchingConfig {
   readonly maxForwardedBytes?: number
   /** Size in bytes at which the write-ahead log starts a new segment file. */
   readonly segmentBytes?: number
-  /** How a consenter without a log starts: `probe` checks for a lost disk, and `trust` does not. `blocks` is deprecated and means `probe`. */
-  readonly bootstrap?: BootstrapMode | 'blocks'
-  /** @deprecated Use `bootstrap`: `survey` is `probe`, and `assured` is `trust`. */
-  readonly founding?: keyof typeof BOOTSTRAP_BY_FOUNDING
+  /** How a consenter without a log starts: `probe` checks for a lost disk, and `trust` does not. */
+  readonly bootstrap?: BootstrapMode
 }
 
 export type BootstrapMode = 'probe' | 'trust'
 
-export const BOOTSTRAP_BY_FOUNDING = { survey: 'probe', assured: 'trust', blocks: 'blocks' } as const
-
-type ScalarOptions = Required<Omit<RaftOptions, keyof BatchingConfig | 'founding' | 'bootstrap'>> & {
-  readonly bootstrap: BootstrapMode
-}
+type ScalarOptions = Required<Omit<RaftOptions, keyof BatchingConfig>>
 export type ResolvedRaftOptions = ScalarOptions & BatchingConfig
 
 export const DEFAULTS: ScalarOptions = {
@@ -92,11 +86,10 @@ export const optionsSchema: OptionsSchema = {
     ),
     segmentBytes: integer(4_096, 2 ** 31 - 1, 'segmentBytes', 'Size in bytes of a write-ahead log segment.'),
     bootstrap: {
-      enum: Object.values(BOOTSTRAP_BY_FOUNDING),
+      enum: ['probe', 'trust'],
       description:
-        'probe (default): the initial consenters start once all have contacted each other, which detects a lost disk. trust: skip that check. blocks: deprecated, and the same as probe; use `heddle channel recover`.',
+        'probe (default): the initial consenters start once all have contacted each other, which detects a lost disk. trust: skip that check.',
     },
-    founding: { enum: Object.keys(BOOTSTRAP_BY_FOUNDING), deprecated: true, description: 'Deprecated alias of bootstrap.' },
     ...batchingProperties,
   },
 }

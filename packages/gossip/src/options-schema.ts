@@ -11,22 +11,15 @@ const count = (value: number, description: string, minimum = 1) => ({
   type: 'integer',
   minimum,
   maximum: 2 ** 31 - 1,
-  // Not a `default`, which the host would apply: it would hide the value of a deprecated alias.
+  // Not a `default`, which the host would apply: `resolveOptions` derives some defaults from other options.
   description: `${description} Default: ${value}.`,
 })
-/** @param aliases maps each deprecated key to the property that it stands for */
-const group = (description: string, properties: Record<string, object>, aliases: Record<string, string> = {}) => {
-  const deprecated = Object.entries(aliases).map(([alias, name]) => [
-    alias,
-    { ...properties[name], description: `Deprecated alias of ${name}.` },
-  ])
-  return {
-    type: 'object',
-    additionalProperties: false,
-    description,
-    properties: { ...properties, ...Object.fromEntries(deprecated) },
-  }
-}
+const group = (description: string, properties: Record<string, object>) => ({
+  type: 'object',
+  additionalProperties: false,
+  description,
+  properties,
+})
 
 const listen = addresses('Multiaddrs to listen on. Default: a free port on 127.0.0.1.')
 const announce = addresses('Multiaddrs to advertise instead of the listen addresses.')
@@ -70,7 +63,7 @@ const properties = {
     items: { type: 'string' },
     description: 'The names of the peers that pull from the orderers. An organization with no peer in this list elects a leader.',
   },
-  election: group('Leader election times, in milliseconds.', election, { patience: 'startupGracePeriod', rest: 'cooldown' }),
+  election: group('Leader election times, in milliseconds.', election),
   neighbors: group('The connections that a peer maintains.', {
     own: count(12, 'The number of connections within its organization.'),
     others: count(4, 'The total number of connections to other organizations.', 0),
@@ -88,10 +81,8 @@ const properties = {
     parallel: count(4, 'The number of concurrent requests, spread over neighbors where possible.'),
     window: count(128, 'The number of blocks per request. A response holds at most 2 MiB.'),
   }),
-  limits: group('Limits on the resources that remote peers can consume.', limits, { unproven: 'unauthenticated' }),
+  limits: group('Limits on the resources that remote peers can consume.', limits),
 }
 
 /** The JSON Schema of the plugin's options. The README explains the defaults. */
-export const optionsSchema: OptionsSchema = group('Block dissemination by libp2p gossip.', properties, {
-  neighbours: 'neighbors',
-})
+export const optionsSchema: OptionsSchema = group('Block dissemination by libp2p gossip.', properties)

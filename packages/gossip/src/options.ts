@@ -28,14 +28,8 @@ export type GossipOptions = NodeAddresses & {
     readonly leaderTimeout?: number
     readonly startupGracePeriod?: number
     readonly cooldown?: number
-    /** @deprecated Use `startupGracePeriod`. */
-    readonly patience?: number
-    /** @deprecated Use `cooldown`. */
-    readonly rest?: number
   }
   readonly neighbors?: NeighborOptions
-  /** @deprecated Use `neighbors`. */
-  readonly neighbours?: NeighborOptions
   readonly mesh?: {
     readonly degree?: number
     readonly lowDegree?: number
@@ -51,8 +45,6 @@ export type GossipOptions = NodeAddresses & {
   readonly limits?: {
     readonly connections?: number
     readonly unauthenticated?: number
-    /** @deprecated Use `unauthenticated`. */
-    readonly unproven?: number
     readonly handshakesPerSecond?: number
     readonly pendingBlocks?: number
     readonly pendingBytes?: number
@@ -70,8 +62,7 @@ export type ResolvedOptions = ReturnType<typeof resolveOptions>
  */
 export function resolveOptions(options: GossipOptions, node: string, peers?: readonly string[]) {
   const { transport = 'tcp', nodes = {}, bootstrap = [], scope = 'organization', leaders, mesh = {}, limits = {} } = options
-  const { election = {} } = options
-  const neighbors = { ...options.neighbours, ...options.neighbors }
+  const { election = {}, neighbors = {} } = options
   const own = nodes[node] ?? {}
   const listen = own.listen ?? options.listen ?? (transport === 'memory' ? undefined : ['/ip4/127.0.0.1/tcp/0'])
   const degree = mesh.degree ?? 6
@@ -90,8 +81,8 @@ export function resolveOptions(options: GossipOptions, node: string, peers?: rea
     election: {
       claimInterval: election.claimInterval ?? 1_000,
       leaderTimeout: election.leaderTimeout ?? 5_000,
-      startupGracePeriod: election.startupGracePeriod ?? election.patience ?? 3_000,
-      cooldown: election.cooldown ?? election.rest ?? 15_000,
+      startupGracePeriod: election.startupGracePeriod ?? 3_000,
+      cooldown: election.cooldown ?? 15_000,
     },
     neighbors: {
       own: neighbors.own ?? 12,
@@ -128,7 +119,7 @@ export function resolveOptions(options: GossipOptions, node: string, peers?: rea
     },
     connections: {
       total: limits.connections ?? 300,
-      unauthenticated: limits.unauthenticated ?? limits.unproven ?? 32,
+      unauthenticated: limits.unauthenticated ?? 32,
       handshakes: 32,
       perSecond: limits.handshakesPerSecond ?? 1_000_000,
       handshakeTimeout: 5_000,

@@ -255,8 +255,6 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
   readonly certificates?: {
     /** A node renews its certificates when this fraction of their lifetime remains. */
     readonly renewBeforeFraction?: number
-    /** @deprecated Use `renewBeforeFraction`. */
-    readonly renewShare?: number
   }
   /** Derives identities, keys and all random choices from this string. For tests only, since anyone can reproduce them. */
   readonly seed?: string

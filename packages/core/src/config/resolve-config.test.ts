@@ -35,14 +35,9 @@ describe('resolveConfig', () => {
     expect([config.stateDb.use, config.chaincodeRuntime.use, config.folder]).toEqual(['level', 'worker', '/srv/net/data'])
   })
 
-  it('accepts certificates.renewShare as an alias of renewBeforeFraction, but not both', () => {
-    const organizations = ['Org1']
-    for (const certificates of [{ renewShare: 0.5 }, { renewBeforeFraction: 0.5 }])
-      expect(resolveConfig({ organizations, certificates }, { from: 'code' }).certificates).toEqual({ renewBeforeFraction: 0.5 })
-    expect(refused({ organizations, certificates: { renewShare: 0.5, renewBeforeFraction: 0.5 } })).toEqual({
-      code: 'CONFIG_CONTRADICTION',
-      message: expect.stringContaining('certificates.renewShare'),
-    })
+  it('takes certificates.renewBeforeFraction', () => {
+    const certificates = { renewBeforeFraction: 0.5 }
+    expect(resolveConfig({ organizations: ['Org1'], certificates }, { from: 'code' }).certificates).toEqual(certificates)
   })
 
   it('freezes the result', () => {
@@ -225,7 +220,7 @@ describe('certificate authorities and mutual TLS', () => {
       resolve({ organizations: ['Org1'], services: { 'peer0.org1': { address: 'a:1', clientAuthorities: ['x.pem'] } } }),
     ).toThrow(/mutualTls/)
     expect(() => resolve({ organizations: [{ name: 'Org1', ca: { adress: 'a:1' } }] })).toThrow(/adress.*address/s)
-    expect(() => resolve({ organizations: ['Org1'], certificates: { renewShare: 1.5 } })).toThrow(/at most 0\.99/)
+    expect(() => resolve({ organizations: ['Org1'], certificates: { renewBeforeFraction: 1.5 } })).toThrow(/at most 0\.99/)
   })
 
   it('resolves client CA paths relative to the file', () => {

@@ -52,11 +52,6 @@ export interface ConfigOrigin {
  */
 export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigin): NetworkConfig {
   throwIfAny('CONFIG_INVALID', checkShape(NETWORK_SCHEMA, definition), origin)
-  const { renewBeforeFraction, renewShare } = definition.certificates ?? {}
-  if (renewBeforeFraction !== undefined && renewShare !== undefined) {
-    const message = 'is a deprecated alias of renewBeforeFraction, which is also set; remove it'
-    throwIfAny('CONFIG_CONTRADICTION', [{ path: ['certificates', 'renewShare'], message }], origin)
-  }
   const { consortium = DEFAULTS.consortium.value } = definition
   if (definition.organizations.length === 0 && !consortium)
     throwIfAny('CONFIG_INVALID', [{ path: ['organizations'], message: 'needs at least 1 element' }], origin)
@@ -129,7 +124,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     transport: reference(definition.transport, DEFAULTS['transport.use'].value),
     certificateAuthority: reference(definition.certificateAuthority, DEFAULTS['certificateAuthority.use'].value),
     certificates: {
-      renewBeforeFraction: renewBeforeFraction ?? renewShare ?? DEFAULTS['certificates.renewBeforeFraction'].value,
+      renewBeforeFraction: definition.certificates?.renewBeforeFraction ?? DEFAULTS['certificates.renewBeforeFraction'].value,
     },
     seed: definition.seed,
     log: { level: definition.log?.level ?? DEFAULTS['log.level'].value, subsystems: definition.log?.subsystems ?? {} },

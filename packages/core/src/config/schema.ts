@@ -301,7 +301,6 @@ export const NETWORK_SCHEMA: Schema = {
           ...FRACTION,
           description: 'A node renews its certificates when this fraction of their lifetime remains.',
         }),
-        renewShare: { ...FRACTION, deprecated: true, description: 'Deprecated alias of renewBeforeFraction.' },
       },
     },
     nodes: {

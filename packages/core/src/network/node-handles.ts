@@ -186,11 +186,6 @@ export class Peer {
     return peerHost(this.deps, this.peer)
   }
 
-  /** @deprecated Use {@link Peer.api}. */
-  get services(): PeerApi {
-    return this.api
-  }
-
   /** The calls that the peer answers for remote clients. `@heddle/fabric` exposes them over gRPC. */
   get api(): PeerApi {
     const { deps, peer, name, mspId } = this
@@ -325,11 +320,6 @@ export class Orderer {
    */
   leave(channel: string): Promise<void> {
     return this.orderer.participation.leave(channel)
-  }
-
-  /** @deprecated Use {@link Orderer.api}. */
-  get services(): OrdererApi {
-    return this.api
   }
 
   /** The calls that the orderer answers for remote clients. `@heddle/fabric` exposes them over gRPC. */

@@ -14,8 +14,6 @@ export interface ServerLimits {
   readonly unreadResponseBytes: number
   /** Maximum number of connections of members, and again of unauthenticated ones. See `ConnectionLimit`. */
   readonly connections: number
-  /** @deprecated It has no effect: behind a proxy, all clients have one address. */
-  readonly connectionsPerAddress?: number
   /** Maximum number of concurrent calls on one connection. */
   readonly streamsPerConnection: number
   /** The TLS handshake timeout, in milliseconds. */

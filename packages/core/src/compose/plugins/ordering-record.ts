@@ -26,8 +26,23 @@ export async function readSetups(folder: string): Promise<readonly OrderingSetup
   const options = (await read(await optionsPath(folder))) ?? (await read(new DataFolder(folder).orderingOptions))
   return setups.map(({ use, ...setup }) => ({
     ...setup,
-    reference: { use, options: options?.[setup.consensusType] ?? undefined },
+    reference: { use, options: withCurrentKeys(setup.name, options?.[setup.consensusType] ?? undefined) },
   }))
+}
+
+const RENAMED_PACE: Readonly<Record<string, string>> = { crowd: 'loadThreshold', quiet: 'idleTimeout', longest: 'maxDelay' }
+
+/**
+ * Release 0.3 accepted other names for some options of Heddle's plugins, and recorded them as they were given. An operator renames them
+ * in network.yaml, but the options of a plugin that a channel is migrating from are only in the record.
+ */
+function withCurrentKeys(plugin: string, options: PluginReference['options'] | undefined): PluginReference['options'] | undefined {
+  if (options === undefined || !plugin.startsWith('@heddle/')) return options
+  const { pace, founding, ...current } = options as Record<string, unknown>
+  if (pace) current.batching = Object.fromEntries(Object.entries(pace).map(([key, value]) => [RENAMED_PACE[key], value]))
+  if (founding === 'assured') current.bootstrap = 'trust'
+  if (current.bootstrap === 'blocks') current.bootstrap = 'probe'
+  return current
 }
 
 /** Records the setups and their options. */

@@ -253,13 +253,4 @@ describe('resolveBatching', () => {
     })
     expect(resolveBatching({}).saturatedDelay).toBe(200)
   })
-
-  it('translates the deprecated pace keys', () => {
-    expect(resolveBatching({ pace: { crowd: 0, quiet: 1, longest: 2 } })).toEqual({
-      loadThreshold: 0,
-      idleTimeout: 1,
-      maxDelay: 2,
-      saturatedDelay: 2,
-    })
-  })
 })

@@ -1,5 +1,4 @@
 import { microtask } from '../../concurrency/microtask.ts'
-import { ConfigError } from '../../config/errors.ts'
 import type { EnvelopeView } from '../../model/envelope-view.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { OrderingLoad } from '../../ports/ordering-service.ts'
@@ -32,8 +31,6 @@ export const DEFAULT_BATCHING: BatchingOptions = { loadThreshold: 8, idleTimeout
 export interface BatchingConfig {
   /** When a batch that is not full is cut. */
   readonly batching?: Partial<BatchingOptions>
-  /** @deprecated Use `batching`, with `loadThreshold`, `idleTimeout` and `maxDelay`. */
-  readonly pace?: { readonly crowd?: number; readonly quiet?: number; readonly longest?: number }
 }
 
 const option = (type: string, name: keyof BatchingOptions, description: string) =>
@@ -51,30 +48,14 @@ export const batchingProperties: Readonly<Record<keyof BatchingConfig, OptionsSc
     description: 'When a batch that is not full is cut.',
     properties: { loadThreshold, idleTimeout, maxDelay, saturatedDelay },
   },
-  pace: {
-    type: 'object',
-    additionalProperties: false,
-    deprecated: true,
-    description: 'Deprecated alias of batching.',
-    properties: { crowd: loadThreshold, quiet: idleTimeout, longest: maxDelay },
-  },
 }
 
-/**
- * Returns a plugin's batching options, with defaults filled in and the deprecated `pace` keys translated.
- *
- * @throws ConfigError CONFIG_CONTRADICTION if both `batching` and `pace` are set
- */
-export function resolveBatching({ batching, pace }: BatchingConfig): BatchingOptions {
-  if (batching !== undefined && pace !== undefined)
-    throw new ConfigError(
-      'CONFIG_CONTRADICTION',
-      "ordering options 'batching' and its deprecated alias 'pace' are both set; remove 'pace'",
-    )
-  const maxDelay = batching?.maxDelay ?? pace?.longest
+/** Returns a plugin's batching options, with defaults filled in. */
+export function resolveBatching({ batching }: BatchingConfig): BatchingOptions {
+  const maxDelay = batching?.maxDelay
   return {
-    loadThreshold: batching?.loadThreshold ?? pace?.crowd ?? DEFAULT_BATCHING.loadThreshold,
-    idleTimeout: batching?.idleTimeout ?? pace?.quiet ?? DEFAULT_BATCHING.idleTimeout,
+    loadThreshold: batching?.loadThreshold ?? DEFAULT_BATCHING.loadThreshold,
+    idleTimeout: batching?.idleTimeout ?? DEFAULT_BATCHING.idleTimeout,
     maxDelay: maxDelay ?? DEFAULT_BATCHING.maxDelay,
     saturatedDelay: batching?.saturatedDelay ?? maxDelay ?? DEFAULT_BATCHING.saturatedDelay,
   }
