@@ -119,7 +119,7 @@ describe('a peer', () => {
     expect(await readdir(inNode('tls'))).toEqual(['new.key'])
   })
 
-  it('is restored with the chaincode approvals that an older release stored', async () => {
+  it('is restored with a file that only release 0.3 still read', async () => {
     const site = await Site.start()
     await site.network.stop()
     await mkdir(site.path('data/nodes', PEER, 'private'))

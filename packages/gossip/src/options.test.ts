@@ -4,7 +4,10 @@ import { resolveOptions } from './options.ts'
 import { gossip } from './plugin.ts'
 
 it('applies the options for neighbors, elections and limits', () => {
-  const [neighbors, election] = [{ own: 3, others: 1, refresh: 500 }, { startupGracePeriod: 7, cooldown: 9 }]
+  const [neighbors, election] = [
+    { own: 3, others: 1, refresh: 500 },
+    { startupGracePeriod: 7, cooldown: 9 },
+  ]
   const resolved = resolveOptions({ neighbors, election, limits: { unauthenticated: 5 } }, 'peer0')
   expect(resolved).toMatchObject({ neighbors, election, connections: { unauthenticated: 5 } })
 })

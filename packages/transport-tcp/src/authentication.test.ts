@@ -96,7 +96,7 @@ describe('the TCP transport admits', () => {
     ]
     admission.setChannel('c', network.provider.createMembership(configs.map(mspConfig)))
     const { certificate } = network.enroll('Org1MSP', 'alice', 'client')
-    expect(admission.authenticate(pemBlock(Buffer.from(certificate)).bytes).name).toBe('Org1MSP/alice')
+    expect(admission.authenticate(pemBlock(Buffer.from(certificate)).bytes, { mspId: 'Org1MSP' }).name).toBe('Org1MSP/alice')
   })
 
   it("a client certificate with a node's name only as a client", async () => {

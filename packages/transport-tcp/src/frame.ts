@@ -193,7 +193,7 @@ export interface Hello {
   readonly version: number
   /** The name of the node that the sender expects to be connected to. It may end in `@` and that node's URI-encoded MSP ID. */
   readonly to: string
-  /** The sender's MSP. Release 0.2 neither sends nor reads it. */
+  /** The sender's MSP. A handshake without it comes from release 0.2 or older, and is refused. */
   readonly mspId?: string | undefined
   /** The purpose of the connection. */
   readonly lane: Lane

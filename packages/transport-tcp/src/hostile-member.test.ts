@@ -84,16 +84,9 @@ describe("when a member adds another's CA to its MSP and lists that organization
     expect(Buffer.from(response).toString()).toBe('a@VictimMSP of VictimMSP')
   })
 
-  it('a caller of release 0.2 is resolved on each channel separately', async () => {
+  it('a caller that states no MSP is told to upgrade through 0.3', async () => {
     await serve(admissionOf(attacked(), lists))
-    expect(await callAs(network.enroll('VictimMSP', 'a'), undefined, 'private')).toBe('a@VictimMSP of VictimMSP')
-  })
-
-  it('a caller of release 0.2 belongs to the MSP that the channel admitted with its CA', async () => {
-    const founding = trusting({ MalloryMSP: ['MalloryMSP'], VictimMSP: ['VictimMSP'] })
-    await serve(admissionOf(attacked(), lists, { admittedAs: () => founding }))
-    expect(await callAs(network.enroll('VictimMSP', 'alice', 'client'), undefined, 'shared')).toBe('VictimMSP/alice of VictimMSP')
-    expect(await callAs(network.enroll('VictimMSP', 'a'), undefined, 'shared')).toBe('a@VictimMSP of VictimMSP')
+    expect(await callAs(network.enroll('VictimMSP', 'a'), undefined, 'private')).toBe('UPGRADE_THROUGH_0_3')
   })
 
   it('it cannot state the MSP of the other, nor call on a channel that it is not in', async () => {
@@ -101,7 +94,7 @@ describe("when a member adds another's CA to its MSP and lists that organization
     const mallory = network.enroll('MalloryMSP', 'a')
     expect(await callAs(mallory, 'VictimMSP', 'shared')).toBe('IDENTITY_NOT_TRUSTED')
     expect(await callAs(mallory, 'UnknownMSP', 'shared')).toBe('IDENTITY_UNKNOWN_MSP')
-    for (const stated of ['MalloryMSP', undefined]) expect(await callAs(mallory, stated, 'private')).toBe('NO_MEMBER')
+    expect(await callAs(mallory, 'MalloryMSP', 'private')).toBe('NO_MEMBER')
   })
 
   it("a call to its entry does not reach the other's node", async () => {
@@ -128,15 +121,15 @@ describe("when a member adds another's CA to its MSP and lists that organization
 })
 
 describe('organizations that share a CA', () => {
-  it.each([true, false])('keep their own nodes (the MSP is stated: %s)', async (isStated) => {
+  it('keep their own nodes', async () => {
     const shared = trusting({ FirstMSP: ['VictimMSP'], SecondMSP: ['VictimMSP'] })
     const nodes = {
       first: [{ name: 'first', mspId: 'FirstMSP', role: 'peer' } as const],
       second: [{ name: 'second', mspId: 'SecondMSP', role: 'peer' } as const],
     }
-    await serve(admissionOf({ shared }, nodes, { admittedAs: () => shared }))
+    await serve(admissionOf({ shared }, nodes))
     for (const [{ name, mspId }] of Object.values(nodes) as [KnownNode][])
-      expect(await callAs(network.enroll('VictimMSP', name), isStated ? mspId : undefined, 'shared')).toBe(`${name} of ${mspId}`)
+      expect(await callAs(network.enroll('VictimMSP', name), mspId, 'shared')).toBe(`${name} of ${mspId}`)
   })
 })
 

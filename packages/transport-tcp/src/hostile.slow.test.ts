@@ -514,7 +514,7 @@ describe('members that violate the TCP protocol', () => {
     const address = network.nodes.get('b')!.address!
     const connect = async (mspId: string, name: string) => {
       const raw = await RawClient.connect(address, network.enroll(mspId, name, 'client').credentials)
-      raw.hello('b')
+      raw.hello('b', { mspId })
       return raw
     }
     const greedy: RawClient[] = []

@@ -89,7 +89,7 @@ describe('two organizations in namespaces of their own, under load', () => {
     cluster = await openCluster()
   }, 3_600_000)
 
-  step('install release 0.2 at the restricted security level, and found a channel', async () => {
+  step('install release 0.3 at the restricted security level, and found a channel', async () => {
     members = [buyer, seller] = [new Member(root.path, 'Buyer', cluster), new Member(root.path, 'Seller', cluster)]
     for (const [member, count] of [
       [buyer, 2],
@@ -97,7 +97,7 @@ describe('two organizations in namespaces of their own, under load', () => {
     ] as const) {
       await member.kubectl(`create namespace ${member.namespace}`)
       await member.kubectl(`label namespace ${member.namespace} pod-security.kubernetes.io/enforce=restricted`)
-      // A node of 0.2 needs a port for each listener.
+      // Each listener has its own port at first.
       const hosts = ['orderer0', 'peer0', 'orderer1', 'peer1']
         .slice(0, 2 * count)
         .map((label) => `--host ${label}=${member.host(label)}`)

@@ -8,7 +8,7 @@ import { startDockerEngine } from './docker-engine.ts'
 import { requireIsolation } from './isolated-host.ts'
 
 const REPOSITORY = resolve(import.meta.dirname, '../../..')
-const PREVIOUS_RELEASE = { version: '0.2.0', commit: '6390ceea' }
+const PREVIOUS_RELEASE = { version: '0.3.0', commit: 'c972452d' }
 /** Each takes about 300 MB. A run in another checkout may be about to load one that is not the newest. */
 const MAX_CACHED_BUILDS = 3
 

@@ -48,7 +48,6 @@ export function query(chaincode: string, argument: string, options: StateOptions
 }
 
 export function history(chaincode: string, parts: readonly string[], options: StateOptions, output: Output): Promise<void> {
-  // A peer of release 0.2 refuses an unknown function, whereas it would ignore an option.
   const read = options.oldestFirst === true ? 'history-oldest-first' : 'history'
   return printPages({ read, chaincode, argument: keyOf(parts) }, options, output)
 }

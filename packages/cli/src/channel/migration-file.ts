@@ -78,7 +78,7 @@ export async function readMigrationFile(file: string): Promise<readonly ChannelU
 
 /**
  * All steps but the first are signed for versions that the channel does not have yet, which other updates may lead to as well. Each must
- * therefore have a precondition. Orderers of Fabric and of release 0.2 ignore that, so a step may also write only what a migration does.
+ * therefore have a precondition. Fabric's orderers ignore that, so a step may also write only what a migration does.
  */
 function checkIsMigration(file: string, { channel, updates }: ChannelUpdates): void {
   const refuse = (reason: string): never => {

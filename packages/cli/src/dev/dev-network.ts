@@ -197,7 +197,7 @@ async function publish(
     await mkdir(folder, { recursive: true, mode: 0o700 })
     await Promise.all([
       writeFile(tlsAuthority, served.tlsRoot),
-      // Scripts verify both the service and its members with this file. A folder kept from 0.2 has two roots.
+      // Scripts verify both the service and its members with this file. A folder that 0.3 took over from 0.2 has two roots.
       writeFile(join(folder, 'ca-cert.pem'), [...new Set([certificate, served.tlsRoot])].join('')),
       writeFile(join(organizationFolder, 'ca', `${name}-cert.pem`), certificate),
       writeTutorialFiles(organizationFolder, organization, served.address.port),

@@ -1,21 +1,12 @@
-import type { ChannelNode, ChannelStatus } from '@heddle/core'
+import type { ChannelStatus } from '@heddle/core'
 import { assessChannel, knownProblem } from '@heddle/core/host'
-import { CommandError } from '../errors.ts'
 import { STATUS_TIMEOUT_MS } from '../limits.ts'
 import type { NetworkClient } from './client.ts'
 
 /** Returns a peer's assessment of its channel. */
-export async function statusAt({ readPeer, channel, peer, mspId }: NetworkClient): Promise<ChannelStatus> {
-  const read = async (name: string) =>
-    JSON.parse(Buffer.from(await readPeer(channel, 'qscc', name, channel, STATUS_TIMEOUT_MS)).toString())
-  try {
-    return currentStatus(await read('GetChannelStatus'), mspId)
-  } catch (error) {
-    if (!(error instanceof CommandError && error.message.includes('GetChannelStatus not found'))) throw error
-    // A peer of release 0.2 lists the nodes, but compares no chains.
-    const nodes: readonly ChannelNode[] = await read('GetChannelNodes')
-    return assessChannel({ channel, observer: peer, mspId, bft: undefined, nodes }, Date.now())
-  }
+export async function statusAt({ readPeer, channel, mspId }: NetworkClient): Promise<ChannelStatus> {
+  const answer = await readPeer(channel, 'qscc', 'GetChannelStatus', channel, STATUS_TIMEOUT_MS)
+  return currentStatus(JSON.parse(Buffer.from(answer).toString()), mspId)
 }
 
 /** Assesses the nodes again if the status comes from release 0.3, whose advice may be unsafe and is only text. */

@@ -21,7 +21,6 @@ import type {
   Snapshot,
 } from './types.ts'
 
-
 const isFromLeader = ({ type }: Message): boolean => type === 'append' || type === 'heartbeat' || type === 'snapshot'
 
 /**

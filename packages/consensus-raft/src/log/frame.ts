@@ -27,7 +27,7 @@ const FIXED_HEADER_BYTES = 44
 const SEGMENT_MAGIC = Buffer.from('HDLRAFT\0')
 const FRAME_MAGIC = Buffer.from('HDLR')
 
-/** The kinds of frames. Only release 0.2 wrote a `mark`, which has no content. */
+/** The kinds of frames. A `mark` has no content. Only release 0.2 wrote it, but it stays in a log that 0.3 has opened. */
 export const Kind = { checkpoint: 1, change: 2, carried: 3, removed: 4, mark: 5 } as const
 
 export interface SegmentHeader {

@@ -18,6 +18,8 @@ import { consenterLookup } from '../node/consenter-nodes.ts'
 import { LocalDirectory } from '../node/rpc/local-directory.ts'
 import { hasKey } from '../pki/identities.ts'
 import { NetworkError } from '../ports/network-errors.ts'
+import { DataFolder } from '../storage/data-folder.ts'
+import { refuseOldFolder } from '../storage/old-folder.ts'
 import { ChannelRegistry } from './channel-registry.ts'
 import { localConnection } from './connections/local-connection.ts'
 import type { NetworkConnection } from './connections/network-connection.ts'
@@ -69,6 +71,7 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   const setups = await OrderingSetups.open(configured, plugins.ordering)
   const disks = new NodeDisks(configured.folder)
   const topology = new Topology(setups.withAllOrderers(), selected)
+  await refuseOldNodes(setups.withAllOrderers(), topology)
   const config = setups.withAllOrderers({ chaincodes: await keptChaincodes(scope, disks, topology) })
   scope.set(ProcessContext.Setups, setups).set(Context.Config, config)
   const provider = scope.get(Tokens.IdentityProvider)
@@ -123,6 +126,14 @@ async function assemble(scope: Scope, overrides: Overrides, selected: readonly s
   const launcher = new NodeLauncher({ ...shared, nodeDeps, chaincodes })
   const snapshots = new Snapshots({ ...shared, disks, chaincodes, gateways })
   return { ...shared, wire, plugins, disks, gateways, connect, chaincodes, launcher, snapshots }
+}
+
+/** Each node checks its folder when it starts, but by then the network has written to the data folder. */
+async function refuseOldNodes(config: NetworkConfig, topology: Topology): Promise<void> {
+  if (config.folder === undefined) return
+  const { fileDisk } = await import('../adapters/disk/file-disk.ts')
+  for (const node of [...ordererNames(config), ...config.organizations.flatMap(({ peers }) => peers)])
+    if (topology.runs(node)) await refuseOldFolder(fileDisk(new DataFolder(config.folder).node(node)))
 }
 
 /** Returns the configured chaincodes, with the local settings that they do not name as the peers of this process last had them. */

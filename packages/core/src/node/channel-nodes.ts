@@ -146,7 +146,7 @@ export function commonNameOf(certificate: string): string | undefined {
 }
 
 /** Returns the MSPs whose definition is at version 0, which only the update that adds an organization can write. */
-export function unchangedMsps({ config, organizations }: ChannelConfig): string[] {
+function unchangedMsps({ config, organizations }: ChannelConfig): string[] {
   const sections = { Application: organizations.application, Orderer: organizations.orderer }
   return Object.entries(sections).flatMap(([section, members]) => {
     const groups = config.channelGroup?.groups.get(section)?.groups

@@ -5,7 +5,6 @@ import { silentLogger } from '../adapters/environment/silent-logger.ts'
 import type { ChannelConfig } from '../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../channel/config/load-config.ts'
 import { removeOrganization, setNodes } from '../channel/update/edit-config.ts'
-import { Config } from '../model/messages/configtx.ts'
 import { type ConfiguredNode, NetworkDirectory } from './network-directory.ts'
 
 const genesis = plainChannel()
@@ -104,19 +103,6 @@ describe('the network directory', () => {
       directory.announce('a', 'other', at(port + 10))
     }
     expect(portsOf('a')).toEqual(expect.arrayContaining([1, 2, 3]))
-  })
-
-  it('remembers the definition with which an MSP was admitted after the member has changed it', () => {
-    const { directory } = setUp()
-    const changed = Config.decode(Config.encode(genesis.config))
-    const { values } = changed.channelGroup!.groups.get('Application')!.groups.get('Org1')!
-    values.set('MSP', { ...values.get('MSP')!, version: 1 })
-    const next = channelConfigFrom('trade', { ...changed, sequence: 1 }, plainProvider)
-    directory.follow(next, 'self')
-    expect(directory.admittedAs('Org1MSP', 'trade')).toBeUndefined()
-    directory.follow(genesis)
-    expect(directory.admittedAs('Org1MSP', 'trade')).toBe(genesis.membership)
-    expect(directory.admittedAs('Org2MSP', 'trade')).toBe(next.membership)
   })
 
   it('forgets the config of a join block that was rejected', () => {

@@ -6,9 +6,8 @@ import { listProblems, withEarlierLists } from '../channel/config/listed-nodes.t
 import { memberOf } from '../channel/policy/signed-data.ts'
 import { type Address, formatAddress } from '../model/address.ts'
 import { serializeIdentity } from '../model/messages/identities.ts'
-import type { Membership } from '../ports/identity.ts'
 import type { Logger } from '../ports/logger.ts'
-import { commonNameOf, type LedgerNode, nodeKey, nodesOf, qualifiedName, sameNodeIn, unchangedMsps } from './channel-nodes.ts'
+import { commonNameOf, type LedgerNode, nodeKey, nodesOf, qualifiedName, sameNodeIn } from './channel-nodes.ts'
 import type { ChannelRecord } from './channel-record.ts'
 import { MAX_FORMER_ADDRESSES } from './limits.ts'
 
@@ -65,8 +64,6 @@ interface ChannelView {
   nodes: readonly Entry[]
   /** The configured nodes that a config has named. Those that the current config does not name were removed. */
   readonly everListed: Set<string>
-  /** By MSP ID, the newest config seen in which the MSP had not changed since its admission. */
-  readonly admissions: Map<string, ChannelConfig>
 }
 
 interface NodeLists extends Readonly<Record<'peers' | 'orderers' | 'preferredOrderers', readonly DirectoryNode[]>> {
@@ -104,11 +101,8 @@ export class NetworkDirectory {
       current: undefined,
       nodes: [],
       everListed: new Set(),
-      admissions: new Map(),
     }
     this.views.set(channel, view)
-    for (const mspId of unchangedMsps(config))
-      if (config.sequence >= (view.admissions.get(mspId)?.sequence ?? 0)) view.admissions.set(mspId, config)
     view.traced = traceLists(view.traced, config)
     const isNewSource = !view.sources.has(node)
     if (node !== '' || config.sequence > (view.sources.get('')?.sequence ?? -1)) view.sources.set(node, config)
@@ -220,14 +214,6 @@ export class NetworkDirectory {
     const all = [...this.byName.values()]
     const byKey = all.filter(({ listings }) => [...listings.values()].some(({ key }) => key !== undefined && keys.includes(key)))
     return [...new Set([...byKey, ...all.filter((each) => each.commonName === commonName).sort((a, b) => weight(b) - weight(a))])]
-  }
-
-  /**
-   * Returns a membership that defines an MSP as it was when a channel admitted it, before the member could change it alone. Undefined if
-   * this process has seen no such config.
-   */
-  admittedAs(mspId: string, channel: string): Membership | undefined {
-    return this.views.get(channel)?.admissions.get(mspId)?.membership
   }
 
   /** Returns a node's SerializedIdentity on a channel. Of the listed and the configured one, a valid one is preferred. */

@@ -53,15 +53,6 @@ export function decodePeerState(encoded: Uint8Array): PeerState {
   return { ...state, height: Number(state.height), problem: state.problem || undefined }
 }
 
-/**
- * Returns the serialized identity that a peer states as its current one.
- *
- * @throws DecodeError
- */
-export function statedIdentity({ membershipInfo }: PeerState): Uint8Array | undefined {
-  return GossipMessage.decode(GossipEnvelope.decode(membershipInfo).payload).aliveMsg?.identity
-}
-
 /** Builds and signs a peer's state. `started` (the peer's start time) and `now` are in milliseconds since the epoch. */
 export async function signedPeerState(
   facts: Pick<PeerState, 'height' | 'chaincodes'> & {

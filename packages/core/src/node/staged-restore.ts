@@ -3,6 +3,7 @@
 
 import type { Disk } from '../ports/disk.ts'
 import { OWNER_FILE, RENEWED_FOLDER } from '../storage/data-folder.ts'
+import { refuseOldFolder } from '../storage/old-folder.ts'
 import { readFile } from '../storage/read-file.ts'
 import { writeAtomic } from '../storage/write-atomic.ts'
 import { NodeError } from './errors.ts'
@@ -35,12 +36,14 @@ async function copyMissing(disk: Disk, path: string): Promise<void> {
 /**
  * Locks the folder of a node that is about to use its data.
  *
- * @throws DiskError DISK_LOCKED, NodeError NODE_RESTORE_INCOMPLETE, NODE_FOREIGN_FOLDER
+ * @throws DiskError DISK_LOCKED, NodeError NODE_RESTORE_INCOMPLETE, NODE_FOREIGN_FOLDER, NetworkError NETWORK_DATA_TOO_OLD
  */
 export async function lockNodeFolder(disk: Disk, node: string): Promise<{ release(): Promise<void> }> {
+  const isFolder = disk.realPath('') !== undefined
+  if (isFolder) await refuseOldFolder(disk)
   const lock = await disk.lock('')
   try {
-    if (disk.realPath('') !== undefined) await claimFolder(disk, node)
+    if (isFolder) await claimFolder(disk, node)
     if (await disk.exists(RESTORE_STAGING))
       throw new NodeError('NODE_RESTORE_INCOMPLETE', `a restore into ${disk.realPath('')} was interrupted`)
     await finishRestore(disk)

@@ -286,8 +286,8 @@ export class OrganizationFolder {
 }
 
 /**
- * Checks the CRLs that the service has published. Release 0.2 wrote a single one of any length, whose entries are signed again as several
- * until the service replaces the file.
+ * Checks the CRLs that the service has published. A folder that release 0.3 has opened may still have the single one of any length that
+ * 0.2 wrote. Its entries are signed again as several until the service replaces the file.
  */
 function readableLists(published: string, authority: CertificateAuthority, now: number): string {
   const overlong = entriesOfOverlongList(published)

@@ -1,6 +1,9 @@
 import type { RemoteNode } from './transport.ts'
 
-/** What a certificate is checked against. Without `mspId` or `node`, the MSP is inferred, for a caller of release 0.2. */
+/**
+ * What a certificate is checked against. Without `mspId` or `node`, any MSP may accept it. That screens a caller before it has stated its
+ * MSP, and does not establish who it is.
+ */
 export interface Claim {
   /** The MSP that a caller states as its own. */
   readonly mspId?: string | undefined

@@ -32,7 +32,7 @@ export function durableMarkPath(path: string): string {
   return `${path.slice(0, name)}.${path.slice(name)}.durable`
 }
 
-/** Returns the mark of a file, or undefined if it has none, as when release 0.2 wrote it. */
+/** Returns the mark of a file, or undefined if it has none, as after a power failure, or if 0.2 filled it and 0.3 never appended to it. */
 export async function readMark(
   read: (path: string) => Promise<Buffer | undefined>,
   path: string,

@@ -1,18 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import {
-  type CollectionDefinition,
-  createNetwork,
-  defineChaincode,
-  KeyEndorsementPolicy,
-  type LedgerReader,
-  type Network,
-  type Overrides,
-  Tokens,
-} from '@heddle/core'
-import { ApproveChaincodeDefinitionForMyOrgArgs, QueryApprovedChaincodeDefinitionArgs, sha256 } from '@heddle/core/model'
+import { type CollectionDefinition, createNetwork, defineChaincode, KeyEndorsementPolicy, type Network } from '@heddle/core'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { text } from '../support/network/asset.fixture.ts'
 
@@ -46,8 +36,6 @@ const COLLECTIONS: CollectionDefinition[] = [
 
 let folder: string
 let network: Network
-/** The ledger of Org1's peer. */
-let reader: LedgerReader
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'heddle-private-'))
 })
@@ -58,16 +46,10 @@ afterEach(async () => {
 
 async function open(collections: string | CollectionDefinition[] = COLLECTIONS): Promise<void> {
   const chaincodes = { vault: { chaincode: vault, collections } }
-  const overrides: Overrides = {
-    channel(container, { node }) {
-      if (node.name === 'peer0.org1') container.wrap(Tokens.LedgerReader, (inner) => (reader = inner))
-    },
-  }
   network = await createNetwork({
     organizations: ['Org1', 'Org2'],
     storage: { folder: join(folder, 'data') },
     chaincodes,
-    overrides,
   })
 }
 
@@ -179,46 +161,6 @@ it('restores and erases private values on peers whose ledger starts with a snaps
   await call('purge', 'kept', 'a')
   await call('purge', 'kept', 'b')
   await erased(old, current, purged)
-})
-
-it('imports the approvals file of an older release', async () => {
-  const lifecycle = () => network.gateway('Org1', { as: 'admin' }).contract('_lifecycle')
-  const approved = () =>
-    lifecycle().evaluate('QueryApprovedChaincodeDefinition', QueryApprovedChaincodeDefinitionArgs.encode({ name: 'next' }), {
-      endorsingOrganizations: ['Org1MSP'],
-    })
-  await open()
-  const approval = { name: 'next', sequence: 1, version: '7', source: { localPackage: { packageId: 'next:1' } } }
-  await lifecycle().submit('ApproveChaincodeDefinitionForMyOrg', ApproveChaincodeDefinitionForMyOrgArgs.encode(approval), {
-    endorsingOrganizations: ['Org1MSP'],
-  })
-  const expected = await approved()
-  const records: Uint8Array[] = [Buffer.from('heddle-private-values 1\n')]
-  const iterator = reader.state.range('_lifecycle$$p_implicit_org_Org1MSP', '', '')
-  for (const { key, value } of await iterator.next(100)) {
-    const fields = ['_lifecycle', '_implicit_org_Org1MSP', key, value].map((field) => Buffer.from(field))
-    const length = (n: number) => (n < 128 ? [n] : [(n & 127) | 128, n >> 7])
-    const body = Buffer.concat(fields.flatMap((field, i) => [Uint8Array.of(8 * i + 10, ...length(field.length)), field]))
-    const size = Buffer.alloc(4)
-    size.writeUInt32BE(body.length)
-    records.push(size, sha256(size).subarray(0, 4), sha256(body).subarray(0, 8), body)
-  }
-  await iterator.close()
-  await network.stop()
-  const ledger = await ledgerOfOrg1()
-  const remove = (name: string) => rm(join(ledger, name), { recursive: true })
-  await Promise.all(['state', 'private'].map(remove))
-  await open()
-  await expect(approved()).rejects.toMatchObject({ data: { details: [{ message: expect.stringContaining('not available') }] } })
-  await network.stop()
-  await mkdir(join(ledger, '../../private'), { recursive: true })
-  await writeFile(join(ledger, '../../private/values'), Buffer.concat(records))
-  await open()
-  expect(await approved()).toEqual(expected)
-  await network.stop()
-  await Promise.all(['state', '../../private/values'].map(remove))
-  await open()
-  expect(await approved()).toEqual(expected)
 })
 
 it('takes collections from a collections_config.json, and changes them only by an upgrade', async () => {

@@ -83,7 +83,7 @@ export class Relay {
     if (block !== undefined && message.block.length > 0)
       return this.validateBlock(from, withoutPadding(block, data), message, data)
     if (block !== undefined) return this.validateAnnouncement(from, block, message, data)
-    // Peers of release 0.2 forward a padded claim, so its sender is not banned.
+    // A padded claim is not forwarded.
     if (message.claim !== undefined)
       return data.length > MAX_CLAIM_MESSAGE_BYTES ? 'ignore' : this.validateClaim(from, message.claim)
     if (data.length === 0) return this.reject(from, 'sent an empty message')

@@ -64,7 +64,15 @@ export class RawClient {
 
   hello(to: string, more: Partial<Hello> = {}): void {
     this.socket.write(
-      encodeHello({ version: WIRE_VERSION, to, lane: 'messages', maxMessageBytes: 1 << 20, streamWindow: 1 << 20, ...more }),
+      encodeHello({
+        version: WIRE_VERSION,
+        to,
+        mspId: 'Org1MSP',
+        lane: 'messages',
+        maxMessageBytes: 1 << 20,
+        streamWindow: 1 << 20,
+        ...more,
+      }),
     )
   }
 

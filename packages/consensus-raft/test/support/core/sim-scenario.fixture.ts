@@ -47,10 +47,10 @@ export const draw = (seed: number, random: () => number): Draw => {
       diskDelay: [0.1, 5, 50, 300][Math.floor(random() * 4)]!,
       garbage: random() < 0.3 ? 0.02 : 0,
     },
-    // propose, crash, partition, heal, change members, transfer, compact, lose disk, clock, unreachable, restore
+    // propose, wait, crash, partition, heal, change members, transfer, compact, lose disk, clock, unreachable, restore
     // backup
     weights: [
-      ...[30, random() * 6, random() * 6, 3, random() * 6, random() * 4, random() * 8, random() * 3, random() * 2, 1],
+      ...[30, 6, random() * 6, random() * 6, 3, random() * 6, random() * 4, random() * 8, random() * 3, random() * 2, 1],
       random() < 0.5 ? 0 : 12,
     ],
   }
@@ -104,6 +104,7 @@ export class Scenario {
     const actions: readonly (() => void)[] = [
       // Usually the leader, sometimes an arbitrary machine.
       () => world.propose(world.chance(0.8) ? world.leader() : machine),
+      () => {},
       () => this.crash(machine),
       () => this.partition(),
       () => world.heal(),

@@ -25,8 +25,6 @@ export interface MspAdmissionDeps {
   readonly nodes: (commonName: string, channel: string | undefined, keys: readonly string[]) => readonly KnownNode[]
   /** The membership used before any channel is known, and for organizations that are in none of this node's channels. */
   readonly base: Membership
-  /** Returns a membership that defines an MSP as it was when the channel admitted it, if that is known. */
-  readonly admittedAs?: (mspId: string, channel: string) => Membership | undefined
 }
 
 /** An MSP as one channel defines it or, without a channel, as the base membership does. */
@@ -82,9 +80,12 @@ export class MspAdmission implements Admission {
         : [{ name: claim.node!, mspId: anyPeerOf, role: 'peer' }]
     const candidates = this.candidates(claim.node === undefined ? claim.mspId : nodes[0]?.mspId, claim.channel)
     const matches = matchesOf(certificate, candidates, nodes)
-    const { mspId, identity, node } = this.best(matches, nodes)
-    if (identity.expiresAt <= this.deps.clock.now())
-      throw refused('EXPIRED', `the certificate of ${subject} (${mspId}) has expired`, { mspId })
+    const now = this.deps.clock.now()
+    const current = matches.filter(({ identity }) => identity.expiresAt > now)
+    // The channels may disagree about the certificate's role, and so about the node that it identifies.
+    const precedence = ({ node }: Match): number => (node === undefined ? nodes.length : nodes.indexOf(node))
+    const { mspId, identity, node } = current.toSorted((a, b) => precedence(a) - precedence(b))[0] ?? matches[0]!
+    if (current.length === 0) throw refused('EXPIRED', `the certificate of ${subject} (${mspId}) has expired`, { mspId })
     if (claim.node !== undefined && node === undefined)
       throw refused('WRONG_NAME', `dialed ${claim.node}, but ${subject} (${mspId}) responded`, { node: claim.node })
     return {
@@ -125,24 +126,6 @@ export class MspAdmission implements Admission {
       .flatMap(([channel, membership]) => mspsOf(membership).map((each) => ({ ...each, channel })))
     if (isOneChannel) return defined
     return [...defined, ...mspsOf(this.deps.base).filter(({ mspId }) => !defined.some((each) => each.mspId === mspId))]
-  }
-
-  /**
-   * Chooses among the MSPs that accept a certificate. There are several only for a caller of release 0.2, which states no MSP. Any member
-   * can add another's CA to its own MSP and list any node, so those come first that accept the certificate under a definition that they
-   * did not write alone: the one in the data folder, or the one that the channel admitted. Among organizations that share a CA, the
-   * lists of nodes decide.
-   */
-  private best(matches: readonly Match[], nodes: readonly KnownNode[]): Match {
-    if (matches.length === 1) return matches[0]!
-    const { base, admittedAs } = this.deps
-    const vouched = matches.filter(({ mspId, channel, identity }) =>
-      [base, channel === undefined ? undefined : admittedAs?.(mspId, channel)].some(
-        (membership) => membership !== undefined && !(identityIn(membership, identity.bytes) instanceof HeddleError),
-      ),
-    )
-    const precedence = ({ node }: Match): number => (node === undefined ? nodes.length : nodes.indexOf(node))
-    return (vouched.length > 0 ? vouched : matches).toSorted((a, b) => precedence(a) - precedence(b))[0]!
   }
 }
 

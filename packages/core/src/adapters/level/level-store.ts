@@ -1,6 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ClassicLevel } from 'classic-level'
+import { UPGRADE_ADVICE } from '../../storage/old-folder.ts'
 import { systemClock } from '../environment/clock.ts'
 import { Database } from './database.ts'
 import { LevelBatch } from './level-batch.ts'
@@ -24,8 +25,8 @@ export interface LevelStoreOptions {
   readonly contents: string
   /** The version of the adapter's format. A folder with another version is rejected. */
   readonly format: string
-  /** An earlier version that is accepted too. The adapter converts it. */
-  readonly olderFormat?: string
+  /** A version that release 0.3 was the last to convert. The rejection then says so. */
+  readonly retiredFormat?: string
   /** The size of LevelDB's cache of uncompressed blocks. */
   readonly cacheBytes: number
   /** The size of a write buffer. Up to two are in memory. */
@@ -60,15 +61,12 @@ const UTF8 = { valueEncoding: 'utf8' } as const
  */
 export class LevelStore {
   readonly db: ClassicLevel<string, Buffer>
-  /** The format in which the store was found. */
-  readonly format: string
   private readonly path: string
   private count: number
   /** An empty batch that is ready for reuse. */
   private idle: LevelBatch | undefined
 
-  private constructor(path: string, db: ClassicLevel<string, Buffer>, count: number, format: string) {
-    this.format = format
+  private constructor(path: string, db: ClassicLevel<string, Buffer>, count: number) {
     this.path = path
     this.db = db
     this.count = count
@@ -110,29 +108,17 @@ export class LevelStore {
       }
       if (format === undefined)
         await db.batch().put('\0f', Buffer.from(options.format)).put('\0k', Buffer.from(options.contents)).write()
-      else if (format !== options.format && format !== options.olderFormat) {
-        throw new LevelFailure('format', `${path} has format ${format}; this version reads format ${options.format}`)
+      else if (format !== options.format) {
+        const advice = format === options.retiredFormat ? `; ${UPGRADE_ADVICE}` : ''
+        throw new LevelFailure('format', `${path} has format ${format}; this version reads format ${options.format}${advice}`)
       }
       const count = countOf(db)
       if ((await countAtCleanClose(path)) !== count) await checkMarks(db, path, count)
-      return new LevelStore(path, db, count, format ?? options.format)
+      return new LevelStore(path, db, count)
     } catch (error) {
       await db.close()
       throw levelFailure(error)
     }
-  }
-
-  /** Verifies the checksums of all tables, regardless of earlier results. Throws LevelFailure. */
-  async checkTables(): Promise<void> {
-    for (const table of usedTables(this.db)) {
-      // A compaction may remove a table meanwhile.
-      if (!(await isTableIntact(this.path, table)) && usedTables(this.db).includes(table)) throw corruptTable(this.path, table)
-    }
-  }
-
-  /** Adds a change of the store's format to a batch. */
-  withFormat(batch: LevelBatch, format: string): LevelBatch {
-    return batch.put('\0f', format)
   }
 
   get(key: string): Buffer | undefined {

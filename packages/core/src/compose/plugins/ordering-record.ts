@@ -26,23 +26,29 @@ export async function readSetups(folder: string): Promise<readonly OrderingSetup
   const options = (await read(await optionsPath(folder))) ?? (await read(new DataFolder(folder).orderingOptions))
   return setups.map(({ use, ...setup }) => ({
     ...setup,
-    reference: { use, options: withCurrentKeys(setup.name, options?.[setup.consensusType] ?? undefined) },
+    reference: { use, options: withCurrentKeys(options?.[setup.consensusType]) },
   }))
 }
 
 const RENAMED_PACE: Readonly<Record<string, string>> = { crowd: 'loadThreshold', quiet: 'idleTimeout', longest: 'maxDelay' }
+const RENAMED_FOUNDING: Readonly<Record<string, string>> = { survey: 'probe', blocks: 'probe', assured: 'trust' }
 
 /**
- * Release 0.3 accepted other names for some options of Heddle's plugins, and recorded them as they were given. An operator renames them
- * in network.yaml, but the options of a plugin that a channel is migrating from are only in the record.
+ * Release 0.3 accepted other names for some options, and recorded them as they were given. An operator renames them in network.yaml, but
+ * the options of a plugin that a channel is migrating from are only in the record. Another plugin may have an option of the same name,
+ * so the value must match too.
  */
-function withCurrentKeys(plugin: string, options: PluginReference['options'] | undefined): PluginReference['options'] | undefined {
-  if (options === undefined || !plugin.startsWith('@heddle/')) return options
-  const { pace, founding, ...current } = options as Record<string, unknown>
-  if (pace) current.batching = Object.fromEntries(Object.entries(pace).map(([key, value]) => [RENAMED_PACE[key], value]))
-  if (founding === 'assured') current.bootstrap = 'trust'
-  if (current.bootstrap === 'blocks') current.bootstrap = 'probe'
-  return current
+function withCurrentKeys(recorded: RecordedOptions[string] | undefined): PluginReference['options'] | undefined {
+  if (recorded === undefined || recorded === null) return undefined
+  const options: Record<string, unknown> = { ...recorded }
+  const pace = Object.entries(options.pace ?? {})
+  if (typeof options.pace === 'object' && pace.every(([key]) => key in RENAMED_PACE)) {
+    options.batching = Object.fromEntries(pace.map(([key, value]) => [RENAMED_PACE[key], value]))
+    delete options.pace
+  }
+  const { founding, ...rest } = options
+  if (typeof founding === 'string' && founding in RENAMED_FOUNDING) return { ...rest, bootstrap: RENAMED_FOUNDING[founding] }
+  return options.bootstrap === 'blocks' ? { ...options, bootstrap: 'probe' } : options
 }
 
 /** Records the setups and their options. */

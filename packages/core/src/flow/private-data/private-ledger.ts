@@ -1,7 +1,7 @@
 import { Mutex } from '../../concurrency/mutex.ts'
 import { inSlices, WorkSlices } from '../../concurrency/work-slices.ts'
 import type { Block } from '../../model/block.ts'
-import { hashedKey, hashedNamespace, isLocalNamespace } from '../../model/namespace.ts'
+import { isLocalNamespace } from '../../model/namespace.ts'
 import { sha256 } from '../../model/sha256.ts'
 import type { Steps } from '../../model/steps.ts'
 import type { BlockWriteSet } from '../../ports/private-data.ts'
@@ -25,12 +25,6 @@ import { BlockWrites, decodeWriteSet, encodeWriteSet, expectedHashes, type KeyWr
 
 /** A private write set of a valid transaction of which the peer lacks at least one key. */
 export interface MissingWriteSet extends CollectionName, Height {}
-
-/** A private value whose transaction is not known. */
-export interface PrivateValue extends CollectionName {
-  readonly key: string
-  readonly value: Uint8Array
-}
 
 /**
  * The private data of one channel on one peer.
@@ -172,21 +166,6 @@ export class PrivateLedger {
       })
     }
     return counts
-  }
-
-  /** Stores those of the values that are current according to the state's hashes. */
-  async importValues(values: Iterable<PrivateValue>): Promise<void> {
-    const late: LateWrite[] = []
-    for (const { namespace, collection, key, value } of values) {
-      const keyHash = hashedKey(key)
-      const hash = await this.deps.state.get(hashedNamespace(namespace, collection), keyHash)
-      if (hash === undefined) continue
-      const ref = { namespace, collection, keyHash, ...hash.version }
-      const write = { key, value, writesMetadata: false }
-      if ((await this.privateState.lateValueWrites(ref, write)).length > 0) late.push({ ref, write })
-    }
-    for (const [blockNumber, ofBlock] of Map.groupBy(late, ({ ref }) => ref.blockNumber))
-      await this.addLate(blockNumber, async () => ofBlock)
   }
 
   private async obtain(

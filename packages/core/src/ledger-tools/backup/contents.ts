@@ -47,7 +47,7 @@ const PATHS: readonly RegExp[] = [
   /^services\/[^/]+@[^/]+\.json$/,
   /^state-owner$/,
   /^chaincode-settings\.json$/,
-  // The only copy of an older release's chaincode approvals, until each channel has opened and imported them.
+  // Nothing reads this file any more, but a backup of release 0.3 may contain it.
   /^private\/values$/,
   /^(msp|tls|renewed)\/.+$/,
 ]

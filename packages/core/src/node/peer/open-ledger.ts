@@ -1,4 +1,3 @@
-import { legacyApprovals } from '../../adapters/private-data/legacy-approvals.ts'
 import { withListsFromChain } from '../../channel/config/earlier-lists.ts'
 import { yieldToEventLoop } from '../../concurrency/yield.ts'
 import { PeerLedgerError } from '../../flow/commit/errors.ts'
@@ -67,7 +66,6 @@ export async function openLedger(
   await attempts?.opened(ledger.height)
   if (genesis !== undefined && ledger.first === 0)
     await (ledger.height === 0 ? ledger.commitGenesis(genesis) : checkGenesis(blocks, genesis, node, channel))
-  await ledger.privateData.importValues(await legacyApprovals(deps.disk))
   return ledger
 }
 

@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest'
 import { serializeIdentity } from '../../model/messages/identities.ts'
 import { InProcessHub } from '../../testing.ts'
-import { encodePeerState } from '../peer-state.ts'
 import { progressAsker, serveProgress } from './progress-over-transport.ts'
 
 const NONE = new Uint8Array(0)
@@ -18,22 +17,10 @@ it.each([
   const [server, client] = ['a', 'b'].map((name) => hub.connect({ name, identity: NONE }))
   for (const each of [server, client]) await each!.start()
   serveProgress(server!, { channel: 'main', progress: async () => ({ ...PROGRESS, problem }) })
-  expect(await progressAsker(client!, 'main')({ name: 'a', role: 'peer' }, new AbortController().signal)).toMatchObject({
+  expect(await progressAsker(client!, 'main')({ name: 'a' }, new AbortController().signal)).toMatchObject({
     height: 3,
     problem: expected,
   })
-})
-
-it('asks a peer of release 0.2, which does not report its progress, for its state', async () => {
-  const hub = new InProcessHub()
-  const [server, client] = ['a', 'b'].map((name) => hub.connect({ name, identity: NONE }))
-  for (const each of [server, client]) await each!.start()
-  const state = encodePeerState({ height: 7, chaincodes: [], membershipInfo: NONE, stateInfo: NONE, tlsAuthority: '' })
-  // The state follows the height, which takes eight bytes.
-  server!.onRequest('endorse', 'main', async () => Buffer.concat([new Uint8Array(8), state]))
-  const ask = (role: 'peer' | 'orderer') => progressAsker(client!, 'main')({ name: 'a', role }, new AbortController().signal)
-  expect(await ask('peer')).toMatchObject({ height: 7, problem: '', blockHash: NONE })
-  expect(await ask('orderer')).toBeUndefined()
 })
 
 it('passes on the details of a node, and tells it the organization that asks', async () => {
@@ -55,7 +42,7 @@ it('passes on the details of a node, and tells it the organization that asks', a
     channel: 'main',
     progress: async (reason) => ({ ...PROGRESS, problem: '', details: { ...details, reason } }),
   })
-  const progress = await progressAsker(client!, 'main')({ name: 'a', role: 'orderer' }, new AbortController().signal)
+  const progress = await progressAsker(client!, 'main')({ name: 'a' }, new AbortController().signal)
   expect(progress?.details).toEqual({ ...details, reason: 'bMSP', hasExternalLog: false })
 })
 

@@ -6,12 +6,12 @@ import { type Infer, message } from '../../model/protobuf/message.ts'
 import type { RemoteNode, Transport } from '../../ports/transport.ts'
 import { MAX_REASON_CHARS, MAX_REPORTED_NAMES } from '../limits.ts'
 import type { DirectoryNode } from '../network-directory.ts'
-import { type PeerState, statedIdentity } from '../peer-state.ts'
+import type { PeerState } from '../peer-state.ts'
 import { knownProblem, type NodeProgress } from '../status/node-progress.ts'
 import { askPeerState } from './endorser-over-transport.ts'
 import { MAX_REPORT_BYTES, MAX_REPORTED_NAME_BYTES } from './limits.ts'
 
-/** In release 0.2, only orderers serve it. */
+/** Peers serve it too. The name is part of the wire format. */
 const SERVICE = 'orderer-progress'
 const NONE = new Uint8Array(0)
 
@@ -89,22 +89,12 @@ export function mspIdOf({ identity }: RemoteNode): string {
 /** Returns a function that asks a node for its progress on a channel. If there is no usable answer, it calls `onFailure` and returns undefined. */
 export function progressAsker(transport: Transport, channel: string) {
   return async (
-    { name: to, role }: Pick<DirectoryNode, 'name' | 'role'>,
+    { name: to }: Pick<DirectoryNode, 'name'>,
     signal: AbortSignal,
     onFailure?: (error: HeddleError) => void,
   ): Promise<NodeProgress | undefined> => {
-    const askOlderPeer = async (error: unknown) => {
-      if (!(role === 'peer' && error instanceof HeddleError && error.code === 'TRANSPORT_NO_SERVICE')) throw error
-      const state = await askPeerState(transport, { to, channel }, signal)
-      return (
-        state && Progress.create({ height: state.height, identity: statedIdentity(state) ?? NONE, problem: state.problem ?? '' })
-      )
-    }
     try {
-      const progress = await transport
-        .request({ to, service: SERVICE, channel, maxResponseBytes: MAX_REPORT_BYTES }, NONE, signal)
-        .then((answer) => Progress.decode(answer), askOlderPeer)
-      if (progress === undefined) return undefined
+      const progress = Progress.decode(await transport.request({ to, service: SERVICE, channel, maxResponseBytes: MAX_REPORT_BYTES }, NONE, signal))
       const { height, problem, details } = progress
       return { ...progress, height: safe(height), problem: knownProblem(problem), details: details && detailsOf(details) }
     } catch (error) {

@@ -95,7 +95,6 @@ export class Wire {
         return wire.baseMembership()
       },
       nodes: (...wanted) => directory.withCommonName(...wanted),
-      admittedAs: (mspId, channel) => directory.admittedAs(mspId, channel),
     })
     const update = (channel: string): void =>
       admission.setChannel(channel, isOnChannel(channel) ? directory.config(channel)?.membership : undefined)

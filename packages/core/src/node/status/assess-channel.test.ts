@@ -91,7 +91,7 @@ describe('whether a channel can commit', () => {
     expect(findings).toMatchObject([{ kind: 'cannot_order' }, { kind: 'maintenance' }])
   })
 
-  it('believes a consenter that reports maintenance mode beside those of release 0.2, unless it is behind or may lie', () => {
+  it('believes a consenter that reports maintenance mode beside others that do not, unless it is behind or may lie', () => {
     const paused = { problem: 'maintenance mode' }
     expect(assess({ 'orderer0.a': paused }).canCommit).toBe(false)
     expect(assess({ 'orderer0.a': { ...paused, height: 9 } }).canCommit).toBe(true)

@@ -195,7 +195,7 @@ export function believedHeight({ nodes, mspId, bft }: ChannelObservation): numbe
   return Math.max(own[0] ?? 0, reported[doubted] ?? 0)
 }
 
-/** Whether the leader or the most advanced consenters are in maintenance mode. Those of release 0.2 do not say so. */
+/** Whether the leader or the most advanced consenters are in maintenance mode. */
 function isPaused({ nodes, bft }: ChannelObservation): boolean {
   const consenters = nodes.filter(orders)
   const top = Math.max(...consenters.map(({ height = 0 }) => height))

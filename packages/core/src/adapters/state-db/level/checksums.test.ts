@@ -1,7 +1,7 @@
 import { mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LevelStore } from '../../level/level-store.ts'
 import { LevelStateDB } from './level-state-db.ts'
 
@@ -74,42 +74,10 @@ describe('a LevelDB state with a changed byte', () => {
   })
 })
 
-describe('a LevelDB state without checksums', () => {
-  async function writeOldFormat(count: number): Promise<void> {
-    const store = await LevelStore.open(folder, {
-      contents: 'a world state',
-      format: '1',
-      cacheBytes: 0,
-      writeBufferBytes: 1 << 20,
-    })
-    const batch = store.batch().put('p', Uint8Array.of(3, 1))
-    // Block 3, transaction 1, one byte of metadata.
-    for (let i = 0; i < count; i++) batch.put(`scc\0\0k${i}`, `\x03\x01\x02mvalue${i}`)
-    await store.write(batch)
-    await store.close()
-  }
-
-  it('gets them when it is opened, also after an interruption', async () => {
-    await writeOldFormat(5000)
-    const write = LevelStore.prototype.write
-    let batches = 0
-    const failing = vi.spyOn(LevelStore.prototype, 'write').mockImplementation(function (this: LevelStore, batch) {
-      return ++batches === 3 ? Promise.reject(new Error('no space')) : write.call(this, batch)
-    })
-    const db = new LevelStateDB(folder)
-    await expect(db.open().finally(() => failing.mockRestore())).rejects.toThrow('no space')
-    await db.open()
-    expect(db.savePoint()).toEqual(version)
-    const entries = await entriesOf(db)
-    await db.close()
-    expect(entries).toHaveLength(5000)
-    expect(entries.filter(({ key, value }) => Buffer.from(value).toString() !== `value${key.slice(1)}`)).toEqual([])
-    expect(entries[0]).toMatchObject({ version, metadata: Uint8Array.of(0x6d) })
-  })
-
-  it('does not get them for values that are corrupt already', async () => {
-    await writeOldFormat(1)
-    await rot('value0', 'value9')
-    await expect(new LevelStateDB(folder, { checkTables: false }).open()).rejects.toMatchObject(CORRUPT)
-  })
+it('refuses a LevelDB state without checksums, and says how to upgrade it', async () => {
+  const options = { contents: 'a world state', format: '1', cacheBytes: 0, writeBufferBytes: 1 << 20 }
+  await (await LevelStore.open(folder, options)).close()
+  const refusal = { code: 'STATE_DB_FORMAT_UNKNOWN', message: expect.stringContaining('upgrade through 0.3') }
+  await expect(new LevelStateDB(folder).open()).rejects.toMatchObject(refusal)
+  await (await LevelStore.open(folder, options)).close()
 })

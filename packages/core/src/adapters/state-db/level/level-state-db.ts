@@ -22,7 +22,6 @@ import { StateError } from '../memory/errors.ts'
 import { findInIndexes, type IndexedSource } from '../rich-query/find-in-indexes.ts'
 import { openJsonQuery } from '../rich-query/open-json-query.ts'
 import type { QuerySource } from '../rich-query/query-source.ts'
-import { addChecksums, FORMAT, UNCHECKED_FORMAT } from './add-checksums.ts'
 import { levelStateError } from './level-error.ts'
 import { LevelIndexes } from './level-indexes.ts'
 import { SharedSnapshot, SharedSnapshots } from './shared-snapshot.ts'
@@ -94,14 +93,13 @@ export class LevelStateDB implements StateDB {
     try {
       this.store = await LevelStore.open(this.path, {
         contents: 'a world state',
-        format: FORMAT,
-        olderFormat: UNCHECKED_FORMAT,
+        format: '2',
+        retiredFormat: '1',
         cacheBytes: this.options.blockCacheBytes,
         writeBufferBytes: this.options.writeBufferBytes,
         checkTables: this.options.checkTables,
         recheckedBytes: RECHECKED_TABLE_BYTES,
       })
-      await addChecksums(this.store)
       const savePoint = this.store.get(SAVE_POINT_KEY)
       this.saved = savePoint && decodeSavePoint(savePoint)
       this.indexes = new LevelIndexes(this.store, this.writes)

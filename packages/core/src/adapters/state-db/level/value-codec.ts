@@ -60,7 +60,7 @@ export function decodeValue(namespace: string, key: string, bytes: Buffer): Vers
 }
 
 /** Decodes a value without its checksum. Throws RangeError if the bytes are malformed. */
-export function decodeUnchecked(bytes: Uint8Array): VersionedValue {
+function decodeUnchecked(bytes: Uint8Array): VersionedValue {
   const cursor = { at: 0 }
   const blockNumber = readVarint(bytes, cursor)
   const txNumber = readVarint(bytes, cursor)

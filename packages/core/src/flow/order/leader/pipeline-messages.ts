@@ -1,4 +1,4 @@
-// The messages that the hosts of two orderers exchange. Their encoding is that of Raft in release 0.2.
+// The messages that the hosts of two orderers exchange. Orderers of release 0.3 read them too, so their encoding must not change.
 
 import { type ByteReader, type ByteWriter, MalformedError } from '../../../storage/byte-codec.ts'
 
