@@ -1,7 +1,12 @@
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import testConfig from './tsconfig.test.json' with { type: 'json' }
 
-const source = (path: string): string => fileURLToPath(new URL(`packages/${path}`, import.meta.url))
+/** Turns an entry of the compiler's `paths` into an alias. */
+const aliasOf = ([pattern, [path]]: [string, string[]]) => ({
+  find: new RegExp(`^${pattern.replace('*', '([a-z0-9/-]+)')}$`),
+  replacement: fileURLToPath(new URL(path!, import.meta.url)).replace('*', '$$1'),
+})
 
 const unitTests = ['packages/*/src/**/*.test.ts']
 /** Files that take more than a few seconds. `npm run test:slow` runs these, and `npm test` runs all others. */
@@ -20,8 +25,8 @@ const clusterTests = ['test/system/cluster/*.cluster.test.ts']
 const soakTests = ['test/system/soak/*.soak.test.ts']
 /** Fabric's libraries register their messages in global variables, so two versions cannot share a process. */
 const withFabric = [
-  'packages/core/src/model/**/{fabric-protos,validation-code}.test.ts',
-  'packages/core/src/{shim,adapters/chaincode}/**/*.test.ts',
+  'packages/api/src/model/**/{fabric-protos,validation-code}.test.ts',
+  'packages/chaincode-node/src/**/*.test.ts',
 ]
 
 /** Defines a project whose files Node loads itself, so that they use the build, as the processes that they start do. */
@@ -51,27 +56,9 @@ const onTheBuild = (
 export default defineConfig({
   // Tests import the sources, not the build, so that there is only one copy of each class.
   resolve: {
-    alias: [
-      { find: /^@heddle\/core$/, replacement: source('core/src/index.ts') },
-      { find: /^@heddle\/core\/plugin$/, replacement: source('core/src/plugin.ts') },
-      { find: /^@heddle\/core\/(plugin\/[a-z-]+)$/, replacement: source('core/src/$1.ts') },
-      { find: /^@heddle\/core\/host$/, replacement: source('core/src/host.ts') },
-      { find: /^@heddle\/core\/inspect$/, replacement: source('core/src/inspect.ts') },
-      { find: /^@heddle\/(contract|rest|explorer)$/, replacement: source('$1/src/index.ts') },
-      { find: /^@heddle\/core\/model$/, replacement: source('core/src/model/index.ts') },
-      { find: /^@heddle\/core\/testing$/, replacement: source('core/src/testing.ts') },
-      { find: /^@heddle\/core\/chaincode$/, replacement: source('core/src/chaincode.ts') },
-      { find: /^@heddle\/core\/worker$/, replacement: source('core/src/worker.ts') },
-      {
-        find: /^@heddle\/((?:consensus|statedb|transport)-[a-z]+|chaincode-sandbox|gossip|fabric|ca|pkcs11)$/,
-        replacement: source('$1/src/index.ts'),
-      },
-      { find: /^@heddle\/fabric\/(chaincode|processes)$/, replacement: source('fabric/src/$1/plugin.ts') },
-      { find: /^@heddle\/fabric\/(adopt|client)$/, replacement: source('fabric/src/$1/index.ts') },
-      { find: /^@heddle\/fabric\/grpc-client$/, replacement: source('fabric/src/grpc-client.ts') },
-      { find: /^@heddle\/testkit\/simulator$/, replacement: source('testkit/src/simulator.ts') },
-      { find: /^@heddle\/testkit$/, replacement: source('testkit/src/index.ts') },
-    ],
+    alias: Object.entries(testConfig.compilerOptions.paths)
+      .toSorted(([a], [b]) => b.length - a.length)
+      .map(aliasOf),
   },
   // tsyringe reads constructor types that only the legacy decorator transform emits.
   oxc: { decorator: { legacy: true, emitDecoratorMetadata: true } },

@@ -70,9 +70,9 @@ const tasks = {
   fuzz: {
     about: 'feed the decoders a million mutated inputs, or search for expensive ones: npm run fuzz -- cost',
     steps() {
-      if (args[0] !== 'cost') return [['packages/core/test/fuzz/main.ts', args]]
-      const hooks = pathToFileURL(join(root, 'packages/core/test/support/use-built-sources.ts'))
-      return [['packages/core/test/fuzz/cost/main.ts', args.slice(1), { nodeArgs: ['--expose-gc', `--import=${hooks}`] }]]
+      if (args[0] !== 'cost') return [['packages/sdk/test/fuzz/main.ts', args]]
+      const hooks = pathToFileURL(join(root, 'packages/sdk/test/support/use-built-sources.ts'))
+      return [['packages/sdk/test/fuzz/cost/main.ts', args.slice(1), { nodeArgs: ['--expose-gc', `--import=${hooks}`] }]]
     },
   },
   sim: { about: 'test ordering plugins in the deterministic simulator', steps: () => [['packages/testkit/sim/main.ts', args]] },

@@ -1,9 +1,9 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
+import { TxValidationCode } from '@heddle/sdk'
 import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
-import { TxValidationCode } from '../packages/core/src/index.ts'
-import { PROBLEM_KINDS } from '../packages/core/src/network/health/problems.ts'
+import { PROBLEM_KINDS } from '../packages/sdk/src/network/health/problems.ts'
 import { filesBelow, root, sourcesBelow } from './source-tree.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
@@ -68,7 +68,7 @@ it('docs/guides/monitor-a-network.md lists the log subsystems', () => {
 })
 
 it('docs/errors.md lists exactly the existing duties', () => {
-  const [, union] = /type Duty = ([^\n]+)/.exec(read('packages/core/src/model/errors.ts'))!
+  const [, union] = /type Duty = ([^\n]+)/.exec(read('packages/api/src/model/errors.ts'))!
   const listed = [...read('docs/errors.md').matchAll(/^\| `([a-z-]+)` \|/gm)].map(([, duty]) => duty)
   expect(listed).toEqual([...union!.matchAll(/'([\w-]+)'/g)].map(([, duty]) => duty))
 })

@@ -3,16 +3,12 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import type { ChaincodeRuntime } from '@heddle/api/chaincode-runtime'
+import type { IdentityProvider } from '@heddle/api/identity'
+import { FabricMSPConfig, MSPConfig, SerializedIdentity } from '@heddle/api/model'
+import { type Environment, silentLogger, systemClock } from '@heddle/api/utilities'
+import { createNetwork, defineChaincode, type Plugin } from '@heddle/sdk'
 import { describe, expect, it } from 'vitest'
-import { createNetwork, defineChaincode, type Plugin } from '../packages/core/src/index.ts'
-import { FabricMSPConfig, MSPConfig, SerializedIdentity } from '../packages/core/src/model/index.ts'
-import {
-  type ChaincodeRuntime,
-  type Environment,
-  type IdentityProvider,
-  silentLogger,
-  systemClock,
-} from '../packages/core/src/plugin.ts'
 import { chaincodeRuntimeConformance, identityConformance, type TestApi } from '../packages/testkit/src/index.ts'
 import { root } from './source-tree.ts'
 

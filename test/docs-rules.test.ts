@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { PluginKind } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
-import type { PluginKind } from '../packages/core/src/plugin.ts'
 import { conformance } from '../packages/testkit/src/index.ts'
 import { root } from './source-tree.ts'
 

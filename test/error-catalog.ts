@@ -50,8 +50,8 @@ export async function renderErrorCatalog(): Promise<string> {
     if (declaresErrors(path)) await import(pathToFileURL(join(root, path)).href)
   }
   const { errorCatalog } = (await import(
-    pathToFileURL(join(root, 'packages/core/src/model/errors.ts')).href
-  )) as typeof import('../packages/core/src/model/errors.ts')
+    pathToFileURL(join(root, 'packages/api/src/model/errors.ts')).href
+  )) as typeof import('../packages/api/src/model/errors.ts')
   const families = new Map<string, string[]>()
   for (const [code, { family, duty, meaning }] of [...errorCatalog].sort(([a], [b]) => (a < b ? -1 : 1))) {
     families.set(family, [...(families.get(family) ?? []), `| \`${code}\` | ${duty} | ${meaning.replaceAll('|', '\\|')} |`])

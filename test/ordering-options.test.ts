@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetworkFromFile } from '@heddle/core'
+import { createNetworkFromFile } from '@heddle/sdk'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { root } from './source-tree.ts'
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import * as limits from '../packages/core/src/model/protocol-limits.ts'
+import * as limits from '../packages/api/src/model/protocol-limits.ts'
 import { PROTOCOL_LIMITS_PAGE, renderProtocolLimits } from './protocol-limits.ts'
 import { root } from './source-tree.ts'
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import * as limits from '../packages/core/src/model/protocol-limits.ts'
+import * as limits from '../packages/api/src/model/protocol-limits.ts'
 import { root } from './source-tree.ts'
 
 export const PROTOCOL_LIMITS_PAGE = 'docs/reference/protocol-limits.md'
@@ -15,7 +15,7 @@ peers with different values would disagree about the same block.
 
 /** Returns the reference page, with one table for each heading of the source file. */
 export function renderProtocolLimits(): string {
-  const source = readFileSync(join(root, 'packages/core/src/model/protocol-limits.ts'), 'utf8')
+  const source = readFileSync(join(root, 'packages/api/src/model/protocol-limits.ts'), 'utf8')
   let page = INTRODUCTION
   for (const [, heading, comment, name] of source.matchAll(/^\/\/ # ([^\n]+)|^\/\*\*(.*?)\*\/\nexport const (\w+)/gms)) {
     if (heading !== undefined) page += `\n## ${heading}\n\n| Limit | Value | Meaning |\n| --- | --- | --- |\n`

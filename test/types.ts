@@ -1,10 +1,13 @@
 // Type tests. The type check compiles this file and nothing runs it: a line after `@ts-expect-error` must not compile.
 
+import type { StateDBProvider } from '@heddle/api/state-db'
 import ca from '@heddle/ca'
 import { bft } from '@heddle/consensus-bft'
 import { kafka } from '@heddle/consensus-kafka'
 import { raft } from '@heddle/consensus-raft'
 import { solo } from '@heddle/consensus-solo'
+import external from '@heddle/fabric/chaincode'
+import { gossip } from '@heddle/gossip'
 import {
   builtin,
   type ChaincodeStub,
@@ -15,10 +18,7 @@ import {
   type Network,
   type NetworkOptions,
   PluginError,
-} from '@heddle/core'
-import type { StateDBProvider } from '@heddle/core/plugin/state-db'
-import external from '@heddle/fabric/chaincode'
-import { gossip } from '@heddle/gossip'
+} from '@heddle/sdk'
 
 declare const provider: StateDBProvider
 declare const network: Network

@@ -2,7 +2,7 @@
 // transfer. The reference is Heddle's own stub in a worker. It also reports the sandbox's memory and its worst case.
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
-import { createNetwork } from '@heddle/core'
+import { createNetwork } from '@heddle/sdk'
 import { row, runBenchmark } from '@heddle/testkit/benchmark'
 import { HOSTILE_PROGRAMS, hostileLedger } from '../../packages/chaincode-sandbox/test/support/hostile-programs.ts'
 import { FakeLedger, invoke, SandboxFixture } from '../../packages/chaincode-sandbox/test/support/sandbox-fixture.ts'

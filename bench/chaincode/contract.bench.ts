@@ -2,7 +2,7 @@
 // raw stub. The two alternate in short rounds. It also replays the first transaction before and after the chain has grown.
 import process from 'node:process'
 import { contractReference } from '@heddle/contract'
-import { createNetwork } from '@heddle/core'
+import { createNetwork } from '@heddle/sdk'
 import { row, runBenchmark } from '@heddle/testkit/benchmark'
 import type { ZodType } from 'zod'
 

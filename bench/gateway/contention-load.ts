@@ -1,7 +1,7 @@
 // The clients of `bench contention`. They use only Fabric's Gateway service.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { TxValidationCode } from '@heddle/core/model'
-import { backoffDelay, withJitter } from '../../packages/core/src/concurrency/backoff.ts'
+import { TxValidationCode } from '@heddle/api/model'
+import { backoffDelay, withJitter } from '../../packages/api/src/concurrency/backoff.ts'
 import { GatewayRoute } from './gateway-route.ts'
 import { Http2Client } from './http2-client.ts'
 import type { LoadPlan } from './load-process.ts'

@@ -4,7 +4,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import process from 'node:process'
-import { CommitStatusResponse, EndorseRequest, EvaluateRequest, SignedProposal } from '@heddle/core/model'
+import { CommitStatusResponse, EndorseRequest, EvaluateRequest, SignedProposal } from '@heddle/api/model'
 import { percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
 import type { GatewayCommand } from './gateway-load.ts'
 import { Http2Client } from './http2-client.ts'

@@ -1,7 +1,7 @@
 // The baseline of `bench gateway`: the same gRPC server and the same bytes, with no network behind it. Each method
 // replays a response recorded from the real network.
 import process from 'node:process'
-import { silentLogger } from '@heddle/core/plugin/utilities'
+import { silentLogger } from '@heddle/api/utilities'
 import { GrpcServer } from '../../packages/fabric/src/grpc/server.ts'
 
 export interface RecordedResponses {

@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from '@heddle/core/plugin/utilities'
+import type { Disk, DiskFile } from '@heddle/api/utilities'
 
 /** The work requested from a disk. */
 export interface DiskWork {

@@ -9,7 +9,7 @@ const RUNS = 7
 /** The program of a fresh process: import, create, submit. It prints the durations in milliseconds. */
 const PROGRAM = `
 const from = performance.now()
-const { createNetwork } = await import('@heddle/core')
+const { createNetwork } = await import('@heddle/sdk')
 const { default: solo } = await import('@heddle/consensus-solo')
 const imported = performance.now()
 const network = await createNetwork({

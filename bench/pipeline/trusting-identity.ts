@@ -1,5 +1,5 @@
-import { FabricMSPConfig, MSPConfig, SerializedIdentity } from '@heddle/core/model'
-import { definePlugin, type Identity, type IdentityProvider, type PublicKey } from '@heddle/core/plugin/identity'
+import { definePlugin, type Identity, type IdentityProvider, type PublicKey } from '@heddle/api/identity'
+import { FabricMSPConfig, MSPConfig, SerializedIdentity } from '@heddle/api/model'
 
 /**
  * An identity plugin that accepts every identity and every signature, written as a third party would write it. It

@@ -3,8 +3,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import solo from '@heddle/consensus-solo'
-import { type ChaincodeStub, type Contract, createNetwork, type Network, type NetworkOptions, Tokens } from '@heddle/core'
-import { fileDisk } from '@heddle/core/testing'
+import { type ChaincodeStub, type Contract, createNetwork, type Network, type NetworkOptions, Tokens } from '@heddle/sdk'
+import { fileDisk } from '@heddle/sdk/testing'
 import { countingDisk, type DiskWork } from './counting-disk.ts'
 
 /**

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { CertificateAuthority, systemClock, systemRandom } from '@heddle/core'
+import { CertificateAuthority, systemClock, systemRandom } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import { Child } from '../../packages/testkit/src/child.ts'
 import { GrpcClient } from './grpc-client.ts'

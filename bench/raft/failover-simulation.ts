@@ -1,4 +1,4 @@
-import type { Random } from '@heddle/core/plugin/utilities'
+import type { Random } from '@heddle/api/utilities'
 import { RaftCore } from '../../packages/consensus-raft/src/core/raft-core.ts'
 import type { Entry } from '../../packages/consensus-raft/src/core/types.ts'
 

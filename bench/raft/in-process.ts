@@ -1,5 +1,6 @@
-import { serializeIdentity } from '@heddle/core'
-import { createSignaturePool, InProcessHub, X509IdentityProvider } from '@heddle/core/testing'
+import { X509IdentityProvider } from '@heddle/identity-x509'
+import { serializeIdentity } from '@heddle/sdk'
+import { createSignaturePool, InProcessHub } from '@heddle/sdk/testing'
 import type { ClusterPlan } from '../../test/system/raft/cluster-plan.ts'
 import { type OrderingNode, startOrderingNode } from '../../test/system/raft/ordering-node.ts'
 

@@ -1,6 +1,6 @@
 import { createPrivateKey, createSign, randomBytes } from 'node:crypto'
-import { serializeIdentity } from '@heddle/core'
-import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/core/model'
+import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
+import { serializeIdentity } from '@heddle/sdk'
 import { percentile } from '@heddle/testkit/benchmark'
 import { CHANNEL, type Credentials } from '../../test/system/raft/cluster-plan.ts'
 

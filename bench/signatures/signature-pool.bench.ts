@@ -3,12 +3,12 @@
 // verifications.
 import { createPrivateKey, createPublicKey, sign as libuvSign, verify as libuvVerify } from 'node:crypto'
 import { availableParallelism } from 'node:os'
-import type { SignaturePool } from '@heddle/core/plugin/identity'
+import type { SignaturePool } from '@heddle/api/identity'
 import { row, runBenchmark } from '@heddle/testkit/benchmark'
-import { opensslCrypto } from '../../packages/core/src/adapters/crypto/openssl-crypto.ts'
-import { encodeSpki } from '../../packages/core/src/adapters/crypto/p256.ts'
-import { InlineSignaturePool } from '../../packages/core/src/adapters/signature-pool/inline-signature-pool.ts'
-import { ThreadedSignaturePool } from '../../packages/core/src/adapters/signature-pool/threaded-signature-pool.ts'
+import { encodeSpki } from '../../packages/api/src/model/p256.ts'
+import { opensslCrypto } from '../../packages/identity-x509/src/crypto/openssl-crypto.ts'
+import { InlineSignaturePool } from '../../packages/identity-x509/src/signature-pool/inline-signature-pool.ts'
+import { ThreadedSignaturePool } from '../../packages/identity-x509/src/signature-pool/threaded-signature-pool.ts'
 
 const SECONDS = 3
 const IN_FLIGHT = 1000

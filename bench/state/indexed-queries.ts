@@ -1,4 +1,4 @@
-import type { StateDB } from '@heddle/core/plugin/state-db'
+import type { StateDB } from '@heddle/api/state-db'
 import { type BenchmarkRow, row } from '@heddle/testkit/benchmark'
 
 /* Measures how the CPU time of an indexed query grows with the state. Each query reads a page of ten, at a scattered place. */

@@ -1,13 +1,8 @@
-import { CertificateAuthority, mspConfig, serializeIdentity, systemRandom } from '@heddle/core'
-import type { Credentials } from '@heddle/core/plugin/transport'
-import {
-  InlineSignaturePool,
-  MspAdmission,
-  noMetrics,
-  silentLogger,
-  systemClock,
-  X509IdentityProvider,
-} from '@heddle/core/testing'
+import type { Credentials } from '@heddle/api/transport'
+import { noMetrics, silentLogger, systemClock } from '@heddle/api/utilities'
+import { X509IdentityProvider } from '@heddle/identity-x509'
+import { CertificateAuthority, mspConfig, serializeIdentity, systemRandom } from '@heddle/sdk'
+import { InlineSignaturePool, MspAdmission } from '@heddle/sdk/testing'
 import { TcpTransport } from '@heddle/transport-tcp'
 import type { Endpoint } from '../../packages/transport-tcp/src/listener.ts'
 

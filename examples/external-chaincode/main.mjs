@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
-import { createNetwork } from '@heddle/core'
+import { createNetwork } from '@heddle/sdk'
 
 const shim = fileURLToPath(import.meta.resolve('fabric-shim/cli.js'))
 const chaincode = fileURLToPath(new URL('chaincode', import.meta.url))

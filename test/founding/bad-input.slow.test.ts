@@ -2,6 +2,7 @@ import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Block, type Config, ConfigEnvelope, Envelope, FabricMSPConfig, MSPConfig, Payload } from '@heddle/api/model'
 import { bft } from '@heddle/consensus-bft'
 import { solo } from '@heddle/consensus-solo'
 import {
@@ -12,16 +13,15 @@ import {
   joinChannel,
   type NetworkConfig,
   type NetworkDefinition,
-  type OrganizationBundle,
   parseBundle,
   prepareNetwork,
   resolveConfig,
   startNetwork,
-} from '@heddle/core'
-import { openStoredCas } from '@heddle/core/host'
-import { Block, type Config, ConfigEnvelope, Envelope, FabricMSPConfig, MSPConfig, Payload } from '@heddle/core/model'
+} from '@heddle/sdk'
+import { openStoredCas } from '@heddle/sdk/host'
+import type { OrganizationBundle } from '@heddle/sdk/types'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { authority, pems, times } from '../../packages/core/test/support/identity/hand-made.fixture.ts'
+import { authority, pems, times } from '../../packages/identity-x509/test/support/identity/hand-made.fixture.ts'
 import { memberDefinition } from './founding.ts'
 
 const KEY = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'pkcs8', format: 'pem' }) as string

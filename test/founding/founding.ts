@@ -9,12 +9,12 @@ import {
   joinChannel,
   type Network,
   type NetworkDefinition,
-  type PluginChoice,
   parseBundle,
   prepareNetwork,
   resolveConfig,
   startNetwork,
-} from '@heddle/core'
+} from '@heddle/sdk'
+import type { PluginChoice } from '@heddle/sdk/types'
 import { freePorts } from '@heddle/testkit'
 
 const notes = defineChaincode({ write: (stub, key = '') => stub.putState(key, Buffer.from(key)) })

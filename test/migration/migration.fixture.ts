@@ -6,7 +6,7 @@ import bft from '@heddle/consensus-bft'
 import kafka from '@heddle/consensus-kafka'
 import raft from '@heddle/consensus-raft'
 import solo from '@heddle/consensus-solo'
-import { createNetwork, defineChaincode, HeddleError, type Network, type NetworkOptions } from '@heddle/core'
+import { createNetwork, defineChaincode, HeddleError, type Network, type NetworkOptions } from '@heddle/sdk'
 import { expect, onTestFinished } from 'vitest'
 
 /** The plugins of this repository, each with a different number of orderers. */

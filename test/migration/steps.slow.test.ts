@@ -1,8 +1,5 @@
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import kafka from '@heddle/consensus-kafka'
-import solo from '@heddle/consensus-solo'
-import { configEdits, type MigrateOptions, type Network, silentLogger, verifyFolder } from '@heddle/core'
 import {
   Block,
   BlockMetadataIndex,
@@ -12,9 +9,12 @@ import {
   Metadata,
   OrdererBlockMetadata,
   Payload,
-} from '@heddle/core/model'
-import { type ChannelHost, definePlugin } from '@heddle/core/plugin/ordering-service'
-import type { Logger } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/model'
+import type { Logger } from '@heddle/api/utilities'
+import kafka from '@heddle/consensus-kafka'
+import { type ChannelHost, definePlugin } from '@heddle/consensus-kit'
+import solo from '@heddle/consensus-solo'
+import { configEdits, type MigrateOptions, type Network, silentLogger, verifyFolder } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import { describe, expect, test } from 'vitest'
 import fileLog from '../../examples/own-ordering/src/index.ts'

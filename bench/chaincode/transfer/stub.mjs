@@ -1,4 +1,4 @@
-import { defineChaincode } from '@heddle/core'
+import { defineChaincode } from '@heddle/sdk'
 import transfer from './transfer.cjs'
 
 export default defineChaincode({ transfer })

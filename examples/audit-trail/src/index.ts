@@ -1,8 +1,8 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { TxValidationCode } from '@heddle/core/model'
-import { definePlugin } from '@heddle/core/plugin/service'
+import { TxValidationCode } from '@heddle/api/model'
+import { definePlugin } from '@heddle/api/service'
 
 /** Writes the outcome of every transaction to FOLDER/PEER/CHANNEL/BLOCK-HASH.json. */
 export default definePlugin<'service', { folder: string }>({

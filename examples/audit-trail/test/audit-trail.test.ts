@@ -2,7 +2,7 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { createNetwork, defineChaincode, loadConfigFile, loadPlugin } from '@heddle/core'
+import { createNetwork, defineChaincode, loadConfigFile, loadPlugin } from '@heddle/sdk'
 import { expect, it, onTestFinished } from 'vitest'
 import auditTrail from '../src/index.ts'
 

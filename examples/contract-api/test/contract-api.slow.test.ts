@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url'
-import { createNetwork, createNetworkFromFile, type Network } from '@heddle/core'
+import { createNetwork, createNetworkFromFile, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 const path = (file: string): string => fileURLToPath(new URL(file, import.meta.url))

@@ -1,5 +1,5 @@
-import { EndorserError } from '@heddle/core'
-import { type Endorser, parseProposal } from '@heddle/core/plugin/pipeline'
+import { type Endorser, parseProposal } from '@heddle/core'
+import { EndorserError } from '@heddle/sdk'
 
 /**
  * Returns a wrapper that rejects proposals whose arguments match a pattern, before any chaincode runs.

@@ -1,4 +1,4 @@
-import { createToken, inject, injectable, type LedgerReader, Tokens, validationCodeName } from '@heddle/core'
+import { createToken, inject, injectable, type LedgerReader, Tokens, validationCodeName } from '@heddle/sdk'
 
 /** One committed transaction, valid or not. */
 export interface AuditRecord {

@@ -1,4 +1,4 @@
-import type { StateDB } from '@heddle/core/plugin/state-db'
+import type { StateDB } from '@heddle/api/state-db'
 
 /** Returns a wrapper that adds up the bytes that each chaincode writes. Every member other than `commit` is forwarded. */
 export function meterWrites(bytesByChaincode: Map<string, number>) {

@@ -1,4 +1,4 @@
-import { createNetwork, defineChaincode, Tokens } from '@heddle/core'
+import { createNetwork, defineChaincode, Tokens } from '@heddle/sdk'
 import { rejectArguments } from './argument-check.ts'
 import { type AuditRecord, AuditService, AuditTrail } from './audit-service.ts'
 import { meterWrites } from './metered-state.ts'

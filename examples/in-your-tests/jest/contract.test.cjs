@@ -1,4 +1,4 @@
-const { createNetwork } = require('@heddle/core')
+const { createNetwork } = require('@heddle/sdk')
 const { Contract } = require('fabric-contract-api')
 
 /** An ordinary Fabric contract. */

@@ -1,5 +1,5 @@
 // This test uses CommonJS. An ES module works the same way.
-const { createNetwork, manualClock } = require('@heddle/core')
+const { createNetwork, manualClock } = require('@heddle/sdk')
 const { default: lockers } = require('../src/lockers.js')
 
 const DAY = 24 * 60 * 60 * 1000

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, before, beforeEach, it } from 'node:test'
-import { createNetwork, manualClock } from '@heddle/core'
+import { createNetwork, manualClock } from '@heddle/sdk'
 import lockers from '../src/lockers.js'
 
 const DAY = 24 * 60 * 60 * 1000

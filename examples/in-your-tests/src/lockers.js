@@ -1,4 +1,4 @@
-import { defineChaincode } from '@heddle/core'
+import { defineChaincode } from '@heddle/sdk'
 
 /** How long a locker holds a parcel. */
 const HOLD_TIME_MS = 3 * 24 * 60 * 60 * 1000

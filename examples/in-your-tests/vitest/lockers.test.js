@@ -1,4 +1,4 @@
-import { createNetwork, manualClock } from '@heddle/core'
+import { createNetwork, manualClock } from '@heddle/sdk'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import lockers from '../src/lockers.js'
 

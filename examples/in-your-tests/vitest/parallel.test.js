@@ -1,4 +1,4 @@
-import { createNetwork, manualClock } from '@heddle/core'
+import { createNetwork, manualClock } from '@heddle/sdk'
 import { describe, expect, it } from 'vitest'
 import lockers from '../src/lockers.js'
 

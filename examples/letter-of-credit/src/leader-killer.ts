@@ -1,4 +1,4 @@
-import type { Network, Orderer } from '@heddle/core'
+import type { Network, Orderer } from '@heddle/sdk'
 import type { Reporter } from './reporter.ts'
 
 /** `--kill-leader` was used with an ordering service that has no leader or cannot survive its loss. */

@@ -1,5 +1,6 @@
 import { dirname, join, relative } from 'node:path'
 import process from 'node:process'
+import { BlockchainInfo } from '@heddle/api/model'
 import {
   ConfigError,
   type Gateway,
@@ -11,8 +12,7 @@ import {
   startNetwork,
   type VerifyReport,
   verifyFolder,
-} from '@heddle/core'
-import { BlockchainInfo } from '@heddle/core/model'
+} from '@heddle/sdk'
 import { LETTERS } from './client.ts'
 import { clearDataFolder } from './data-folder.ts'
 import { LeaderKiller, NoLeaderError } from './leader-killer.ts'

@@ -1,5 +1,5 @@
-import { loadPlugin, type Network, type NetworkConfig, type OrdererDefinition } from '@heddle/core'
-import { ConfigEnvelope, ConsensusType, HeaderType } from '@heddle/core/model'
+import { ConfigEnvelope, ConsensusType, HeaderType } from '@heddle/api/model'
+import { loadPlugin, type Network, type NetworkConfig, type OrdererDefinition } from '@heddle/sdk'
 import type { Reporter } from './reporter.ts'
 
 /** The number of orderers needed to tolerate one fault, by fault model. */

@@ -1,4 +1,4 @@
-import { HeddleError } from '@heddle/core'
+import { HeddleError } from '@heddle/sdk'
 
 /** How long a call is retried while nodes are unavailable. */
 const RETRY_TIMEOUT_MS = 90_000

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { canonicalJson } from '@heddle/contract'
-import type { Commit, CommitStatus, Gateway, Proposal, Transaction } from '@heddle/core'
+import type { Commit, CommitStatus, Gateway, Proposal, Transaction } from '@heddle/sdk'
 import { LETTERS, type Letters } from './client.ts'
 import type { LettersFile } from './letters-file.ts'
 import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from './organizations.ts'

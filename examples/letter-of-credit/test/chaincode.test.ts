@@ -1,4 +1,4 @@
-import { createNetwork } from '@heddle/core'
+import { createNetwork } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import chaincode from '../src/chaincode.ts'
 import { collections } from './collections.ts'

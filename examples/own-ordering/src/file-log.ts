@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
-import { LogError, type LogRecord, type OrderedLog, type Position } from '@heddle/core/plugin/ordering'
-import type { Disk, DiskFile } from '@heddle/core/plugin/utilities'
+import type { Disk, DiskFile } from '@heddle/api/utilities'
+import { LogError, type LogRecord, type OrderedLog, type Position } from '@heddle/consensus-kit'
 
 /** Each record is preceded by its length and CRC-32. */
 const HEADER_BYTES = 8

@@ -1,4 +1,4 @@
-import { definePlugin, orderingFromLog } from '@heddle/core/plugin/ordering'
+import { definePlugin, orderingFromLog } from '@heddle/consensus-kit'
 import { FileLog } from './file-log.ts'
 
 /** A single-node ordering plugin backed by a log file on the node's disk. */

@@ -1,4 +1,4 @@
-import { memoryDisk } from '@heddle/core/testing'
+import { memoryDisk } from '@heddle/sdk/testing'
 import { orderedLogConformance, orderingConformance } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
 import { FileLog } from '../src/file-log.ts'

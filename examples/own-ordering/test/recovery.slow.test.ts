@@ -1,8 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { defineChaincode, definePlugin, type NetworkConfig, resolveConfig, startNetwork } from '@heddle/core'
-import { type BackupFile, captureNode, DataFolder, recoverChannel, restoreNode } from '@heddle/core/host'
+import { defineChaincode, definePlugin, type NetworkConfig, resolveConfig, startNetwork } from '@heddle/sdk'
+import { type BackupFile, captureNode, DataFolder, recoverChannel, restoreNode } from '@heddle/sdk/host'
 import { expect, it, onTestFinished } from 'vitest'
 import fileLog from '../src/index.ts'
 

@@ -1,4 +1,4 @@
-import { definePlugin, listMembers, orderingFromLeader } from '@heddle/core/plugin/ordering'
+import { definePlugin, listMembers, orderingFromLeader } from '@heddle/consensus-kit'
 import type { Message, State } from './messages.ts'
 import { Paxos } from './paxos.ts'
 

@@ -1,4 +1,4 @@
-import type { LeaderHost, LeaderProtocol } from '@heddle/core/plugin/ordering'
+import type { LeaderHost, LeaderProtocol } from '@heddle/consensus-kit'
 import type { Message, Promised, Slot, State } from './messages.ts'
 
 const HEARTBEAT_MS = 100

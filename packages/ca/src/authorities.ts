@@ -1,9 +1,5 @@
-import {
-  type AuthorityHost,
-  type AuthorityKeys,
-  CertificateAuthority,
-  presentedCertificate,
-} from '@heddle/core/plugin/certificate-authority'
+import type { AuthorityHost, AuthorityKeys } from '@heddle/api/certificate-authority'
+import { CertificateAuthority, presentedCertificate } from '@heddle/identity-x509'
 import { normalizeHex } from './registry/records.ts'
 
 /** One of a service's two CAs. */

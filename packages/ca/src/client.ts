@@ -1,13 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { request as httpsRequest } from 'node:https'
-import {
-  type AuthorityAddress,
-  type AuthorityClient,
-  presentedCertificate,
-  type RenewalRequest,
-  readSigningRequest,
-  signerOfKey,
-} from '@heddle/core/plugin/certificate-authority'
+import type { AuthorityAddress, AuthorityClient, RenewalRequest } from '@heddle/api/certificate-authority'
+import { presentedCertificate, readSigningRequest, signerOfKey } from '@heddle/identity-x509'
 import { CaServiceError } from './errors.ts'
 import { createToken, tokenPayload } from './identity/token.ts'
 import { CLIENT_MAX_RESPONSE_BYTES, CLIENT_TIMEOUT_MS } from './limits.ts'

@@ -1,4 +1,4 @@
-import { type Logger, Mutex } from '@heddle/core/plugin/utilities'
+import { type Logger, Mutex } from '@heddle/api/utilities'
 import type { Authorities, Authority } from './authorities.ts'
 import type { Settings } from './options.ts'
 import type { Registry } from './registry/registry.ts'

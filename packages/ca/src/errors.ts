@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/core/plugin/utilities'
+import { errorFamily } from '@heddle/api/utilities'
 
 /** Errors of the CA service as operators and members see them. HTTP clients get Fabric CA's codes instead. */
 export class CaServiceError extends errorFamily('CaServiceError', {

@@ -1,5 +1,6 @@
-import { presentedCertificate, type RegistryEntry } from '@heddle/core/plugin/certificate-authority'
-import type { Disk } from '@heddle/core/plugin/utilities'
+import type { RegistryEntry } from '@heddle/api/certificate-authority'
+import type { Disk } from '@heddle/api/utilities'
+import { presentedCertificate } from '@heddle/identity-x509'
 import type { Authority } from './authorities.ts'
 import { type Change, normalizeHex } from './registry/records.ts'
 import { Registry } from './registry/registry.ts'

@@ -1,6 +1,6 @@
 // The public API of `@heddle/ca`: the plugin, and the service for use without a network.
 
-import { definePlugin } from '@heddle/core/plugin/certificate-authority'
+import { definePlugin } from '@heddle/api/certificate-authority'
 import { AuthorityOverHttps } from './client.ts'
 import { issuedCertificates } from './host-registry.ts'
 import { OPTIONS_SCHEMA, type Options } from './options.ts'

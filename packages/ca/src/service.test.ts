@@ -1,6 +1,6 @@
 import { connect } from 'node:tls'
-import { type ManualClock, manualClock, seededRandom } from '@heddle/core'
-import { newKeyFor, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
+import { newKeyFor, presentedCertificate } from '@heddle/identity-x509'
+import { type ManualClock, manualClock, seededRandom } from '@heddle/sdk'
 import { faultyDisk } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'
 import { certificateIn, organizationKeys, TestService, type TestServiceOptions } from '../test/support/service.fixture.ts'

@@ -1,13 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { chmod } from 'node:fs/promises'
-import {
-  type AuthorityHost,
-  type AuthorityServer,
-  type IssuedCertificate,
-  isRenewalDue,
-  presentedCertificate,
-} from '@heddle/core/plugin/certificate-authority'
-import type { Timer } from '@heddle/core/plugin/utilities'
+import type { AuthorityHost, AuthorityServer } from '@heddle/api/certificate-authority'
+import type { Timer } from '@heddle/api/utilities'
+import { type IssuedCertificate, isRenewalDue, presentedCertificate } from '@heddle/identity-x509'
 import { Authorities } from './authorities.ts'
 import { CrlPublisher } from './crl-publisher.ts'
 import type { CaContext } from './endpoints/call.ts'

@@ -5,7 +5,7 @@ import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { systemClock } from '@heddle/core'
+import { systemClock } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { TestService } from '../test/support/service.fixture.ts'
 

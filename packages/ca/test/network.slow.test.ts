@@ -3,6 +3,7 @@ import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { request as httpsRequest } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { newKeyFor, presentedCertificate, signerOfKey } from '@heddle/identity-x509'
 import {
   createNetwork,
   defineChaincode,
@@ -12,13 +13,12 @@ import {
   prepareNetwork,
   serializeIdentity,
   systemClock,
-} from '@heddle/core'
-import { openStoredCas, readMspFolder, replaceMspIdentity, type StoredCa } from '@heddle/core/host'
-import { newKeyFor, presentedCertificate, signerOfKey } from '@heddle/core/plugin/certificate-authority'
+} from '@heddle/sdk'
+import { openStoredCas, readMspFolder, replaceMspIdentity, type StoredCa } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { parseRevocationList } from '../../core/src/adapters/identity/revocation-list.ts'
-import { resolveConfig } from '../../core/src/config/resolve-config.ts'
+import { parseRevocationList } from '../../identity-x509/src/msp/revocation-list.ts'
+import { resolveConfig } from '../../sdk/src/config/resolve-config.ts'
 import { createToken, type SignedRequest } from '../src/identity/token.ts'
 import ca from '../src/index.ts'
 import { settingsOf } from '../src/options.ts'

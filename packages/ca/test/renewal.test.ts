@@ -1,6 +1,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { ChaincodeActionPayload, Payload, PreparedTransaction, SerializedIdentity, Transaction } from '@heddle/api/model'
+import { newKeyFor, presentedCertificate } from '@heddle/identity-x509'
 import {
   createNetwork,
   defineChaincode,
@@ -10,10 +12,8 @@ import {
   manualClock,
   type Network,
   type NetworkOptions,
-} from '@heddle/core'
-import { readMspFolder } from '@heddle/core/host'
-import { ChaincodeActionPayload, Payload, PreparedTransaction, SerializedIdentity, Transaction } from '@heddle/core/model'
-import { newKeyFor, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
+} from '@heddle/sdk'
+import { readMspFolder } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import ca from '../src/index.ts'

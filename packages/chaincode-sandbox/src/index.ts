@@ -6,7 +6,7 @@ import {
   type ChaincodeSource,
   definePlugin,
   type PluginContext,
-} from '@heddle/core/plugin/chaincode-runtime'
+} from '@heddle/api/chaincode-runtime'
 import { runtimeStopped, SandboxedChaincode } from './sandboxed-chaincode.ts'
 
 /** The limits of the sandbox. `fuel` and `memoryLimit` must be equal on all endorsers, or their results can differ. */

@@ -1,4 +1,5 @@
-import type { LedgerAccess, LedgerOperation } from '@heddle/core/plugin/chaincode-runtime'
+import type { LedgerAccess } from '@heddle/api/chaincode-runtime'
+import type { LedgerOperation } from '@heddle/chaincode-node'
 import { PRICE } from './limits.ts'
 
 type Check = (value: unknown) => boolean

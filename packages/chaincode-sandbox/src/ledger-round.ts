@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
-import { ChaincodeError, type LedgerAccess, type LedgerOperation, type LedgerReply } from '@heddle/core/plugin/chaincode-runtime'
-import { plainError } from '@heddle/core/plugin/utilities'
+import { ChaincodeError, type LedgerAccess } from '@heddle/api/chaincode-runtime'
+import type { LedgerOperation, LedgerReply } from '@heddle/chaincode-node'
+import { plainError } from '@heddle/chaincode-node'
 
 /** How long one invocation's ledger calls may occupy the peer's thread before other work gets a turn. */
 const TIME_SLICE_MS = 5

@@ -1,6 +1,6 @@
 import { Worker } from 'node:worker_threads'
-import { ChaincodeError } from '@heddle/core/plugin/chaincode-runtime'
-import type { Clock } from '@heddle/core/plugin/utilities'
+import { ChaincodeError } from '@heddle/api/chaincode-runtime'
+import type { Clock } from '@heddle/api/utilities'
 import { LOAD_TIMEOUT_MS, THREAD_STACK_MB } from './limits.ts'
 import type { Program } from './program/program.ts'
 import type { Base, FromThread, Step, ThreadSetup, ToThread } from './thread/protocol.ts'

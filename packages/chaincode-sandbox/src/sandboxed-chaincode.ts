@@ -4,8 +4,8 @@ import {
   type ChaincodeResponse,
   type Invocation,
   type LedgerAccess,
-} from '@heddle/core/plugin/chaincode-runtime'
-import type { Environment } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/chaincode-runtime'
+import type { Environment } from '@heddle/api/utilities'
 import { executeRound, portable } from './ledger-round.ts'
 import { SandboxThread } from './sandbox-thread.ts'
 import type { Outcome, Step, ThreadSetup } from './thread/protocol.ts'

@@ -1,8 +1,8 @@
 import { fileURLToPath } from 'node:url'
+import { workerRuntime } from '@heddle/chaincode-node/worker'
 import { sandbox } from '@heddle/chaincode-sandbox'
 import solo from '@heddle/consensus-solo'
-import { createNetwork } from '@heddle/core'
-import { workerRuntime } from '@heddle/core/worker'
+import { createNetwork } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import { invoke, SandboxFixture } from './support/sandbox-fixture.ts'
 

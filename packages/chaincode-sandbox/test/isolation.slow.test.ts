@@ -1,5 +1,5 @@
 import { createHash, createHmac } from 'node:crypto'
-import type { ChaincodeInstance } from '@heddle/core/plugin/chaincode-runtime'
+import type { ChaincodeInstance } from '@heddle/api/chaincode-runtime'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { FakeLedger, invoke, SandboxFixture } from './support/sandbox-fixture.ts'
 

@@ -62,7 +62,7 @@ describe('is refused at load', () => {
     ["import 'child_process'", /the sandbox has no module 'child_process'/],
     ["require('left-pad')", /'left-pad' is not found; add it to the dependencies/],
     [
-      "import { createNetwork } from '@heddle/core'\ncreateNetwork()",
+      "import { createNetwork } from '@heddle/sdk'\ncreateNetwork()",
       /has no createNetwork in @heddle\/core, only .*defineChaincode/,
     ],
     ["require('./addon.node')", /addon\.node is not JavaScript/],

@@ -1,4 +1,4 @@
-import { hasPrivateKey } from '@heddle/core/host'
+import { hasPrivateKey } from '@heddle/sdk/host'
 
 const SECRET_NAME = /(pass(wd|word|phrase)|secret|api_?key|token|(^|_)(pass|pin|seed))$/i
 const HIDDEN = '(not shown)'

@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/core/plugin/utilities'
+import { errorFamily } from '@heddle/api/utilities'
 
 /** Errors of CLI commands. */
 export class CommandError extends errorFamily('CommandError', {

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetwork, verifyFolder } from '@heddle/core'
+import { createNetwork, verifyFolder } from '@heddle/sdk'
 import { expect, it, onTestFinished } from 'vitest'
 import { VerificationFailed } from './errors.ts'
 import { hintOf } from './hints.ts'

@@ -1,5 +1,5 @@
-import { type Block, BlockMetadataIndex, TxValidationCode } from '@heddle/core/model'
-import { type BlockStore, BlockStoreError, definePlugin, type TransactionLocation } from '@heddle/core/plugin/block-store'
+import { type BlockStore, BlockStoreError, definePlugin, type TransactionLocation } from '@heddle/api/block-store'
+import { type Block, BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 

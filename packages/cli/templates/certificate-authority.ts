@@ -1,5 +1,5 @@
+import { definePlugin } from '@heddle/api/certificate-authority'
 import { AuthorityOverHttps, issuedCertificates, serveCertificateAuthority } from '@heddle/ca'
-import { definePlugin } from '@heddle/core/plugin/certificate-authority'
 
 export default definePlugin({
   name: 'PLUGIN_NAME',

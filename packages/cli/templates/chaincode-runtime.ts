@@ -1,14 +1,6 @@
-import {
-  ChaincodeError,
-  type ChaincodeResponse,
-  type ChaincodeRuntime,
-  ChaincodeStub,
-  definePlugin,
-  loadChaincode,
-  thrownResponse,
-  toResponse,
-} from '@heddle/core/plugin/chaincode-runtime'
-import type { Environment } from '@heddle/core/plugin/utilities'
+import { ChaincodeError, type ChaincodeResponse, type ChaincodeRuntime, definePlugin } from '@heddle/api/chaincode-runtime'
+import type { Environment } from '@heddle/api/utilities'
+import { ChaincodeStub, loadChaincode, thrownResponse, toResponse } from '@heddle/chaincode-node'
 
 /** @param slow the duration in milliseconds from which an invocation is logged */
 function createRuntime(mspId: string, { clock, logger }: Pick<Environment, 'clock' | 'logger'>, slow: number): ChaincodeRuntime {

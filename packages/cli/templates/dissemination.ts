@@ -1,4 +1,4 @@
-import { DeliverClient, type Dissemination, definePlugin, type PeerChannelHost } from '@heddle/core/plugin/dissemination'
+import { DeliverClient, type Dissemination, definePlugin, type PeerChannelHost } from '@heddle/api/dissemination'
 
 /** Brings blocks to a peer. The host verifies each block in `receive`, so a source need not be trusted. */
 class Pull implements Dissemination {

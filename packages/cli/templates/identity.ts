@@ -1,6 +1,6 @@
-import { loadPlugin } from '@heddle/core'
-import { definePlugin, type IdentityProvider } from '@heddle/core/plugin/identity'
-import { wrapPort } from '@heddle/core/plugin/utilities'
+import { definePlugin, type IdentityProvider } from '@heddle/api/identity'
+import { wrapPort } from '@heddle/api/utilities'
+import { loadPlugin } from '@heddle/sdk'
 
 export default definePlugin({
   name: 'PLUGIN_NAME',

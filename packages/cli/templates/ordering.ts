@@ -1,13 +1,6 @@
 import { crc32 } from 'node:zlib'
-import {
-  definePlugin,
-  LogError,
-  type LogRecord,
-  type OrderedLog,
-  orderingFromLog,
-  type Position,
-} from '@heddle/core/plugin/ordering'
-import type { Disk, DiskFile } from '@heddle/core/plugin/utilities'
+import type { Disk, DiskFile } from '@heddle/api/utilities'
+import { definePlugin, LogError, type LogRecord, type OrderedLog, orderingFromLog, type Position } from '@heddle/consensus-kit'
 
 /** Each record is preceded by its length and CRC-32. */
 const HEADER_BYTES = 8

@@ -1,5 +1,5 @@
-import { TxValidationCode } from '@heddle/core/model'
-import { definePlugin, type Service } from '@heddle/core/plugin/service'
+import { TxValidationCode } from '@heddle/api/model'
+import { definePlugin, type Service } from '@heddle/api/service'
 
 /** Counts the valid and invalid transactions of each channel. */
 function transactionCounter(): Service {

@@ -1,4 +1,4 @@
-import { compareUtf8 } from '@heddle/core/model'
+import { compareUtf8 } from '@heddle/api/model'
 import {
   definePlugin,
   type Height,
@@ -8,7 +8,7 @@ import {
   type StateSnapshot,
   type StateWrite,
   type VersionedValue,
-} from '@heddle/core/plugin/state-db'
+} from '@heddle/api/state-db'
 
 type Spaces = Map<string, Map<string, VersionedValue>>
 

@@ -1,4 +1,4 @@
-import { definePlugin } from '@heddle/core/plugin/transport'
+import { definePlugin } from '@heddle/api/transport'
 import { TcpTransport } from '@heddle/transport-tcp'
 
 export default definePlugin({

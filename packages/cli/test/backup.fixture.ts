@@ -1,7 +1,7 @@
 import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Network, startNetwork } from '@heddle/core'
+import { type Network, startNetwork } from '@heddle/sdk'
 import { expect, onTestFinished, vi } from 'vitest'
 import { loadNetwork } from '../src/network/load-network.ts'
 import { run } from '../src/program.ts'

@@ -1,9 +1,9 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { configEdits, createNetwork, type Network, serializeIdentity } from '@heddle/core'
-import type { Config } from '@heddle/core/model'
-import { consenterMapping } from '@heddle/core/plugin/ordering-tools'
+import type { Config } from '@heddle/api/model'
+import { consenterMapping } from '@heddle/consensus-kit'
+import { configEdits, createNetwork, type Network, serializeIdentity } from '@heddle/sdk'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type Edits, editedConfig } from '../src/channel/edited-config.ts'
 

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { newKeyFor } from '@heddle/core/plugin/certificate-authority'
+import { newKeyFor } from '@heddle/identity-x509'
 import { freePorts } from '@heddle/testkit'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 

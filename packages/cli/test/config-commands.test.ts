@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { DEFAULTS } from '@heddle/core/host'
+import { DEFAULTS } from '@heddle/sdk/host'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { checkConfig, configDefaults, configSchema } from '../src/actions/config.ts'
 

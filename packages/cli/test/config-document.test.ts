@@ -1,5 +1,5 @@
-import { configDocument } from '@heddle/core/inspect'
-import { ConsensusType, EtcdRaftConfigMetadata } from '@heddle/core/model'
+import { ConsensusType, EtcdRaftConfigMetadata } from '@heddle/api/model'
+import { configDocument } from '@heddle/sdk/inspect'
 import { describe, expect, it } from 'vitest'
 import { applyDocument } from '../src/channel/config-document.ts'
 

@@ -1,9 +1,9 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetwork, loadConfigFile, type Network, prepareNetwork } from '@heddle/core'
-import { configDocument } from '@heddle/core/inspect'
-import { presentedCertificate } from '@heddle/core/plugin/certificate-authority'
+import { presentedCertificate } from '@heddle/identity-x509'
+import { createNetwork, loadConfigFile, type Network, prepareNetwork } from '@heddle/sdk'
+import { configDocument } from '@heddle/sdk/inspect'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { editedConfig } from '../src/channel/edited-config.ts'
 

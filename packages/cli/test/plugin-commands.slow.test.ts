@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { createNetworkFromFile } from '@heddle/core'
+import { createNetworkFromFile } from '@heddle/sdk'
 import { afterAll, describe, expect, it } from 'vitest'
 
 const packages = fileURLToPath(new URL('../..', import.meta.url))

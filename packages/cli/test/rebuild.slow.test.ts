@@ -1,7 +1,7 @@
 import { cp, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetwork, defineChaincode, type Network } from '@heddle/core'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { type RebuildCommandOptions, rebuild } from '../src/actions/rebuild.ts'
 

@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@heddle/testkit'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { LevelStateDB } from '../../core/src/adapters/state-db/level/level-state-db.ts'
+import { LevelStateDB } from '../../storage/src/state-db/level/level-state-db.ts'
 import { run } from '../src/program.ts'
 
 const CODE = `export default async (stub) => {

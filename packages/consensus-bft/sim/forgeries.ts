@@ -1,8 +1,8 @@
 // The attacks that need this protocol's message format. A faulty node signs only with its own key.
 
-import { blockDataHash, Envelope, EnvelopeView } from '@heddle/core/model'
-import type { ChannelHost } from '@heddle/core/plugin/ordering-service'
-import { findConsenter } from '@heddle/core/plugin/ordering-tools'
+import { blockDataHash, Envelope, EnvelopeView } from '@heddle/api/model'
+import type { ChannelHost } from '@heddle/consensus-kit'
+import { findConsenter } from '@heddle/consensus-kit'
 import { type Attack, type Behavior, type Behaviors, othersOf } from '@heddle/testkit/simulator'
 import { MAX_HEIGHTS_AHEAD } from '../src/core/limits.ts'
 import type { Batch, Certificate, Prepared, Proposal, Report, Signed, Value } from '../src/core/types.ts'

@@ -1,5 +1,4 @@
-import { OrderError, type OrderingConfig } from '@heddle/core/plugin/ordering-service'
-import { findConsenter } from '@heddle/core/plugin/ordering-tools'
+import { findConsenter, OrderError, type OrderingConfig } from '@heddle/consensus-kit'
 import { MIN_CONSENTERS } from './limits.ts'
 import { MAX_CONSENTERS } from './messages/codec.ts'
 import { readTimeouts } from './options.ts'

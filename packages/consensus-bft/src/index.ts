@@ -1,5 +1,4 @@
-import { definePlugin } from '@heddle/core/plugin/ordering'
-import { findConsenter, resolveBatching } from '@heddle/core/plugin/ordering-tools'
+import { definePlugin, findConsenter, resolveBatching } from '@heddle/consensus-kit'
 import { checkConfig } from './config-rules.ts'
 import { VOTES_FOLDER } from './driver/vote-log.ts'
 import { MIN_CONSENTERS } from './limits.ts'

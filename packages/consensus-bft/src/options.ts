@@ -1,7 +1,6 @@
-import { SmartBftOptions } from '@heddle/core/model'
-import { type BatchingConfig, batchingProperties } from '@heddle/core/plugin/ordering'
-import { parseDuration } from '@heddle/core/plugin/ordering-tools'
-import type { OptionsSchema } from '@heddle/core/plugin/utilities'
+import { SmartBftOptions } from '@heddle/api/model'
+import type { OptionsSchema } from '@heddle/api/utilities'
+import { type BatchingConfig, batchingProperties, parseDuration } from '@heddle/consensus-kit'
 import { BftError } from './errors.ts'
 
 /** The timeouts of a channel, in milliseconds. They are stored in its configuration, so that all consenters use the same. */

@@ -1,5 +1,5 @@
-import { EnvelopeView } from '@heddle/core/model'
-import { seededRandom } from '@heddle/core/plugin/utilities'
+import { EnvelopeView } from '@heddle/api/model'
+import { seededRandom } from '@heddle/api/utilities'
 import { until } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type Message, type Proposal, UNSIGNED, type Value } from '../src/core/types.ts'

@@ -1,5 +1,5 @@
-import { createNetwork, Tokens } from '@heddle/core'
-import { BlockMetadataIndex, Metadata } from '@heddle/core/model'
+import { BlockMetadataIndex, Metadata } from '@heddle/api/model'
+import { createNetwork, Tokens } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import bft from '../src/index.ts'
 

@@ -1,13 +1,13 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetwork, defineChaincode, type Network, type Overrides, prepareNetwork, startNetwork, Tokens } from '@heddle/core'
-import { SeekBehavior, SeekContentType, SeekInfo } from '@heddle/core/model'
-import { OrderError, type Ordered } from '@heddle/core/plugin/ordering-service'
+import { SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
+import { OrderError, type Ordered } from '@heddle/consensus-kit'
 import gossip from '@heddle/gossip'
+import { createNetwork, defineChaincode, type Network, type Overrides, prepareNetwork, startNetwork, Tokens } from '@heddle/sdk'
 import { freePorts, until } from '@heddle/testkit'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
-import { resolveConfig } from '../../core/src/config/resolve-config.ts'
+import { resolveConfig } from '../../sdk/src/config/resolve-config.ts'
 import bft from '../src/index.ts'
 
 const WAIT_TIMEOUT_MS = 60_000

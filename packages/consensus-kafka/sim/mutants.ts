@@ -1,6 +1,6 @@
 import type { Mutant } from '@heddle/testkit/simulator'
 
-const order = 'packages/core/src/flow/order/log'
+const order = 'packages/consensus-kit/src/log'
 const ordering = `${order}/log-ordering.ts`
 const embedded = 'packages/consensus-kafka/src/embedded'
 

@@ -1,4 +1,4 @@
-import { LogError, type LogRecord, type OrderedLog, type OrderedLogProvider, type Position } from '@heddle/core/plugin/ordering'
+import { LogError, type LogRecord, type OrderedLog, type OrderedLogProvider, type Position } from '@heddle/consensus-kit'
 import type { Rng, SimNode, World } from '@heddle/testkit/simulator'
 
 /** How the cluster behaves in one seed. Probabilities range from 0 to 1, and times are in milliseconds. */

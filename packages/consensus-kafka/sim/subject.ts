@@ -1,6 +1,6 @@
 import kafka from '@heddle/consensus-kafka'
-import { definePlugin, orderingFromLog } from '@heddle/core/plugin/ordering'
-import type { BatchingOptions } from '@heddle/core/plugin/ordering-tools'
+import type { BatchingOptions } from '@heddle/consensus-kit'
+import { definePlugin, orderingFromLog } from '@heddle/consensus-kit'
 import type { OrderingSubject, Rng, SimNode, SubjectHooks, World } from '@heddle/testkit/simulator'
 import { mutants } from './mutants.ts'
 import { SimTopic, type TopicTraits } from './sim-topic.ts'

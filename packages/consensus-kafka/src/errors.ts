@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/core/plugin/utilities'
+import { errorFamily } from '@heddle/api/utilities'
 
 /** Kafka ordering errors that occur before anything is ordered and that an operator must fix. */
 export class KafkaError extends errorFamily('KafkaError', {

@@ -1,11 +1,16 @@
 import process from 'node:process'
-import { definePlugin, type OrderedLogProvider, orderingFromLog, type PluginContext } from '@heddle/core/plugin/ordering'
-import { resolveBatching } from '@heddle/core/plugin/ordering-tools'
+import {
+  definePlugin,
+  type OrderedLogProvider,
+  orderingFromLog,
+  type PluginContext,
+  resolveBatching,
+} from '@heddle/consensus-kit'
 import { embeddedLogs } from './embedded/embedded-logs.ts'
 import { KafkaError } from './errors.ts'
 import { type KafkaOptions, optionsSchema } from './options.ts'
 
-export type { Secret, TlsOptions } from '@heddle/core/plugin/utilities'
+export type { Secret, TlsOptions } from '@heddle/api/utilities'
 export { KafkaError } from './errors.ts'
 export type { KafkaOptions, NamedTopic, SaslOptions } from './options.ts'
 

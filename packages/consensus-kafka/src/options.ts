@@ -1,5 +1,5 @@
-import { type BatchingConfig, batchingProperties } from '@heddle/core/plugin/ordering'
-import { type Secret, secretSchema, type TlsOptions, tlsSchema } from '@heddle/core/plugin/utilities'
+import { type Secret, secretSchema, type TlsOptions, tlsSchema } from '@heddle/api/utilities'
+import { type BatchingConfig, batchingProperties } from '@heddle/consensus-kit'
 
 /** A topic that replaces a lost one. */
 export interface NamedTopic {

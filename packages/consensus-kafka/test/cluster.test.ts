@@ -1,4 +1,4 @@
-import { seededRandom, silentLogger, systemClock } from '@heddle/core/testing'
+import { seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { Cluster } from '../src/cluster/cluster.ts'
 import { decodeFetch, encodeFetch, FETCH } from '../src/cluster/requests.ts'

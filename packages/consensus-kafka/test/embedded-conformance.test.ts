@@ -1,4 +1,5 @@
-import { localNodes, memoryDisk, noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/core/testing'
+import { noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
+import { localNodes, memoryDisk } from '@heddle/sdk/testing'
 import { orderedLogConformance, orderingConformance } from '@heddle/testkit'
 import { describe, it } from 'vitest'
 import { embeddedLogs } from '../src/embedded/embedded-logs.ts'

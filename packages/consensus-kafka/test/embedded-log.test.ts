@@ -1,9 +1,17 @@
 import { cp, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { LogRecord } from '@heddle/core/plugin/ordering'
-import { type Disk, type HeddleError, removeMarkedFile } from '@heddle/core/plugin/utilities'
-import { fileDisk, localNodes, noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/core/testing'
+import {
+  type Disk,
+  type HeddleError,
+  noMetrics,
+  removeMarkedFile,
+  seededRandom,
+  silentLogger,
+  systemClock,
+} from '@heddle/api/utilities'
+import type { LogRecord } from '@heddle/consensus-kit'
+import { fileDisk, localNodes } from '@heddle/sdk/testing'
 import { type FaultyDisk, faultyDisk } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
 import { EmbeddedLog, type EmbeddedLogLimits } from '../src/embedded/embedded-log.ts'

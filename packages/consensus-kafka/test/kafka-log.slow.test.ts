@@ -1,6 +1,15 @@
-import type { LogChannel, LogRecord, OrderedLog } from '@heddle/core/plugin/ordering'
-import { type Clock, type Environment, HeddleError } from '@heddle/core/plugin/utilities'
-import { InProcessHub, manualClock, memoryDisk, noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/core/testing'
+import {
+  type Clock,
+  type Environment,
+  HeddleError,
+  manualClock,
+  noMetrics,
+  seededRandom,
+  silentLogger,
+  systemClock,
+} from '@heddle/api/utilities'
+import type { LogChannel, LogRecord, OrderedLog } from '@heddle/consensus-kit'
+import { InProcessHub, memoryDisk } from '@heddle/sdk/testing'
 import { within } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { kafkaLogs } from '../src/cluster/kafka-logs.ts'

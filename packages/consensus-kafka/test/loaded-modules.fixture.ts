@@ -1,13 +1,13 @@
 // A child process that starts the ordering plugin named by its argument from source and prints the loaded modules.
 import process from 'node:process'
-import { recordLoadedModules, sourceOf } from '../../core/test/support/loaded-modules.fixture.ts'
+import { recordLoadedModules, sourceOf } from '../../sdk/test/support/loaded-modules.fixture.ts'
 
 const loaded = recordLoadedModules()
 const [ordering = ''] = process.argv.slice(2)
 
 // Node cannot run `@heddle/core/testing` from source, because it includes the container's decorated classes.
-const { memoryDisk } = await import('../../core/src/adapters/disk/memory-disk.ts')
-const { noMetrics, seededRandom, silentLogger, systemClock } = await import('@heddle/core/plugin/utilities')
+const { memoryDisk } = await import('../../storage/src/disk/memory-disk.ts')
+const { noMetrics, seededRandom, silentLogger, systemClock } = await import('@heddle/api/utilities')
 const { default: plugin } = (await import(
   sourceOf(ordering === 'brokers' ? '@heddle/consensus-kafka' : ordering)!
 )) as typeof import('../src/index.ts')

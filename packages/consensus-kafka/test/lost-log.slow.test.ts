@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetwork, defineChaincode } from '@heddle/core'
+import { createNetwork, defineChaincode } from '@heddle/sdk'
 import { expect, it, onTestFinished } from 'vitest'
 import kafka, { type KafkaOptions } from '../src/index.ts'
 

@@ -1,5 +1,5 @@
-import { compareBytes } from '@heddle/core/plugin/ordering'
-import { seededRandom } from '@heddle/core/testing'
+import { seededRandom } from '@heddle/api/utilities'
+import { compareBytes } from '@heddle/consensus-kit'
 import { createRecordsBatch, Reader, readRecordsBatches, Writer } from '@platformatic/kafka'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'

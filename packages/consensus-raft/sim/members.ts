@@ -1,6 +1,6 @@
-import { type Config, ConsensusType, EtcdRaftConfigMetadata, SerializedIdentity } from '@heddle/core/model'
-import { readEtcdraftMetadata } from '@heddle/core/plugin/ordering-tools'
-import { setConsensusMetadata } from '@heddle/core/testing'
+import { type Config, ConsensusType, EtcdRaftConfigMetadata, SerializedIdentity } from '@heddle/api/model'
+import { readEtcdraftMetadata } from '@heddle/consensus-kit'
+import { setConsensusMetadata } from '@heddle/sdk/testing'
 import type { Rng, SimNode, World } from '@heddle/testkit/simulator'
 
 interface Status {

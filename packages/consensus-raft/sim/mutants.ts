@@ -1,7 +1,7 @@
 import type { Focus, Mutant } from '@heddle/testkit/simulator'
 
 const raft = 'packages/consensus-raft/src'
-const leader = 'packages/core/src/flow/order/leader'
+const leader = 'packages/consensus-kit/src/leader'
 const outbox = `${raft}/core/outbox.ts`
 const durabilityCheck = 'if (sequence <= this.durable) {'
 
@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'raft log: torn tail not truncated',
-    file: 'packages/core/src/storage/frame-scanner.ts',
+    file: 'packages/api/src/files/frame-scanner.ts',
     find: 'await file.truncate(offset)',
     replace: '',
   },
@@ -116,7 +116,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'raft log: corruption treated as a torn tail',
-    file: 'packages/core/src/storage/frame-scanner.ts',
+    file: 'packages/api/src/files/frame-scanner.ts',
     find: "if (frame !== undefined && frame.durable > position) return 'corrupt'",
     replace: '',
     focus: damagedLog,

@@ -1,4 +1,4 @@
-import { EtcdRaftBlockMetadata, Metadata, OrdererBlockMetadata } from '@heddle/core/model'
+import { EtcdRaftBlockMetadata, Metadata, OrdererBlockMetadata } from '@heddle/api/model'
 import type { SimNode, World } from '@heddle/testkit/simulator'
 import type { Entry, Message } from '../src/core/types.ts'
 

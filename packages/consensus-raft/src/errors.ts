@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/core/plugin/utilities'
+import { errorFamily } from '@heddle/api/utilities'
 
 /** Errors from the write-ahead log of a Raft node. */
 export class RaftLogError extends errorFamily('RaftLogError', {

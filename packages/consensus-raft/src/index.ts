@@ -1,5 +1,4 @@
-import { type Consenter, definePlugin, orderingFromLeader, type PluginContext } from '@heddle/core/plugin/ordering'
-import { etcdraftMetadata } from '@heddle/core/plugin/ordering-tools'
+import { type Consenter, definePlugin, etcdraftMetadata, orderingFromLeader, type PluginContext } from '@heddle/consensus-kit'
 import { WriteAheadLog } from './log/write-ahead-log.ts'
 import { certificateKey, certificateOf, metadataOf } from './membership/consenters.ts'
 import { consenterOf } from './membership/edit-consenters.ts'

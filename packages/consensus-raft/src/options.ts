@@ -1,5 +1,5 @@
-import { type BatchingConfig, batchingProperties } from '@heddle/core/plugin/ordering'
-import type { OptionsSchema } from '@heddle/core/plugin/utilities'
+import type { OptionsSchema } from '@heddle/api/utilities'
+import { type BatchingConfig, batchingProperties } from '@heddle/consensus-kit'
 
 /** Options of the Raft plugin. Those marked "for new channels" are written to the genesis block; see the README. */
 export interface RaftOptions extends BatchingConfig {

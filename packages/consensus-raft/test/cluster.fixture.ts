@@ -1,7 +1,8 @@
-import { type Block, ConfigUpdate, type EtcdRaftConsenter, type EtcdRaftOptions, SerializedIdentity } from '@heddle/core/model'
-import type { Consenter, OrderError, Ordered, Recovery } from '@heddle/core/plugin/ordering-service'
-import { etcdraftMetadata, readEtcdraftMetadata } from '@heddle/core/plugin/ordering-tools'
-import type { Clock, Plugin } from '@heddle/core/plugin/utilities'
+import { type Block, ConfigUpdate, type EtcdRaftConsenter, type EtcdRaftOptions, SerializedIdentity } from '@heddle/api/model'
+import type { Clock, Plugin } from '@heddle/api/utilities'
+import { seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
+import type { Consenter, OrderError, Ordered, Recovery } from '@heddle/consensus-kit'
+import { etcdraftMetadata, readEtcdraftMetadata } from '@heddle/consensus-kit'
 import {
   type BatchLimits,
   BlockFileStore,
@@ -12,12 +13,9 @@ import {
   MemoryMetrics,
   type OrderingHost,
   openOrdererChannel,
-  seededRandom,
   setConsensusMetadata,
   signConfigUpdate,
-  silentLogger,
-  systemClock,
-} from '@heddle/core/testing'
+} from '@heddle/sdk/testing'
 import {
   type FaultyDisk,
   faultyDisk,

@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '@heddle/core/plugin/utilities'
-import { systemClock } from '@heddle/core/testing'
+import type { Clock, Timer } from '@heddle/api/utilities'
+import { systemClock } from '@heddle/api/utilities'
 import { until } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'
 import { Cluster, type ClusterOptions, type Outcome, WAIT_TIMEOUT_MS } from './cluster.fixture.ts'

@@ -1,4 +1,5 @@
-import { type MemoryMetrics, seededRandom } from '@heddle/core/testing'
+import { seededRandom } from '@heddle/api/utilities'
+import type { MemoryMetrics } from '@heddle/sdk/testing'
 import { keyedHashSigner, turn, until } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { Message } from '../src/core/types.ts'

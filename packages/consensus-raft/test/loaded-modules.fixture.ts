@@ -11,7 +11,7 @@ registerHooks({
   },
 })
 
-const { createNetwork } = await import('@heddle/core')
+const { createNetwork } = await import('@heddle/sdk')
 const network = await createNetwork({ base: import.meta.url, organizations: ['Org1'], ordering: process.argv[2]! })
 await network.stop()
 process.stdout.write(`${JSON.stringify(loaded)}\n`)

@@ -1,4 +1,4 @@
-import { createNetwork, type ManualClock, manualClock, type Network } from '@heddle/core'
+import { createNetwork, type ManualClock, manualClock, type Network } from '@heddle/sdk'
 import { until } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'
 import raft, { addConsenter, removeConsenter } from '../src/index.ts'

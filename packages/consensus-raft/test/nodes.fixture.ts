@@ -1,5 +1,5 @@
-import { SerializedIdentity } from '@heddle/core/model'
-import type { GenesisNode } from '@heddle/core/plugin/ordering'
+import { SerializedIdentity } from '@heddle/api/model'
+import type { GenesisNode } from '@heddle/consensus-kit'
 
 /** Returns ordering nodes with the testkit's keyed-hash identities. */
 export function genesisNodes(names: readonly string[]): GenesisNode[] {

@@ -1,4 +1,4 @@
-import { seededRandom } from '@heddle/core/testing'
+import { seededRandom } from '@heddle/api/utilities'
 import { until } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'
 import type { WireMessage } from '../src/messages/message.ts'

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetwork } from '@heddle/core'
+import { createNetwork } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 
 it('an orderer that is stopped at any step of opening its log can be started again', async () => {

@@ -1,4 +1,3 @@
-import type { Network, Orderer } from '@heddle/core'
 import {
   Block,
   ChannelHeader,
@@ -12,8 +11,9 @@ import {
   HeaderType,
   Payload,
   SignatureHeader,
-} from '@heddle/core/model'
-import { computeConfigUpdate, configUpdateEnvelope, setConsensusMetadata, signConfigUpdate } from '@heddle/core/testing'
+} from '@heddle/api/model'
+import type { Network, Orderer } from '@heddle/sdk'
+import { computeConfigUpdate, configUpdateEnvelope, setConsensusMetadata, signConfigUpdate } from '@heddle/sdk/testing'
 import { until } from '@heddle/testkit'
 import { expect } from 'vitest'
 import { addConsenter } from '../src/index.ts'

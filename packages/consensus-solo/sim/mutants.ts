@@ -1,6 +1,6 @@
 import type { Mutant } from '@heddle/testkit/simulator'
 
-const blockFiles = 'packages/core/src/adapters/block-store'
+const blockFiles = 'packages/storage/src/block-store'
 const order = 'packages/core/src/flow/order'
 
 /** Each mutant removes one safety check from the block store or the ordering host. */
@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'block store: new files not synced in their folder',
-    file: 'packages/core/src/storage/segment-file.ts',
+    file: 'packages/api/src/files/segment-file.ts',
     find: 'await disk.syncFolder(folderOf(path))\n  // Space',
     replace: '// Space',
   },
@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'block store: torn tail not truncated',
-    file: 'packages/core/src/storage/frame-scanner.ts',
+    file: 'packages/api/src/files/frame-scanner.ts',
     find: 'await file.truncate(offset)',
     replace: '',
   },
@@ -44,7 +44,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'block store: corruption treated as a torn tail',
-    file: 'packages/core/src/storage/frame-scanner.ts',
+    file: 'packages/api/src/files/frame-scanner.ts',
     find: "if (frame !== undefined && frame.durable > position) return 'corrupt'",
     replace: '',
     focus: { faults: ['damage'] },

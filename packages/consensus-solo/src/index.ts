@@ -1,4 +1,4 @@
-import { type BatchingConfig, batchingProperties, definePlugin, orderingFromLeader } from '@heddle/core/plugin/ordering'
+import { type BatchingConfig, batchingProperties, definePlugin, orderingFromLeader } from '@heddle/consensus-kit'
 
 /** Options of the solo plugin. The package README describes them. */
 export type SoloOptions = BatchingConfig

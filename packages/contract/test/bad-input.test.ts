@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import { type Context, contractReference, defineContract } from '@heddle/contract'
-import { createNetwork, KeyEndorsementPolicy } from '@heddle/core'
+import { createNetwork, KeyEndorsementPolicy } from '@heddle/sdk'
 import { toJsonSchema } from '@valibot/to-json-schema'
 import * as v from 'valibot'
 import { afterAll, expect, it } from 'vitest'

@@ -1,4 +1,4 @@
-import { type ChaincodeStub, createNetwork } from '@heddle/core'
+import { type ChaincodeStub, createNetwork } from '@heddle/sdk'
 import { afterAll, expect, it } from 'vitest'
 import { z } from 'zod'
 import { defineContract } from '../src/index.ts'

@@ -1,6 +1,6 @@
 // Typical mistakes that must not compile. `npm test` checks this file with the compiler, and never runs it.
 import { contractReference, defineContract } from '@heddle/contract'
-import { createNetwork, type Network } from '@heddle/core'
+import { createNetwork, type Network } from '@heddle/sdk'
 import * as z from 'zod'
 import custody from './custody.fixture.ts'
 

@@ -1,6 +1,6 @@
 import sandbox from '@heddle/chaincode-sandbox'
 import { contractReference } from '@heddle/contract'
-import { type ClientOf, createNetwork, inMemoryCheckpointer, manualClock, type Network } from '@heddle/core'
+import { type ClientOf, createNetwork, inMemoryCheckpointer, manualClock, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type custody from './custody.fixture.ts'
 import { collections } from './custody.fixture.ts'

@@ -1,4 +1,4 @@
-import type { LedgerReader, PeerHost } from '@heddle/core'
+import type { LedgerReader, PeerHost } from '@heddle/sdk'
 
 /** The transactions that a peer committed in one second. */
 export interface Activity {

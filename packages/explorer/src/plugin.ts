@@ -1,5 +1,5 @@
-import { definePlugin, type PluginContext } from '@heddle/core/plugin/service'
-import type { PluginFactory } from '@heddle/core/plugin/utilities'
+import { definePlugin, type PluginContext } from '@heddle/api/service'
+import type { PluginFactory } from '@heddle/api/utilities'
 import { httpService, SERVER_OPTIONS, type ServerOptions } from '@heddle/rest'
 import { serveExplorer } from './server.ts'
 

@@ -1,5 +1,5 @@
-import { type IdentityView, identityView } from '@heddle/core/inspect'
 import type { CallerOf } from '@heddle/rest'
+import { type IdentityView, identityView } from '@heddle/sdk/inspect'
 import type { FastifyInstance, FastifySchema } from 'fastify'
 import type { ActivityMeter } from './activity.ts'
 import { search } from './search.ts'

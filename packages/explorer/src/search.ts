@@ -1,7 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
-import { type ChaincodeView, type KeyView, privateNamespace } from '@heddle/core/inspect'
-import { listState } from '@heddle/core/plugin/service'
 import type { Caller } from '@heddle/rest'
+import { type ChaincodeView, type KeyView, listState, privateNamespace } from '@heddle/sdk/inspect'
 
 /** Something on the ledger that a search found. */
 export type Match =

@@ -1,7 +1,5 @@
 import { fileURLToPath } from 'node:url'
 import files from '@fastify/static'
-import type { PeerHost } from '@heddle/core'
-import type { OfflineLedger } from '@heddle/core/inspect'
 import {
   type Authenticator,
   addRoutes,
@@ -14,6 +12,8 @@ import {
   startServer,
   Viewer,
 } from '@heddle/rest'
+import type { PeerHost } from '@heddle/sdk'
+import type { OfflineLedger } from '@heddle/sdk/inspect'
 import type { FastifyInstance } from 'fastify'
 import { ActivityMeter } from './activity.ts'
 import { explorerRoutes, type Session } from './routes.ts'

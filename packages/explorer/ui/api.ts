@@ -1,7 +1,8 @@
 // Calls to the server, and the addresses of pages. A page and its data have the same path, the second under /api.
-import type { KeyView } from '@heddle/core/inspect'
-import type { Height } from '@heddle/core/plugin/state-db'
+
+import type { Height } from '@heddle/api/state-db'
 import type { Problem } from '@heddle/rest'
+import type { KeyView } from '@heddle/sdk/inspect'
 import { QueryClient, useQuery } from '@tanstack/react-query'
 import { useParams } from 'wouter'
 import type { Session } from '../src/routes.ts'

@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/core/plugin/utilities'
+import { errorFamily } from '@heddle/api/utilities'
 
 /** A listener for Fabric's services cannot be opened or reconfigured, or it refuses a call. */
 export class ServiceError extends errorFamily('ServiceError', {

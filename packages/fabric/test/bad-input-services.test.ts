@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import * as grpc from '@grpc/grpc-js'
+import { type Endpoint, type FabricServices, serveFabric } from '@heddle/fabric'
 import {
   CertificateAuthority,
   createNetwork,
@@ -8,8 +9,7 @@ import {
   type Network,
   systemClock,
   systemRandom,
-} from '@heddle/core'
-import { type Endpoint, type FabricServices, serveFabric } from '@heddle/fabric'
+} from '@heddle/sdk'
 import { discovery, peer } from '@hyperledger/fabric-protos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { discoveryRequest, memberOf, ProtosClient, type SigningIdentity, signedProposal } from './protos-client.fixture.ts'

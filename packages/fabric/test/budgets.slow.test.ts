@@ -1,7 +1,5 @@
 import { randomBytes } from 'node:crypto'
 import { type ClientHttp2Session, connect } from 'node:http2'
-import { createNetwork, defineChaincode, type Network } from '@heddle/core'
-import { signedEnvelope } from '@heddle/core/host'
 import {
   DiscoveryRequest,
   EndorseRequest,
@@ -9,8 +7,10 @@ import {
   ProposedTransaction,
   SignedDiscoveryRequest,
   SignedProposal,
-} from '@heddle/core/model'
+} from '@heddle/api/model'
 import { type FabricServices, serveFabric } from '@heddle/fabric'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
+import { signedEnvelope } from '@heddle/sdk/host'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 
 const PROPOSE = '/protos.Endorser/ProcessProposal'

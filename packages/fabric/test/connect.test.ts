@@ -4,6 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import * as grpc from '@grpc/grpc-js'
+import { ChaincodeActionPayload, EndorseResponse, Payload, PreparedTransaction, Transaction } from '@heddle/api/model'
+import { type FabricServices, serveConfigured, serveFabric } from '@heddle/fabric'
+import { type ConnectOptions, type ConnectTarget, connect } from '@heddle/fabric/client'
 import {
   type ChaincodeStub,
   CommitError,
@@ -14,10 +17,7 @@ import {
   type Gateway,
   inMemoryCheckpointer,
   type Network,
-} from '@heddle/core'
-import { ChaincodeActionPayload, EndorseResponse, Payload, PreparedTransaction, Transaction } from '@heddle/core/model'
-import { type FabricServices, serveConfigured, serveFabric } from '@heddle/fabric'
-import { type ConnectOptions, type ConnectTarget, connect } from '@heddle/fabric/client'
+} from '@heddle/sdk'
 import { signers } from '@hyperledger/fabric-gateway'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 

@@ -1,6 +1,6 @@
 import * as grpc from '@grpc/grpc-js'
-import { createNetwork, defineChaincode, type Network } from '@heddle/core'
 import { type FabricServices, serveFabric } from '@heddle/fabric'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { discovery, gossip, msp, peer } from '@hyperledger/fabric-protos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { discoveryRequest, identityOf, memberOf, ProtosClient, type SigningIdentity } from './protos-client.fixture.ts'

@@ -1,6 +1,6 @@
 import * as grpc from '@grpc/grpc-js'
-import { createNetwork, defineChaincode } from '@heddle/core'
 import { serveFabric } from '@heddle/fabric'
+import { createNetwork, defineChaincode } from '@heddle/sdk'
 import { connect, hash } from '@hyperledger/fabric-gateway'
 import { expect, it } from 'vitest'
 

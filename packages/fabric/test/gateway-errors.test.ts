@@ -1,8 +1,8 @@
 // The statuses and phrases are those of Fabric's internal/pkg/gateway.
 import { createPrivateKey, generateKeyPairSync, randomBytes } from 'node:crypto'
 import * as grpc from '@grpc/grpc-js'
-import { type ChaincodeStub, createNetwork, defineChaincode, type Network } from '@heddle/core'
 import { type FabricServices, serveFabric } from '@heddle/fabric'
+import { type ChaincodeStub, createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { type ConnectOptions, connect, type GatewayError, signers } from '@hyperledger/fabric-gateway'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 

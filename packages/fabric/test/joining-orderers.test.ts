@@ -1,5 +1,6 @@
-import { createNetwork, type Network, systemClock, type UserIdentity } from '@heddle/core'
-import { ChannelHeader, Envelope, EnvelopeView, HeaderType, Payload, SignatureHeader } from '@heddle/core/model'
+import { ChannelHeader, Envelope, EnvelopeView, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
+import { createNetwork, type Network, systemClock } from '@heddle/sdk'
+import type { UserIdentity } from '@heddle/sdk/types'
 import { expect, it } from 'vitest'
 
 // Networks with the same seed and wall-clock time have the same organizations.

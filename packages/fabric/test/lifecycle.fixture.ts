@@ -1,4 +1,4 @@
-import type { Network } from '@heddle/core'
+import type { Network } from '@heddle/sdk'
 import { peer } from '@hyperledger/fabric-protos'
 import type { ProtosClient, SigningIdentity } from './protos-client.fixture.ts'
 

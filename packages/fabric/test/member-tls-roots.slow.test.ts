@@ -3,11 +3,11 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
-import { CertificateAuthority, configEdits, createNetwork, systemClock, systemRandom } from '@heddle/core'
 import { serveConfigured } from '@heddle/fabric'
+import { CertificateAuthority, configEdits, createNetwork, systemClock, systemRandom } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { authority, pems, times } from '../../core/test/support/identity/hand-made.fixture.ts'
+import { authority, pems, times } from '../../identity-x509/test/support/identity/hand-made.fixture.ts'
 
 it("keeps accepting clients under mutual TLS when the names of a member's TLS roots do not fit in a handshake", async () => {
   const folder = await mkdtemp(join(tmpdir(), 'heddle-roots-'))

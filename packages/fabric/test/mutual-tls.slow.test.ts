@@ -4,6 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
+import { ChannelHeader, DeliverResponse, Envelope, HeaderType, Payload, SeekInfo, SignatureHeader } from '@heddle/api/model'
+import { type FabricServices, serveConfigured } from '@heddle/fabric'
 import {
   CertificateAuthority,
   createNetwork,
@@ -14,10 +16,8 @@ import {
   type NetworkOptions,
   systemClock,
   systemRandom,
-} from '@heddle/core'
-import { openTlsAuthority } from '@heddle/core/host'
-import { ChannelHeader, DeliverResponse, Envelope, HeaderType, Payload, SeekInfo, SignatureHeader } from '@heddle/core/model'
-import { type FabricServices, serveConfigured } from '@heddle/fabric'
+} from '@heddle/sdk'
+import { openTlsAuthority } from '@heddle/sdk/host'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 let folder: string

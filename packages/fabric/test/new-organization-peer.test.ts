@@ -1,10 +1,10 @@
 import { createPrivateKey } from 'node:crypto'
 import * as grpc from '@grpc/grpc-js'
-import { createNetwork, defineChaincode, type Network } from '@heddle/core'
 import { type FabricServices, serveFabric } from '@heddle/fabric'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { connect, type Gateway, signers } from '@hyperledger/fabric-gateway'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { lateState } from '../../core/test/support/network/late-state.fixture.ts'
+import { lateState } from '../../sdk/test/support/network/late-state.fixture.ts'
 
 const notes = defineChaincode({
   write: (stub, key = '', text = '') => stub.putState(key, Buffer.from(text)),

@@ -1,7 +1,7 @@
 import { createHash, createPrivateKey, randomBytes } from 'node:crypto'
 import * as grpc from '@grpc/grpc-js'
-import type { Network } from '@heddle/core'
-import { ChannelHeader } from '@heddle/core/model'
+import { ChannelHeader } from '@heddle/api/model'
+import type { Network } from '@heddle/sdk'
 import { signers } from '@hyperledger/fabric-gateway'
 import { common, discovery, msp, peer } from '@hyperledger/fabric-protos'
 

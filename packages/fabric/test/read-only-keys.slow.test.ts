@@ -4,15 +4,15 @@ import { cpSync, mkdtempDisposableSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
-import { createNetwork, prepareNetwork, resolveConfig, silentLogger, startNetwork, systemClock } from '@heddle/core'
-import type { Clock, Logger } from '@heddle/core/plugin/utilities'
+import type { Clock, Logger } from '@heddle/api/utilities'
 import { serveConfigured } from '@heddle/fabric'
+import { createNetwork, prepareNetwork, resolveConfig, silentLogger, startNetwork, systemClock } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import { expect, it, vi } from 'vitest'
 import { TlsFolder } from '../src/tls/tls-folder.ts'
 
 // Permissions do not bind root, and mounts need it. `npm run test:cluster` has real ones.
-vi.mock(import('../../core/src/adapters/disk/private-folder.ts'), async (original) => ({
+vi.mock(import('../../storage/src/disk/private-folder.ts'), async (original) => ({
   ...(await original()),
   isReadOnly: async (folder) => /pod.*(msp|tls)$/.test(folder),
 }))

@@ -1,5 +1,5 @@
-import { createNetwork } from '@heddle/core'
 import { serveFabric } from '@heddle/fabric'
+import { createNetwork } from '@heddle/sdk'
 import { common, peer } from '@hyperledger/fabric-protos'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { identityOf, memberOf, ProtosClient, type SigningIdentity, signature } from './protos-client.fixture.ts'

@@ -1,4 +1,4 @@
-import { sha256 } from '@heddle/core/model'
+import { sha256 } from '@heddle/api/model'
 import { fastRandom } from './fast-random.ts'
 import { MESH } from './model-topic.ts'
 import { SimEndpoint, SimWorld } from './sim-network.ts'

@@ -1,4 +1,4 @@
-import type { Random } from '@heddle/core/plugin/utilities'
+import type { Random } from '@heddle/api/utilities'
 
 /** Mulberry32. A simulation draws millions of numbers, which must be reproducible but not secret. */
 export function fastRandom(seed: string): Random {

@@ -1,4 +1,4 @@
-import type { Random } from '@heddle/core/plugin/utilities'
+import type { Random } from '@heddle/api/utilities'
 import { percentile } from '@heddle/testkit/benchmark'
 import type { GossipOptions } from '../src/options.ts'
 import { fastRandom } from './fast-random.ts'

@@ -1,6 +1,6 @@
-import { Block, sha256 } from '@heddle/core/model'
-import type { DeliverEndpoint, NodeDirectory } from '@heddle/core/plugin/dissemination'
-import { HeddleError } from '@heddle/core/plugin/utilities'
+import type { DeliverEndpoint, NodeDirectory } from '@heddle/api/dissemination'
+import { Block, sha256 } from '@heddle/api/model'
+import { HeddleError } from '@heddle/api/utilities'
 import type { VirtualTime } from './virtual-time.ts'
 
 const ORDERER_SECRET = Buffer.from('orderer secret')

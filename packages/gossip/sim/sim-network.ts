@@ -1,4 +1,4 @@
-import type { Random } from '@heddle/core/plugin/utilities'
+import type { Random } from '@heddle/api/utilities'
 import type { FrameStream, GossipNetwork, Link, Topic, TopicHandlers } from '../src/network.ts'
 import { type MeshShape, ModelTopic } from './model-topic.ts'
 import type { VirtualTime } from './virtual-time.ts'

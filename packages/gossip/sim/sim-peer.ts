@@ -1,14 +1,14 @@
-import { Block } from '@heddle/core/model'
 import type {
   BlockVerdict,
   ChannelMember,
   PeerChannelHost,
   VerificationResult,
   VerifyBlockOptions,
-} from '@heddle/core/plugin/dissemination'
-import type { Signer } from '@heddle/core/plugin/identity'
-import { type Environment, noMetrics, type Random, silentLogger } from '@heddle/core/plugin/utilities'
-import { memoryDisk } from '@heddle/core/testing'
+} from '@heddle/api/dissemination'
+import type { Signer } from '@heddle/api/identity'
+import { Block } from '@heddle/api/model'
+import { type Environment, noMetrics, type Random, silentLogger } from '@heddle/api/utilities'
+import { memoryDisk } from '@heddle/sdk/testing'
 import { GossipDissemination } from '../src/gossip-dissemination.ts'
 import { MAX_INLINE_BLOCK_BYTES } from '../src/limits/limits.ts'
 import { type GossipOptions, resolveOptions } from '../src/options.ts'

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@heddle/core/plugin/utilities'
+import type { Clock, Timer } from '@heddle/api/utilities'
 
 interface Event {
   readonly time: number

@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/core/plugin/utilities'
+import { errorFamily } from '@heddle/api/utilities'
 
 /** An error in the gossip protocol or in the plugin's configuration. */
 export class GossipError extends errorFamily('GossipError', {

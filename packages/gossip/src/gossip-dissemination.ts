@@ -1,4 +1,4 @@
-import type { Dissemination, PeerChannelHost } from '@heddle/core/plugin/dissemination'
+import type { Dissemination, PeerChannelHost } from '@heddle/api/dissemination'
 import { GossipNode, type GossipNodeDeps } from './gossip-node.ts'
 
 /**

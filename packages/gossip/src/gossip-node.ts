@@ -1,5 +1,5 @@
-import type { PeerChannelHost } from '@heddle/core/plugin/dissemination'
-import type { Environment, Logger, Random, Timer } from '@heddle/core/plugin/utilities'
+import type { PeerChannelHost } from '@heddle/api/dissemination'
+import type { Environment, Logger, Random, Timer } from '@heddle/api/utilities'
 import { PULL_PROTOCOL, PullServer } from './anti-entropy/pull-protocol.ts'
 import { type AuthenticatedPeer, membershipOf, readBinding, verifyBinding } from './binding/binding.ts'
 import { nodeKeySeed } from './binding/node-key.ts'

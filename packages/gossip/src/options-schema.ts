@@ -1,4 +1,4 @@
-import type { OptionsSchema } from '@heddle/core/plugin/utilities'
+import type { OptionsSchema } from '@heddle/api/utilities'
 
 const addresses = (description: string) => ({
   type: 'array',

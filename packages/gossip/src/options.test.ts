@@ -1,4 +1,4 @@
-import { createNetwork } from '@heddle/core'
+import { createNetwork } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import { resolveOptions } from './options.ts'
 import { gossip } from './plugin.ts'

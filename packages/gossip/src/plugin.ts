@@ -1,4 +1,4 @@
-import { definePlugin } from '@heddle/core/plugin/dissemination'
+import { definePlugin } from '@heddle/api/dissemination'
 import { GossipError } from './errors.ts'
 import { GOSSIP_FOLDER } from './folder.ts'
 import { GossipDissemination } from './gossip-dissemination.ts'

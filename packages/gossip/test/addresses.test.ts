@@ -1,5 +1,5 @@
 import { createServer } from 'node:net'
-import { createNetwork, type Network } from '@heddle/core'
+import { createNetwork, type Network } from '@heddle/sdk'
 import { afterEach, expect, it } from 'vitest'
 import gossip, { type GossipOptions } from '../src/index.ts'
 import type { Status } from './attacks/attacker.fixture.ts'

@@ -1,4 +1,4 @@
-import { memoryDisk } from '@heddle/core/testing'
+import { memoryDisk } from '@heddle/sdk/testing'
 import { disseminationConformance } from '@heddle/testkit'
 import { describe, it } from 'vitest'
 import gossip from '../src/index.ts'

@@ -1,4 +1,4 @@
-import { Block, createNetwork, defineChaincode } from '@heddle/core'
+import { Block, createNetwork, defineChaincode } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import { PULL_PROTOCOL } from '../src/anti-entropy/pull-protocol.ts'
 import gossip from '../src/index.ts'

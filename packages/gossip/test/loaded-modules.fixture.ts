@@ -1,15 +1,15 @@
 // A child process that runs the dissemination named by its argument from source, and prints the modules that were
 // loaded.
 import process from 'node:process'
-import { recordLoadedModules } from '../../core/test/support/loaded-modules.fixture.ts'
+import { recordLoadedModules } from '../../sdk/test/support/loaded-modules.fixture.ts'
 import type { FakePeer } from '../../testkit/src/dissemination-conformance/fake-peer.ts'
 
 const loaded = recordLoadedModules()
 const [what = ''] = process.argv.slice(2)
 
 // Node cannot run `@heddle/core/testing` from source, because it includes the container's decorated classes.
-const { memoryDisk } = await import('../../core/src/adapters/disk/memory-disk.ts')
-const { noMetrics, seededRandom, silentLogger, systemClock } = await import('@heddle/core/plugin/utilities')
+const { memoryDisk } = await import('../../storage/src/disk/memory-disk.ts')
+const { noMetrics, seededRandom, silentLogger, systemClock } = await import('@heddle/api/utilities')
 const environment = {
   clock: systemClock,
   random: seededRandom('child'),
@@ -23,7 +23,7 @@ const url = new URL('../../testkit/src/dissemination-conformance/fake-peer.ts', 
 const { FakePeer: Peer } = (await import(url)) as { FakePeer: typeof FakePeer }
 const peer = new Peer(environment, [])
 if (what === 'deliver') {
-  const direct = new URL('../../core/src/adapters/dissemination/deliver-dissemination.ts', import.meta.url).href
+  const direct = new URL('../../core/src/node/peer/dissemination/deliver-dissemination.ts', import.meta.url).href
   const { DeliverDissemination } = (await import(direct)) as {
     DeliverDissemination: new () => { join(host: object): Promise<void> }
   }

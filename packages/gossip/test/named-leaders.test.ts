@@ -1,4 +1,4 @@
-import { createNetwork, type Network } from '@heddle/core'
+import { createNetwork, type Network } from '@heddle/sdk'
 import { afterEach, expect, it } from 'vitest'
 import gossip from '../src/index.ts'
 import { type Status, until } from './attacks/attacker.fixture.ts'

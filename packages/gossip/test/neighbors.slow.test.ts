@@ -1,4 +1,4 @@
-import { sha256 } from '@heddle/core/model'
+import { sha256 } from '@heddle/api/model'
 import { afterEach, describe, expect, it } from 'vitest'
 import { createBinding } from '../src/binding/binding.ts'
 import { LINK_PROTOCOL } from '../src/links/session.ts'

@@ -1,4 +1,4 @@
-import { createNetwork, defineChaincode, type Network } from '@heddle/core'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { afterEach, expect, it } from 'vitest'
 import gossip, { type GossipOptions } from '../src/index.ts'
 

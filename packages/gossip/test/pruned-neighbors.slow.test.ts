@@ -1,4 +1,4 @@
-import { createNetwork } from '@heddle/core'
+import { createNetwork } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import gossip from '../src/index.ts'
 import { until } from './attacks/attacker.fixture.ts'

@@ -1,4 +1,4 @@
-import { sha256 } from '@heddle/core/model'
+import { sha256 } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { modelOutcome } from '../sim/calibration.ts'
 import { scenario } from '../sim/scenario.ts'

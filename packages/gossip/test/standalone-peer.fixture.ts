@@ -1,13 +1,13 @@
-import { Block, sha256 } from '@heddle/core/model'
 import type {
   AnchorPeerEndpoint,
   ChannelMember,
   DeliverEndpoint,
   PeerChannelHost,
   VerificationResult,
-} from '@heddle/core/plugin/dissemination'
-import { type Environment, seededRandom, silentLogger } from '@heddle/core/plugin/utilities'
-import { MemoryMetrics, memoryDisk, systemClock } from '@heddle/core/testing'
+} from '@heddle/api/dissemination'
+import { Block, sha256 } from '@heddle/api/model'
+import { type Environment, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
+import { MemoryMetrics, memoryDisk } from '@heddle/sdk/testing'
 import { GossipDissemination } from '../src/gossip-dissemination.ts'
 import { Libp2pNetwork } from '../src/libp2p/libp2p-network.ts'
 import type { FrameStream, Topic } from '../src/network.ts'

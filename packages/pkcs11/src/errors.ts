@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/core/plugin/utilities'
+import { errorFamily } from '@heddle/api/utilities'
 
 /** Errors of a PKCS#11 token. */
 export class Pkcs11Error extends errorFamily('Pkcs11Error', {

@@ -1,4 +1,4 @@
-import { definePlugin } from '@heddle/core/plugin/identity'
+import { definePlugin } from '@heddle/api/identity'
 import { optionsSchema, type Pkcs11Options } from './options.ts'
 import { Pkcs11Provider } from './provider.ts'
 

@@ -1,4 +1,4 @@
-import { type Secret, secretSchema } from '@heddle/core/plugin/utilities'
+import { type Secret, secretSchema } from '@heddle/api/utilities'
 
 /** The options of the plugin. Files and environment variables are read only by a process that uses the token. */
 export interface Pkcs11Options {

@@ -1,5 +1,6 @@
-import { type KeyReference, type PluginContext, X509IdentityProvider } from '@heddle/core/plugin/identity'
-import { ConnectionOptionReader, Mutex } from '@heddle/core/plugin/utilities'
+import type { KeyReference, PluginContext } from '@heddle/api/identity'
+import { ConnectionOptionReader, Mutex } from '@heddle/api/utilities'
+import { X509IdentityProvider } from '@heddle/identity-x509'
 import { Pkcs11Error } from './errors.ts'
 import type { Pkcs11Options } from './options.ts'
 import { Session, type TokenAccess } from './session.ts'

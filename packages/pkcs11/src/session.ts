@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { encodeSignature, type KeyReference, toLowS } from '@heddle/core/plugin/identity'
+import { encodeSignature, type KeyReference, toLowS } from '@heddle/api/identity'
 import { Pkcs11Error } from './errors.ts'
 import { CK, type Cryptoki, loadLibrary, reasonOf } from './library.ts'
 

@@ -1,5 +1,5 @@
-import type { ClientIdentity, PeerHost } from '@heddle/core'
-import type { ConnectionLimit } from '@heddle/core/plugin/utilities'
+import type { ConnectionLimit } from '@heddle/api/utilities'
+import type { ClientIdentity, PeerHost } from '@heddle/sdk'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { shareCapacity } from './budgets.ts'
 import { type Caller, type CallerOf, MemberCaller } from './caller.ts'

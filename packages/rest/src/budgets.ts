@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
-import { countRefusal, requestScheduler } from '@heddle/core/host'
-import { FairPool, type Lease } from '@heddle/core/plugin/utilities'
+import { FairPool, type Lease } from '@heddle/api/utilities'
+import { countRefusal, requestScheduler } from '@heddle/sdk/host'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import type { Caller, CallerOf } from './caller.ts'
 import { RestError } from './errors.ts'

@@ -1,4 +1,7 @@
-import { type ClientIdentity, type Gateway, HeddleError, type PeerHost } from '@heddle/core'
+import type { Identity } from '@heddle/api/identity'
+import { sha256Hex } from '@heddle/api/model'
+import { anonymous, type Tenant } from '@heddle/api/utilities'
+import { type ClientIdentity, type Gateway, HeddleError, type PeerHost } from '@heddle/sdk'
 import {
   checkAccess,
   type InspectedLedger,
@@ -6,10 +9,7 @@ import {
   LedgerInspector,
   readCollection,
   validMember,
-} from '@heddle/core/inspect'
-import { sha256Hex } from '@heddle/core/model'
-import type { Identity } from '@heddle/core/plugin/identity'
-import { anonymous, type Tenant } from '@heddle/core/plugin/utilities'
+} from '@heddle/sdk/inspect'
 import type { FastifyRequest } from 'fastify'
 import { found, RestError } from './errors.ts'
 

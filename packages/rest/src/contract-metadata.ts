@@ -1,4 +1,4 @@
-import { type Gateway, HeddleError } from '@heddle/core'
+import { type Gateway, HeddleError } from '@heddle/sdk'
 import { isTooDeep } from './json.ts'
 import { MAX_METADATA_BYTES } from './limits.ts'
 

@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/core/plugin/utilities'
+import { errorFamily } from '@heddle/api/utilities'
 
 /** The REST gateway rejected a request, or could not start. */
 export class RestError extends errorFamily('RestError', {

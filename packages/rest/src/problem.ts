@@ -1,6 +1,7 @@
 import { STATUS_CODES } from 'node:http'
 import type { Duplex } from 'node:stream'
-import { type Duty, type ErrorDetail, HeddleError } from '@heddle/core'
+import { type Duty, HeddleError } from '@heddle/sdk'
+import type { ErrorDetail } from '@heddle/sdk/types'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { RestError } from './errors.ts'
 import { REQUEST_TIMEOUT_MS } from './limits.ts'

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
-import { type CallOptions, EndorseError, type Gateway, type LedgerReader, SubmitError, TxValidationCode } from '@heddle/core'
-import { actionOf, commitError, invocationOf } from '@heddle/core/inspect'
-import { CommitStatusRequest, SignedCommitStatusRequest, transactionId } from '@heddle/core/model'
-import { KeyedMutex } from '@heddle/core/plugin/utilities'
+import { CommitStatusRequest, SignedCommitStatusRequest, transactionId } from '@heddle/api/model'
+import { KeyedMutex } from '@heddle/api/utilities'
+import { type CallOptions, EndorseError, type Gateway, type LedgerReader, TxValidationCode } from '@heddle/sdk'
+import { actionOf, commitError, invocationOf } from '@heddle/sdk/inspect'
 import { RestError } from './errors.ts'
 import { MAX_KEY_ATTEMPTS } from './limits.ts'
 

@@ -1,4 +1,4 @@
-import { createNetwork, type Network } from '@heddle/core'
+import { createNetwork, type Network } from '@heddle/sdk'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { call, definition, hooks, type Request, send, tokenOf } from './network.fixture.ts'
 

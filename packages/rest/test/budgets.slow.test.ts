@@ -1,5 +1,5 @@
 import { connect } from 'node:net'
-import { createNetwork } from '@heddle/core'
+import { createNetwork } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import { call, definition, tokenOf } from './network.fixture.ts'
 

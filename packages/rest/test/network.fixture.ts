@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
-import { type ChaincodeStub, defineChaincode, type NetworkOptions } from '@heddle/core'
 import { rest, type ServerOptions } from '@heddle/rest'
+import { type ChaincodeStub, defineChaincode, type NetworkOptions } from '@heddle/sdk'
 
 export const hooks: {
   /** Runs between the read and the write of `add`. */

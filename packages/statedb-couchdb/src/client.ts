@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto'
 import http from 'node:http'
 import https from 'node:https'
-import { STATE_PAGE_BYTES, StateError } from '@heddle/core/plugin/state-db'
-import { ConnectionShare, isTlsFailure, type StateServer } from '@heddle/core/plugin/state-tools'
+import { STATE_PAGE_BYTES, StateError } from '@heddle/api/state-db'
+import { ConnectionShare, isTlsFailure, type StateServer } from '@heddle/storage'
 
 /** A response whose status is a success, or one that the caller expects. */
 export interface Reply<T> {

@@ -1,10 +1,10 @@
 // The documents of a state database. README.md describes them for the reader of a database.
 
 import { isUtf8 } from 'node:buffer'
-import { compareUtf8, plainBytes } from '@heddle/core/model'
-import type { Height, StateWrite } from '@heddle/core/plugin/state-db'
-import { documentOf, type Json, type StateEntry, splitStatePath, statePath, valueChecksum } from '@heddle/core/plugin/state-tools'
-import { asBuffer, ByteReader, ByteWriter } from '@heddle/core/plugin/utilities'
+import { compareUtf8, plainBytes } from '@heddle/api/model'
+import type { Height, StateWrite } from '@heddle/api/state-db'
+import { asBuffer, ByteReader, ByteWriter } from '@heddle/api/utilities'
+import { documentOf, type Json, type StateEntry, splitStatePath, statePath, valueChecksum } from '@heddle/storage'
 
 /** Precedes the `statePath` in the ID of a value, because CouchDB reserves IDs that start with an underscore. */
 export const VALUE_PREFIX = '/'

@@ -1,11 +1,5 @@
-import { definePlugin } from '@heddle/core/plugin/state-db'
-import {
-  RemoteStateDB,
-  resolveStateServer,
-  StateOwner,
-  type StateServerOptions,
-  stateServerSchema,
-} from '@heddle/core/plugin/state-tools'
+import { definePlugin } from '@heddle/api/state-db'
+import { RemoteStateDB, resolveStateServer, StateOwner, type StateServerOptions, stateServerSchema } from '@heddle/storage'
 import { CouchClient } from './client.ts'
 import { CouchProvider } from './provider.ts'
 

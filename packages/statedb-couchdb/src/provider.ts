@@ -1,5 +1,5 @@
-import { type StateDB, type StateDBProvider, StateError } from '@heddle/core/plugin/state-db'
-import type { StateOwner } from '@heddle/core/plugin/state-tools'
+import { type StateDB, type StateDBProvider, StateError } from '@heddle/api/state-db'
+import type { StateOwner } from '@heddle/storage'
 import type { CouchClient } from './client.ts'
 import { LEDGER_ID, type LedgerDocument } from './documents.ts'
 import { CouchStateDB } from './state-db.ts'

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
-import { type IndexDefinition, QueryError, type StateIterator } from '@heddle/core/plugin/state-db'
+import { type IndexDefinition, QueryError, type StateIterator } from '@heddle/api/state-db'
+import { Mutex } from '@heddle/api/utilities'
 import {
   type Candidates,
   findInIndexes,
@@ -13,8 +14,7 @@ import {
   type StateEntry,
   statePath,
   statePathEnd,
-} from '@heddle/core/plugin/state-tools'
-import { Mutex } from '@heddle/core/plugin/utilities'
+} from '@heddle/storage'
 import { type CouchClient, fitting } from './client.ts'
 import { couchJson, namespaceField, VALUE_PREFIX, type ValueDocument } from './documents.ts'
 

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto'
-import { type Height, type IndexDefinition, STATE_PAGE_BYTES, StateError, type StateWrite } from '@heddle/core/plugin/state-db'
+import { type Height, type IndexDefinition, STATE_PAGE_BYTES, StateError, type StateWrite } from '@heddle/api/state-db'
+import { BoundedMap, Mutex } from '@heddle/api/utilities'
 import {
   type Candidates,
   type JsonQuery,
@@ -10,8 +11,7 @@ import {
   type StateEntry,
   statePath,
   valueChecksum,
-} from '@heddle/core/plugin/state-tools'
-import { BoundedMap, Mutex } from '@heddle/core/plugin/utilities'
+} from '@heddle/storage'
 import { type CouchClient, errorName, fitting, Multipart } from './client.ts'
 import {
   decodeBatch,

@@ -1,4 +1,4 @@
-import type { FieldCondition } from '@heddle/core/plugin/state-tools'
+import type { FieldCondition } from '@heddle/storage'
 
 /** Two strings of printable ASCII are equal in CouchDB's collation only if they are identical. */
 const PLAIN_TEXT = '^[ -~]*$'

@@ -1,11 +1,5 @@
-import { definePlugin } from '@heddle/core/plugin/state-db'
-import {
-  RemoteStateDB,
-  resolveStateServer,
-  StateOwner,
-  type StateServerOptions,
-  stateServerSchema,
-} from '@heddle/core/plugin/state-tools'
+import { definePlugin } from '@heddle/api/state-db'
+import { RemoteStateDB, resolveStateServer, StateOwner, type StateServerOptions, stateServerSchema } from '@heddle/storage'
 
 /** World state in PostgreSQL 13 or later, with one schema for each peer and channel. */
 export const postgres = definePlugin<'stateDb', StateServerOptions>({

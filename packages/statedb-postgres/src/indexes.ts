@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
-import { type IndexDefinition, STATE_PAGE_BYTES, type StateIterator, type StateWrite } from '@heddle/core/plugin/state-db'
+import { type IndexDefinition, STATE_PAGE_BYTES, type StateIterator, type StateWrite } from '@heddle/api/state-db'
+import { asBuffer, Mutex } from '@heddle/api/utilities'
 import {
   documentOf,
   type IndexRange,
@@ -10,8 +11,7 @@ import {
   type StateEntry,
   splitStatePath,
   statePath,
-} from '@heddle/core/plugin/state-tools'
-import { asBuffer, Mutex } from '@heddle/core/plugin/utilities'
+} from '@heddle/storage'
 import type { Session } from './pool.ts'
 import { type Cut, columnsOf, joinPath, type PathColumns, splitPath, upToBytes } from './schema.ts'
 import type { Use } from './snapshots.ts'

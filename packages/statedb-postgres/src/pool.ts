@@ -1,7 +1,7 @@
 import { checkServerIdentity } from 'node:tls'
-import { StateError } from '@heddle/core/plugin/state-db'
-import { isTlsFailure, type StateServer } from '@heddle/core/plugin/state-tools'
-import { HeddleError } from '@heddle/core/plugin/utilities'
+import { StateError } from '@heddle/api/state-db'
+import { HeddleError } from '@heddle/api/utilities'
+import { isTlsFailure, type StateServer } from '@heddle/storage'
 import pg from 'pg'
 
 const CONNECT_TIMEOUT_MS = 10_000

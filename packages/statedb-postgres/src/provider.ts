@@ -1,5 +1,5 @@
-import { type StateDB, type StateDBProvider, StateError } from '@heddle/core/plugin/state-db'
-import { ConnectionShare, type StateOwner, type StateServer } from '@heddle/core/plugin/state-tools'
+import { type StateDB, type StateDBProvider, StateError } from '@heddle/api/state-db'
+import { ConnectionShare, type StateOwner, type StateServer } from '@heddle/storage'
 import pg from 'pg'
 import { inTransaction, Pool, type Session } from './pool.ts'
 import { createSchema, FORMAT } from './schema.ts'

@@ -1,8 +1,8 @@
 // The tables of a channel's schema. README.md describes them for the reader of a database.
 
 import { createHash } from 'node:crypto'
-import { plainBytes } from '@heddle/core/model'
-import { documentOf, type StateEntry, splitStatePath } from '@heddle/core/plugin/state-tools'
+import { plainBytes } from '@heddle/api/model'
+import { documentOf, type StateEntry, splitStatePath } from '@heddle/storage'
 
 export const FORMAT = 1
 /** A row of a B-tree has at most 2,704 bytes, and a row of `index_entries` also holds an entry of up to 1,700. */

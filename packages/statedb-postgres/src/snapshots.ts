@@ -1,6 +1,6 @@
-import { StateError } from '@heddle/core/plugin/state-db'
-import { ConnectionShare, type StateServer } from '@heddle/core/plugin/state-tools'
-import { Mutex } from '@heddle/core/plugin/utilities'
+import { StateError } from '@heddle/api/state-db'
+import { Mutex } from '@heddle/api/utilities'
+import { ConnectionShare, type StateServer } from '@heddle/storage'
 import type { Session } from './pool.ts'
 
 /** Runs a task on a connection. */

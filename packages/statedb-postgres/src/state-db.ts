@@ -5,7 +5,8 @@ import {
   type StateDB,
   StateError,
   type StateWrite,
-} from '@heddle/core/plugin/state-db'
+} from '@heddle/api/state-db'
+import { asBuffer, Mutex } from '@heddle/api/utilities'
 import {
   type Candidates,
   type ConnectionShare,
@@ -23,8 +24,7 @@ import {
   statePathEnd,
   valueChecksum,
   withSnapshots,
-} from '@heddle/core/plugin/state-tools'
-import { asBuffer, Mutex } from '@heddle/core/plugin/utilities'
+} from '@heddle/storage'
 import { type Bind, documentFilter } from './filter.ts'
 import { Indexes } from './indexes.ts'
 import { inTransaction, type Pool, type Session } from './pool.ts'

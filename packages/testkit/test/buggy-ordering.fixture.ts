@@ -6,7 +6,7 @@ import {
   type Ordered,
   type OrderingService,
   type Submission,
-} from '@heddle/core/plugin/ordering-service'
+} from '@heddle/consensus-kit'
 import type { OrderingSubject, Rng } from '../src/simulator.ts'
 
 /** The bug that the plugin has. */

@@ -1,8 +1,8 @@
 import { describe, it } from 'vitest'
-import { InlineRuntime } from '../../core/src/adapters/chaincode/inline/inline-runtime.ts'
-import { WorkerRuntime } from '../../core/src/adapters/chaincode/worker/worker-runtime.ts'
-import { systemClock } from '../../core/src/adapters/environment/clock.ts'
-import type { ChaincodeRuntime } from '../../core/src/ports/chaincode.ts'
+import { systemClock } from '../../api/src/environment/clock.ts'
+import type { ChaincodeRuntime } from '../../api/src/ports/chaincode.ts'
+import { InlineRuntime } from '../../chaincode-node/src/runtimes/inline/inline-runtime.ts'
+import { WorkerRuntime } from '../../chaincode-node/src/runtimes/worker/worker-runtime.ts'
 import { chaincodeRuntimeConformance } from '../src/chaincode-runtime-conformance/suite.ts'
 
 const runtimes: readonly (readonly [string, boolean, () => ChaincodeRuntime])[] = [

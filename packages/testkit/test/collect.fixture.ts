@@ -1,4 +1,4 @@
-import type { Disk } from '@heddle/core/plugin/utilities'
+import type { Disk } from '@heddle/api/utilities'
 import type { TestApi } from '../src/test-api.ts'
 
 /** A broken subject may never respond, so a test fails after this time. */

@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest'
-import { DeliverDissemination } from '../../core/src/adapters/dissemination/deliver-dissemination.ts'
+import { DeliverDissemination } from '../../core/src/node/peer/dissemination/deliver-dissemination.ts'
 import { disseminationConformance } from '../src/dissemination-conformance/suite.ts'
 
 disseminationConformance(

@@ -1,4 +1,4 @@
-import type { Disk } from '@heddle/core/plugin/utilities'
+import type { Disk } from '@heddle/api/utilities'
 import { like } from './collect.fixture.ts'
 import { testCorrect, testFaults } from './faulty-plugins.fixture.ts'
 import { type AnyPlugin, builtIn, changed } from './remote-plugins.fixture.ts'

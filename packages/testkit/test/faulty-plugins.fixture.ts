@@ -1,4 +1,4 @@
-import type { Plugin, PluginKind } from '@heddle/core/plugin/utilities'
+import type { Plugin, PluginKind } from '@heddle/api/utilities'
 import { type ConformanceOptions, conformance } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
 

@@ -1,5 +1,5 @@
-import { definePlugin, type LogRecord, type OrderedLog, orderingFromLog } from '@heddle/core/plugin/ordering'
-import { errorFamily } from '@heddle/core/plugin/utilities'
+import { errorFamily } from '@heddle/api/utilities'
+import { definePlugin, type LogRecord, type OrderedLog, orderingFromLog } from '@heddle/consensus-kit'
 import { describe, expect, it, vi } from 'vitest'
 import { Cluster } from '../src/ordering-conformance/cluster.ts'
 

@@ -1,12 +1,5 @@
-import {
-  definePlugin,
-  type LogChannel,
-  LogError,
-  type LogRecord,
-  type OrderedLog,
-  orderingFromLog,
-} from '@heddle/core/plugin/ordering'
-import { seededRandom } from '@heddle/core/testing'
+import { seededRandom } from '@heddle/api/utilities'
+import { definePlugin, type LogChannel, LogError, type LogRecord, type OrderedLog, orderingFromLog } from '@heddle/consensus-kit'
 import { describe, expect, it } from 'vitest'
 import { type MemoryLogFaults, MemoryLogs } from '../src/ordered-log-conformance/memory-log.ts'
 import { orderedLogConformance } from '../src/ordered-log-conformance/suite.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { seededRandom } from '../../core/src/adapters/environment/random.ts'
-import { PrivateFileStore } from '../../core/src/adapters/private-data/private-file-store.ts'
+import { seededRandom } from '../../api/src/environment/random.ts'
+import { PrivateFileStore } from '../../storage/src/private-data/private-file-store.ts'
 import { type FaultyDisk, faultyDisk } from '../src/disk/faulty-disk.ts'
 import { privateDataConformance } from '../src/private-data-conformance/suite.ts'
 import { folderContains } from './collect.fixture.ts'

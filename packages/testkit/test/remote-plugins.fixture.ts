@@ -1,8 +1,8 @@
-import { loadPlugin } from '@heddle/core'
-import { definePlugin, orderingFromLog } from '@heddle/core/plugin/ordering'
-import type { StateDB } from '@heddle/core/plugin/state-db'
-import { errorFamily, type Plugin, type PluginKind, type PluginKinds } from '@heddle/core/plugin/utilities'
-import { BlockFileStore, MemoryStateDB, memoryDisk, seededRandom } from '@heddle/core/testing'
+import type { StateDB } from '@heddle/api/state-db'
+import { errorFamily, type Plugin, type PluginKind, type PluginKinds, seededRandom } from '@heddle/api/utilities'
+import { definePlugin, orderingFromLog } from '@heddle/consensus-kit'
+import { loadPlugin } from '@heddle/sdk'
+import { BlockFileStore, MemoryStateDB, memoryDisk } from '@heddle/sdk/testing'
 import { type Backend, MemoryLogs } from '../src/index.ts'
 import { like } from './collect.fixture.ts'
 

@@ -1,14 +1,8 @@
+import type { Transport } from '@heddle/api/transport'
+import type { Plugin } from '@heddle/api/utilities'
+import { type BlockCutter, type ChannelHost, definePlugin, OrderError, type OrderingService } from '@heddle/consensus-kit'
 import solo from '@heddle/consensus-solo'
-import {
-  type BlockCutter,
-  type ChannelHost,
-  definePlugin,
-  OrderError,
-  type OrderingService,
-} from '@heddle/core/plugin/ordering-service'
-import type { Transport } from '@heddle/core/plugin/transport'
-import type { Plugin } from '@heddle/core/plugin/utilities'
-import { inProcessHub } from '../../core/src/adapters/environment/in-process-transport.ts'
+import { inProcessHub } from '../../api/src/transport/in-process-transport.ts'
 import { orderingConformance } from '../src/ordering-conformance/suite.ts'
 import { transportConformance } from '../src/transport-conformance/suite.ts'
 import { like } from './collect.fixture.ts'

@@ -1,8 +1,8 @@
 import { DatabaseSync } from 'node:sqlite'
 import { deserialize, serialize } from 'node:v8'
 import { crc32 } from 'node:zlib'
-import { definePlugin, type Height, StateError, type StateWrite } from '@heddle/core/plugin/state-db'
-import { MemoryStateDB } from '@heddle/core/testing'
+import { definePlugin, type Height, StateError, type StateWrite } from '@heddle/api/state-db'
+import { MemoryStateDB } from '@heddle/sdk/testing'
 import { like } from './collect.fixture.ts'
 
 export type Bug =

@@ -2,8 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'vitest'
-import { LevelStateDB } from '../../core/src/adapters/state-db/level/level-state-db.ts'
-import { MemoryStateDB } from '../../core/src/adapters/state-db/memory/memory-state-db.ts'
+import { LevelStateDB } from '../../storage/src/state-db/level/level-state-db.ts'
+import { MemoryStateDB } from '../../storage/src/state-db/memory/memory-state-db.ts'
 import { type StateDbSubject, stateDbConformance } from '../src/state-db-conformance/suite.ts'
 
 stateDbConformance(

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'vitest'
-import { inProcessHub } from '../../core/src/adapters/environment/in-process-transport.ts'
-import { MemoryMetrics } from '../../core/src/adapters/environment/metrics.ts'
+import { inProcessHub } from '../../api/src/transport/in-process-transport.ts'
+import { MemoryMetrics } from '../../sdk/src/observability/metrics.ts'
 import { TestNetwork } from '../../transport-tcp/test/support/tcp.fixture.ts'
 import { transportConformance } from '../src/transport-conformance/suite.ts'
 

@@ -1,5 +1,5 @@
-import { X509IdentityProvider } from '../../core/src/adapters/identity/x509-identity-provider.ts'
-import { InlineSignaturePool } from '../../core/src/adapters/signature-pool/inline-signature-pool.ts'
+import { X509IdentityProvider } from '../../identity-x509/src/msp/x509-identity-provider.ts'
+import { InlineSignaturePool } from '../../identity-x509/src/signature-pool/inline-signature-pool.ts'
 import type { IdentitySubject } from '../src/identity-conformance/subject.ts'
 import { x509Organizations } from '../src/identity-conformance/x509-organizations.ts'
 

@@ -1,5 +1,5 @@
-import { type Admitted, countRefusal, nodeTenant } from '@heddle/core/plugin/transport'
-import { FairPool, type Lease, type Metrics, type Tenant } from '@heddle/core/plugin/utilities'
+import { type Admitted, countRefusal, nodeTenant } from '@heddle/api/transport'
+import { FairPool, type Lease, type Metrics, type Tenant } from '@heddle/api/utilities'
 import type { Budget } from './inbox.ts'
 import { OPEN_REQUEST_BYTES, type TcpLimits } from './limits.ts'
 

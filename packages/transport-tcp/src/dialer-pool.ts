@@ -1,4 +1,4 @@
-import { type Admitted, TransportError } from '@heddle/core/plugin/transport'
+import { type Admitted, TransportError } from '@heddle/api/transport'
 import { Dialer, type DialerDeps } from './dialer.ts'
 import type { Lane } from './frame.ts'
 import type { Link } from './link.ts'

@@ -1,6 +1,6 @@
 import tls, { type TLSSocket } from 'node:tls'
-import { type Admission, type Admitted, type Credentials, TransportError } from '@heddle/core/plugin/transport'
-import { backoffDelay, type Clock, microtask, type Random, serverNameOf, withJitter } from '@heddle/core/plugin/utilities'
+import { type Admission, type Admitted, type Credentials, TransportError } from '@heddle/api/transport'
+import { backoffDelay, type Clock, microtask, type Random, serverNameOf, withJitter } from '@heddle/api/utilities'
 import type { FrameReader, Hello, Lane } from './frame.ts'
 import { handshake } from './handshake.ts'
 import { type TcpLimits, UNRESPONSIVE_AFTER_INTERVALS } from './limits.ts'

@@ -1,4 +1,4 @@
-import { MemoryMetrics } from '@heddle/core'
+import { MemoryMetrics } from '@heddle/sdk'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { blackHoleProxy, pausingClock, TestNetwork } from '../test/support/tcp.fixture.ts'
 

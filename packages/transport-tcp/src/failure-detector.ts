@@ -1,4 +1,4 @@
-import type { Clock } from '@heddle/core/plugin/utilities'
+import type { Clock } from '@heddle/api/utilities'
 import { PING_AFTER_INTERVALS, UNRESPONSIVE_AFTER_INTERVALS } from './limits.ts'
 
 export interface FailureDetectorDeps {

@@ -1,5 +1,5 @@
-import { decodeError, encodeError } from '@heddle/core/plugin/transport'
-import { errorFamily, HeddleError } from '@heddle/core/plugin/utilities'
+import { decodeError, encodeError } from '@heddle/api/transport'
+import { errorFamily, HeddleError } from '@heddle/api/utilities'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {

@@ -1,6 +1,6 @@
 import type { TLSSocket } from 'node:tls'
-import { type Admission, type Admitted, type Claim, TransportError } from '@heddle/core/plugin/transport'
-import { type Clock, messageOf } from '@heddle/core/plugin/utilities'
+import { type Admission, type Admitted, type Claim, TransportError } from '@heddle/api/transport'
+import { type Clock, messageOf } from '@heddle/api/utilities'
 import {
   ALPN,
   decodeHello,

@@ -5,8 +5,8 @@ import {
   type Handlers,
   requestScheduler,
   TransportError,
-} from '@heddle/core/plugin/transport'
-import { BoundedMap, InFlightMap, type Lease, type Tenant } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/transport'
+import { BoundedMap, InFlightMap, type Lease, type Tenant } from '@heddle/api/utilities'
 import { type CallerBudgets, tenantOf } from './caller-budgets.ts'
 import { Flag, type Frame, FrameError, FrameType } from './frame.ts'
 import { type CompleteTransfer, type InboundRoute, Inbox } from './inbox.ts'

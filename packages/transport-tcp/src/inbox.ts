@@ -1,4 +1,4 @@
-import { serviceKey } from '@heddle/core/plugin/transport'
+import { serviceKey } from '@heddle/api/transport'
 import { CHUNK_BYTES, decodeRoute, Flag, type Frame, FrameError, FrameType, MAX_ROUTES } from './frame.ts'
 
 /** A complete message, request, response or stream item. */

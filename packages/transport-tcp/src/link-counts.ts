@@ -1,4 +1,4 @@
-import type { Logger, Metrics } from '@heddle/core/plugin/utilities'
+import type { Logger, Metrics } from '@heddle/api/utilities'
 import type { LinkCounts } from './link.ts'
 
 /** Returns the metrics that all connections of a node share. */

@@ -1,9 +1,9 @@
 import { constants } from 'node:crypto'
 import net, { type Socket } from 'node:net'
 import tls, { type TLSSocket } from 'node:tls'
-import { type Credentials, TransportError } from '@heddle/core/plugin/transport'
-import type { Clock } from '@heddle/core/plugin/utilities'
-import { ConnectionLimit } from '@heddle/core/plugin/utilities'
+import { type Credentials, TransportError } from '@heddle/api/transport'
+import type { Clock } from '@heddle/api/utilities'
+import { ConnectionLimit } from '@heddle/api/utilities'
 import { ALPN } from './frame.ts'
 import { LINGER_MS, type TcpLimits } from './limits.ts'
 

@@ -1,5 +1,5 @@
-import { decodeError, TransportError } from '@heddle/core/plugin/transport'
-import { InFlightMap } from '@heddle/core/plugin/utilities'
+import { decodeError, TransportError } from '@heddle/api/transport'
+import { InFlightMap } from '@heddle/api/utilities'
 import { Flag, type Frame, FrameError, FrameType } from './frame.ts'
 import { type Budget, Inbox } from './inbox.ts'
 import type { Flow, Outbox, RouteName } from './outbox.ts'

@@ -1,4 +1,4 @@
-import { manualClock } from '@heddle/core/plugin/utilities'
+import { manualClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { RejectionLog } from './rejection-log.ts'
 

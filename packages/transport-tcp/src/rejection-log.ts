@@ -1,5 +1,5 @@
-import { errorCatalog } from '@heddle/core/model'
-import { BoundedMap, type Clock } from '@heddle/core/plugin/utilities'
+import { errorCatalog } from '@heddle/api/model'
+import { BoundedMap, type Clock } from '@heddle/api/utilities'
 import { MAX_TRACKED_REJECTIONS, REJECTION_LOG_INTERVAL_MS } from './limits.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { encodeError, TransportError } from '@heddle/core/plugin/transport'
+import { encodeError, TransportError } from '@heddle/api/transport'
 import { Flag, FrameType } from './frame.ts'
 import { STREAM_READ_AHEAD_BYTES } from './limits.ts'
 import type { Flow, Outbox } from './outbox.ts'

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { SerializedIdentity } from '@heddle/core/model'
+import { SerializedIdentity } from '@heddle/api/model'
 import {
   type Admitted,
   type Credentials,
@@ -16,8 +16,8 @@ import {
   TransportError,
   type TransportOptions,
   withLabels,
-} from '@heddle/core/plugin/transport'
-import { FairPool, messageOf, noMetrics } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/transport'
+import { FairPool, messageOf, noMetrics } from '@heddle/api/utilities'
 import { CallerBudgets, tenantOf } from './caller-budgets.ts'
 import type { Dialer } from './dialer.ts'
 import { DialerPool } from './dialer-pool.ts'

@@ -1,8 +1,8 @@
 // One suite for all three connections. The orderer orders every envelope, and then loses the first response to each.
 
 import { createHash } from 'node:crypto'
-import { type Container, createNetworkFromFile, type Network, OrderError, Tokens } from '@heddle/core'
-import type { Ordered } from '@heddle/core/plugin/ordering-service'
+import type { Ordered } from '@heddle/consensus-kit'
+import { type Container, createNetworkFromFile, type Network, OrderError, Tokens } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Project } from './project.ts'
 

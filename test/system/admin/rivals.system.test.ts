@@ -1,4 +1,4 @@
-import { createNetworkFromFile, defineChaincode } from '@heddle/core'
+import { createNetworkFromFile, defineChaincode } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import { Project } from './project.ts'
 

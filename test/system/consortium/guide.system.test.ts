@@ -1,7 +1,8 @@
 // Executes the commands of docs/guides/deploy-a-consortium.md, each in the folder of one organization, while clients submit transactions.
 // Between the sections of the guide it checks their effects and tries bad input.
 import assert from 'node:assert/strict'
-import { createNetworkFromFile, type MigrationStep } from '@heddle/core'
+import { createNetworkFromFile } from '@heddle/sdk'
+import type { MigrationStep } from '@heddle/sdk/types'
 import { beforeAll } from 'vitest'
 import { readMigrationFile } from '../../../packages/cli/dist/channel/migration-file.js'
 import { connectTo } from '../../../packages/cli/dist/network/client.js'

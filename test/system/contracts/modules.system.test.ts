@@ -1,8 +1,8 @@
 // These tests need Node's own module loader, which vitest replaces in the other projects.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createNetwork } from '@heddle/core'
 import processes from '@heddle/fabric/processes'
+import { createNetwork } from '@heddle/sdk'
 import { afterAll, expect, it } from 'vitest'
 import { root } from '../../source-tree.ts'
 

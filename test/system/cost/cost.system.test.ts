@@ -1,7 +1,7 @@
 // `npm run fuzz -- cost` runs the search for any length of time.
 import { describe, expect, it } from 'vitest'
-import { MUTANTS } from '../../../packages/core/test/fuzz/cost/mutants.ts'
-import type { Report } from '../../../packages/core/test/fuzz/cost/search.ts'
+import { MUTANTS } from '../../../packages/sdk/test/fuzz/cost/mutants.ts'
+import type { Report } from '../../../packages/sdk/test/fuzz/cost/search.ts'
 import { checkMutant, mutantProcess } from '../../../packages/testkit/sim/mutations.ts'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { isFull } from '../support/settings.ts'

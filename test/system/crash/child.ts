@@ -3,8 +3,9 @@
 import { writeSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
-import { createNetwork, defineChaincode, type Gateway, type Network, Tokens, type Transaction } from '@heddle/core'
-import { fileDisk, seededRandom } from '@heddle/core/testing'
+import { seededRandom } from '@heddle/api/utilities'
+import { createNetwork, defineChaincode, type Gateway, type Network, Tokens, type Transaction } from '@heddle/sdk'
+import { fileDisk } from '@heddle/sdk/testing'
 import { writeBehindDisk } from '@heddle/testkit'
 import type { ProcessOptions, ReportLine } from './report-line.ts'
 

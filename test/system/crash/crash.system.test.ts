@@ -1,5 +1,5 @@
 // Kills a network in one process, on disks that lose unsynced data, and checks that nothing acknowledged is lost.
-import { seededRandom } from '@heddle/core'
+import { seededRandom } from '@heddle/sdk'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { isFull, suiteSeed } from '../support/settings.ts'
 import { type CampaignReport, campaign, type Examination, killDuringFirstStart, PEERS } from './campaign.ts'

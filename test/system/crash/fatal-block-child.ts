@@ -1,6 +1,7 @@
 // Runs a network with the channels `bad` and `good`, whose peer is killed by the block that writes the key `poison`.
-import { createNetwork, defineChaincode, Tokens } from '@heddle/core'
-import type { Block } from '@heddle/core/model'
+
+import type { Block } from '@heddle/api/model'
+import { createNetwork, defineChaincode, Tokens } from '@heddle/sdk'
 
 export interface FatalBlockPlan {
   readonly folder: string

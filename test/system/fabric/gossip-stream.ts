@@ -1,6 +1,6 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js'
-import { pkiIdOf } from '@heddle/core/host'
-import type { Input } from '@heddle/core/model'
+import type { Input } from '@heddle/api/model'
+import { pkiIdOf } from '@heddle/sdk/host'
 import { Message, Sealed, unseal } from '../../../packages/fabric/dist/bridge/gossip/messages.js'
 import { eventually } from '../support/eventually.ts'
 import { type StockClient, same } from './stock-client.ts'

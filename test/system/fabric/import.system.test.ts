@@ -1,6 +1,5 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { openLedgerFolder } from '@heddle/core/host'
 import {
   Block,
   BlockMetadataIndex,
@@ -12,8 +11,9 @@ import {
   Payload,
   sha256Hex,
   varint,
-} from '@heddle/core/model'
+} from '@heddle/api/model'
 import { type ImportOptions, importNode } from '@heddle/fabric/adopt'
+import { openLedgerFolder } from '@heddle/sdk/host'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { CHANNEL, type NodeLayout } from './layout.ts'
 import { type MixedNetwork, settingsFile } from './mixed-network.ts'

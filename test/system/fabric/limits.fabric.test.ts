@@ -1,4 +1,4 @@
-import { MSPRole, SignaturePolicyEnvelope } from '@heddle/core/model'
+import { MSPRole, SignaturePolicyEnvelope } from '@heddle/api/model'
 import { expect, it, onTestFinished } from 'vitest'
 import { CHANNEL, type NodeLayout } from './layout.ts'
 import { MixedNetwork } from './mixed-network.ts'

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { BlockMetadataIndex } from '@heddle/core/model'
+import { BlockMetadataIndex } from '@heddle/api/model'
 import { expect } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import type { StockClient } from './stock-client.ts'

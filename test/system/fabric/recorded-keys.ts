@@ -2,9 +2,9 @@
 
 import { createECDH, createPrivateKey } from 'node:crypto'
 import { basename, join } from 'node:path'
-import { CertificateAuthority, systemRandom } from '@heddle/core'
-import { writeMspFolder } from '@heddle/core/host'
-import { sha256 } from '@heddle/core/model'
+import { sha256 } from '@heddle/api/model'
+import { CertificateAuthority, systemRandom } from '@heddle/sdk'
+import { writeMspFolder } from '@heddle/sdk/host'
 import { domainOf, ORGANIZATIONS } from './layout.ts'
 import type { MixedNetwork } from './mixed-network.ts'
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { pkiIdOf, validateConfigBlock } from '@heddle/core/host'
-import { KVRWSet } from '@heddle/core/model'
+import { KVRWSet } from '@heddle/api/model'
+import { pkiIdOf, validateConfigBlock } from '@heddle/sdk/host'
 import { afterAll, describe, expect } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { sequence } from '../support/sequence.ts'

@@ -1,4 +1,4 @@
-import { defineChaincode } from '@heddle/core'
+import { defineChaincode } from '@heddle/sdk'
 
 /** Writes one key per transaction, so that transactions never conflict. */
 export default defineChaincode({

@@ -1,5 +1,5 @@
-import { createNetwork, defineChaincode, type Network, Tokens } from '@heddle/core'
-import type { Dissemination } from '@heddle/core/plugin/dissemination'
+import type { Dissemination } from '@heddle/api/dissemination'
+import { createNetwork, defineChaincode, type Network, Tokens } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import { GossipDissemination } from '../../../packages/gossip/src/gossip-dissemination.ts'
 import { Libp2pNetwork } from '../../../packages/gossip/src/libp2p/libp2p-network.ts'

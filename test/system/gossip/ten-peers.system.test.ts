@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { loadConfigFile, MemoryMetrics, type Network, type Peer, startNetwork } from '@heddle/core'
+import { loadConfigFile, MemoryMetrics, type Network, type Peer, startNetwork } from '@heddle/sdk'
 import { beforeAll, expect } from 'vitest'
 import { sequence } from '../support/sequence.ts'
 

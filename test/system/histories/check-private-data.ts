@@ -1,6 +1,6 @@
 // Compares the private values of each organization with the model, once reconciliation has had time to fill gaps.
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Network } from '@heddle/core'
+import type { Network } from '@heddle/sdk'
 import { type ChannelModel, privateScope } from './model.ts'
 import { COLLECTIONS, show } from './script.ts'
 import { ORGANIZATIONS } from './test-network.ts'

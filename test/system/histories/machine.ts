@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { type Disk, DiskError, type DiskFile } from '@heddle/core/plugin/utilities'
+import { type Disk, DiskError, type DiskFile } from '@heddle/api/utilities'
 import { writeBehindDisk } from '@heddle/testkit'
 
 /**

@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Checkpointer, Gateway } from '@heddle/core'
+import type { Checkpointer, Gateway } from '@heddle/sdk'
 import type { SeenEvent } from './check-chain.ts'
 
 /** A client that follows a chaincode's events, repeatedly disconnects, and resumes from its checkpoint. */

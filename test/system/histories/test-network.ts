@@ -2,6 +2,8 @@
 // of failure.
 import { cpSync, existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import type { PluginContext, SignaturePool } from '@heddle/api/identity'
+import type { Clock, Environment, PluginKind } from '@heddle/api/utilities'
 import {
   createNetwork,
   KeyEndorsementPolicy,
@@ -10,10 +12,8 @@ import {
   type NetworkOptions,
   systemClock,
   Tokens,
-} from '@heddle/core'
-import type { PluginContext, SignaturePool } from '@heddle/core/plugin/identity'
-import type { Clock, Environment, PluginKind } from '@heddle/core/plugin/utilities'
-import { fileDisk } from '@heddle/core/testing'
+} from '@heddle/sdk'
+import { fileDisk } from '@heddle/sdk/testing'
 import type { Rules } from './check-chain.ts'
 import { Machine } from './machine.ts'
 import { COLLECTIONS } from './script.ts'

@@ -1,5 +1,5 @@
 // Generates transactions on few keys, so that they conflict, including unusual keys that a test author would overlook.
-import type { Random } from '@heddle/core/plugin/utilities'
+import type { Random } from '@heddle/api/utilities'
 import { COLLECTIONS, type Step } from './script.ts'
 
 export const CHAINCODES = ['desk', 'vault'] as const

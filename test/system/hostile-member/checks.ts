@@ -1,8 +1,8 @@
 // What the honest members must still be able to do.
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { configEdits, startNetwork } from '@heddle/core'
-import type { Config } from '@heddle/core/model'
+import type { Config } from '@heddle/api/model'
+import { configEdits, startNetwork } from '@heddle/sdk'
 import { eventually } from '../support/halt.ts'
 import { type Arena, keyOf } from './attacker.ts'
 import { resistRemoval } from './config-attacks.ts'

@@ -1,5 +1,5 @@
 // Config updates that Mallory signs alone, with certificates, names and addresses copied from the other members.
-import { configEdits, type ListedNode } from '@heddle/core'
+
 import {
   AnchorPeers,
   type Config,
@@ -8,7 +8,9 @@ import {
   FabricMSPConfig,
   MSPConfig,
   OrdererAddresses,
-} from '@heddle/core/model'
+} from '@heddle/api/model'
+import { configEdits } from '@heddle/sdk'
+import type { ListedNode } from '@heddle/sdk/types'
 import { type Arena, type Attack, ROLES } from './attacker.ts'
 import { broadcast, currentConfig, signUpdate, updateOf } from './config-updates.ts'
 import { SHARED } from './consortium.ts'

@@ -1,8 +1,8 @@
 // Config updates as any member can submit them, without the checks that Heddle's own tools make before they sign.
 import { randomBytes } from 'node:crypto'
-import type { Signer } from '@heddle/core'
-import { computeConfigUpdate, configUpdateEnvelope, signConfigUpdate } from '@heddle/core/host'
-import { BroadcastResponse, Config, ConfigUpdate, Status } from '@heddle/core/model'
+import { BroadcastResponse, Config, ConfigUpdate, Status } from '@heddle/api/model'
+import type { Signer } from '@heddle/sdk'
+import { computeConfigUpdate, configUpdateEnvelope, signConfigUpdate } from '@heddle/sdk/host'
 import { eventually } from '../support/halt.ts'
 import type { Arena } from './attacker.ts'
 import { SHARED } from './consortium.ts'

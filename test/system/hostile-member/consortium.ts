@@ -1,5 +1,7 @@
 // Three organizations that keep their own keys. Each runs its own network with real listeners, so they meet only over TCP.
 import { join } from 'node:path'
+import type { PeerChannelHost } from '@heddle/api/dissemination'
+import { type FabricServices, serveFabric } from '@heddle/fabric'
 import {
   type ChaincodeStub,
   defineChaincode,
@@ -13,9 +15,7 @@ import {
   resolveConfig,
   startNetwork,
   Tokens,
-} from '@heddle/core'
-import type { PeerChannelHost } from '@heddle/core/plugin/dissemination'
-import { type FabricServices, serveFabric } from '@heddle/fabric'
+} from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import type { Plan } from './plan.ts'
 

@@ -1,6 +1,7 @@
 // Blocks and messages signed by each of Mallory's roles, and by certificates that its CA issues in the names of other members' nodes.
-import { Block, type Signer } from '@heddle/core'
-import { HeaderType, Metadata, SeekBehavior, SeekInfo, SignatureHeader } from '@heddle/core/model'
+
+import { HeaderType, Metadata, SeekBehavior, SeekInfo, SignatureHeader } from '@heddle/api/model'
+import { Block, type Signer } from '@heddle/sdk'
 import { type Arena, type Attack, type Key, ROLES, roleOf } from './attacker.ts'
 import { CHAINCODE, CHANNELS, COLLECTION, PRIVATE, SHARED } from './consortium.ts'
 

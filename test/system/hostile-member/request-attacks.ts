@@ -13,8 +13,8 @@ import {
   SerializedIdentity,
   SignedDiscoveryRequest,
   SignedProposal,
-} from '@heddle/core/model'
-import { encodeGatewayMessage, GatewayCall } from '../../../packages/core/src/node/rpc/gateway-codec.ts'
+} from '@heddle/api/model'
+import { encodeGatewayMessage, GatewayCall } from '../../../packages/sdk/src/rpc/gateway-codec.ts'
 import { RawClient } from '../../../packages/transport-tcp/test/support/raw-client.fixture.ts'
 import { type Arena, type Attack, ROLES } from './attacker.ts'
 import { broadcast } from './config-updates.ts'

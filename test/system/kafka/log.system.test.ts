@@ -1,9 +1,9 @@
 // The ordered log and the ordering plugin on a real broker.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { HeddleError } from '@heddle/api/utilities'
 import kafka, { type KafkaOptions } from '@heddle/consensus-kafka'
-import type { OrderedLogProvider } from '@heddle/core/plugin/ordering'
-import type { HeddleError } from '@heddle/core/plugin/utilities'
+import type { OrderedLogProvider } from '@heddle/consensus-kit'
 import { orderedLogConformance, orderingConformance } from '@heddle/testkit'
 import { beforeAll, describe, it } from 'vitest'
 import { kafkaLogs } from '../../../packages/consensus-kafka/src/cluster/kafka-logs.ts'

@@ -1,8 +1,8 @@
 /** An orderer process for tests that kill it. The parent submits envelopes, requests the chain and stops it over IPC. */
 import { createHash } from 'node:crypto'
 import process from 'node:process'
-import { BlockMetadataIndex, HeaderType, Metadata } from '@heddle/core/model'
-import { HeddleError } from '@heddle/core/plugin/utilities'
+import { BlockMetadataIndex, HeaderType, Metadata } from '@heddle/api/model'
+import { HeddleError } from '@heddle/api/utilities'
 import { configUpdate, type Orderer, type OrdererSetup, startOrderer } from './orderer.ts'
 
 /** A message from the parent. */

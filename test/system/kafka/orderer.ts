@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto'
-import { ChannelHeader, ConfigUpdate, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/core/model'
-import type { ChannelHost, Consenter, OrderingService } from '@heddle/core/plugin/ordering-service'
-import type { Environment, LocalNodes, Plugin } from '@heddle/core/plugin/utilities'
+import { ChannelHeader, ConfigUpdate, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
+import type { Environment, LocalNodes, Plugin } from '@heddle/api/utilities'
+import { noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
+import type { ChannelHost, Consenter, OrderingService } from '@heddle/consensus-kit'
 import {
   BlockFileStore,
   computeConfigUpdate,
@@ -9,15 +10,11 @@ import {
   fileDisk,
   genesisBlock,
   InProcessHub,
-  noMetrics,
   type OrderingHost,
   openOrdererChannel,
-  seededRandom,
   setBatchSize,
   signConfigUpdate,
-  silentLogger,
-  systemClock,
-} from '@heddle/core/testing'
+} from '@heddle/sdk/testing'
 import kafka, { type KafkaOptions } from '../../../packages/consensus-kafka/src/index.ts'
 import {
   keyedHashMsp,

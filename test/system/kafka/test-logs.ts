@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
+import { type Environment, HeddleError, noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
 import type { KafkaOptions } from '@heddle/consensus-kafka'
-import type { LogChannel, LogRecord, OrderedLogProvider } from '@heddle/core/plugin/ordering'
-import { type Environment, HeddleError } from '@heddle/core/plugin/utilities'
-import { memoryDisk, noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/core/testing'
+import type { LogChannel, LogRecord, OrderedLogProvider } from '@heddle/consensus-kit'
+import { memoryDisk } from '@heddle/sdk/testing'
 import { kafkaLogs } from '../../../packages/consensus-kafka/src/cluster/kafka-logs.ts'
 import type { TestCluster } from './test-cluster.ts'
 

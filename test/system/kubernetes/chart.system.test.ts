@@ -1,7 +1,7 @@
 import { mkdtempDisposableSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { resolveConfig } from '@heddle/core'
+import { resolveConfig } from '@heddle/sdk'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { command, spawnLocally } from '../cluster/command.ts'

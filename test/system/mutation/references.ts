@@ -44,14 +44,14 @@ export const REFERENCES: Readonly<Record<string, Reference>> = {
     register: plugin('examples/replicated-ordering/dist/index.js'),
   },
   identity: {
-    files: ['x509-membership', 'principals'].map((name) => `packages/core/src/adapters/identity/${name}.ts`),
-    importers: ['packages/core/src/adapters/identity/x509-identity-provider.ts'],
+    files: ['x509-membership', 'principals'].map((name) => `packages/identity-x509/src/msp/${name}.ts`),
+    importers: ['packages/identity-x509/src/msp/x509-identity-provider.ts'],
     sample: 24,
     suites: PORT_ONLY,
     register: plugin('packages/core/dist/adapters/identity/x509-identity-provider.js', {}, 'x509Identity'),
   },
   transport: {
-    files: ['packages/core/src/adapters/environment/in-process-transport.ts'],
+    files: ['packages/api/src/transport/in-process-transport.ts'],
     sample: 24,
     async register(api) {
       const { InProcessHub } = await import(urlOf('packages/core/dist/adapters/environment/in-process-transport.js').href)

@@ -1,7 +1,7 @@
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { loadConfigFile, prepareNetwork } from '@heddle/core'
+import { loadConfigFile, prepareNetwork } from '@heddle/sdk'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { type Layout, layOutLetters } from './layout.ts'
 import { NodeProcess } from './node-process.ts'

@@ -1,4 +1,4 @@
-import { type Contract, HeddleError } from '@heddle/core'
+import { type Contract, HeddleError } from '@heddle/sdk'
 
 /** The results of a load's transactions. */
 export interface Outcome {

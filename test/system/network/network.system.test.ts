@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { loadConfigFile, type Network, prepareNetwork, seededRandom, startNetwork, verifyFolder } from '@heddle/core'
+import { loadConfigFile, type Network, prepareNetwork, seededRandom, startNetwork, verifyFolder } from '@heddle/sdk'
 import { beforeAll, describe, it } from 'vitest'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { sequence } from '../support/sequence.ts'

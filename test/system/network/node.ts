@@ -1,7 +1,7 @@
 // Runs some nodes of a network: `node.ts CONFIG NODE...`. It answers requests on standard input, one JSON line each.
 import process from 'node:process'
 import { createInterface } from 'node:readline'
-import { loadConfigFile, type Peer, startNetwork } from '@heddle/core'
+import { loadConfigFile, type Peer, startNetwork } from '@heddle/sdk'
 import type { NodeRequest, NodeResponse } from './protocol.ts'
 
 const [config, ...only] = process.argv.slice(2)

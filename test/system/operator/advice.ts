@@ -1,7 +1,7 @@
 // Follows the steps of a finding literally. The operator repairs a link or a clock only if a note says so, although it has broken them itself.
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { ChannelFinding, RemedyStep } from '@heddle/core'
+import type { ChannelFinding, RemedyStep } from '@heddle/sdk/types'
 import { eventually, Halt } from '../support/halt.ts'
 import { peerHeightFor, runCommand } from './commands.ts'
 import { CHANNEL, isRunning, type Node } from './layout.ts'

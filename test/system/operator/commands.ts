@@ -1,8 +1,8 @@
 // Runs the commands that status prints. The real parser reads them, so a command or an option that `heddle` lacks is a violation. Their
 // actions call the library directly, because those of `heddle` need a network.yaml and Fabric's gRPC services.
 import { addConsenter, removeConsenter } from '@heddle/consensus-raft'
-import { HeddleError, prepareNetwork } from '@heddle/core'
-import { recoverChannel } from '@heddle/core/host'
+import { HeddleError, prepareNetwork } from '@heddle/sdk'
+import { recoverChannel } from '@heddle/sdk/host'
 import { commandLine } from '../../../packages/cli/src/program.ts'
 import { Halt } from '../support/halt.ts'
 import type { Consortium } from './consortium.ts'

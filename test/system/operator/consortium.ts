@@ -14,8 +14,8 @@ import {
   prepareNetwork,
   resolveConfig,
   startNetwork,
-} from '@heddle/core'
-import { readChannelConfig } from '@heddle/core/host'
+} from '@heddle/sdk'
+import { readChannelConfig } from '@heddle/sdk/host'
 import { eventually } from '../support/halt.ts'
 import { freePortRange } from '../support/ports.ts'
 import { asFromConfigtxgen } from './fabric-tools.ts'

@@ -1,8 +1,8 @@
 // A client that sends its transaction straight to the orderers. A gateway would tell them its peer's height, which protects the chain.
 import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
-import { connect, EnvelopeView, HeddleError } from '@heddle/core'
-import { Envelope } from '@heddle/core/model'
+import { Envelope } from '@heddle/api/model'
+import { connect, EnvelopeView, HeddleError } from '@heddle/sdk'
 import { CHANNEL, type Node } from './layout.ts'
 import type { World } from './world.ts'
 

@@ -8,7 +8,7 @@ import {
   type NetworkConfig,
   type Orderer,
   type Peer,
-} from '@heddle/core'
+} from '@heddle/sdk'
 import type { Plan } from './plan.ts'
 
 export const CHANNEL = 'main'

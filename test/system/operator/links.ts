@@ -1,5 +1,5 @@
-import type { Transport } from '@heddle/core/plugin/transport'
-import { TransportError } from '@heddle/core/plugin/transport'
+import type { Transport } from '@heddle/api/transport'
+import { TransportError } from '@heddle/api/transport'
 
 /** The broken links between nodes. A link that is broken one way lets the other node call, and get its responses. */
 export class Links {

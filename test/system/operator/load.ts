@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { connect, HeddleError } from '@heddle/core'
+import { connect, HeddleError } from '@heddle/sdk'
 import { eventually, Halt } from '../support/halt.ts'
 import { CHANNEL, MEMBERS, type Node } from './layout.ts'
 import type { World } from './world.ts'

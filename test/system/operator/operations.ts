@@ -1,7 +1,7 @@
 // What the random operator does. An operation may be refused with a typed error, in whatever state it finds the network.
 import { setTimeout as pause } from 'node:timers/promises'
-import { configEdits, HeddleError } from '@heddle/core'
-import { type BackupInfo, captureNode, rebuildState, recoverChannel, restoreNode } from '@heddle/core/host'
+import { configEdits, HeddleError } from '@heddle/sdk'
+import { type BackupInfo, captureNode, rebuildState, recoverChannel, restoreNode } from '@heddle/sdk/host'
 import type { Rng } from '@heddle/testkit/simulator'
 import { eventually } from '../support/halt.ts'
 import { changeConsenter, peerHeightFor } from './commands.ts'

@@ -1,6 +1,6 @@
 // Runs one plan of the random operator.
 import { setTimeout as pause } from 'node:timers/promises'
-import { HeddleError } from '@heddle/core'
+import { HeddleError } from '@heddle/sdk'
 import { Rng } from '@heddle/testkit/simulator'
 import { Halt } from '../support/halt.ts'
 import { report, runAsChild } from '../support/scenario-process.ts'

@@ -1,4 +1,4 @@
-import type { ChaincodeStub } from '@heddle/core'
+import type { ChaincodeStub } from '@heddle/sdk'
 
 /** `put`, `get`, `hash` and `purge` take a collection and a key; the value of `put` is transient. `tick` makes a block. */
 export default {

@@ -2,7 +2,7 @@
 // a member at the end. Every value is a random marker, which is searched for in each node's files, log and decrypted messages.
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
-import type { PrivateDataWrite } from '@heddle/core'
+import type { PrivateDataWrite } from '@heddle/sdk/types'
 import { beforeAll, describe } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { sequence } from '../support/sequence.ts'

@@ -1,7 +1,7 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type Contract, loadConfigFile, type Network, prepareNetwork, startNetwork } from '@heddle/core'
+import { type Contract, loadConfigFile, type Network, prepareNetwork, startNetwork } from '@heddle/sdk'
 import type { NodeOptions } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
 import { createNetworkFolder, NodeProcesses } from '../support/node-processes.ts'

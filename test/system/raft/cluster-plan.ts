@@ -1,5 +1,5 @@
-import { CertificateAuthority, mspConfig, serializeIdentity, systemClock, systemRandom } from '@heddle/core'
-import { genesisBlock } from '@heddle/core/testing'
+import { CertificateAuthority, mspConfig, serializeIdentity, systemClock, systemRandom } from '@heddle/sdk'
+import { genesisBlock } from '@heddle/sdk/testing'
 import { freePorts } from '@heddle/testkit'
 import raft, { type RaftOptions } from '../../../packages/consensus-raft/src/index.ts'
 

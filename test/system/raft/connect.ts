@@ -1,5 +1,6 @@
-import { mspConfig, noMetrics, serializeIdentity, silentLogger, systemClock, systemRandom } from '@heddle/core'
-import { createSignaturePool, MspAdmission, X509IdentityProvider } from '@heddle/core/testing'
+import { X509IdentityProvider } from '@heddle/identity-x509'
+import { mspConfig, noMetrics, serializeIdentity, silentLogger, systemClock, systemRandom } from '@heddle/sdk'
+import { createSignaturePool, MspAdmission } from '@heddle/sdk/testing'
 import { TcpTransport } from '@heddle/transport-tcp'
 import type { ClusterPlan, Credentials } from './cluster-plan.ts'
 

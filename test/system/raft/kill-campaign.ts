@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { createNetworkFromFile, type Network, seededRandom } from '@heddle/core'
-import type { Block } from '@heddle/core/model'
-import type { Random } from '@heddle/core/plugin/utilities'
+import type { Block } from '@heddle/api/model'
+import type { Random } from '@heddle/api/utilities'
+import { createNetworkFromFile, type Network, seededRandom } from '@heddle/sdk'
 import { within } from '@heddle/testkit'
 import {
   chainOnDisk,

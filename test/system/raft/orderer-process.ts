@@ -1,7 +1,7 @@
 // One orderer process. It prints `ready` to standard output when it is serving, and exits when standard input closes.
 import { readFileSync } from 'node:fs'
 import process from 'node:process'
-import { serveEnvelopes } from '@heddle/core/testing'
+import { serveEnvelopes } from '@heddle/sdk/testing'
 import { CHANNEL, type OrdererConfig, PORT_ROUTE } from './cluster-plan.ts'
 import { connect } from './connect.ts'
 import { startOrderingNode } from './ordering-node.ts'

@@ -1,4 +1,4 @@
-import type { ChaincodeStub } from '@heddle/core'
+import type { ChaincodeStub } from '@heddle/sdk'
 
 const PAGE_SIZE = 10
 

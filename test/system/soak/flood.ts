@@ -1,6 +1,6 @@
 import { randomBytes, randomInt } from 'node:crypto'
 import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node:http2'
-import { CommitStatusRequest, CommitStatusResponse, EndorseResponse, RpcStatus } from '@heddle/core/model'
+import { CommitStatusRequest, CommitStatusResponse, EndorseResponse, RpcStatus } from '@heddle/api/model'
 import { field, type Member, memberOf, proposalMaker, signLow } from '../../../bench/gateway/transaction-bytes.ts'
 import type { Journal } from './journal.ts'
 import { OWNERS } from './mixed-load.ts'

@@ -1,4 +1,4 @@
-import { HeddleError, validationCodeName } from '@heddle/core'
+import { HeddleError, validationCodeName } from '@heddle/sdk'
 import { Status } from '../../../packages/fabric/src/grpc/status.ts'
 
 /** The gRPC statuses after which a client may send the same request again. */

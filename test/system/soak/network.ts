@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { loadConfigFile, type Network, prepareNetwork, startNetwork } from '@heddle/core'
+import { loadConfigFile, type Network, prepareNetwork, startNetwork } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import type { NodeOptions } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'

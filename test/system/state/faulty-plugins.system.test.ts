@@ -1,6 +1,6 @@
 // The rules that need a proxy, against planted bugs in plugins on a real server.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Height, StateError } from '@heddle/core/plugin/state-db'
+import { type Height, StateError } from '@heddle/api/state-db'
 import { TcpProxy } from '@heddle/testkit'
 import { beforeAll } from 'vitest'
 import { like } from '../../../packages/testkit/test/collect.fixture.ts'

@@ -4,7 +4,7 @@ import { existsSync, mkdtempDisposableSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createNetwork, defineChaincode, type NetworkOptions } from '@heddle/core'
+import { createNetwork, defineChaincode, type NetworkOptions } from '@heddle/sdk'
 import { freePorts, TcpProxy } from '@heddle/testkit'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import type { StoreTest } from './store-suite.ts'

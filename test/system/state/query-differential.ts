@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import type { StateDB } from '@heddle/core/plugin/state-db'
-import type { Json } from '@heddle/core/plugin/state-tools'
-import { applyNamedIndex } from '../../../packages/core/src/adapters/state-db/rich-query/named-index.ts'
+import type { StateDB } from '@heddle/api/state-db'
+import type { Json } from '@heddle/storage'
+import { applyNamedIndex } from '../../../packages/storage/src/state-db/rich-query/named-index.ts'
 import { DECLARED_INDEXES, RANDOM_INDEXES, type RandomQuery, randomDocuments, randomQueries } from './random-queries.ts'
 
 /*

@@ -1,6 +1,6 @@
 // Whether queries run in the server and use its indexes. The differential test covers their results.
 import assert from 'node:assert/strict'
-import type { StateDB } from '@heddle/core/plugin/state-db'
+import type { StateDB } from '@heddle/api/state-db'
 import pg from 'pg'
 import { drain } from '../../../packages/testkit/src/state-db-conformance/subject.ts'
 import type { StoreTest } from './store-suite.ts'

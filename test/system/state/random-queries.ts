@@ -1,6 +1,6 @@
-import type { ChaincodeIndex } from '@heddle/core'
-import type { IndexDefinition } from '@heddle/core/plugin/state-db'
-import type { Json, JsonObject } from '@heddle/core/plugin/state-tools'
+import type { IndexDefinition } from '@heddle/api/state-db'
+import type { ChaincodeIndex } from '@heddle/sdk/types'
+import type { Json, JsonObject } from '@heddle/storage'
 import fc from 'fast-check'
 
 /** A rich query and the size of its pages. */

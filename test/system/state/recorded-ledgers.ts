@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
-import { Block, BlockMetadataIndex } from '@heddle/core/model'
-import type { StateDB } from '@heddle/core/plugin/state-db'
-import { BlockFileStore, MemoryHistory, openPeerChannel, X509IdentityProvider } from '@heddle/core/testing'
+import { Block, BlockMetadataIndex } from '@heddle/api/model'
+import type { StateDB } from '@heddle/api/state-db'
+import { X509IdentityProvider } from '@heddle/identity-x509'
+import { BlockFileStore, MemoryHistory, openPeerChannel } from '@heddle/sdk/testing'
 import { keyedHashSigner } from '@heddle/testkit'
 import { peerContext } from './stores.ts'
 

@@ -1,5 +1,5 @@
-import type { StateServerOptions } from '@heddle/core/plugin/state-tools'
-import type { PluginFactory } from '@heddle/core/plugin/utilities'
+import type { PluginFactory } from '@heddle/api/utilities'
+import type { StateServerOptions } from '@heddle/storage'
 import { conformance, TcpProxy } from '@heddle/testkit'
 import { beforeAll, describe, it, type TestContext } from 'vitest'
 import { peerTests } from './peer-tests.ts'

@@ -1,18 +1,11 @@
 import { randomBytes } from 'node:crypto'
-import { loadPlugin } from '@heddle/core'
-import type { PluginContext, PluginFactory, StateDB, StateDBProvider } from '@heddle/core/plugin/state-db'
-import type { StateServerOptions } from '@heddle/core/plugin/state-tools'
-import {
-  createSignaturePool,
-  InProcessHub,
-  memoryDisk,
-  noMetrics,
-  seededRandom,
-  silentLogger,
-  systemClock,
-} from '@heddle/core/testing'
+import type { PluginContext, PluginFactory, StateDB, StateDBProvider } from '@heddle/api/state-db'
+import { noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
+import { loadPlugin } from '@heddle/sdk'
+import { createSignaturePool, InProcessHub, memoryDisk } from '@heddle/sdk/testing'
 import { couchdb } from '@heddle/statedb-couchdb'
 import { postgres } from '@heddle/statedb-postgres'
+import type { StateServerOptions } from '@heddle/storage'
 import pg from 'pg'
 import type { TestServer } from './servers.ts'
 

@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream'
-import type { Gateway } from '@heddle/core'
+import type { Gateway } from '@heddle/sdk'
 import type { FastifyInstance } from 'fastify'
 import type { Letters } from '../client.ts'
 import type { LetterWithBill } from '../letter.ts'

@@ -1,4 +1,4 @@
-import { type CommitStatus, HeddleError, type Proposal } from '@heddle/core'
+import { type CommitStatus, HeddleError, type Proposal } from '@heddle/sdk'
 import type { Letters } from '../client.ts'
 import { type PhaseResult, ROLES } from './protocol.ts'
 

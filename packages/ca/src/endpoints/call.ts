@@ -1,5 +1,5 @@
-import type { PresentedCertificate } from '@heddle/core/plugin/certificate-authority'
-import type { Clock, Logger } from '@heddle/core/plugin/utilities'
+import type { Clock, Logger } from '@heddle/api/utilities'
+import type { PresentedCertificate } from '@heddle/identity-x509'
 import type { Authorities, Authority } from '../authorities.ts'
 import type { CrlPublisher } from '../crl-publisher.ts'
 import { Code, Failure, forbidden, unauthenticated } from '../failure.ts'

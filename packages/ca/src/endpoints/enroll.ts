@@ -6,7 +6,7 @@ import {
   type PresentedCertificate,
   presentedCertificate,
   readSigningRequest,
-} from '@heddle/core/plugin/certificate-authority'
+} from '@heddle/identity-x509'
 import type { Authority } from '../authorities.ts'
 import { Code, Failure, forbidden, unauthenticated } from '../failure.ts'
 import { MAX_ATTRIBUTES, MAX_CSR_LENGTH, MAX_HOSTS } from '../limits.ts'

@@ -1,5 +1,5 @@
-import { manualClock } from '@heddle/core'
-import { newKeyFor, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
+import { newKeyFor, presentedCertificate } from '@heddle/identity-x509'
+import { manualClock } from '@heddle/sdk'
 import { afterAll, expect, it } from 'vitest'
 import { certificateIn, type Holder, organizationKeys, TestService } from '../../test/support/service.fixture.ts'
 

@@ -1,8 +1,4 @@
-import {
-  type CertificateContent,
-  type PresentedCertificate,
-  presentedCertificate,
-} from '@heddle/core/plugin/certificate-authority'
+import { type CertificateContent, type PresentedCertificate, presentedCertificate } from '@heddle/identity-x509'
 import { Code, Failure } from '../failure.ts'
 import { type Identity, normalizeHex } from '../registry/records.ts'
 import type { CaContext } from './call.ts'

@@ -1,5 +1,5 @@
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
-import { FairPool, FairQueue, type Tenant } from '@heddle/core/plugin/utilities'
+import { FairPool, FairQueue, type Tenant } from '@heddle/api/utilities'
 import type { HashedSecret } from '../registry/records.ts'
 
 /**

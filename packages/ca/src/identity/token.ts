@@ -1,4 +1,4 @@
-import { type PresentedCertificate, presentedCertificate } from '@heddle/core/plugin/certificate-authority'
+import { type PresentedCertificate, presentedCertificate } from '@heddle/identity-x509'
 import { Code, type Failure, unauthenticated } from '../failure.ts'
 import { MAX_TOKEN_LENGTH } from '../limits.ts'
 

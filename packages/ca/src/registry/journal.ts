@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { type Disk, type DiskFile, type MarkedFile, withDurableMark } from '@heddle/core/plugin/utilities'
+import { type Disk, type DiskFile, type MarkedFile, withDurableMark } from '@heddle/api/utilities'
 import { CaServiceError } from '../errors.ts'
 
 const MAGIC = Buffer.from('HEDDLECA')

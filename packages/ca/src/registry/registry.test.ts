@@ -1,5 +1,5 @@
-import { type Disk, seededRandom } from '@heddle/core/plugin/utilities'
-import { memoryDisk } from '@heddle/core/testing'
+import { type Disk, seededRandom } from '@heddle/api/utilities'
+import { memoryDisk } from '@heddle/sdk/testing'
 import { faultyDisk } from '@heddle/testkit'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'

@@ -1,4 +1,4 @@
-import { type Disk, durableMarkPath } from '@heddle/core/plugin/utilities'
+import { type Disk, durableMarkPath } from '@heddle/api/utilities'
 import { CaServiceError } from '../errors.ts'
 import { COMPACTION_BATCH_SIZE, COMPACTION_THRESHOLD_BYTES } from '../limits.ts'
 import { Journal, MAX_FRAME_BYTES } from './journal.ts'

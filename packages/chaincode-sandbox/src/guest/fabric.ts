@@ -1,6 +1,6 @@
 // Replacements for the files of Fabric's packages that need gRPC or winston. The rest runs unchanged.
 
-import { ChaincodeStub, KeyEndorsementPolicy } from '@heddle/core/chaincode'
+import { ChaincodeStub, KeyEndorsementPolicy } from '@heddle/chaincode-node/stub'
 import { Buffer } from './buffer.ts'
 import { print } from './globals.ts'
 import { host } from './host.ts'

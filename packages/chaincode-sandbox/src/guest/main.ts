@@ -1,8 +1,9 @@
 // The entry point of the code that runs inside QuickJS.
 
 import './globals.ts'
-import { asChaincode, ChaincodeStub, RemoteLedger, thrownResponse, toResponse } from '@heddle/core/chaincode'
-import type { ChaincodeResponse, Invocation, LedgerReply, LoadedChaincode } from '@heddle/core/plugin/chaincode-runtime'
+import type { ChaincodeResponse, Invocation } from '@heddle/api/chaincode-runtime'
+import type { LedgerReply, LoadedChaincode } from '@heddle/chaincode-node'
+import { asChaincode, ChaincodeStub, RemoteLedger, thrownResponse, toResponse } from '@heddle/chaincode-node/stub'
 import type { ContractSupport } from '../program/program.ts'
 import { contractsOf, dispatcherOf, reportStack } from './contracts.ts'
 import { startedChaincode } from './fabric.ts'

@@ -1,4 +1,4 @@
-import { ChaincodeError, ChaincodeStub, defineChaincode, KeyEndorsementPolicy } from '@heddle/core/chaincode'
+import { ChaincodeError, ChaincodeStub, defineChaincode, KeyEndorsementPolicy } from '@heddle/chaincode-node/stub'
 import type { ProvidedModule } from '../program/program.ts'
 import { Buffer, TextDecoder, TextEncoder } from './buffer.ts'
 import * as crypto from './crypto.ts'

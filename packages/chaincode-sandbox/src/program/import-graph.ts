@@ -14,6 +14,8 @@ import type { ProvidedModule } from './program.ts'
 import type { Project } from './project.ts'
 
 const NODE_MODULES = ['buffer', 'console', 'crypto', 'process', 'util'] as const
+/** A package that was installed under release 0.3 imports the SDK by the second name, and cannot change without an upgrade of its chaincode. */
+const SDK_NAMES = ['@heddle/sdk', '@heddle/core']
 const CORE_EXPORTS = ['ChaincodeError', 'ChaincodeStub', 'defineChaincode', 'KeyEndorsementPolicy']
 const REPLACED_FILES: readonly (readonly [RegExp, ProvidedModule])[] = [
   [/node_modules\/fabric-(shim|contract-api)\/lib\/logger\.js$/, 'sandbox:fabric-logger'],
@@ -36,7 +38,7 @@ export function loaderOf(path: string): Loader | undefined {
 
 function onResolve(project: Project, { path, importer, resolveDir }: OnResolveArgs): OnResolveResult | undefined {
   if (importer === '') return undefined
-  const provided = path === '@heddle/core' ? 'core' : NODE_MODULES.find((name) => name === path.replace(/^node:/, ''))
+  const provided = SDK_NAMES.includes(path) ? 'core' : NODE_MODULES.find((name) => name === path.replace(/^node:/, ''))
   if (provided !== undefined) return { namespace: 'sandbox', path: provided }
   const isPath = path.startsWith('.') || isAbsolute(path)
   const isOutside = isPath ? !project.mayImport(importer, resolve(resolveDir, path)) : path.split(/[\\/]/).includes('..')
@@ -70,7 +72,7 @@ export function explain(project: Project, { text, location }: Message): string {
 function withRemedy(text: string): string {
   const [, missing] = /^Could not resolve "(.*)"$/.exec(text) ?? []
   const [, lacking] = /^No matching export in "sandbox:core" for import "(.*)"$/.exec(text) ?? []
-  if (lacking !== undefined) return `the sandbox has no ${lacking} in @heddle/core, only ${CORE_EXPORTS.join(', ')}`
+  if (lacking !== undefined) return `the sandbox has no ${lacking} in @heddle/sdk, only ${CORE_EXPORTS.join(', ')}`
   if (text.startsWith('Top-level await')) return 'the sandbox does not support top-level await; move it into a function'
   if (missing === undefined) return text
   if (isBuiltin(missing))

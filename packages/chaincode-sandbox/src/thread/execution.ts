@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
-import type { Invocation, LedgerOperation } from '@heddle/core/plugin/chaincode-runtime'
+import type { Invocation } from '@heddle/api/chaincode-runtime'
+import type { LedgerOperation } from '@heddle/chaincode-node'
 import { type Engine, type Host, type Limit, Script } from '../engine/engine.ts'
 import { GuestError } from '../engine/values.ts'
 import { isOperation, priceOf } from '../ledger-calls.ts'

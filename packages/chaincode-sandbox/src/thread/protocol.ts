@@ -1,4 +1,5 @@
-import type { ChaincodeError, Invocation, LedgerOperation, LedgerReply } from '@heddle/core/plugin/chaincode-runtime'
+import type { ChaincodeError, Invocation } from '@heddle/api/chaincode-runtime'
+import type { LedgerOperation, LedgerReply } from '@heddle/chaincode-node'
 import type { Program } from '../program/program.ts'
 
 /** The part of a load that is the same for every chaincode. The first thread of a process prepares it for the others. */

@@ -3,7 +3,7 @@
 import { isUtf8 } from 'node:buffer'
 import { createHash, createHmac, X509Certificate } from 'node:crypto'
 import { Certificate, type DistinguishedName } from '@fidm/x509'
-import { SerializedIdentity } from '@heddle/core/model'
+import { SerializedIdentity } from '@heddle/api/model'
 import { GuestError } from '../engine/values.ts'
 import { PRICE } from '../limits.ts'
 

@@ -2,15 +2,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import type { ChaincodeInstance, ChaincodeRuntime, Invocation, LedgerAccess, PluginContext } from '@heddle/api/chaincode-runtime'
+import { silentLogger, systemClock } from '@heddle/api/utilities'
 import { type SandboxOptions, sandbox } from '@heddle/chaincode-sandbox'
-import type {
-  ChaincodeInstance,
-  ChaincodeRuntime,
-  Invocation,
-  LedgerAccess,
-  PluginContext,
-} from '@heddle/core/plugin/chaincode-runtime'
-import { silentLogger, systemClock } from '@heddle/core/plugin/utilities'
 import { FakeLedger } from '../../../testkit/src/chaincode-runtime-conformance/fake-ledger.ts'
 import { invocation } from '../../../testkit/src/chaincode-runtime-conformance/harness.ts'
 

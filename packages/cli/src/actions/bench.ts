@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import process from 'node:process'
-import { validationCodeName } from '@heddle/core'
+import { validationCodeName } from '@heddle/sdk'
 import { GatewayError } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
 import { BENCH_MAX_CONSECUTIVE_FAILURES } from '../limits.ts'

@@ -1,4 +1,3 @@
-import { type Block, validationCodeName } from '@heddle/core'
 import {
   BlockMetadataIndex,
   DecodeError,
@@ -7,7 +6,8 @@ import {
   OrdererBlockMetadata,
   SerializedIdentity,
   SignatureHeader,
-} from '@heddle/core/model'
+} from '@heddle/api/model'
+import { type Block, validationCodeName } from '@heddle/sdk'
 import { CommandError } from '../errors.ts'
 import { blockAt } from '../network/chain.ts'
 import { withCommandErrors } from '../network/client.ts'

@@ -1,6 +1,7 @@
-import type { NetworkConfig, Signer } from '@heddle/core'
-import { loadConfigFile, systemRandom } from '@heddle/core'
-import type { SignedUpdate } from '@heddle/core/host'
+import { ConfigSignature, ConfigUpdate } from '@heddle/api/model'
+import type { NetworkConfig, Signer } from '@heddle/sdk'
+import { loadConfigFile, systemRandom } from '@heddle/sdk'
+import type { SignedUpdate } from '@heddle/sdk/host'
 import {
   checkConfigEdit,
   computeConfigUpdate,
@@ -14,9 +15,8 @@ import {
   signUpdate,
   submitUpdate,
   updateEnvelope,
-} from '@heddle/core/host'
-import { configDocument } from '@heddle/core/inspect'
-import { ConfigSignature, ConfigUpdate } from '@heddle/core/model'
+} from '@heddle/sdk/host'
+import { configDocument } from '@heddle/sdk/inspect'
 import type { SignatureSummary } from '../channel/administrators.ts'
 import { administrators, mspIdOf, ordererIdentities, signedText } from '../channel/administrators.ts'
 import { configDiff, exactYaml } from '../channel/config-diff.ts'

@@ -1,4 +1,5 @@
-import { type DeployedChaincode, startNetwork } from '@heddle/core'
+import { startNetwork } from '@heddle/sdk'
+import type { DeployedChaincode } from '@heddle/sdk/types'
 import { printChanges } from '../chaincode/definition.ts'
 import { CommandError } from '../errors.ts'
 import { loadNetwork } from '../network/load-network.ts'

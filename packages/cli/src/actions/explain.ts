@@ -1,3 +1,4 @@
+import type { Height } from '@heddle/api/state-db'
 import {
   type ConflictView,
   type IdentityView,
@@ -6,8 +7,7 @@ import {
   type PolicyFailure,
   type RuleView,
   type TransactionView,
-} from '@heddle/core/inspect'
-import type { Height } from '@heddle/core/plugin/state-db'
+} from '@heddle/sdk/inspect'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectTo, withCommandErrors } from '../network/client.ts'
 import { type Output, printable, shownKey } from '../output.ts'

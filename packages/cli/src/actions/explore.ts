@@ -1,4 +1,4 @@
-import { type OfflineLedger, openOfflineLedger } from '@heddle/core/inspect'
+import { type OfflineLedger, openOfflineLedger } from '@heddle/sdk/inspect'
 import { CommandError } from '../errors.ts'
 import { type Output, printable, signaled } from '../output.ts'
 import { progressLine } from '../progress.ts'

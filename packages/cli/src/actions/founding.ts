@@ -2,9 +2,10 @@
 
 import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
-import { type ConfigBlockSummary, foundChannel, inspectConfigBlock, joinChannel, loadConfigFile, readBundle } from '@heddle/core'
-import { createFileAtomic, readConfigFile } from '@heddle/core/host'
-import { Block } from '@heddle/core/model'
+import { Block } from '@heddle/api/model'
+import { foundChannel, inspectConfigBlock, joinChannel, loadConfigFile, readBundle } from '@heddle/sdk'
+import { createFileAtomic, readConfigFile } from '@heddle/sdk/host'
+import type { ConfigBlockSummary } from '@heddle/sdk/types'
 import { CommandError } from '../errors.ts'
 import { MAX_BLOCK_FILE_BYTES } from '../limits.ts'
 import { joinRunning } from '../network/join-running.ts'

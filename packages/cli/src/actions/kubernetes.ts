@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
-import { loadConfigFile, prepareNetwork } from '@heddle/core'
-import { createFileAtomic, readConfigFile, writeFileAtomic } from '@heddle/core/host'
+import { loadConfigFile, prepareNetwork } from '@heddle/sdk'
+import { createFileAtomic, readConfigFile, writeFileAtomic } from '@heddle/sdk/host'
 import { stringify } from 'yaml'
 import { checkOverwrite, Project } from '../compose/project.ts'
 import { CommandError } from '../errors.ts'

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import process from 'node:process'
-import { adoptMspFolder, exportBundle, loadConfigFile, type OrganizationBundle, parseBundle, prepareNetwork } from '@heddle/core'
+import { adoptMspFolder, exportBundle, loadConfigFile, parseBundle, prepareNetwork } from '@heddle/sdk'
 import {
   createFileAtomic,
   isLoopbackAddress,
@@ -10,7 +10,8 @@ import {
   listMspMembers,
   summarizeCertificate,
   writeFileAtomic,
-} from '@heddle/core/host'
+} from '@heddle/sdk/host'
+import type { OrganizationBundle } from '@heddle/sdk/types'
 import { parse } from 'yaml'
 import { CommandError } from '../errors.ts'
 import { type OrganizationAnswers, organizationText } from '../init/organization-text.ts'

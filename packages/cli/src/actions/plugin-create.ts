@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { PluginKind } from '@heddle/core/plugin/utilities'
+import type { PluginKind } from '@heddle/api/utilities'
 import { CommandError } from '../errors.ts'
 import type { Output } from '../output.ts'
 import { packageFiles, writeFiles } from '../plugin/package-files.ts'

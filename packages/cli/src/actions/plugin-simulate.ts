@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
-import { resolveModule } from '@heddle/core/host'
+import { resolveModule } from '@heddle/sdk/host'
 import type * as Simulator from '@heddle/testkit/simulator'
 import { CommandError } from '../errors.ts'
 import { quoted } from '../output.ts'

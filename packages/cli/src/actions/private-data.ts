@@ -1,4 +1,4 @@
-import type { MissingPrivateData } from '@heddle/core'
+import type { MissingPrivateData } from '@heddle/sdk/types'
 import { type ClientOptions, connectAsAdministrator, connectTo, withCommandErrors } from '../network/client.ts'
 import { type Output, printable, table } from '../output.ts'
 

@@ -1,4 +1,4 @@
-import { rebuildState } from '@heddle/core/host'
+import { rebuildState } from '@heddle/sdk/host'
 import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
 import { progressLine } from '../progress.ts'

@@ -1,4 +1,4 @@
-import { type RecoveryPlan, recoverChannel } from '@heddle/core/host'
+import { type RecoveryPlan, recoverChannel } from '@heddle/sdk/host'
 import { confirm } from '../channel/confirm.ts'
 import { CommandError } from '../errors.ts'
 import { MAX_LISTED_TRANSACTIONS } from '../limits.ts'

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { STATE_CHAINCODE, type StateRecord, type StateRequest, type StateResponse } from '@heddle/core/host'
+import { STATE_CHAINCODE, type StateRecord, type StateRequest, type StateResponse } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectAsAdministrator } from '../network/client.ts'
 import { type Output, printable, shownKey, table } from '../output.ts'

@@ -1,10 +1,10 @@
-import { validationCodeName } from '@heddle/core'
 import {
   ChaincodeInvocationSpec,
   ChaincodeProposalPayload,
   Proposal as ProposalMessage,
   ProposedTransaction,
-} from '@heddle/core/model'
+} from '@heddle/api/model'
+import { validationCodeName } from '@heddle/sdk'
 import type { Proposal, ProposalOptions } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectAsCaller, type NetworkClient, withCommandErrors } from '../network/client.ts'

@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto'
 import type { Readable, Writable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import { BackupError, type BackupFile, type BackupInfo, isBackupPath } from '@heddle/core/host'
+import { BackupError, type BackupFile, type BackupInfo, isBackupPath } from '@heddle/sdk/host'
 import { extract, pack } from 'tar-stream'
 
 const FORMAT = 'heddle-backup'

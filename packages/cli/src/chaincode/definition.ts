@@ -1,7 +1,8 @@
-import { PolicyError, type SettingChange, signaturePolicyToString } from '@heddle/core'
-import type { DefinitionParameters } from '@heddle/core/host'
-import { describeChange } from '@heddle/core/host'
-import { ApplicationPolicy, DecodeError } from '@heddle/core/model'
+import { ApplicationPolicy, DecodeError } from '@heddle/api/model'
+import { PolicyError, signaturePolicyToString } from '@heddle/sdk'
+import type { DefinitionParameters } from '@heddle/sdk/host'
+import { describeChange } from '@heddle/sdk/host'
+import type { SettingChange } from '@heddle/sdk/types'
 import type { Output } from '../output.ts'
 
 /** A chaincode definition in readable form. */

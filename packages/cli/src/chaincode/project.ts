@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { projectType } from '@heddle/core/host'
-import type { ProjectType } from '@heddle/core/plugin/chaincode-runtime'
+import type { ProjectType } from '@heddle/api/chaincode-runtime'
+import { projectType } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 
 /**

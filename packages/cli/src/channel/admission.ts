@@ -1,7 +1,8 @@
-import { type ChannelConfig, ConsortiumError, configEdits, type OrganizationBundle } from '@heddle/core'
-import { applicationOrganizationOf, checkBundles, formatAddress, ordererOrganizationOf } from '@heddle/core/host'
-import type { Config } from '@heddle/core/model'
-import { presentedCertificate } from '@heddle/core/plugin/certificate-authority'
+import type { Config } from '@heddle/api/model'
+import { presentedCertificate } from '@heddle/identity-x509'
+import { type ChannelConfig, ConsortiumError, configEdits } from '@heddle/sdk'
+import { applicationOrganizationOf, checkBundles, formatAddress, ordererOrganizationOf } from '@heddle/sdk/host'
+import type { OrganizationBundle } from '@heddle/sdk/types'
 import { type ChannelMember, channelMembers, mspOf } from './channel-members.ts'
 
 /**

@@ -1,6 +1,6 @@
-import { configEdits, type NetworkConfig, serializeIdentity } from '@heddle/core'
-import type { Config } from '@heddle/core/model'
-import { presentedCertificate } from '@heddle/core/plugin/certificate-authority'
+import type { Config } from '@heddle/api/model'
+import { presentedCertificate } from '@heddle/identity-x509'
+import { configEdits, type NetworkConfig, serializeIdentity } from '@heddle/sdk'
 import { CommandError } from '../errors.ts'
 import { certificateOf } from '../network/client.ts'
 

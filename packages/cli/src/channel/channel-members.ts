@@ -1,8 +1,8 @@
 // What a channel config says about its organizations.
 
-import type { ChannelConfig, NetworkConfig } from '@heddle/core'
-import { type LedgerNode, nodesOf } from '@heddle/core/host'
-import { FabricMSPConfig, MSPConfig } from '@heddle/core/model'
+import { FabricMSPConfig, MSPConfig } from '@heddle/api/model'
+import type { ChannelConfig, NetworkConfig } from '@heddle/sdk'
+import { type LedgerNode, nodesOf } from '@heddle/sdk/host'
 
 /** An organization in one section of a channel config. One that runs peers and orderers is in both. */
 export type ChannelMember = Pick<ChannelConfig['organizations']['orderer'][number], 'name' | 'mspId' | 'nodes'> & {

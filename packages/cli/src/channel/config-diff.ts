@@ -1,5 +1,4 @@
 import { hash, X509Certificate } from 'node:crypto'
-import { configDocument, describeSignaturePolicy, type GroupDocument } from '@heddle/core/inspect'
 import {
   type Config,
   decoded,
@@ -8,7 +7,8 @@ import {
   requestDecodeLimits,
   SerializedIdentity,
   SignaturePolicyEnvelope,
-} from '@heddle/core/model'
+} from '@heddle/api/model'
+import { configDocument, describeSignaturePolicy, type GroupDocument } from '@heddle/sdk/inspect'
 import { structuredPatch } from 'diff'
 import { Document, stringify, visit } from 'yaml'
 import { printable } from '../output.ts'

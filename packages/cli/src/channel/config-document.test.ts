@@ -1,5 +1,5 @@
-import { configDocument } from '@heddle/core/inspect'
-import { Config, ConfigGroup } from '@heddle/core/model'
+import { Config, ConfigGroup } from '@heddle/api/model'
+import { configDocument } from '@heddle/sdk/inspect'
 import { expect, it } from 'vitest'
 import { applyDocument } from './config-document.ts'
 

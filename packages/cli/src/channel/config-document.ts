@@ -1,15 +1,4 @@
 import { isDeepStrictEqual } from 'node:util'
-import { parseSignaturePolicy } from '@heddle/core'
-import { hasPrivateKey } from '@heddle/core/host'
-import {
-  CONFIG_VALUE_TYPES,
-  CONSENSUS_METADATA_TYPES,
-  fromPlain,
-  type Plain,
-  policyDocument,
-  toPlain,
-  valueDocument,
-} from '@heddle/core/inspect'
 import {
   type Config,
   type ConfigGroup,
@@ -21,7 +10,18 @@ import {
   Policy,
   PolicyType,
   SignaturePolicyEnvelope,
-} from '@heddle/core/model'
+} from '@heddle/api/model'
+import { parseSignaturePolicy } from '@heddle/sdk'
+import { hasPrivateKey } from '@heddle/sdk/host'
+import {
+  CONFIG_VALUE_TYPES,
+  CONSENSUS_METADATA_TYPES,
+  fromPlain,
+  type Plain,
+  policyDocument,
+  toPlain,
+  valueDocument,
+} from '@heddle/sdk/inspect'
 import { CommandError } from '../errors.ts'
 
 const FABRIC_MSP = 0

@@ -3,14 +3,8 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import process from 'node:process'
 import { text as readText } from 'node:stream/consumers'
-import {
-  ConfigUpdateError,
-  configEdits,
-  loadConfigFile,
-  type NetworkConfig,
-  type OrganizationBundle,
-  readBundle,
-} from '@heddle/core'
+import { type Config, ConfigSignature } from '@heddle/api/model'
+import { ConfigUpdateError, configEdits, loadConfigFile, type NetworkConfig, readBundle } from '@heddle/sdk'
 import {
   checkBundles,
   DataFolder,
@@ -19,9 +13,9 @@ import {
   readChannelConfig,
   supersedesRevocationList,
   withOrderersAsBlockSigners,
-} from '@heddle/core/host'
-import { configDocument, type GroupDocument } from '@heddle/core/inspect'
-import { type Config, ConfigSignature } from '@heddle/core/model'
+} from '@heddle/sdk/host'
+import { configDocument, type GroupDocument } from '@heddle/sdk/inspect'
+import type { OrganizationBundle } from '@heddle/sdk/types'
 import { parse } from 'yaml'
 import { CommandError } from '../errors.ts'
 import { organizationsOf } from '../network/selection.ts'

@@ -1,13 +1,6 @@
 import { join } from 'node:path'
-import {
-  type ChannelConfig,
-  configEdits,
-  type ListedNode,
-  mspConfig,
-  type NetworkConfig,
-  nodeListEdit,
-  serializeIdentity,
-} from '@heddle/core'
+import { type Config, ConsensusType, EtcdRaftConfigMetadata } from '@heddle/api/model'
+import { type ChannelConfig, configEdits, mspConfig, type NetworkConfig, nodeListEdit, serializeIdentity } from '@heddle/sdk'
 import {
   channelAddresses,
   endpointsOf,
@@ -19,8 +12,8 @@ import {
   organizationPath,
   readChannelConfig,
   readMspFolder,
-} from '@heddle/core/host'
-import { type Config, ConsensusType, EtcdRaftConfigMetadata } from '@heddle/core/model'
+} from '@heddle/sdk/host'
+import type { ListedNode } from '@heddle/sdk/types'
 import { CommandError } from '../errors.ts'
 import { certificateOf } from '../network/client.ts'
 import { organizationsOf, unknownChoice } from '../network/selection.ts'

@@ -1,6 +1,6 @@
-import type { NetworkConfig } from '@heddle/core'
-import { groupNameOf } from '@heddle/core/host'
-import type { Config } from '@heddle/core/model'
+import type { Config } from '@heddle/api/model'
+import type { NetworkConfig } from '@heddle/sdk'
+import { groupNameOf } from '@heddle/sdk/host'
 import { blockAt, type Chain } from '../network/chain.ts'
 import { type JoinOutcome, joinPeers } from '../network/join-running.ts'
 

@@ -1,7 +1,7 @@
-import { type ChannelConfig, configEdits, type NetworkConfig } from '@heddle/core'
-import { formatAddress, type LedgerNode } from '@heddle/core/host'
-import type { Config } from '@heddle/core/model'
-import { findConsenter } from '@heddle/core/plugin/ordering-tools'
+import type { Config } from '@heddle/api/model'
+import { findConsenter } from '@heddle/consensus-kit'
+import { type ChannelConfig, configEdits, type NetworkConfig } from '@heddle/sdk'
+import { formatAddress, type LedgerNode } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { channelMembers, consentersOf, membersNamed } from './channel-members.ts'
 

@@ -1,12 +1,13 @@
 // What an administrator sees before signing a file. It comes from the bytes that are signed, because anyone could have edited the rest
 // of the file.
 
-import { type ChannelConfig, ConfigUpdateError, type MigrationUpdate } from '@heddle/core'
-import type { SignedUpdate } from '@heddle/core/host'
-import { previewConfigUpdate, readChannelConfig, type UpdatePreview } from '@heddle/core/host'
-import { configDocument } from '@heddle/core/inspect'
-import type { Config } from '@heddle/core/model'
-import { type ConfigGroup, ConfigUpdate } from '@heddle/core/model'
+import type { Config } from '@heddle/api/model'
+import { type ConfigGroup, ConfigUpdate } from '@heddle/api/model'
+import { type ChannelConfig, ConfigUpdateError } from '@heddle/sdk'
+import type { SignedUpdate } from '@heddle/sdk/host'
+import { previewConfigUpdate, readChannelConfig, type UpdatePreview } from '@heddle/sdk/host'
+import { configDocument } from '@heddle/sdk/inspect'
+import type { MigrationUpdate } from '@heddle/sdk/types'
 import { printable } from '../output.ts'
 import { configDiff, readableText } from './config-diff.ts'
 import { warningsOf } from './warnings.ts'

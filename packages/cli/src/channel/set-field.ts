@@ -1,4 +1,4 @@
-import type { GroupDocument } from '@heddle/core/inspect'
+import type { GroupDocument } from '@heddle/sdk/inspect'
 import { CommandError } from '../errors.ts'
 
 /**

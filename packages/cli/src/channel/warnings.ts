@@ -1,6 +1,6 @@
-import type { ChannelConfig } from '@heddle/core'
-import { fewestSignatures, isForced } from '@heddle/core/host'
-import { ConfigUpdate } from '@heddle/core/model'
+import { ConfigUpdate } from '@heddle/api/model'
+import type { ChannelConfig } from '@heddle/sdk'
+import { fewestSignatures, isForced } from '@heddle/sdk/host'
 
 const ENDORSEMENT_POLICIES = {
   '/Channel/Application/Endorsement': 'transactions of chaincodes without a policy of their own',

@@ -1,7 +1,7 @@
 // What a ConfigUpdate writes, from its bytes alone.
 
 import { isDeepStrictEqual } from 'node:util'
-import { type Config, type ConfigGroup, type ConfigPolicy, ConfigUpdate, type ConfigValue } from '@heddle/core/model'
+import { type Config, type ConfigGroup, type ConfigPolicy, ConfigUpdate, type ConfigValue } from '@heddle/api/model'
 
 type Element = ConfigGroup | ConfigValue | ConfigPolicy
 type Kind = 'groups' | 'values' | 'policies'

@@ -2,8 +2,8 @@
 // If that port is published, it is bound to the host address that the source file names.
 
 import { isIP } from 'node:net'
-import type { NetworkConfig } from '@heddle/core'
-import { formatAddress, isLoopbackAddress, isWildcardAddress, type Listener, parseAddress } from '@heddle/core/host'
+import type { NetworkConfig } from '@heddle/sdk'
+import { formatAddress, isLoopbackAddress, isWildcardAddress, type Listener, parseAddress } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { isPlugin, type Project } from './project.ts'
 

@@ -2,9 +2,10 @@
 
 import { existsSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
-import type { NetworkConfig, PluginReference } from '@heddle/core'
-import { isLoopbackAddress, parseAddress, pluginSpecifiers, variablesIn } from '@heddle/core/host'
-import type { PluginKind } from '@heddle/core/plugin/utilities'
+import type { PluginKind } from '@heddle/api/utilities'
+import type { NetworkConfig } from '@heddle/sdk'
+import { isLoopbackAddress, parseAddress, pluginSpecifiers, variablesIn } from '@heddle/sdk/host'
+import type { PluginReference } from '@heddle/sdk/types'
 import { isPlugin, PRIVATE_FOLDER, type Project } from './project.ts'
 
 /** The options in which Heddle's plugins take the path of a file or an MSP folder. */

@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, isAbsolute, posix, relative, resolve, sep } from 'node:path'
-import type { NetworkConfig, NetworkDefinition, PluginReference } from '@heddle/core'
+import type { NetworkConfig, NetworkDefinition } from '@heddle/sdk'
+import type { PluginReference } from '@heddle/sdk/types'
 import { CommandError } from '../errors.ts'
 
 /** The folder of the network file inside a container. */

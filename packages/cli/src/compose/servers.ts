@@ -1,8 +1,8 @@
 // The containers of Kafka, CouchDB and PostgreSQL. A server is added if the network file looks for it on the local machine or under a
 // bare name such as `db`. Any other server exists already and is left alone.
 
-import type { PluginReference } from '@heddle/core'
-import { isLoopbackAddress, parseAddress } from '@heddle/core/host'
+import { isLoopbackAddress, parseAddress } from '@heddle/sdk/host'
+import type { PluginReference } from '@heddle/sdk/types'
 import { isPlugin, newService, PRIVATE_FOLDER, type Project, type Service } from './project.ts'
 
 /** The versions on which the plugins are tested. */

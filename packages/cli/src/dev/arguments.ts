@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
-import type { ChaincodeDefinition } from '@heddle/core'
-import { isWildcardAddress } from '@heddle/core/host'
+import type { ChaincodeDefinition } from '@heddle/sdk'
+import { isWildcardAddress } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { HOST } from './test-network.ts'
 

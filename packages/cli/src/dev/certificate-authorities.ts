@@ -1,6 +1,6 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
-import { definePlugin, type Plugin } from '@heddle/core'
-import type { AuthorityHost, AuthorityServer } from '@heddle/core/plugin/certificate-authority'
+import type { AuthorityHost, AuthorityServer } from '@heddle/api/certificate-authority'
+import { definePlugin, type Plugin } from '@heddle/sdk'
 import { CommandError } from '../errors.ts'
 import { HOST, PORT_HINT, type TestOrganization } from './test-network.ts'
 

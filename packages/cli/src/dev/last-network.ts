@@ -1,6 +1,6 @@
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { takeLock } from '@heddle/core/host'
+import { takeLock } from '@heddle/sdk/host'
 
 /**
  * What a previous network left in each subfolder. Nothing else is touched, because the folder may be the user's own,

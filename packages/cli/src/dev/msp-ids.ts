@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { Block, parseSignaturePolicy } from '@heddle/core'
-import { mspIdsIn, readCollectionsFile } from '@heddle/core/host'
-import { ConfigEnvelope, MSPRole } from '@heddle/core/model'
+import { ConfigEnvelope, MSPRole } from '@heddle/api/model'
+import { Block, parseSignaturePolicy } from '@heddle/sdk'
+import { mspIdsIn, readCollectionsFile } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { ORDERERS } from './test-network.ts'
 

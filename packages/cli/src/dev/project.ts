@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
-import type { ProjectType } from '@heddle/core/plugin/chaincode-runtime'
+import type { ProjectType } from '@heddle/api/chaincode-runtime'
 import { typeOfProject } from '../chaincode/project.ts'
 import { CommandError } from '../errors.ts'
 

@@ -1,4 +1,5 @@
-import { formatTrace, HeddleError, type Overrides, type StepErrorData, Tokens } from '@heddle/core'
+import { formatTrace, HeddleError, type Overrides, Tokens } from '@heddle/sdk'
+import type { StepErrorData } from '@heddle/sdk/types'
 import { printable } from '../output.ts'
 
 /** The explorer asks every chaincode for this, and many do not have it. */

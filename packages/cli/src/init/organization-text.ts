@@ -1,4 +1,4 @@
-import { formatAddress } from '@heddle/core/host'
+import { formatAddress } from '@heddle/sdk/host'
 import { Document, type Scalar, visit, type YAMLMap } from 'yaml'
 
 /** What `heddle org init` writes. Nodes are given without the organization's suffix, as `peer0`. */

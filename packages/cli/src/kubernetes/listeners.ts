@@ -1,7 +1,7 @@
 // Each pod has a network of its own, so all listen on the same ports. Their Services have the advertised ones.
 
-import type { Address } from '@heddle/core'
-import { formatAddress, isLoopbackAddress, isWildcardAddress } from '@heddle/core/host'
+import { formatAddress, isLoopbackAddress, isWildcardAddress } from '@heddle/sdk/host'
+import type { Address } from '@heddle/sdk/types'
 import { gossipPorts, httpPorts, setAuthority } from '../compose/addresses.ts'
 import type { Project } from '../compose/project.ts'
 import { CommandError } from '../errors.ts'

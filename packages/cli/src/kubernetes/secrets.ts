@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, join, posix, resolve } from 'node:path'
-import { DataFolder, organizationPath, readTlsPair } from '@heddle/core/host'
+import { DataFolder, organizationPath, readTlsPair } from '@heddle/sdk/host'
 import { isWithin } from '../compose/inputs.ts'
 import { type Project, WORKING_FOLDER } from '../compose/project.ts'
 import { withoutCredentials } from '../credentials.ts'

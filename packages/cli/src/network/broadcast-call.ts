@@ -1,5 +1,5 @@
-import { BroadcastResponse } from '@heddle/core/model'
-import { serverNameOf } from '@heddle/core/plugin/utilities'
+import { BroadcastResponse } from '@heddle/api/model'
+import { serverNameOf } from '@heddle/api/utilities'
 import { GrpcConnection, nodeIdentityCheck, type UserTls } from '@heddle/fabric/grpc-client'
 import { CommandError } from '../errors.ts'
 import { BROADCAST_TIMEOUT_MS, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'

@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import type { TLSSocket } from 'node:tls'
 import { createToken } from '@heddle/ca'
-import { signerOfKey } from '@heddle/core/plugin/certificate-authority'
+import { signerOfKey } from '@heddle/identity-x509'
 import { CommandError } from '../errors.ts'
 import { CA_MAX_RESPONSE_BYTES, CA_TIMEOUT_MS } from '../limits.ts'
 

@@ -1,6 +1,5 @@
 import type * as grpc from '@grpc/grpc-js'
-import { loadConfigFile, type NetworkConfig, type Signer, validationCodeName } from '@heddle/core'
-import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedProposal } from '@heddle/core/model'
+import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedProposal } from '@heddle/api/model'
 import {
   ConnectError,
   certificateIn,
@@ -12,6 +11,7 @@ import {
   signerIn,
   tlsRootIn,
 } from '@heddle/fabric/grpc-client'
+import { loadConfigFile, type NetworkConfig, type Signer, validationCodeName } from '@heddle/sdk'
 import {
   CommitError,
   CommitStatusError,

@@ -1,6 +1,6 @@
-import { loadConfigFile, loadPlugin, type NetworkConfig, PluginError } from '@heddle/core'
-import { pluginSpecifiers } from '@heddle/core/host'
-import type { PluginKind, PluginReference } from '@heddle/core/plugin/utilities'
+import type { PluginKind, PluginReference } from '@heddle/api/utilities'
+import { loadConfigFile, loadPlugin, type NetworkConfig, PluginError } from '@heddle/sdk'
+import { pluginSpecifiers } from '@heddle/sdk/host'
 
 /** The plugins bundled with the CLI, which a project can use without installing them. */
 const PROVIDED: Readonly<Record<string, () => Promise<{ readonly default: unknown }>>> = {

@@ -1,5 +1,5 @@
-import type { ChannelStatus } from '@heddle/core'
-import { assessChannel, knownProblem } from '@heddle/core/host'
+import type { ChannelStatus } from '@heddle/sdk'
+import { assessChannel, knownProblem } from '@heddle/sdk/host'
 import { STATUS_TIMEOUT_MS } from '../limits.ts'
 import type { NetworkClient } from './client.ts'
 

@@ -1,4 +1,4 @@
-import { type Logger, silentLogger } from '@heddle/core/plugin/utilities'
+import { type Logger, silentLogger } from '@heddle/api/utilities'
 import type { Output } from '../output.ts'
 import type { Progress } from '../progress.ts'
 

@@ -1,6 +1,6 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import type { PluginKind } from '@heddle/core/plugin/utilities'
+import type { PluginKind } from '@heddle/api/utilities'
 import { CLI_FOLDER, CLI_MANIFEST, specifierOf } from './heddle-packages.ts'
 import { TEMPLATES } from './templates.ts'
 

@@ -1,4 +1,4 @@
-import type { PluginKind } from '@heddle/core/plugin/utilities'
+import type { PluginKind } from '@heddle/api/utilities'
 
 /** A starting point for one kind of plugin. */
 export interface Template {

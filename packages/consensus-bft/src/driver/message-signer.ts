@@ -1,12 +1,6 @@
-import { EnvelopeView } from '@heddle/core/model'
-import {
-  type BlockDraft,
-  type Batch as HostBatch,
-  OrderError,
-  type QuorumSupport,
-  type Tip,
-} from '@heddle/core/plugin/ordering-service'
-import { asBuffer } from '@heddle/core/plugin/utilities'
+import { EnvelopeView } from '@heddle/api/model'
+import { asBuffer } from '@heddle/api/utilities'
+import { type BlockDraft, type Batch as HostBatch, OrderError, type QuorumSupport, type Tip } from '@heddle/consensus-kit'
 import type { Batch, Certificate, Message, Value } from '../core/types.ts'
 import { consenterMetadata } from '../messages/block-metadata.ts'
 import { prepareStatement, roundChangeStatement } from '../messages/codec.ts'

@@ -1,5 +1,4 @@
-import { type ChannelHost, type Decided, OrderError, type Tip } from '@heddle/core/plugin/ordering-service'
-import { replayKey } from '@heddle/core/plugin/ordering-tools'
+import { type ChannelHost, type Decided, OrderError, replayKey, type Tip } from '@heddle/consensus-kit'
 import { BftCore } from '../core/bft-core.ts'
 import type { Batch, DropReason, Equivocation, Message, Outgoing, Proposal, SealedBlock, VoteRecord } from '../core/types.ts'
 import { consenterMetadata, proposerOf } from '../messages/block-metadata.ts'

@@ -14,7 +14,7 @@ import {
   type SegmentFile,
   type SegmentFormat,
   scanFrames,
-} from '@heddle/core/plugin/utilities'
+} from '@heddle/api/utilities'
 import type { VoteRecord } from '../core/types.ts'
 import { BftError } from '../errors.ts'
 import { decodeRecord, encodeRecord } from '../messages/codec.ts'

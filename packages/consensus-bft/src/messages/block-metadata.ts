@@ -1,4 +1,4 @@
-import { asBuffer } from '@heddle/core/plugin/utilities'
+import { asBuffer } from '@heddle/api/utilities'
 
 /** Returns the consenter metadata of a block, which names its proposer. It has no round, because consenters may decide in different ones. */
 export function consenterMetadata(proposer: number): Uint8Array {

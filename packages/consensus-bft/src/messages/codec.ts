@@ -1,7 +1,7 @@
 // The encoding of messages between orderers, of vote log records, and of the statements that votes sign. Numbers are
 // varints, and every input has at most one valid encoding.
 
-import { asBuffer, ByteReader, ByteWriter, MalformedError } from '@heddle/core/plugin/utilities'
+import { asBuffer, ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
 import type { Batch, Certificate, Lock, Message, Proposal, Signed, Value, VoteRecord } from '../core/types.ts'
 
 /** A heartbeat. `height` is the number of blocks that the sender can serve. */

@@ -1,4 +1,4 @@
-import type { Counter, Gauge, Histogram, Metrics } from '@heddle/core/plugin/utilities'
+import type { Counter, Gauge, Histogram, Metrics } from '@heddle/api/utilities'
 
 /** The BFT metrics of one channel on one node. */
 export class BftMetrics {

@@ -1,6 +1,10 @@
-import type { Block } from '@heddle/core/model'
+import type { Block } from '@heddle/api/model'
+import { asBuffer, type Clock, type Logger, realClock, type Timer } from '@heddle/api/utilities'
 import {
+  type BatchingOptions,
   type ChannelHost,
+  claimEpochFolder,
+  findConsenter,
   OrderError,
   type Ordered,
   type OrderingConfig,
@@ -8,9 +12,7 @@ import {
   type Recovery,
   type Submission,
   type Tip,
-} from '@heddle/core/plugin/ordering-service'
-import { type BatchingOptions, claimEpochFolder, findConsenter } from '@heddle/core/plugin/ordering-tools'
-import { asBuffer, type Clock, type Logger, realClock, type Timer } from '@heddle/core/plugin/utilities'
+} from '@heddle/consensus-kit'
 import type { Equivocation, VoteRecord } from '../core/types.ts'
 import { Replica, type ReplicaEvents } from '../driver/replica.ts'
 import { VOTES_FOLDER, VoteLog } from '../driver/vote-log.ts'

@@ -1,6 +1,5 @@
-import type { ChannelHost } from '@heddle/core/plugin/ordering-service'
-import { silentLogger } from '@heddle/core/plugin/utilities'
-import { manualClock } from '@heddle/core/testing'
+import { manualClock, silentLogger } from '@heddle/api/utilities'
+import type { ChannelHost } from '@heddle/consensus-kit'
 import { expect, it } from 'vitest'
 import { DIRECT_FETCH_AFTER_MS } from '../limits.ts'
 import { BlockFetcher } from './block-fetcher.ts'

@@ -1,5 +1,5 @@
-import type { ChannelHost } from '@heddle/core/plugin/ordering-service'
-import { BoundedMap, backoffDelay, type Clock, type Logger } from '@heddle/core/plugin/utilities'
+import { BoundedMap, backoffDelay, type Clock, type Logger } from '@heddle/api/utilities'
+import type { ChannelHost } from '@heddle/consensus-kit'
 import {
   DIRECT_FETCH_AFTER_MS,
   FALSE_CLAIM_INITIAL_BACKOFF_MS,

@@ -1,7 +1,6 @@
-import { type Block, type EnvelopeView, HeaderType } from '@heddle/core/model'
-import { type ChannelHost, OrderError, type Ordered, type Submission } from '@heddle/core/plugin/ordering-service'
-import { replayKey } from '@heddle/core/plugin/ordering-tools'
-import { type Clock, type InFlightHandle, InFlightMap, InFlightSet } from '@heddle/core/plugin/utilities'
+import { type Block, type EnvelopeView, HeaderType } from '@heddle/api/model'
+import { type Clock, type InFlightHandle, InFlightMap, InFlightSet } from '@heddle/api/utilities'
+import { type ChannelHost, OrderError, type Ordered, replayKey, type Submission } from '@heddle/consensus-kit'
 import type { ViewedBatch } from '../driver/message-signer.ts'
 
 /** A valid envelope that is not in the chain yet. */

@@ -1,7 +1,6 @@
-import { EnvelopeView } from '@heddle/core/model'
-import { type ChannelHost, OrderError } from '@heddle/core/plugin/ordering-service'
-import { queueWeight, replayKey } from '@heddle/core/plugin/ordering-tools'
-import { type Clock, KeyedMutex, sleep } from '@heddle/core/plugin/utilities'
+import { EnvelopeView } from '@heddle/api/model'
+import { type Clock, KeyedMutex, sleep } from '@heddle/api/utilities'
+import { type ChannelHost, OrderError, queueWeight, replayKey } from '@heddle/consensus-kit'
 import { CONFIG_REST_FACTOR, FORWARDED_WEIGHT, MAX_CONFIG_REST_MS } from '../limits.ts'
 import { type EnvelopePool, isConfig } from './envelope-pool.ts'
 

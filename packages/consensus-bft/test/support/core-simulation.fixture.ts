@@ -1,4 +1,4 @@
-import { type Random, seededRandom } from '@heddle/core/plugin/utilities'
+import { type Random, seededRandom } from '@heddle/api/utilities'
 import { BftCore, type ChainEnd } from '../../src/core/bft-core.ts'
 import { Committee } from '../../src/core/committee.ts'
 import {

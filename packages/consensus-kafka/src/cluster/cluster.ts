@@ -1,4 +1,4 @@
-import { backoffDelay, type Environment, sleep, withJitter } from '@heddle/core/plugin/utilities'
+import { backoffDelay, type Environment, sleep, withJitter } from '@heddle/api/utilities'
 import { type ConnectionOptions, metadataV12 } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
 import { type Address, BrokerConnection } from './broker-connection.ts'

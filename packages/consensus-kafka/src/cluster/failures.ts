@@ -1,4 +1,4 @@
-import { LogError } from '@heddle/core/plugin/ordering'
+import { LogError } from '@heddle/consensus-kit'
 import { protocolErrors, protocolErrorsCodesById } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
 import type { Settings } from './settings.ts'

@@ -1,5 +1,5 @@
-import { type LogChannel, LogError, type LogRecord, type OrderedLog, type Position } from '@heddle/core/plugin/ordering'
-import { sleep, type Timer } from '@heddle/core/plugin/utilities'
+import { sleep, type Timer } from '@heddle/api/utilities'
+import { type LogChannel, LogError, type LogRecord, type OrderedLog, type Position } from '@heddle/consensus-kit'
 import { listOffsetsV7 } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
 import type { BrokerConnection } from './broker-connection.ts'

@@ -1,5 +1,5 @@
-import type { LogChannel, OrderedLog, OrderedLogProvider, PluginContext } from '@heddle/core/plugin/ordering'
-import { realClock } from '@heddle/core/plugin/utilities'
+import { realClock } from '@heddle/api/utilities'
+import type { LogChannel, OrderedLog, OrderedLogProvider, PluginContext } from '@heddle/consensus-kit'
 import { type KafkaOptions, topicOf } from '../options.ts'
 import { Cluster } from './cluster.ts'
 import { KafkaLog } from './kafka-log.ts'

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { LogError, type LogRecord } from '@heddle/core/plugin/ordering'
+import { LogError, type LogRecord } from '@heddle/consensus-kit'
 import { compressionsAlgorithms, compressionsAlgorithmsByBitmask, crc32c, Writer } from '@platformatic/kafka'
 import type { KafkaOptions } from '../options.ts'
 import { Cursor, sizeOfVarint, writeVarint } from './varint.ts'

@@ -1,5 +1,5 @@
 import type { ConnectionOptions as TlsConnectionOptions } from 'node:tls'
-import { ConnectionOptionReader, type Secret } from '@heddle/core/plugin/utilities'
+import { ConnectionOptionReader, type Secret } from '@heddle/api/utilities'
 import type { SASLOptions } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
 import type { KafkaOptions } from '../options.ts'

@@ -1,6 +1,6 @@
-import type { Position } from '@heddle/core/plugin/ordering'
-import type { Transport } from '@heddle/core/plugin/transport'
-import { type Clock, sleep } from '@heddle/core/plugin/utilities'
+import type { Transport } from '@heddle/api/transport'
+import { type Clock, sleep } from '@heddle/api/utilities'
+import type { Position } from '@heddle/consensus-kit'
 import { KafkaError } from '../errors.ts'
 import { QUERY_RETRY_DELAY_MS, QUERY_TIMEOUT_MS } from './limits.ts'
 

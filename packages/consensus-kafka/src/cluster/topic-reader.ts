@@ -1,4 +1,4 @@
-import { LogError, type LogRecord, type Position } from '@heddle/core/plugin/ordering'
+import { LogError, type LogRecord, type Position } from '@heddle/consensus-kit'
 import type { BrokerConnection } from './broker-connection.ts'
 import type { Cluster, Leader } from './cluster.ts'
 import { ErrorCode, messageOf, ResponseError } from './failures.ts'

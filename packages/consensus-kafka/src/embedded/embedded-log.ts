@@ -1,5 +1,5 @@
-import { LogError, type LogRecord, type Position } from '@heddle/core/plugin/ordering'
-import { type Disk, type Environment, SEGMENT_HEADER_BYTES } from '@heddle/core/plugin/utilities'
+import { type Disk, type Environment, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
+import { LogError, type LogRecord, type Position } from '@heddle/consensus-kit'
 import { encodeFrame, FRAME_HEADER_BYTES, positionOf, readPosition } from './frame.ts'
 import { createFile, endOf, type LogFile, openFiles, readRecords } from './log-file.ts'
 

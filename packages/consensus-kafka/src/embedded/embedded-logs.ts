@@ -1,3 +1,4 @@
+import { type Disk, type Environment, type LocalNodes, Mutex } from '@heddle/api/utilities'
 import {
   type LogChannel,
   LogError,
@@ -6,8 +7,7 @@ import {
   type OrderedLogProvider,
   type PluginContext,
   type Position,
-} from '@heddle/core/plugin/ordering'
-import { type Disk, type Environment, type LocalNodes, Mutex } from '@heddle/core/plugin/utilities'
+} from '@heddle/consensus-kit'
 import { KafkaError } from '../errors.ts'
 import { type Topics, topicOf } from '../options.ts'
 import { EmbeddedLog, type EmbeddedLogLimits } from './embedded-log.ts'

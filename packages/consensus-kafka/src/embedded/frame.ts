@@ -1,5 +1,4 @@
 import { crc32 } from 'node:zlib'
-import { LogError, type LogRecord } from '@heddle/core/plugin/ordering'
 import {
   asBuffer,
   type Frame,
@@ -7,7 +6,8 @@ import {
   type FrameLayout,
   type SegmentFormat,
   type SegmentHeader,
-} from '@heddle/core/plugin/utilities'
+} from '@heddle/api/utilities'
+import { LogError, type LogRecord } from '@heddle/consensus-kit'
 import { KafkaError } from '../errors.ts'
 
 /*

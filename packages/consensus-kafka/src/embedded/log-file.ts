@@ -1,4 +1,3 @@
-import { LogError, type LogRecord } from '@heddle/core/plugin/ordering'
 import {
   createSegmentFile,
   type Disk,
@@ -10,7 +9,8 @@ import {
   SEGMENT_HEADER_BYTES,
   type SegmentFile,
   scanFrames,
-} from '@heddle/core/plugin/utilities'
+} from '@heddle/api/utilities'
+import { LogError, type LogRecord } from '@heddle/consensus-kit'
 import { decodeRecords, LOG_FILE_FORMAT, logFrames } from './frame.ts'
 
 const FILE_NAME = /^log-(\d{15})$/

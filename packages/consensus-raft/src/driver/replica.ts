@@ -1,4 +1,4 @@
-import type { Clock, Timers } from '@heddle/core/plugin/utilities'
+import type { Clock, Timers } from '@heddle/api/utilities'
 import type { RaftCore } from '../core/raft-core.ts'
 import type {
   CoreStatus,

@@ -1,4 +1,4 @@
-import type { Disk } from '@heddle/core/plugin/utilities'
+import type { Disk } from '@heddle/api/utilities'
 import type { Entry } from '../core/types.ts'
 import type { ChannelLog, EntryMetadata } from './channel-log.ts'
 import { Kind } from './frame.ts'

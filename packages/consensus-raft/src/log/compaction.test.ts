@@ -1,4 +1,4 @@
-import { seededRandom } from '@heddle/core/plugin/utilities'
+import { seededRandom } from '@heddle/api/utilities'
 import { faultyDisk } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
 import {

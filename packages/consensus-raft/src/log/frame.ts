@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { asBuffer, type FrameHeader, type FrameLayout } from '@heddle/core/plugin/utilities'
+import { asBuffer, type FrameHeader, type FrameLayout } from '@heddle/api/utilities'
 import { RaftLogError } from '../errors.ts'
 
 /*

@@ -1,4 +1,4 @@
-import { type Disk, displayPath, type Frame, type Logger, repairTail, scanFrames } from '@heddle/core/plugin/utilities'
+import { type Disk, displayPath, type Frame, type Logger, repairTail, scanFrames } from '@heddle/api/utilities'
 import type { Entry, HardState, Snapshot } from '../core/types.ts'
 import { RaftLogError } from '../errors.ts'
 import { Kind, type WalFrameHeader, walFrames } from './frame.ts'

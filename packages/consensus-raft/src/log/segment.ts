@@ -1,4 +1,4 @@
-import { type Disk, displayPath, type Frame, type MarkedFile, readFrame, withDurableMark } from '@heddle/core/plugin/utilities'
+import { type Disk, displayPath, type Frame, type MarkedFile, readFrame, withDurableMark } from '@heddle/api/utilities'
 import { RaftLogError } from '../errors.ts'
 import { decodeSegmentHeader, MAX_HEADER_BYTES, type SegmentHeader, type WalFrameHeader, walFrames } from './frame.ts'
 

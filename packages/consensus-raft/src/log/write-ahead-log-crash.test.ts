@@ -1,4 +1,4 @@
-import { type Disk, seededRandom } from '@heddle/core/plugin/utilities'
+import { type Disk, seededRandom } from '@heddle/api/utilities'
 import { faultyDisk } from '@heddle/testkit'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'

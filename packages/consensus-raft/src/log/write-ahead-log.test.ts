@@ -1,5 +1,5 @@
-import { seededRandom } from '@heddle/core/plugin/utilities'
-import { memoryDisk } from '@heddle/core/testing'
+import { seededRandom } from '@heddle/api/utilities'
+import { memoryDisk } from '@heddle/sdk/testing'
 import { faultyDisk } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
 import {

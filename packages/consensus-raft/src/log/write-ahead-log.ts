@@ -1,4 +1,4 @@
-import { type Environment, type Histogram, MAX_FRAME_BODY_BYTES, removeMarkedFile } from '@heddle/core/plugin/utilities'
+import { type Environment, type Histogram, MAX_FRAME_BODY_BYTES, removeMarkedFile } from '@heddle/api/utilities'
 import type { Entry, HardState, Snapshot } from '../core/types.ts'
 import { RaftLogError } from '../errors.ts'
 import { type CarryPlan, oldestNeededSegment, planCarry, readEntries } from './carry.ts'

@@ -1,7 +1,6 @@
-import { EtcdRaftBlockMetadata, type EtcdRaftConfigMetadata, SerializedIdentity } from '@heddle/core/model'
-import { presentedCertificate } from '@heddle/core/plugin/certificate-authority'
-import { OrderError, type OrderingConfig, type Tip } from '@heddle/core/plugin/ordering-service'
-import { readEtcdraftMetadata } from '@heddle/core/plugin/ordering-tools'
+import { EtcdRaftBlockMetadata, type EtcdRaftConfigMetadata, SerializedIdentity } from '@heddle/api/model'
+import { OrderError, type OrderingConfig, readEtcdraftMetadata, type Tip } from '@heddle/consensus-kit'
+import { presentedCertificate } from '@heddle/identity-x509'
 import type { ConsenterIds } from '../ordering/entry-payload.ts'
 
 /** The id of a consenter that the configuration still lists, but that a recovery has declared lost. It does not participate. */

@@ -1,6 +1,5 @@
-import { type Config, ConsensusType, EtcdRaftConfigMetadata, SerializedIdentity } from '@heddle/core/model'
-import { type GenesisNode, OrderError } from '@heddle/core/plugin/ordering'
-import { addBlockSigners, setConsensusMetadata } from '@heddle/core/plugin/ordering-tools'
+import { type Config, ConsensusType, EtcdRaftConfigMetadata, SerializedIdentity } from '@heddle/api/model'
+import { addBlockSigners, type GenesisNode, OrderError, setConsensusMetadata } from '@heddle/consensus-kit'
 import { certificateKey } from './consenters.ts'
 
 /** The port used when a node has no address, as in Fabric's tools. */

@@ -1,5 +1,5 @@
-import type { OrdererCluster } from '@heddle/core/plugin/ordering-service'
-import { BoundedMap } from '@heddle/core/plugin/utilities'
+import { BoundedMap } from '@heddle/api/utilities'
+import type { OrdererCluster } from '@heddle/consensus-kit'
 import { MAX_CACHED_CERTIFICATES } from '../limits.ts'
 import { type Consenter, type ConsenterSet, certificateOf } from './consenters.ts'
 

@@ -1,4 +1,4 @@
-import { OrderError, type OrderingConfig } from '@heddle/core/plugin/ordering-service'
+import { OrderError, type OrderingConfig } from '@heddle/consensus-kit'
 import type { Membership, MembershipTarget } from '../core/types.ts'
 import type { ConsenterIds } from '../ordering/entry-payload.ts'
 import { type ConsenterSet, certificateKey, metadataOf } from './consenters.ts'

@@ -1,6 +1,5 @@
-import type { EtcdRaftConfigMetadata } from '@heddle/core/model'
-import { OrderError, type OrderingConfig } from '@heddle/core/plugin/ordering-service'
-import { parseDuration } from '@heddle/core/plugin/ordering-tools'
+import type { EtcdRaftConfigMetadata } from '@heddle/api/model'
+import { OrderError, type OrderingConfig, parseDuration } from '@heddle/consensus-kit'
 import { certificateKey, metadataOf } from './consenters.ts'
 import { assertOneChange } from './membership-change.ts'
 

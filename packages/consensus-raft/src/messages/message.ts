@@ -1,5 +1,5 @@
-import { type PipelineMessage, pipelineMessages } from '@heddle/core/plugin/ordering-tools'
-import { ByteReader, ByteWriter, MalformedError } from '@heddle/core/plugin/utilities'
+import { ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
+import { type PipelineMessage, pipelineMessages } from '@heddle/consensus-kit'
 import type { Message } from '../core/types.ts'
 import { readRaftMessage, sizeOfMessage, writeRaftMessage } from './raft-message.ts'
 import { type Excluded, readStateReport, type StateReport, type StateRequest, writeStateReport } from './recovery-message.ts'

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, MalformedError } from '@heddle/core/plugin/utilities'
+import { ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
 import { membershipOf } from '../core/membership.ts'
 import type { Entry, EntryKind, Membership, Message, MessageType, Snapshot } from '../core/types.ts'
 

@@ -1,4 +1,4 @@
-import { type ByteReader, type ByteWriter, MalformedError } from '@heddle/core/plugin/utilities'
+import { type ByteReader, type ByteWriter, MalformedError } from '@heddle/api/utilities'
 import type { Snapshot } from '../core/types.ts'
 import { readSnapshot, writeSnapshot } from './raft-message.ts'
 

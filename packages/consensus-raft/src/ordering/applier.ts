@@ -1,5 +1,4 @@
-import type { Decision, Tip } from '@heddle/core/plugin/ordering-service'
-import type { LeaderPipeline } from '@heddle/core/plugin/ordering-tools'
+import type { Decision, LeaderPipeline, Tip } from '@heddle/consensus-kit'
 import type { Entry } from '../core/types.ts'
 import { blockMetadata } from '../membership/consenters.ts'
 import { type ConsenterIds, decodeBatch, decodeConfig } from './entry-payload.ts'

@@ -1,6 +1,5 @@
-import type { ChannelHost } from '@heddle/core/plugin/ordering-service'
-import type { PipelineMessage } from '@heddle/core/plugin/ordering-tools'
-import type { Logger } from '@heddle/core/plugin/utilities'
+import type { Logger } from '@heddle/api/utilities'
+import type { ChannelHost, PipelineMessage } from '@heddle/consensus-kit'
 import { MAX_MESSAGE_BYTES } from '../limits.ts'
 import { type Consenter, type ConsenterSet, consenterWith, EXCLUDED } from '../membership/consenters.ts'
 import { MemberNames } from '../membership/member-names.ts'

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, MalformedError } from '@heddle/core/plugin/utilities'
+import { ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
 
 /*
  * Payloads of log entries. A `normal` entry holds the envelopes of one block. A `config` entry holds the config

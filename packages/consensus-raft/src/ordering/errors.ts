@@ -1,4 +1,4 @@
-import { errorFamily } from '@heddle/core/plugin/utilities'
+import { errorFamily } from '@heddle/api/utilities'
 
 /** Errors of Raft ordering, other than rejected envelopes. */
 export class RaftError extends errorFamily('RaftError', {

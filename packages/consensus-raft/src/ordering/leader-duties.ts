@@ -1,6 +1,5 @@
-import type { ChannelHost, ConfigSubmission, OrderingConfig } from '@heddle/core/plugin/ordering-service'
-import type { Proposal } from '@heddle/core/plugin/ordering-tools'
-import type { Timers } from '@heddle/core/plugin/utilities'
+import type { Timers } from '@heddle/api/utilities'
+import type { ChannelHost, ConfigSubmission, OrderingConfig, Proposal } from '@heddle/consensus-kit'
 import type { Replica } from '../driver/replica.ts'
 import { LEARNER_MAX_LAG_ENTRIES } from '../limits.ts'
 import type { ConsenterSet } from '../membership/consenters.ts'

@@ -1,4 +1,4 @@
-import type { LeaderPipeline } from '@heddle/core/plugin/ordering-tools'
+import type { LeaderPipeline } from '@heddle/consensus-kit'
 import { type ConsenterSet, EXCLUDED } from '../membership/consenters.ts'
 import type { Relay, Relayed, WireMessage } from '../messages/message.ts'
 import type { StateReport } from '../messages/recovery-message.ts'

@@ -1,4 +1,4 @@
-import type { Counter, Environment, Gauge, Histogram } from '@heddle/core/plugin/utilities'
+import type { Counter, Environment, Gauge, Histogram } from '@heddle/api/utilities'
 import type { RoleState } from '../core/types.ts'
 
 /** The Raft metrics of one channel on one node. */

@@ -1,6 +1,15 @@
-import type { ChannelHost, ConfigSubmission, OrderingConfig, Recovery, Tip } from '@heddle/core/plugin/ordering-service'
-import type { LeaderDriver, LeaderPipeline, PipelineMessage, Proposal } from '@heddle/core/plugin/ordering-tools'
-import type { Logger } from '@heddle/core/plugin/utilities'
+import type { Logger } from '@heddle/api/utilities'
+import type {
+  ChannelHost,
+  ConfigSubmission,
+  LeaderDriver,
+  LeaderPipeline,
+  OrderingConfig,
+  PipelineMessage,
+  Proposal,
+  Recovery,
+  Tip,
+} from '@heddle/consensus-kit'
 import type { RaftCore } from '../core/raft-core.ts'
 import type { RoleState } from '../core/types.ts'
 import { type LogExtent, openReplica } from '../driver/open-replica.ts'

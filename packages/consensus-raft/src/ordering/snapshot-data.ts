@@ -1,5 +1,5 @@
-import { sha256 } from '@heddle/core/model'
-import { ByteReader, ByteWriter, MalformedError } from '@heddle/core/plugin/utilities'
+import { sha256 } from '@heddle/api/model'
+import { ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
 import type { ConsenterIds } from './entry-payload.ts'
 
 /** The chain position stored in a snapshot. The blocks themselves are pulled separately. */

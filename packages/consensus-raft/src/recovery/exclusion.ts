@@ -1,8 +1,8 @@
 // A consenter that was declared lost may come back with its disk. Together with other such consenters it could elect a leader and fork the
 // chain, so it must learn of the recovery first: from any survivor that it contacts, or from the newest block of a peer.
 
-import { type ChannelHost, OrderError, type Tip } from '@heddle/core/plugin/ordering-service'
-import { sleep } from '@heddle/core/plugin/utilities'
+import { sleep } from '@heddle/api/utilities'
+import { type ChannelHost, OrderError } from '@heddle/consensus-kit'
 import type { StoredLog } from '../log/write-ahead-log.ts'
 import { type ConsenterSet, EXCLUDED, initialConsenterIds, readBlockMetadata } from '../membership/consenters.ts'
 import type { ChannelOptions } from '../membership/metadata-rules.ts'

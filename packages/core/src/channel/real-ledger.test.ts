@@ -1,18 +1,28 @@
+import { extractConfigUpdate } from '@heddle/api/internal/channel/config-envelope'
+import { readEtcdraftMetadata } from '@heddle/api/internal/channel/consensus-metadata'
+import type { ConfigGroup } from '@heddle/api/model'
+import {
+  BlockMetadataIndex,
+  Config,
+  ConfigEnvelope,
+  ConfigUpdate,
+  ConfigUpdateEnvelope,
+  Envelope,
+  EnvelopeView,
+  ImplicitMetaPolicy,
+  Metadata,
+  PolicyType,
+  SignatureHeader,
+  SignaturePolicyEnvelope,
+} from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { realBlock, realConfigBlocks, realProvider } from '../../test/support/channel/real-ledger.fixture.ts'
-import { EnvelopeView } from '../model/envelope-view.ts'
-import { BlockMetadataIndex, Envelope, Metadata, SignatureHeader } from '../model/messages/common.ts'
-import type { ConfigGroup } from '../model/messages/configtx.ts'
-import { Config, ConfigEnvelope, ConfigUpdate, ConfigUpdateEnvelope } from '../model/messages/configtx.ts'
-import { ImplicitMetaPolicy, PolicyType, SignaturePolicyEnvelope } from '../model/messages/policies.ts'
 import { channelConfigFromBlock } from './config/load-config.ts'
-import { readEtcdraftMetadata } from './genesis/consensus-metadata.ts'
 import type { ChannelDefinition, PolicyDefinition } from './genesis/definition.ts'
 import { genesisBlock } from './genesis/genesis-block.ts'
 import { implicitMetaPolicyToString } from './policy/implicit-meta.ts'
 import { verifiedIdentities } from './policy/signed-data.ts'
 import { computeConfigUpdate } from './update/compute-update.ts'
-import { extractConfigUpdate } from './update/config-envelope.ts'
 import { validateConfigTransaction } from './update/config-transaction.ts'
 
 const provider = realProvider()

@@ -1,5 +1,5 @@
-import { HeddleError } from '../model/errors.ts'
-import { formatTrace, type Trace } from '../model/trace.ts'
+import { HeddleError } from '@heddle/api'
+import { formatTrace, type Trace } from '@heddle/api/internal/model/trace'
 
 /**
  * Gives the error of a call the stack of its caller, followed by the chaincode's trace if it has one. The error is created later and

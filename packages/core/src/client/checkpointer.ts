@@ -1,6 +1,5 @@
 import { open, readFile, rename } from 'node:fs/promises'
-import { Mutex } from '../concurrency/mutex.ts'
-import { messageOf } from '../model/errors.ts'
+import { Mutex, messageOf } from '@heddle/api/utilities'
 import type { ChaincodeEvent } from './connection.ts'
 import { EventsError } from './errors.ts'
 

@@ -1,7 +1,7 @@
-import type { Cancellation } from '../concurrency/cancellation.ts'
-import type { Block } from '../model/block.ts'
-import type { ChaincodeResponse } from '../ports/chaincode.ts'
-import type { BlockWriteSet } from '../ports/private-data.ts'
+import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
+import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
+import type { Block } from '@heddle/api/model'
 
 /** A signed proposal, ready to send. */
 export interface ProposalCall {

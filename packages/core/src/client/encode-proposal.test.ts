@@ -1,9 +1,17 @@
+import {
+  ChaincodeHeaderExtension,
+  ChaincodeInvocationSpec,
+  ChaincodeProposalPayload,
+  ChaincodeSpecType,
+  ChannelHeader,
+  Header,
+  HeaderType,
+  Proposal,
+  SignatureHeader,
+  utf8Bytes,
+} from '@heddle/api/model'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { ChaincodeInvocationSpec, ChaincodeSpecType } from '../model/messages/chaincode.ts'
-import { ChannelHeader, Header, HeaderType, SignatureHeader } from '../model/messages/common.ts'
-import { ChaincodeHeaderExtension, ChaincodeProposalPayload, Proposal } from '../model/messages/proposal.ts'
-import { utf8Bytes } from '../model/utf8.ts'
 import { encodeProposal } from './encode-proposal.ts'
 
 const bytes = (maxLength = 300) => fc.uint8Array({ maxLength })

@@ -1,6 +1,5 @@
-import { ChaincodeSpecType } from '../model/messages/chaincode.ts'
-import { HeaderType } from '../model/messages/common.ts'
-import { Writer } from '../model/protobuf/writer.ts'
+import { Writer } from '@heddle/api/internal/model/protobuf/writer'
+import { ChaincodeSpecType, HeaderType } from '@heddle/api/model'
 
 /** The contents of a proposal. */
 export interface ProposalFields {

@@ -1,5 +1,6 @@
-import { type ErrorData, errorFamily } from '../model/errors.ts'
-import type { Trace } from '../model/trace.ts'
+import { errorFamily } from '@heddle/api'
+import type { Trace } from '@heddle/api/internal/model/trace'
+import type { ErrorData } from '@heddle/api/model'
 import type { Conflict } from './connection.ts'
 
 /** The error of one node that rejected or failed a request, as listed in `data.details` of the errors below. */

@@ -1,5 +1,5 @@
-import { systemClock } from '../adapters/environment/clock.ts'
-import { systemRandom } from '../adapters/environment/random.ts'
+import { systemRandom } from '@heddle/api/internal/environment/random'
+import { systemClock } from '@heddle/api/utilities'
 import { ChannelClient, type ClientOf, type ContractBinding } from './channel-client.ts'
 import { type Commit, restoreCommit } from './commit.ts'
 import type { GatewayConnection } from './connection.ts'

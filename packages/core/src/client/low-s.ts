@@ -1,4 +1,5 @@
-import { isStrictSignature, toLowS } from '../adapters/crypto/der-signature.ts'
+import { toLowS } from '@heddle/api/identity'
+import { isStrictSignature } from '@heddle/api/internal/model/der-signature'
 
 /**
  * Normalizes an ECDSA P-256 signature to low S, and returns any other signature unchanged. Half of the signatures from

@@ -1,6 +1,5 @@
-import type { Clock } from '../ports/clock.ts'
-import type { Signer } from '../ports/identity.ts'
-import type { Random } from '../ports/random.ts'
+import type { Signer } from '@heddle/api/identity'
+import type { Clock, Random } from '@heddle/api/utilities'
 import { GatewayError } from './errors.ts'
 
 /** The identity that a gateway acts for. Without a signer, every step must be signed externally (offline signing). */

@@ -1,11 +1,18 @@
-import { encodeTransactionPayload } from '../model/hot-encoder.ts'
-import { Header, Payload } from '../model/messages/common.ts'
-import { SerializedIdentity } from '../model/messages/identities.ts'
-import { ChaincodeAction, ChaincodeProposalPayload, Proposal } from '../model/messages/proposal.ts'
-import { ProposalResponsePayload } from '../model/messages/proposal-response.ts'
-import { ChaincodeActionPayload, Transaction } from '../model/messages/transaction.ts'
-import { proposalHash, withoutTransient } from '../model/proposal-hash.ts'
-import { decoded } from '../model/protobuf/errors.ts'
+import {
+  ChaincodeAction,
+  ChaincodeActionPayload,
+  ChaincodeProposalPayload,
+  decoded,
+  encodeTransactionPayload,
+  Header,
+  Payload,
+  Proposal,
+  ProposalResponsePayload,
+  proposalHash,
+  SerializedIdentity,
+  Transaction,
+  withoutTransient,
+} from '@heddle/api/model'
 import type { PreparedTransaction, ProposalCall } from './connection.ts'
 import { EndorseError } from './errors.ts'
 

@@ -1,14 +1,18 @@
-import type { Cancellation } from '../concurrency/cancellation.ts'
-import { within } from '../concurrency/deadlines.ts'
-import { ChannelHeader, Header } from '../model/messages/common.ts'
-import { ProposedTransaction } from '../model/messages/gateway.ts'
-import { ChaincodeHeaderExtension, Proposal as ProposalMessage } from '../model/messages/proposal.ts'
-import { bool } from '../model/protobuf/field.ts'
-import { message } from '../model/protobuf/message.ts'
-import { sha256 } from '../model/sha256.ts'
-import { transactionId } from '../model/transaction-id.ts'
-import { utf8Bytes } from '../model/utf8.ts'
-import type { ChaincodeResponse } from '../ports/chaincode.ts'
+import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
+import { within } from '@heddle/api/internal/concurrency/deadlines'
+import {
+  bool,
+  ChaincodeHeaderExtension,
+  ChannelHeader,
+  Header,
+  message,
+  Proposal as ProposalMessage,
+  ProposedTransaction,
+  sha256,
+  transactionId,
+  utf8Bytes,
+} from '@heddle/api/model'
 import { withCallerStack } from './caller-stack.ts'
 import type { PreparedTransaction, ProposalCall } from './connection.ts'
 import type { GatewayContext } from './context.ts'

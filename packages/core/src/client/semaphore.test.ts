@@ -1,6 +1,6 @@
+import { Deadlines } from '@heddle/api/internal/concurrency/deadlines'
+import { manualClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
-import { manualClock } from '../adapters/environment/clock.ts'
-import { Deadlines } from '../concurrency/deadlines.ts'
 import { EndorseError, SubmitError } from './errors.ts'
 import { Semaphore } from './semaphore.ts'
 

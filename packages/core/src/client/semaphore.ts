@@ -1,6 +1,6 @@
-import type { Deadline, Deadlines, Expiring } from '../concurrency/deadlines.ts'
-import { InFlightSet } from '../concurrency/in-flight.ts'
-import { HeddleError } from '../model/errors.ts'
+import { HeddleError } from '@heddle/api'
+import type { Deadline, Deadlines, Expiring } from '@heddle/api/internal/concurrency/deadlines'
+import { InFlightSet } from '@heddle/api/utilities'
 import { GatewayError } from './errors.ts'
 
 /** The maximum number of queued calls. Each costs about two kilobytes in addition to its arguments. */

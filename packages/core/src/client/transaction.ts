@@ -1,11 +1,15 @@
-import { within } from '../concurrency/deadlines.ts'
-import { ChannelHeader, Payload } from '../model/messages/common.ts'
-import { PreparedTransaction as PreparedMessage } from '../model/messages/gateway.ts'
-import { SerializedIdentity } from '../model/messages/identities.ts'
-import { ChaincodeAction } from '../model/messages/proposal.ts'
-import { ProposalResponsePayload } from '../model/messages/proposal-response.ts'
-import { ChaincodeActionPayload, Transaction as TransactionMessage } from '../model/messages/transaction.ts'
-import { sha256 } from '../model/sha256.ts'
+import { within } from '@heddle/api/internal/concurrency/deadlines'
+import {
+  ChaincodeAction,
+  ChaincodeActionPayload,
+  ChannelHeader,
+  Payload,
+  PreparedTransaction as PreparedMessage,
+  ProposalResponsePayload,
+  SerializedIdentity,
+  sha256,
+  Transaction as TransactionMessage,
+} from '@heddle/api/model'
 import { withCallerStack } from './caller-stack.ts'
 import { Commit } from './commit.ts'
 import type { PreparedTransaction } from './connection.ts'

@@ -1,5 +1,5 @@
-import type { Awaitable, Lifecycle } from '../ports/lifecycle.ts'
-import type { Token } from '../ports/tokens.ts'
+import type { Token } from '@heddle/api/internal/ports/tokens'
+import type { Awaitable, Lifecycle } from '@heddle/api/utilities'
 
 /** The public members of a component, which is all that a replacement must have. */
 export type PublicMembers<T> = T extends object ? Pick<T, keyof T> : T

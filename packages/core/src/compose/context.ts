@@ -1,8 +1,8 @@
+import type { PluginContext } from '@heddle/api'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
+import type { Block } from '@heddle/api/model'
+import type { Environment, LocalNodes } from '@heddle/api/utilities'
 import type { NetworkConfig } from '../config/definition.ts'
-import type { Block } from '../model/block.ts'
-import type { Environment } from '../ports/environment.ts'
-import type { LocalNodes, PluginContext } from '../ports/plugin.ts'
-import { coreToken } from '../ports/tokens.ts'
 import type { NodeScope } from './container.ts'
 import type { NetworkPlugins } from './plugins/network-plugins.ts'
 

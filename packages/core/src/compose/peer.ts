@@ -1,7 +1,10 @@
 // The pipeline of a peer: endorse, serve as a gateway, receive blocks, validate, commit, read.
 // The order of a list is for the reader. The scope creates each component after its dependencies.
 
-import { RetrierToken } from '../concurrency/retrier.ts'
+import { RetrierToken } from '@heddle/api/internal/concurrency/retrier'
+import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
+import { StateSupportToken } from '@heddle/api/internal/ports/state-support'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { PeerLedgerToken } from '../flow/commit/peer-ledger.ts'
 import { Endorser, EndorserOptionsToken } from '../flow/endorse/endorser.ts'
 import { PackageStore } from '../flow/lifecycle/packages/package-store.ts'
@@ -28,9 +31,6 @@ import { PeerExchange, type PrivateDataOptions } from '../node/peer/private-data
 import { PrivateDataService, PrivateDataServiceToken } from '../node/peer/private-data/private-data-service.ts'
 import { TrustedMsps, TrustedMspsToken } from '../node/peer/private-data/trusted-msps.ts'
 import { ChannelSnapshots, ChannelSnapshotsToken } from '../node/peer/snapshots/channel-snapshots.ts'
-import { StateSupportToken } from '../ports/state-support.ts'
-import { coreToken } from '../ports/tokens.ts'
-import { ledgerFolder } from '../storage/data-folder.ts'
 import { Context } from './context.ts'
 import { CHANNEL_BLOCK_STORE, NODE_PROVIDERS } from './node.ts'
 import { pluginStep } from './plugins/plugin-step.ts'

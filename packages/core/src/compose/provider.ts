@@ -1,5 +1,5 @@
-import type { Awaitable } from '../ports/lifecycle.ts'
-import { coreToken, type Token } from '../ports/tokens.ts'
+import { coreToken, type Token } from '@heddle/api/internal/ports/tokens'
+import type { Awaitable } from '@heddle/api/utilities'
 import type { InjectableClass } from './container.ts'
 
 /** What a component is registered under: a token, or the class itself. */

@@ -1,14 +1,14 @@
-import { PeerLedgerToken } from '../flow/commit/peer-ledger.ts'
-import { EndorserToken } from '../flow/endorse/endorser.ts'
-import { BlockValidatorToken } from '../flow/validate/block-validator.ts'
-import { CommitterToken } from '../node/peer/committer.ts'
-import { GatewayServiceToken } from '../node/peer/gateway/gateway-service.ts'
-import { LedgerReaderToken } from '../node/peer/ledger-reader.ts'
-import type { PortDescriptor } from '../ports/descriptors/descriptor.ts'
-import { describePort } from '../ports/descriptors/descriptor.ts'
-import { CLOCK, DISK, ENVIRONMENT, LOGGER, METRICS, RANDOM, TRANSPORT } from '../ports/descriptors/environment.ts'
-import { IDENTITY_PROVIDER, SIGNATURE_POOL, SIGNER } from '../ports/descriptors/identity.ts'
-import { CHAINCODE_RUNTIME, CHANNEL_HOST, CONSENTER, DISSEMINATION, ORDERING_SERVICE } from '../ports/descriptors/services.ts'
+import type { PortDescriptor } from '@heddle/api/internal/ports/descriptors/descriptor'
+import { describePort } from '@heddle/api/internal/ports/descriptors/descriptor'
+import { CLOCK, DISK, ENVIRONMENT, LOGGER, METRICS, RANDOM, TRANSPORT } from '@heddle/api/internal/ports/descriptors/environment'
+import { IDENTITY_PROVIDER, SIGNATURE_POOL, SIGNER } from '@heddle/api/internal/ports/descriptors/identity'
+import {
+  CHAINCODE_RUNTIME,
+  CHANNEL_HOST,
+  CONSENTER,
+  DISSEMINATION,
+  ORDERING_SERVICE,
+} from '@heddle/api/internal/ports/descriptors/services'
 import {
   BLOCK_STORE,
   BLOCK_STORE_PROVIDER,
@@ -16,8 +16,14 @@ import {
   PRIVATE_DATA_STORE,
   STATE_DB,
   STATE_DB_PROVIDER,
-} from '../ports/descriptors/stores.ts'
-import { PortTokens, type Token } from '../ports/tokens.ts'
+} from '@heddle/api/internal/ports/descriptors/stores'
+import { PortTokens, type Token } from '@heddle/api/internal/ports/tokens'
+import { PeerLedgerToken } from '../flow/commit/peer-ledger.ts'
+import { EndorserToken } from '../flow/endorse/endorser.ts'
+import { BlockValidatorToken } from '../flow/validate/block-validator.ts'
+import { CommitterToken } from '../node/peer/committer.ts'
+import { GatewayServiceToken } from '../node/peer/gateway/gateway-service.ts'
+import { LedgerReaderToken } from '../node/peer/ledger-reader.ts'
 import type { NodeScope, ScopeKind } from './container.ts'
 
 /** The components that an override can resolve, replace or wrap. docs/reference/tokens.md lists the scope of each. */

@@ -1,4 +1,4 @@
-import { suggestion } from './nearest.ts'
+import { suggestion } from '@heddle/api/internal/config/nearest'
 import type { Schema } from './schema-parts.ts'
 
 /** A problem in a configuration. */

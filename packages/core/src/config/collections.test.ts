@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { resolveConfig } from '@heddle/sdk/internal/config/resolve-config'
 import { afterAll, expect, it } from 'vitest'
 import { type CollectionDefinition, collectionConfigs } from './collections.ts'
-import { resolveConfig } from './resolve-config.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'heddle-collections-'))
 afterAll(() => rmSync(folder, { recursive: true }))

@@ -1,13 +1,11 @@
 import { readFileSync } from 'node:fs'
-import { PolicyError } from '../channel/errors.ts'
+import { PolicyError } from '@heddle/api/internal/channel/errors'
+import { ConfigError } from '@heddle/api/internal/config/errors'
+import type { ApplicationPolicy, CollectionConfigPackage, SignaturePolicy, StaticCollectionConfig } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import { parseSignaturePolicy } from '../channel/policy/policy-text.ts'
-import { messageOf } from '../model/errors.ts'
-import type { ApplicationPolicy } from '../model/messages/application-policy.ts'
-import type { CollectionConfigPackage, StaticCollectionConfig } from '../model/messages/collection.ts'
-import type { SignaturePolicy } from '../model/messages/policies.ts'
 import { COLLECTIONS_SCHEMA } from './chaincode-schema.ts'
 import { checkShape, type Problem, pathText } from './check-shape.ts'
-import { ConfigError } from './errors.ts'
 
 /** A private data collection, in the form of an entry of Fabric's collections_config.json. */
 export interface CollectionDefinition {

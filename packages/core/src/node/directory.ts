@@ -1,6 +1,6 @@
+import type { ProposalResponse } from '@heddle/api/model'
 import type { BroadcastEndpoint } from '../client/orderers/broadcast-endpoint.ts'
 import type { ParsedProposal } from '../flow/endorse/proposal.ts'
-import type { ProposalResponse } from '../model/messages/proposal-response.ts'
 import type { PeerState } from './peer-state.ts'
 
 /** A peer that endorses on a channel, in this process or in another. */

@@ -2,14 +2,12 @@
 // as it does after a crash. So no writer retries: the node restarts itself once there is room.
 
 import { join } from 'node:path'
-import { type DiskSpace, spaceAt } from '../adapters/disk/disk-usage.ts'
-import { backoffDelay } from '../concurrency/backoff.ts'
-import { sleep } from '../concurrency/sleep.ts'
-import type { Disk } from '../ports/disk.ts'
-import { isDiskFull } from '../ports/disk-errors.ts'
-import type { Environment } from '../ports/environment.ts'
-import { coreToken } from '../ports/tokens.ts'
-import { LEDGERS_FOLDER, SPACE_PROBE_FILE } from '../storage/data-folder.ts'
+import { LEDGERS_FOLDER, SPACE_PROBE_FILE } from '@heddle/api/internal/files/data-folder'
+import { isDiskFull } from '@heddle/api/internal/ports/disk-errors'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
+import type { Disk, Environment } from '@heddle/api/utilities'
+import { backoffDelay, sleep } from '@heddle/api/utilities'
+import { type DiskSpace, spaceAt } from './disk-usage.ts'
 import { DISK_CHECK_MS, DISK_RESTART_MAX_BACKOFF_MS, MIN_FREE_BYTES } from './limits.ts'
 
 export const DiskWatchToken = coreToken<DiskWatch>('DiskWatch')

@@ -1,4 +1,4 @@
-import { errorFamily } from '../model/errors.ts'
+import { errorFamily } from '@heddle/api'
 
 /** Errors from a node, or one of its channels, that cannot serve a request. */
 export class NodeError extends errorFamily('NodeError', {

@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Block } from '@heddle/api/model'
+import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { expect, it } from 'vitest'
-import { fileDisk } from '../adapters/disk/file-disk.ts'
-import { Block } from '../model/block.ts'
 import { JoinedChannels } from './joined-channels.ts'
 
 it('stores the join block of a channel with the longest allowed name', async () => {

@@ -1,7 +1,7 @@
-import { Block } from '../model/block.ts'
-import type { Disk } from '../ports/disk.ts'
-import { NetworkError } from '../ports/network-errors.ts'
-import { writeAtomic } from '../storage/write-atomic.ts'
+import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
+import { NetworkError } from '@heddle/api/internal/ports/network-errors'
+import { Block } from '@heddle/api/model'
+import type { Disk } from '@heddle/api/utilities'
 
 const FOLDER = 'joined'
 const GENESIS_SUFFIX = '.block'

@@ -1,6 +1,5 @@
+import { Block, TxValidationCode } from '@heddle/api/model'
 import { expect, it } from 'vitest'
-import { Block } from '../model/block.ts'
-import { TxValidationCode } from '../model/validation-code.ts'
 import { checkJoinBlock } from './open-chain.ts'
 
 it('accepts the join block only if its config takes effect', () => {

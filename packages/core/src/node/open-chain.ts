@@ -1,8 +1,7 @@
-import type { Block } from '../model/block.ts'
-import { BlockMetadataIndex } from '../model/messages/common.ts'
-import { TxValidationCode } from '../model/validation-code.ts'
-import { ConsortiumError } from '../pki/errors.ts'
-import type { BlockStore } from '../ports/block-store.ts'
+import type { BlockStore } from '@heddle/api/block-store'
+import type { Block } from '@heddle/api/model'
+import { BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
+import { ConsortiumError } from './consortium-errors.ts'
 import { NodeError } from './errors.ts'
 
 /**

@@ -1,10 +1,21 @@
-import { AliveMessage, GossipEnvelope, GossipMessage, GossipTag, StateInfo } from '../model/messages/gossip.ts'
-import { SerializedIdentity } from '../model/messages/identities.ts'
-import { bool, bytes, embed, repeated, string, uint64 } from '../model/protobuf/field.ts'
-import { message } from '../model/protobuf/message.ts'
-import { sha256 } from '../model/sha256.ts'
-import { utf8Bytes } from '../model/utf8.ts'
-import type { Signer } from '../ports/identity.ts'
+import type { Signer } from '@heddle/api/identity'
+import {
+  AliveMessage,
+  bool,
+  bytes,
+  embed,
+  GossipEnvelope,
+  GossipMessage,
+  GossipTag,
+  message,
+  repeated,
+  SerializedIdentity,
+  StateInfo,
+  sha256,
+  string,
+  uint64,
+  utf8Bytes,
+} from '@heddle/api/model'
 
 /** The state that a peer reports on a channel for endorsement planning. Clients receive it as signed Fabric gossip messages. */
 export interface PeerState {

@@ -1,11 +1,11 @@
 // A restore writes to a staging folder inside the node's folder, which may be a mount point and so cannot be renamed itself. Renaming
 // the staging folder commits the restore. Moving its entries into place can then be repeated after a crash.
 
-import type { Disk } from '../ports/disk.ts'
-import { OWNER_FILE, RENEWED_FOLDER } from '../storage/data-folder.ts'
-import { refuseOldFolder } from '../storage/old-folder.ts'
-import { readFile } from '../storage/read-file.ts'
-import { writeAtomic } from '../storage/write-atomic.ts'
+import { OWNER_FILE, RENEWED_FOLDER } from '@heddle/api/internal/files/data-folder'
+import { refuseOldFolder } from '@heddle/api/internal/files/old-folder'
+import { readFile } from '@heddle/api/internal/files/read-file'
+import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
+import type { Disk } from '@heddle/api/utilities'
 import { NodeError } from './errors.ts'
 
 export const RESTORE_STAGING = 'restore.partial'

@@ -1,4 +1,4 @@
-import type { ChannelStatus } from '@heddle/core'
+import type { ChannelStatus } from '@heddle/sdk'
 import { Alert, Code, Text } from '@mantine/core'
 
 /** What is wrong with a channel, and what to do about it. It shows nothing for a channel without findings or caveats. */

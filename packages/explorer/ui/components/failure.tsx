@@ -1,4 +1,4 @@
-import type { ConflictView, Failure, PolicyFailure, RangeView, RuleView } from '@heddle/core/inspect'
+import type { ConflictView, Failure, PolicyFailure, RangeView, RuleView } from '@heddle/sdk/inspect'
 import { Stack, Text } from '@mantine/core'
 import { usePaths } from '../api.ts'
 import { Data, Identity, Key, KeyText, To, Version } from './fields.tsx'

@@ -1,6 +1,7 @@
 // Fields of the ledger. Their content is hostile, so it only ever becomes text nodes and URL-encoded parts of local links.
-import type { IdentityView, KeyView } from '@heddle/core/inspect'
-import type { Height } from '@heddle/core/plugin/state-db'
+
+import type { Height } from '@heddle/api/state-db'
+import type { IdentityView, KeyView } from '@heddle/sdk/inspect'
 import { Anchor, Badge, Text } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { Link } from 'wouter'

@@ -1,5 +1,5 @@
-import type { AssessedNode } from '@heddle/core'
 import type { ChannelView } from '@heddle/rest'
+import type { AssessedNode } from '@heddle/sdk/types'
 import { Badge, Box, Group, Paper, Text } from '@mantine/core'
 import { Data } from './fields.tsx'
 import { Note } from './value.tsx'

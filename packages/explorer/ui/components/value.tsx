@@ -1,4 +1,4 @@
-import type { ValueView } from '@heddle/core/inspect'
+import type { ValueView } from '@heddle/sdk/inspect'
 import { Text } from '@mantine/core'
 import { diffLines } from 'diff'
 import { useMemo } from 'react'

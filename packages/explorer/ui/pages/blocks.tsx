@@ -1,5 +1,5 @@
-import type { BlockSummary, BlockView, TransactionSummary } from '@heddle/core/inspect'
 import type { ChannelView, TransactionPageView } from '@heddle/rest'
+import type { BlockSummary, BlockView, TransactionSummary } from '@heddle/sdk/inspect'
 import { Badge, Button, Group, Pagination, Paper } from '@mantine/core'
 import { Link, useParams, useSearchParams } from 'wouter'
 import { useApi, usePaths, withQuery } from '../api.ts'

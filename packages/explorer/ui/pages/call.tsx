@@ -1,5 +1,5 @@
-import type { ChaincodeView } from '@heddle/core/inspect'
 import type { ContractFunction, ResultView } from '@heddle/rest'
+import type { ChaincodeView } from '@heddle/sdk/inspect'
 import {
   Autocomplete,
   Button,

@@ -1,4 +1,4 @@
-import type { ChaincodeView, CollectionView, DefinitionView } from '@heddle/core/inspect'
+import type { ChaincodeView, CollectionView, DefinitionView } from '@heddle/sdk/inspect'
 import { Paper, Stack } from '@mantine/core'
 import { useParams } from 'wouter'
 import { useApi, usePaths } from '../api.ts'

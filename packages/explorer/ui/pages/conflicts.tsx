@@ -1,4 +1,4 @@
-import type { ConflictReport } from '@heddle/core/inspect'
+import type { ConflictReport } from '@heddle/sdk/inspect'
 import { Group, Paper, Progress, Stack, Text } from '@mantine/core'
 import { useApi, usePaths } from '../api.ts'
 import { Key, Version } from '../components/fields.tsx'

@@ -1,6 +1,6 @@
-import type { ChannelStatus } from '@heddle/core'
-import type { BlockSummary } from '@heddle/core/inspect'
 import type { ChannelView } from '@heddle/rest'
+import type { ChannelStatus } from '@heddle/sdk'
+import type { BlockSummary } from '@heddle/sdk/inspect'
 import { SimpleGrid, Skeleton } from '@mantine/core'
 import { lazy, Suspense } from 'react'
 import type { Activity } from '../../src/activity.ts'

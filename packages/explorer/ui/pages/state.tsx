@@ -1,5 +1,5 @@
-import type { ChaincodeView } from '@heddle/core/inspect'
 import type { StatePageView } from '@heddle/rest'
+import type { ChaincodeView } from '@heddle/sdk/inspect'
 import { Button, Group, NativeSelect, Paper, Stack, Tabs, Textarea, TextInput } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { Redirect, useLocation, useParams, useSearchParams } from 'wouter'

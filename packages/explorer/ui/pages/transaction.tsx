@@ -1,4 +1,4 @@
-import type { ConfigChange, TransactionView, WriteView } from '@heddle/core/inspect'
+import type { ConfigChange, TransactionView, WriteView } from '@heddle/sdk/inspect'
 import { Alert, Badge, Group, Stack } from '@mantine/core'
 import { useParams } from 'wouter'
 import { useApi, usePaths } from '../api.ts'

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type ChannelConfig, type MspDefinition, serializeIdentity } from '@heddle/core'
+import { messageOf } from '@heddle/api/utilities'
+import { type ChannelConfig, serializeIdentity } from '@heddle/sdk'
 import {
   checkServable,
   isP256,
@@ -12,8 +13,8 @@ import {
   tlsAuthoritiesOf,
   writeFileAtomic,
   writeMspFolder,
-} from '@heddle/core/host'
-import { messageOf } from '@heddle/core/plugin/utilities'
+} from '@heddle/sdk/host'
+import type { MspDefinition } from '@heddle/sdk/types'
 import { type KeyPair } from '../tls/certificate-files.ts'
 import { badSource } from './fabric-settings.ts'
 

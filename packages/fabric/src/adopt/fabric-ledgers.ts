@@ -4,7 +4,6 @@
 import { constants, existsSync } from 'node:fs'
 import { chmod, copyFile, mkdtemp, readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type LedgerSource, openLedgerFolder } from '@heddle/core/host'
 import {
   Block,
   CollectionPvtReadWriteSet,
@@ -15,9 +14,10 @@ import {
   sha256Hex,
   TxPvtReadWriteSet,
   uint64,
-} from '@heddle/core/model'
-import { type BlockWriteSet } from '@heddle/core/plugin/pipeline'
-import { messageOf } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
+import type { BlockWriteSet } from '@heddle/core'
+import { type LedgerSource, openLedgerFolder } from '@heddle/sdk/host'
 import { ClassicLevel } from 'classic-level'
 import { writeSetsIn } from '../bridge/fabric-node.ts'
 import { lengthDelimited } from '../services/length-delimited.ts'

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
-import { formatAddress } from '@heddle/core/host'
+import { formatAddress } from '@heddle/sdk/host'
 import { parse } from 'yaml'
 import { AdoptionError } from '../errors.ts'
 

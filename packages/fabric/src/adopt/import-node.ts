@@ -4,7 +4,9 @@ import { existsSync, readdirSync } from 'node:fs'
 import { mkdir, rm } from 'node:fs/promises'
 import { join, relative, resolve } from 'node:path'
 import { connect } from 'node:tls'
-import { builtin } from '@heddle/core'
+import { HeddleError, SerializedIdentity, sha256Hex } from '@heddle/api/model'
+import { serverNameOf } from '@heddle/api/utilities'
+import { builtin } from '@heddle/sdk'
 import {
   type CheckedChain,
   checkChain,
@@ -22,9 +24,7 @@ import {
   parseChaincodePackage,
   privateKeyFingerprint,
   tlsAuthoritiesOf,
-} from '@heddle/core/host'
-import { HeddleError, SerializedIdentity, sha256Hex } from '@heddle/core/model'
-import { serverNameOf } from '@heddle/core/plugin/utilities'
+} from '@heddle/sdk/host'
 import { CONNECT_TIMEOUT_MS } from '../bridge/limits.ts'
 import { hasUsers } from '../client/network-files.ts'
 import { AdoptionError } from '../errors.ts'

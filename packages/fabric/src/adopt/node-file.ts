@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { type ChannelConfig, loadConfigFile, type NetworkConfig, prepareNetwork } from '@heddle/core'
+import { Block } from '@heddle/api/model'
+import { type ChannelConfig, loadConfigFile, type NetworkConfig, prepareNetwork } from '@heddle/sdk'
 import {
   commonNameOf,
   type FabricChannelConfig,
@@ -13,8 +14,7 @@ import {
   storeJoined,
   writeFileAtomic,
   writeMspFolder,
-} from '@heddle/core/host'
-import { Block } from '@heddle/core/model'
+} from '@heddle/sdk/host'
 import { Document, parseDocument } from 'yaml'
 import { AdoptionError } from '../errors.ts'
 import { type Credentials, writeCredentials } from './credentials.ts'

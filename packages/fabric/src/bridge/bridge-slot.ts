@@ -1,4 +1,4 @@
-import { type BridgeHost } from '@heddle/core/host'
+import type { BridgeHost } from '@heddle/sdk/host'
 import { IDENTIFY, type Method, type Methods, type StreamMethod } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { type ServerTls } from '../tls/listener-tls.ts'

@@ -1,3 +1,4 @@
+import { Status as FabricStatus, HeddleError } from '@heddle/api/model'
 import {
   type Bridge,
   type BridgeHost,
@@ -6,8 +7,7 @@ import {
   type LedgerNode,
   nodesOf,
   type SharedChannel,
-} from '@heddle/core/host'
-import { Status as FabricStatus, HeddleError } from '@heddle/core/model'
+} from '@heddle/sdk/host'
 import { type ServerTls } from '../tls/listener-tls.ts'
 import { Connections, targetOf } from './connections.ts'
 import { FabricNode } from './fabric-node.ts'

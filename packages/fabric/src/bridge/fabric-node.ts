@@ -1,6 +1,4 @@
 import { randomBytes } from 'node:crypto'
-import { ChaincodeError, OrderError, type Signer } from '@heddle/core'
-import { type ForeignNode, type PeerState, signedEnvelope, type WriteSetDigest } from '@heddle/core/host'
 import {
   Block,
   BroadcastResponse,
@@ -20,10 +18,12 @@ import {
   SeekInfo,
   TxPvtReadWriteSet,
   uint64,
-} from '@heddle/core/model'
-import { type PrivateWriteSet } from '@heddle/core/plugin/pipeline'
-import { TransportError } from '@heddle/core/plugin/transport'
-import { messageOf } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/model'
+import { TransportError } from '@heddle/api/transport'
+import { messageOf } from '@heddle/api/utilities'
+import type { PrivateWriteSet } from '@heddle/core'
+import { ChaincodeError, OrderError, type Signer } from '@heddle/sdk'
+import { type ForeignNode, type PeerState, signedEnvelope, type WriteSetDigest } from '@heddle/sdk/host'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { type NodeConnection } from './connections.ts'
 import { MAX_PULLED_SETS, MAX_STATUS_BYTES, REQUEST_TIMEOUT_MS } from './limits.ts'

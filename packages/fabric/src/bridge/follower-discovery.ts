@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { type BridgeHost, encodeProposal, formatAddress, type LedgerNode, nodesOf, type SharedChannel } from '@heddle/core/host'
-import { Endorsement, HeddleError, SerializedIdentity, SignedProposal, transactionId } from '@heddle/core/model'
+import { Endorsement, HeddleError, SerializedIdentity, SignedProposal, transactionId } from '@heddle/api/model'
+import { type BridgeHost, encodeProposal, formatAddress, type LedgerNode, nodesOf, type SharedChannel } from '@heddle/sdk/host'
 import { Status } from '../grpc/status.ts'
 import { Connections, type Target, targetOf } from './connections.ts'
 import { FabricNode } from './fabric-node.ts'

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { type Address } from '@heddle/core'
+import { SerializedIdentity } from '@heddle/api/model'
 import {
   type BridgeHost,
   formatAddress,
@@ -8,8 +8,8 @@ import {
   type LedgerNode,
   parseAddress,
   type SharedChannel,
-} from '@heddle/core/host'
-import { SerializedIdentity } from '@heddle/core/model'
+} from '@heddle/sdk/host'
+import type { Address } from '@heddle/sdk/types'
 import { type Target, targetOf } from './connections.ts'
 import { MAX_PEERS_PER_ORGANIZATION } from './limits.ts'
 

@@ -1,3 +1,4 @@
+import { ChaincodeError, type ChaincodeInstance, type Invocation, type LedgerAccess } from '@heddle/api/chaincode-runtime'
 import {
   ChaincodeAdditionalParams,
   ChaincodeID,
@@ -11,9 +12,8 @@ import {
   ChaincodeMessageType as Type,
   WriteBatchState,
   WriteRecordType,
-} from '@heddle/core/model'
-import { ChaincodeError, type ChaincodeInstance, type Invocation, type LedgerAccess } from '@heddle/core/plugin/chaincode-runtime'
-import { manualClock, seededRandom, silentLogger } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/model'
+import { manualClock, seededRandom, silentLogger } from '@heddle/api/utilities'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { type ScriptedConnection, ScriptedServer } from '../../test/support/chaincode/scripted-chaincode.fixture.ts'
 import { ExternalRuntime, type ExternalRuntimeOptions } from './external-runtime.ts'

@@ -5,8 +5,8 @@ import {
   type ChaincodeListener,
   type ChaincodeRuntime,
   type ChaincodeSource,
-} from '@heddle/core/plugin/chaincode-runtime'
-import type { Clock, Logger, Random } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/chaincode-runtime'
+import type { Clock, Logger, Random } from '@heddle/api/utilities'
 import { type ChaincodeLimits, DEFAULT_CHAINCODE_LIMITS, REGISTRATION_WAIT_MS } from './limits.ts'
 import { RegistrationListener } from './listener.ts'
 import { RegisteredChaincode } from './registered-chaincode.ts'

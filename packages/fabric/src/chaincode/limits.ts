@@ -1,4 +1,4 @@
-import type { ProtocolLimits } from '@heddle/core/plugin/chaincode-runtime'
+import type { ProtocolLimits } from '@heddle/chaincode-node'
 
 /** The limits that a peer applies to a chaincode process. */
 export interface ChaincodeLimits extends ProtocolLimits {

@@ -1,6 +1,6 @@
 // The entry point of `@heddle/fabric/chaincode`: the runtime plugin for chaincode in separate processes.
 
-import { definePlugin } from '@heddle/core/plugin/chaincode-runtime'
+import { definePlugin } from '@heddle/api/chaincode-runtime'
 import { ExternalRuntime, type ExternalRuntimeOptions } from './external-runtime.ts'
 import { DEFAULT_CHAINCODE_LIMITS as DEFAULTS } from './limits.ts'
 

@@ -1,5 +1,6 @@
-import { ChaincodeError, type ChaincodeHandler, type Invocation, type LedgerAccess } from '@heddle/core/plugin/chaincode-runtime'
-import { manualClock } from '@heddle/core/plugin/utilities'
+import { ChaincodeError, type Invocation, type LedgerAccess } from '@heddle/api/chaincode-runtime'
+import { manualClock } from '@heddle/api/utilities'
+import type { ChaincodeHandler } from '@heddle/chaincode-node'
 import { expect, it } from 'vitest'
 import { RegisteredChaincode } from './registered-chaincode.ts'
 

@@ -1,12 +1,12 @@
 import {
   ChaincodeError,
-  type ChaincodeHandler,
   type ChaincodeInstance,
   type ChaincodeResponse,
   type Invocation,
   type LedgerAccess,
-} from '@heddle/core/plugin/chaincode-runtime'
-import type { Clock, Timer } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/chaincode-runtime'
+import type { Clock, Timer } from '@heddle/api/utilities'
+import type { ChaincodeHandler } from '@heddle/chaincode-node'
 
 /** The view that a listener or server connection has of a chaincode. */
 export interface HandlerOwner {

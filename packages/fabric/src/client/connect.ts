@@ -2,6 +2,7 @@ import { existsSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { fileURLToPath } from 'node:url'
+import { serverNameOf } from '@heddle/api/utilities'
 import {
   type ClientIdentity,
   connect as connectOver,
@@ -11,9 +12,8 @@ import {
   type Network,
   type NetworkConfig,
   type NetworkNames,
-} from '@heddle/core'
-import { checkNames, DEFAULT_TIMEOUTS, type OrganizationConfig, parseAddress, readConfigFile } from '@heddle/core/host'
-import { serverNameOf } from '@heddle/core/plugin/utilities'
+} from '@heddle/sdk'
+import { checkNames, DEFAULT_TIMEOUTS, type OrganizationConfig, parseAddress, readConfigFile } from '@heddle/sdk/host'
 import { ConnectError } from '../errors.ts'
 import { type ConnectionProfile, readProfile } from './connection-profile.ts'
 import { type Credentials, clientIdentity, identityOf, type Pem, readPem } from './credentials.ts'

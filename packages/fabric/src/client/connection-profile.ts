@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { checkShape, pathText, type Schema } from '@heddle/core/host'
+import { checkShape, pathText, type Schema } from '@heddle/sdk/host'
 import { ConnectError } from '../errors.ts'
 import { findOrganization, unknownName } from './network-files.ts'
 

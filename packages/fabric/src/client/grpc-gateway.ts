@@ -1,24 +1,5 @@
 import { randomBytes } from 'node:crypto'
 import {
-  Block,
-  type BlockWithWriteSets,
-  type ChaincodeEvent,
-  EventsError,
-  type GatewayConnection,
-  type StepTimeouts,
-} from '@heddle/core'
-import {
-  type Cancellation,
-  type CommitOutcome,
-  type EventsCall,
-  type PreparedTransaction,
-  type ProposalCall,
-  preparedTransaction,
-  type StatusCall,
-  type SubmitCall,
-  signedEnvelope,
-} from '@heddle/core/host'
-import {
   bytes,
   ChaincodeEventsRequest,
   ChaincodeEventsResponse,
@@ -40,7 +21,20 @@ import {
   SubmitRequest,
   TxPvtReadWriteSet,
   uint64,
-} from '@heddle/core/model'
+} from '@heddle/api/model'
+import { Block, type ChaincodeEvent, EventsError, type GatewayConnection } from '@heddle/sdk'
+import {
+  type Cancellation,
+  type CommitOutcome,
+  type EventsCall,
+  type PreparedTransaction,
+  type ProposalCall,
+  preparedTransaction,
+  type StatusCall,
+  type SubmitCall,
+  signedEnvelope,
+} from '@heddle/sdk/host'
+import type { BlockWithWriteSets, StepTimeouts } from '@heddle/sdk/types'
 import { ALLOW_CONFLICTS } from '../grpc/method.ts'
 import type { GrpcChannel } from './grpc-channel.ts'
 import { DEADLINE_FACTOR } from './limits.ts'

@@ -2,9 +2,10 @@
 
 import { once } from 'node:events'
 import { checkServerIdentity, connect, type PeerCertificate } from 'node:tls'
-import { type Address, systemClock, systemRandom } from '@heddle/core'
-import { formatAddress, isWildcardAddress, type Listener, type OrganizationKind, openClientTls } from '@heddle/core/host'
-import { serverNameOf } from '@heddle/core/plugin/utilities'
+import { serverNameOf } from '@heddle/api/utilities'
+import { systemClock, systemRandom } from '@heddle/sdk'
+import { formatAddress, isWildcardAddress, type Listener, type OrganizationKind, openClientTls } from '@heddle/sdk/host'
+import type { Address } from '@heddle/sdk/types'
 import { LOCAL_PROBE_TIMEOUT_MS } from './limits.ts'
 
 /** A user's TLS client certificate and key, as options of `tls.connect`. Empty if the user has none. */

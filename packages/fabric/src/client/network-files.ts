@@ -2,7 +2,8 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import type { NetworkConfig, Signer } from '@heddle/core'
+import { serverNameOf } from '@heddle/api/utilities'
+import type { NetworkConfig, Signer } from '@heddle/sdk'
 import {
   formatAddress,
   memberPath,
@@ -10,8 +11,7 @@ import {
   type OrganizationKind,
   organizationPath,
   readTlsRoot,
-} from '@heddle/core/host'
-import { serverNameOf } from '@heddle/core/plugin/utilities'
+} from '@heddle/sdk/host'
 import { ConnectError } from '../errors.ts'
 import { signerIn } from './credentials.ts'
 import type { GrpcEndpoint } from './grpc-channel.ts'

@@ -1,17 +1,9 @@
 // Turns a failed call into the error that a network in the process throws. The phrases are those of Fabric's internal/pkg/gateway.
 import type { ServiceError } from '@grpc/grpc-js'
-import {
-  CommitStatusError,
-  EndorseError,
-  type ErrorDetail,
-  EvaluateError,
-  EventsError,
-  GatewayError,
-  HeddleError,
-  SubmitError,
-} from '@heddle/core'
-import { ErrorDetail as DetailMessage, decoded, errorCatalog, RpcStatus } from '@heddle/core/model'
-import { messageOf } from '@heddle/core/plugin/utilities'
+import { ErrorDetail as DetailMessage, decoded, errorCatalog, RpcStatus } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
+import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, HeddleError, SubmitError } from '@heddle/sdk'
+import type { ErrorDetail } from '@heddle/sdk/types'
 import { EXACT_ERROR, Status } from '../grpc/status.ts'
 import { readExactError } from '../services/exact-error.ts'
 import { DETAIL_TYPE } from '../services/gateway-status.ts'

@@ -1,6 +1,4 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { HeddleError } from '@heddle/core'
-import type { PeerApi } from '@heddle/core/host'
 import {
   type ChaincodeInterest,
   type DiscoveredPeer,
@@ -13,8 +11,10 @@ import {
   requestDecodeLimits,
   SignedDiscoveryRequest,
   sha256,
-} from '@heddle/core/model'
-import { FairPool, type Tenant } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/model'
+import { FairPool, type Tenant } from '@heddle/api/utilities'
+import { HeddleError } from '@heddle/sdk'
+import type { PeerApi } from '@heddle/sdk/host'
 import type { Call, Methods } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { decoding, invalid } from '../services/decoding.ts'

@@ -1,4 +1,4 @@
-import { EvictingPool, FairPool, type Lease, type Tenant } from '@heddle/core/plugin/utilities'
+import { EvictingPool, FairPool, type Lease, type Tenant } from '@heddle/api/utilities'
 
 /** The sender of a call. */
 export interface Caller {

@@ -1,5 +1,5 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type IncomingHttpHeaders } from 'node:http2'
-import { serverNameOf } from '@heddle/core/plugin/utilities'
+import { serverNameOf } from '@heddle/api/utilities'
 import { FrameReader, frame } from './frame-reader.ts'
 import { CONNECTION_WINDOW_BYTES, MAX_HEADER_BYTES, SESSION_MEMORY_MB, STREAM_WINDOW_BYTES } from './limits.ts'
 import { GrpcStatus, Status } from './status.ts'

@@ -1,5 +1,5 @@
-import type { Cancellation } from '@heddle/core/host'
-import type { Tenant } from '@heddle/core/plugin/utilities'
+import type { Tenant } from '@heddle/api/utilities'
+import type { Cancellation } from '@heddle/sdk/host'
 
 /** With this header, the gateway neither holds a proposal nor holds others for its sake. Its value is ignored. */
 export const ALLOW_CONFLICTS = 'heddle-allow-conflicts'

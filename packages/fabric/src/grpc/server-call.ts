@@ -1,6 +1,6 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
-import { Cancellation, requestScheduler } from '@heddle/core/host'
-import type { FairPool, Lease, Tenant } from '@heddle/core/plugin/utilities'
+import type { FairPool, Lease, Tenant } from '@heddle/api/utilities'
+import { Cancellation, requestScheduler } from '@heddle/sdk/host'
 import { type Caller, type CallerPools, type CallLimiter, isIdentified } from './call-limiter.ts'
 import { timeoutOf } from './deadline.ts'
 import { FrameReader, frame, prefixFor } from './frame-reader.ts'

@@ -10,7 +10,6 @@ import {
 } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { type BridgeHost, countRefusal, requestScheduler } from '@heddle/core/host'
 import {
   anonymous,
   ConnectionLimit,
@@ -19,7 +18,8 @@ import {
   InFlightSet,
   type Logger,
   type Metrics,
-} from '@heddle/core/plugin/utilities'
+} from '@heddle/api/utilities'
+import { type BridgeHost, countRefusal, requestScheduler } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
 import { type Caller, CallerPools, CallLimiter } from './call-limiter.ts'

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
-import type { Orderer } from '@heddle/core'
-import { Block, ChannelHeader, EnvelopeView, HeaderType, HeddleError, Payload } from '@heddle/core/model'
+import { Block, ChannelHeader, EnvelopeView, HeaderType, HeddleError, Payload } from '@heddle/api/model'
+import type { Orderer } from '@heddle/sdk'
 import { fileOf } from './form.ts'
 import { HttpError, type HttpResponse } from './http-response.ts'
 

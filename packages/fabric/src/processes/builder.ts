@@ -1,4 +1,4 @@
-import type { ProjectType } from '@heddle/core/plugin/chaincode-runtime'
+import type { ProjectType } from '@heddle/api/chaincode-runtime'
 import type { ProcessOptions } from './options.ts'
 
 /** A chaincode project and the folder that holds the results of its build. */

@@ -2,7 +2,7 @@ import { type ChildProcess, type IOType, type SpawnOptions, spawn } from 'node:c
 import { existsSync } from 'node:fs'
 import process from 'node:process'
 import type { Duplex } from 'node:stream'
-import { forEachLine } from '@heddle/core/plugin/utilities'
+import { forEachLine } from '@heddle/chaincode-node'
 import { MAX_OUTPUT_TAIL_CHARS, OUTPUT_DRAIN_MS } from './limits.ts'
 import type { OsUser } from './os-user.ts'
 

@@ -1,6 +1,6 @@
 // The entry point of `@heddle/fabric/processes`: the runtime plugin for chaincode that the peer builds and starts.
 
-import { definePlugin } from '@heddle/core/plugin/chaincode-runtime'
+import { definePlugin } from '@heddle/api/chaincode-runtime'
 import { DEFAULT_PROCESS_OPTIONS as DEFAULTS, type ProcessOptions } from './options.ts'
 import { ProcessRuntime } from './process-runtime.ts'
 

@@ -8,8 +8,8 @@ import {
   type ChaincodeRuntime,
   type ChaincodeSource,
   type PluginContext,
-} from '@heddle/core/plugin/chaincode-runtime'
-import type { Logger } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/chaincode-runtime'
+import type { Logger } from '@heddle/api/utilities'
 import { type Build, BuildStore, SharedBuilds } from './build-store.ts'
 import type { ProcessOptions } from './options.ts'
 import { type OsUser, openPath, resolveUser } from './os-user.ts'

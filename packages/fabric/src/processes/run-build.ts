@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '@heddle/core/plugin/utilities'
+import type { Clock, Logger } from '@heddle/api/utilities'
 import type { BuildContext, Builder, Project } from './builder.ts'
 import { Child } from './child.ts'
 import { buildEnvironment } from './environment.ts'

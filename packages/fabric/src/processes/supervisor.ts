@@ -1,4 +1,4 @@
-import { backoffDelay, type Timer } from '@heddle/core/plugin/utilities'
+import { backoffDelay, type Timer } from '@heddle/api/utilities'
 import { DEFAULT_CHAINCODE_LIMITS } from '../chaincode/limits.ts'
 import { RegisteredChaincode } from '../chaincode/registered-chaincode.ts'
 import type { Launch } from './builder.ts'

@@ -1,5 +1,3 @@
-import { HeddleError } from '@heddle/core'
-import type { OrdererApi } from '@heddle/core/host'
 import {
   BroadcastResponse,
   DecodeError,
@@ -7,8 +5,10 @@ import {
   Status as FabricStatus,
   SerializedIdentity,
   sha256Hex,
-} from '@heddle/core/model'
-import { InFlightSet } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/model'
+import { InFlightSet } from '@heddle/api/utilities'
+import { HeddleError } from '@heddle/sdk'
+import type { OrdererApi } from '@heddle/sdk/host'
 import type { Methods, StreamCall, StreamReceiver } from '../grpc/method.ts'
 import { BROADCAST_CONCURRENCY, MAX_IN_FLIGHT_BYTES, MAX_IN_FLIGHT_ENVELOPES } from './limits.ts'
 

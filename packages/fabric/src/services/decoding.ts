@@ -1,4 +1,4 @@
-import { DecodeError } from '@heddle/core/model'
+import { DecodeError } from '@heddle/api/model'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 
 /**

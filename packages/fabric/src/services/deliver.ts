@@ -1,5 +1,4 @@
-import { HeddleError } from '@heddle/core'
-import type { OrdererApi, PeerApi } from '@heddle/core/host'
+import type { Identity } from '@heddle/api/identity'
 import {
   type Block,
   BlockMetadataIndex,
@@ -16,9 +15,10 @@ import {
   TxPvtReadWriteSet,
   TxValidationCode,
   varint,
-} from '@heddle/core/model'
-import type { Identity } from '@heddle/core/plugin/identity'
-import type { BlockWriteSet } from '@heddle/core/plugin/pipeline'
+} from '@heddle/api/model'
+import type { BlockWriteSet } from '@heddle/core'
+import { HeddleError } from '@heddle/sdk'
+import type { OrdererApi, PeerApi } from '@heddle/sdk/host'
 import type { Method, Methods, StreamCall } from '../grpc/method.ts'
 import { lengthDelimited } from './length-delimited.ts'
 import { MAX_CLOCK_SKEW_MS, MAX_QUEUED_SEEKS, MAX_SEEK_BYTES } from './limits.ts'

@@ -1,8 +1,9 @@
 // Fabric's statuses cannot express every error, so Heddle's gateway also sends its own form to Heddle's client.
 
-import { HeddleError, type StepErrorData } from '@heddle/core'
-import { checkShape } from '@heddle/core/host'
-import { decodeTrace } from '@heddle/core/model'
+import { decodeTrace } from '@heddle/api/model'
+import { HeddleError } from '@heddle/sdk'
+import { checkShape } from '@heddle/sdk/host'
+import type { StepErrorData } from '@heddle/sdk/types'
 import { GrpcStatus } from '../grpc/status.ts'
 import { MAX_EXACT_ERROR_BYTES } from './limits.ts'
 

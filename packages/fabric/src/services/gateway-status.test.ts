@@ -1,4 +1,4 @@
-import { EndorseError } from '@heddle/core'
+import { EndorseError } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import { Status } from '../grpc/status.ts'
 import { endorseStatus } from './gateway-status.ts'

@@ -1,16 +1,9 @@
 // The gRPC statuses of Fabric's gateway service (internal/pkg/gateway). Each message starts with Fabric's phrase, because clients match on it.
 // Heddle's own explanation follows the phrase, or is in the details. Any error that is not expected here is returned unchanged.
-import {
-  CommitStatusError,
-  EndorseError,
-  type ErrorDetail,
-  EvaluateError,
-  EventsError,
-  GatewayError,
-  HeddleError,
-  SubmitError,
-} from '@heddle/core'
-import { ErrorDetail as DetailMessage, Status as FabricStatus, RpcStatus } from '@heddle/core/model'
+
+import { ErrorDetail as DetailMessage, Status as FabricStatus, RpcStatus } from '@heddle/api/model'
+import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, HeddleError, SubmitError } from '@heddle/sdk'
+import type { ErrorDetail } from '@heddle/sdk/types'
 import { GrpcStatus, MAX_MESSAGE_LENGTH, Status } from '../grpc/status.ts'
 import { broadcastStatus } from './broadcast.ts'
 import { fabricMessage, isOverload, isRejection, isSimulationFailure, lacksChaincode } from './endorser-phrases.ts'

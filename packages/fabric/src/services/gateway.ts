@@ -1,5 +1,3 @@
-import { systemClock } from '@heddle/core'
-import { Deadlines, type PeerApi, within } from '@heddle/core/host'
 import {
   ChaincodeEventsRequest,
   ChaincodeEventsResponse,
@@ -15,7 +13,9 @@ import {
   type SignedProposal,
   SubmitRequest,
   SubmitResponse,
-} from '@heddle/core/model'
+} from '@heddle/api/model'
+import { systemClock } from '@heddle/sdk'
+import { Deadlines, type PeerApi, within } from '@heddle/sdk/host'
 import type { Call, Methods, StreamCall, UnaryMethod } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { decoding, invalid } from './decoding.ts'

@@ -1,4 +1,4 @@
-import { varint } from '@heddle/core/model'
+import { varint } from '@heddle/api/model'
 
 /** Wraps an encoded message as a protobuf field, so that it need not be encoded again. */
 export function lengthDelimited(number: number, message: Uint8Array): Uint8Array {

@@ -1,4 +1,3 @@
-import type { PeerApi } from '@heddle/core/host'
 import {
   ChaincodeHeaderExtension,
   ChaincodeProposalPayload,
@@ -11,7 +10,8 @@ import {
   SerializedIdentity,
   SignatureHeader,
   type SignedProposal,
-} from '@heddle/core/model'
+} from '@heddle/api/model'
+import type { PeerApi } from '@heddle/sdk/host'
 import type { Call } from '../grpc/method.ts'
 
 /** The fields of a proposal that the gateway needs for routing, and that Fabric's error messages quote. */

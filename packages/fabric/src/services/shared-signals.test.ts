@@ -1,4 +1,4 @@
-import { Cancellation } from '@heddle/core/host'
+import { Cancellation } from '@heddle/sdk/host'
 import { expect, it } from 'vitest'
 import { SharedSignals } from './shared-signals.ts'
 

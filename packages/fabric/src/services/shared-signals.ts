@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import type { Cancellation } from '@heddle/core/host'
+import type { Cancellation } from '@heddle/sdk/host'
 
 /** Adding a listener to a signal scans those that it has. */
 const CALLS_PER_SIGNAL = 64

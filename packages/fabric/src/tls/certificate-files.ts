@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { readRenewed, writeFileAtomic, writeRenewed } from '@heddle/core/host'
+import { readRenewed, writeFileAtomic, writeRenewed } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
 
 /** A node's key and certificate, in PEM. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { NetworkError, systemClock, systemRandom } from '@heddle/core'
-import { openTlsAuthority, type TlsAuthority } from '@heddle/core/host'
+import { NetworkError, systemClock, systemRandom } from '@heddle/sdk'
+import { openTlsAuthority, type TlsAuthority } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
 import { CertificateFiles } from './certificate-files.ts'
 import type { ServerTls } from './listener-tls.ts'

@@ -1,4 +1,4 @@
-import { seededRandom, silentLogger, systemClock } from '@heddle/core/testing'
+import { seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
 import { chaincodeRuntimeConformance } from '@heddle/testkit'
 import { afterAll, beforeAll, describe, it } from 'vitest'
 import { ExternalRuntime } from '../../src/chaincode/external-runtime.ts'

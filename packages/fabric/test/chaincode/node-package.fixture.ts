@@ -1,6 +1,6 @@
 import { dirname, join } from 'node:path'
-import type { Network } from '@heddle/core'
 import { serveFabric } from '@heddle/fabric'
+import type { Network } from '@heddle/sdk'
 import { chaincodePackage } from '../../../core/test/support/lifecycle/packages/package.fixture.ts'
 import { installPackage } from '../lifecycle.fixture.ts'
 import { memberOf, ProtosClient } from '../protos-client.fixture.ts'

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { prepareNetwork, resolveConfig, startNetwork } from '@heddle/core'
+import { prepareNetwork, resolveConfig, startNetwork } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import { expect, it, onTestFinished } from 'vitest'
 import { ChaincodeProcess } from './chaincode-process.ts'

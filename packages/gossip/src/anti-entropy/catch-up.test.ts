@@ -1,6 +1,5 @@
-import { Block } from '@heddle/core/model'
-import { type Logger, seededRandom, silentLogger, sleep } from '@heddle/core/plugin/utilities'
-import { manualClock } from '@heddle/core/testing'
+import { Block } from '@heddle/api/model'
+import { type Logger, manualClock, seededRandom, silentLogger, sleep } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { GossipError } from '../errors.ts'
 import type { OfferResult } from '../relay/chain.ts'

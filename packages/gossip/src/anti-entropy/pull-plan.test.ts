@@ -1,4 +1,4 @@
-import { seededRandom } from '@heddle/core/plugin/utilities'
+import { seededRandom } from '@heddle/api/utilities'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { type Pull, PullPlan } from './pull-plan.ts'

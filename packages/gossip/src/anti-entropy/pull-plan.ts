@@ -1,4 +1,4 @@
-import { backoffDelay, type Random, withJitter } from '@heddle/core/plugin/utilities'
+import { backoffDelay, type Random, withJitter } from '@heddle/api/utilities'
 import {
   BACKUP_PULL_FACTOR,
   BACKUP_PULL_INTERVAL_MS,

@@ -1,5 +1,5 @@
-import { Block } from '@heddle/core/model'
-import { manualClock } from '@heddle/core/testing'
+import { Block } from '@heddle/api/model'
+import { manualClock } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
 import type { FrameStream } from '../network.ts'
 import { PullAnswer, PullRequest } from '../wire/messages.ts'

@@ -1,5 +1,5 @@
-import type { Block } from '@heddle/core/model'
-import { type Clock, FairPool, type Tenant } from '@heddle/core/plugin/utilities'
+import type { Block } from '@heddle/api/model'
+import { type Clock, FairPool, type Tenant } from '@heddle/api/utilities'
 import { GossipError } from '../errors.ts'
 import { MIN_PULL_BYTES } from '../limits/limits.ts'
 import type { FrameStream } from '../network.ts'

@@ -1,5 +1,5 @@
-import type { ChannelMember } from '@heddle/core/plugin/dissemination'
-import type { Signer } from '@heddle/core/plugin/identity'
+import type { ChannelMember } from '@heddle/api/dissemination'
+import type { Signer } from '@heddle/api/identity'
 import { GossipError } from '../errors.ts'
 import { BindingStatement, Signed } from '../wire/messages.ts'
 

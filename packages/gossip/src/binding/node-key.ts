@@ -1,4 +1,4 @@
-import type { Environment } from '@heddle/core/plugin/utilities'
+import type { Environment } from '@heddle/api/utilities'
 import { GossipError } from '../errors.ts'
 import { GOSSIP_FOLDER } from '../folder.ts'
 

@@ -1,4 +1,4 @@
-import type { Signer } from '@heddle/core/plugin/identity'
+import type { Signer } from '@heddle/api/identity'
 import type { Signed } from '../wire/messages.ts'
 import { createBinding } from './binding.ts'
 

@@ -1,4 +1,4 @@
-import type { Counter, Gauge, Histogram, Metrics } from '@heddle/core/plugin/utilities'
+import type { Counter, Gauge, Histogram, Metrics } from '@heddle/api/utilities'
 
 const HOPS = [1, 2, 3, 4, 6, 8, 12, 16]
 

@@ -1,5 +1,5 @@
-import { Block } from '@heddle/core/model'
-import type { Disk } from '@heddle/core/plugin/utilities'
+import { Block } from '@heddle/api/model'
+import type { Disk } from '@heddle/api/utilities'
 import { GOSSIP_FOLDER } from '../folder.ts'
 
 /** Two conflicting blocks, both signed by the orderers. */

@@ -1,4 +1,4 @@
-import type { Signer } from '@heddle/core/plugin/identity'
+import type { Signer } from '@heddle/api/identity'
 import { GossipError } from '../errors.ts'
 import { MAX_CLOCK_SKEW_MS } from '../limits/limits.ts'
 import { LeaderClaim, Signed } from '../wire/messages.ts'

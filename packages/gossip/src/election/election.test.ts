@@ -1,4 +1,4 @@
-import { seededRandom } from '@heddle/core/plugin/utilities'
+import { seededRandom } from '@heddle/api/utilities'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { type Claim, Election, type ElectionEffect } from './election.ts'

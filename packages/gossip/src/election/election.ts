@@ -1,4 +1,4 @@
-import { BoundedMap, type Random, withJitter } from '@heddle/core/plugin/utilities'
+import { BoundedMap, type Random, withJitter } from '@heddle/api/utilities'
 import { MAX_TRACKED_CLAIMANTS } from '../limits/limits.ts'
 
 /** Election times, in milliseconds. */

@@ -1,5 +1,5 @@
-import type { ChannelMember, ChannelMembership, PeerChannelInfo } from '@heddle/core/plugin/dissemination'
-import { BoundedMap, type Logger, type Random, type Timer } from '@heddle/core/plugin/utilities'
+import type { ChannelMember, ChannelMembership, PeerChannelInfo } from '@heddle/api/dissemination'
+import { BoundedMap, type Logger, type Random, type Timer } from '@heddle/api/utilities'
 import { FOREIGN_CLAIMS, MAX_TRACKED_CLAIMANTS } from '../limits/limits.ts'
 import { TokenBucket } from '../limits/token-bucket.ts'
 import type { MessageVerdict } from '../network.ts'

@@ -1,5 +1,5 @@
 import { type GossipSub, gossipsub, type TopicValidatorResult } from '@chainsafe/libp2p-gossipsub'
-import { sha256 } from '@heddle/core/model'
+import { sha256 } from '@heddle/api/model'
 import type { Link, Topic, TopicHandlers } from '../network.ts'
 import type { Connection, Libp2pLink } from './libp2p-link.ts'
 

@@ -1,4 +1,4 @@
-import { EvictingPool } from '@heddle/core/plugin/utilities'
+import { EvictingPool } from '@heddle/api/utilities'
 import type { Libp2pOptions } from 'libp2p'
 
 /**

@@ -1,4 +1,4 @@
-import { BoundedMap } from '@heddle/core/plugin/utilities'
+import { BoundedMap } from '@heddle/api/utilities'
 
 /** A bounded list of temporary bans, by peer ID or certificate ID. The oldest entry is evicted first. */
 export class Bans {

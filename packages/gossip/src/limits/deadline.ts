@@ -1,4 +1,4 @@
-import type { Clock } from '@heddle/core/plugin/utilities'
+import type { Clock } from '@heddle/api/utilities'
 
 /** A signal that aborts after a timeout or when its parent aborts. */
 export interface Deadline {

@@ -1,4 +1,4 @@
-import { manualClock } from '@heddle/core/testing'
+import { manualClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import type { Link } from '../network.ts'
 import { Session } from './session.ts'

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@heddle/core/plugin/utilities'
+import type { Clock, Timer } from '@heddle/api/utilities'
 import type { AuthenticatedPeer } from '../binding/binding.ts'
 import { GossipError } from '../errors.ts'
 import { deadline } from '../limits/deadline.ts'

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@heddle/core/plugin/utilities'
+import type { Clock, Timer } from '@heddle/api/utilities'
 import { FEW_NEIGHBORS, STATE_UPDATE_DELAY_MS } from '../limits/limits.ts'
 
 /** Batches updates of this peer's channel state before they are sent to neighbors. */

@@ -1,6 +1,5 @@
-import type { Transport } from '@heddle/core/plugin/transport'
-import { seededRandom, silentLogger } from '@heddle/core/plugin/utilities'
-import { manualClock } from '@heddle/core/testing'
+import type { Transport } from '@heddle/api/transport'
+import { manualClock, seededRandom, silentLogger } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import type { Session } from '../links/session.ts'
 import { Signed } from '../wire/messages.ts'

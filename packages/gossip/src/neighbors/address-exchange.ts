@@ -1,6 +1,6 @@
-import type { PeerChannelHost } from '@heddle/core/plugin/dissemination'
-import type { Transport } from '@heddle/core/plugin/transport'
-import type { Clock, Logger, Random } from '@heddle/core/plugin/utilities'
+import type { PeerChannelHost } from '@heddle/api/dissemination'
+import type { Transport } from '@heddle/api/transport'
+import type { Clock, Logger, Random } from '@heddle/api/utilities'
 import { deadline } from '../limits/deadline.ts'
 import {
   ADDRESS_EXCHANGE_INTERVAL_MS,

@@ -1,4 +1,4 @@
-import { seededRandom } from '@heddle/core/plugin/utilities'
+import { seededRandom } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { addressOf, DialPlan } from './dial-plan.ts'
 

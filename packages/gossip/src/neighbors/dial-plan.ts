@@ -1,4 +1,4 @@
-import { backoffDelay, type Random, withJitter } from '@heddle/core/plugin/utilities'
+import { backoffDelay, type Random, withJitter } from '@heddle/api/utilities'
 import { DIAL_FAILURES_BEFORE_WARNING } from '../limits/limits.ts'
 
 export interface DialLimits {

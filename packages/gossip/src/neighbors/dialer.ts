@@ -1,5 +1,5 @@
-import type { AnchorPeerEndpoint, DirectoryEntry, NodeDirectory } from '@heddle/core/plugin/dissemination'
-import type { Clock, Logger } from '@heddle/core/plugin/utilities'
+import type { AnchorPeerEndpoint, DirectoryEntry, NodeDirectory } from '@heddle/api/dissemination'
+import type { Clock, Logger } from '@heddle/api/utilities'
 import { deadline } from '../limits/deadline.ts'
 import { DIAL_DEFERRAL_MS, DIAL_TIMEOUT_MS } from '../limits/limits.ts'
 import type { Session } from '../links/session.ts'

@@ -1,4 +1,4 @@
-import type { Random } from '@heddle/core/plugin/utilities'
+import type { Random } from '@heddle/api/utilities'
 import { FOREIGN_CONNECTION_SHARE, PEER_EXCHANGE_SIZE } from '../limits/limits.ts'
 import { type Session, sharesChannel } from '../links/session.ts'
 import type { Signed } from '../wire/messages.ts'

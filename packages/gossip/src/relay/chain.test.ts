@@ -1,6 +1,6 @@
-import { Block } from '@heddle/core/model'
-import type { BlockVerdict, VerificationResult, VerifyBlockOptions } from '@heddle/core/plugin/dissemination'
-import { silentLogger } from '@heddle/core/plugin/utilities'
+import type { BlockVerdict, VerificationResult, VerifyBlockOptions } from '@heddle/api/dissemination'
+import { Block } from '@heddle/api/model'
+import { silentLogger } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { Chain, type ChainHost, type OfferResult } from './chain.ts'
 

@@ -1,6 +1,6 @@
-import type { Block } from '@heddle/core/model'
-import type { BlockReceiver, CommittedBlocks, DeliverSink, VerificationResult } from '@heddle/core/plugin/dissemination'
-import { BoundedMap, type Logger, Mutex } from '@heddle/core/plugin/utilities'
+import type { BlockReceiver, CommittedBlocks, DeliverSink, VerificationResult } from '@heddle/api/dissemination'
+import type { Block } from '@heddle/api/model'
+import { BoundedMap, type Logger, Mutex } from '@heddle/api/utilities'
 import { CACHED_HEADER_HASHES } from '../limits/limits.ts'
 import { sizeOf } from '../wire/received-block.ts'
 

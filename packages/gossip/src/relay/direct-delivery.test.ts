@@ -1,4 +1,4 @@
-import type { Clock } from '@heddle/core/plugin/utilities'
+import type { Clock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { DirectDelivery, shortPeerId } from './direct-delivery.ts'
 

@@ -1,4 +1,4 @@
-import type { Clock } from '@heddle/core/plugin/utilities'
+import type { Clock } from '@heddle/api/utilities'
 import { CONFIRM_WAIT_MS_PER_BYTE, MAX_UNCONFIRMED_BLOCKS, MAX_UNCONFIRMED_BYTES } from '../limits/limits.ts'
 
 export interface DirectDeliveryDeps {

@@ -1,4 +1,4 @@
-import { manualClock } from '@heddle/core'
+import { manualClock } from '@heddle/sdk'
 import { describe, expect, it } from 'vitest'
 import { LargeFetches } from './large-fetches.ts'
 

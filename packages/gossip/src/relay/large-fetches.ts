@@ -1,4 +1,4 @@
-import type { Clock } from '@heddle/core/plugin/utilities'
+import type { Clock } from '@heddle/api/utilities'
 import { LARGE_FETCH_GRACE_MS, MAX_LARGE_FETCHES, MAX_WAITING_ANNOUNCEMENTS, MIN_FETCH_BYTES_PER_MS } from '../limits/limits.ts'
 
 interface Fetch {

@@ -1,4 +1,4 @@
-import { type Block, sha256 } from '@heddle/core/model'
+import { type Block, sha256 } from '@heddle/api/model'
 import { TopicMessage } from '../wire/messages.ts'
 import { decodeBlock } from '../wire/received-block.ts'
 

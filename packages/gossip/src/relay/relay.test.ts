@@ -1,5 +1,5 @@
-import { Block } from '@heddle/core/model'
-import { manualClock } from '@heddle/core/testing'
+import { Block } from '@heddle/api/model'
+import { manualClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { MAX_WAITING_ANNOUNCEMENTS } from '../limits/limits.ts'
 import { resolveOptions } from '../options.ts'

@@ -1,5 +1,5 @@
-import { Block } from '@heddle/core/model'
-import type { Clock } from '@heddle/core/plugin/utilities'
+import { Block } from '@heddle/api/model'
+import type { Clock } from '@heddle/api/utilities'
 import type { ClaimVerdict } from '../election/leadership.ts'
 import { MAX_CLAIM_MESSAGE_BYTES } from '../limits/limits.ts'
 import type { MessageVerdict } from '../network.ts'

@@ -1,4 +1,4 @@
-import { bool, bytes, embed, type Infer, message, repeated, string, uint32, uint64 } from '@heddle/core/model'
+import { bool, bytes, embed, type Infer, message, repeated, string, uint32, uint64 } from '@heddle/api/model'
 
 /** The statement that a node signs with its MSP key to bind a libp2p peer ID to its identity. */
 export const BindingStatement = message('heddle.gossip.BindingStatement', {

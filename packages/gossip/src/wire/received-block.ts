@@ -1,4 +1,4 @@
-import { Block, defaultDecodeLimits } from '@heddle/core/model'
+import { Block, defaultDecodeLimits } from '@heddle/api/model'
 import { MIN_BYTES_PER_ELEMENT, SPARE_BLOCK_ELEMENTS, SPARE_BUFFER_BYTES } from '../limits/limits.ts'
 
 /**

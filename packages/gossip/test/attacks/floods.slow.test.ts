@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net'
-import { sha256 } from '@heddle/core/model'
+import { sha256 } from '@heddle/api/model'
 import { afterEach, expect, it } from 'vitest'
 import { LINK_PROTOCOL } from '../../src/links/session.ts'
 import { Attacker, CHANNEL, heldMegabytes, Target, until } from './attacker.fixture.ts'

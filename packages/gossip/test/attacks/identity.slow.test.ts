@@ -1,5 +1,5 @@
-import { createNetwork } from '@heddle/core'
-import { sha256 } from '@heddle/core/model'
+import { sha256 } from '@heddle/api/model'
+import { createNetwork } from '@heddle/sdk'
 import { afterEach, expect, it } from 'vitest'
 import { PULL_PROTOCOL } from '../../src/anti-entropy/pull-protocol.ts'
 import gossip from '../../src/index.ts'

@@ -1,4 +1,4 @@
-import { type ValueView, valueView } from '@heddle/core/inspect'
+import { type ValueView, valueView } from '@heddle/sdk/inspect'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { CallerOf } from '../caller.ts'
 import { contractMetadata } from '../contract-metadata.ts'

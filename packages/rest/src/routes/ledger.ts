@@ -1,5 +1,5 @@
-import { PrunedError } from '@heddle/core'
-import type { InspectedLedger, TransactionSummary } from '@heddle/core/inspect'
+import { PrunedError } from '@heddle/sdk'
+import type { InspectedLedger, TransactionSummary } from '@heddle/sdk/inspect'
 import type { FastifyInstance } from 'fastify'
 import type { CallerOf } from '../caller.ts'
 import { found } from '../errors.ts'

@@ -1,7 +1,16 @@
-import { HeddleError } from '@heddle/core'
-import { historyPage, LIST_VALUE_BYTES, privateNamespace, timeView, type ValueView, valueView } from '@heddle/core/inspect'
-import { listState, queryState, type StatePage } from '@heddle/core/plugin/service'
-import type { Height, KeyedValue, QueryStatistics } from '@heddle/core/plugin/state-db'
+import type { Height, KeyedValue, QueryStatistics } from '@heddle/api/state-db'
+import { HeddleError } from '@heddle/sdk'
+import {
+  historyPage,
+  LIST_VALUE_BYTES,
+  listState,
+  privateNamespace,
+  queryState,
+  type StatePage,
+  timeView,
+  type ValueView,
+  valueView,
+} from '@heddle/sdk/inspect'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { CallerOf } from '../caller.ts'
 import { found, RestError } from '../errors.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { Block } from '@heddle/core/model'
-import type { BlockStore, TransactionLocation } from '@heddle/core/plugin/block-store'
+import type { BlockStore, TransactionLocation } from '@heddle/api/block-store'
+import { Block } from '@heddle/api/model'
 import { type BackendHooks, duringOutage, retrying } from '../backend.ts'
 import { graceOf } from '../faults/grace.ts'
 import { cutAtEachPoint } from '../faults/points.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { Block } from '@heddle/core/model'
-import type { BlockStore, ChainStart } from '@heddle/core/plugin/block-store'
+import type { BlockStore, ChainStart } from '@heddle/api/block-store'
+import { Block } from '@heddle/api/model'
 import { cutWrite, interruptedWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { longChain, sampleChain } from './chain.ts'

@@ -1,5 +1,5 @@
-import { Block } from '@heddle/core/model'
-import type { BlockStore } from '@heddle/core/plugin/block-store'
+import type { BlockStore } from '@heddle/api/block-store'
+import { Block } from '@heddle/api/model'
 import type { Workload } from '../faults/store-rules.ts'
 import { observed } from '../intercepted.ts'
 import { RandomData } from '../random-data.ts'

@@ -1,5 +1,5 @@
-import type { ChaincodeResponse, HistoryPage, LedgerAccess, QueryPage } from '@heddle/core/plugin/chaincode-runtime'
-import { HeddleError } from '@heddle/core/plugin/utilities'
+import type { ChaincodeResponse, HistoryPage, LedgerAccess, QueryPage } from '@heddle/api/chaincode-runtime'
+import { HeddleError } from '@heddle/api/utilities'
 
 const text = new TextEncoder()
 const PAGE_SIZE = 2

@@ -1,3 +1,11 @@
+import type {
+  ChaincodeInstance,
+  ChaincodeResponse,
+  ChaincodeRuntime,
+  ChaincodeSource,
+  Invocation,
+  LedgerAccess,
+} from '@heddle/api/chaincode-runtime'
 import {
   ChaincodeInvocationSpec,
   ChaincodeProposalPayload,
@@ -8,15 +16,7 @@ import {
   SerializedIdentity,
   SignatureHeader,
   SignedProposal,
-} from '@heddle/core/model'
-import type {
-  ChaincodeInstance,
-  ChaincodeResponse,
-  ChaincodeRuntime,
-  ChaincodeSource,
-  Invocation,
-  LedgerAccess,
-} from '@heddle/core/plugin/chaincode-runtime'
+} from '@heddle/api/model'
 import { within } from '../wait.ts'
 import { FakeLedger } from './fake-ledger.ts'
 

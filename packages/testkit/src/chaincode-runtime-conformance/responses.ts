@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { ChaincodeResponse } from '@heddle/core/plugin/chaincode-runtime'
+import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { FakeLedger } from './fake-ledger.ts'
 import type { Harness } from './harness.ts'
 

@@ -1,18 +1,10 @@
 import assert from 'node:assert/strict'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { serializeIdentity, systemRandom } from '@heddle/core'
-import {
-  type AuthorityServer,
-  CertificateAuthority,
-  type EnrolledMember,
-  newKeyFor,
-  presentedCertificate,
-  type RegistryEntry,
-  type RenewalRequest,
-  signerOfKey,
-} from '@heddle/core/plugin/certificate-authority'
-import { systemClock } from '@heddle/core/plugin/utilities'
-import { pemBlock } from '@heddle/core/testing'
+import type { AuthorityServer, EnrolledMember, RegistryEntry, RenewalRequest } from '@heddle/api/certificate-authority'
+import { systemClock } from '@heddle/api/utilities'
+import { CertificateAuthority, newKeyFor, presentedCertificate, signerOfKey } from '@heddle/identity-x509'
+import { serializeIdentity, systemRandom } from '@heddle/sdk'
+import { pemBlock } from '@heddle/sdk/testing'
 import { needs, type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import { turn } from '../wait.ts'
 import { type Fixture, subjectOn, type Target } from './fixture.ts'

@@ -1,5 +1,5 @@
-import type { Service } from '@heddle/core/plugin/service'
-import type { Plugin, PluginKind } from '@heddle/core/plugin/utilities'
+import type { Service } from '@heddle/api/service'
+import type { Plugin, PluginKind } from '@heddle/api/utilities'
 import { type Feature, registerSuite, reportNotTested, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { type Backend, Fixture, type PluginOptions, subjectOn, type Target } from './fixture.ts'
 import { networkRules } from './network-rules.ts'

@@ -2,20 +2,11 @@ import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { loadPlugin } from '@heddle/core'
-import type { Service } from '@heddle/core/plugin/service'
-import type { Environment, Plugin, PluginContext, PluginKind, PluginKinds } from '@heddle/core/plugin/utilities'
-import {
-  createSignaturePool,
-  fileDisk,
-  InProcessHub,
-  localNodes,
-  memoryDisk,
-  noMetrics,
-  seededRandom,
-  silentLogger,
-  systemClock,
-} from '@heddle/core/testing'
+import type { Service } from '@heddle/api/service'
+import type { Environment, Plugin, PluginContext, PluginKind, PluginKinds } from '@heddle/api/utilities'
+import { noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
+import { loadPlugin } from '@heddle/sdk'
+import { createSignaturePool, fileDisk, InProcessHub, localNodes, memoryDisk } from '@heddle/sdk/testing'
 import { type BackendHooks, boundHooks } from '../backend.ts'
 import { keyedHashSigner } from '../ordering-conformance/keyed-hash-identity.ts'
 import type { SuiteOptions } from '../test-api.ts'

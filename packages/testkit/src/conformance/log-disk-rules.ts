@@ -1,9 +1,10 @@
 // The rules for an ordered log that keeps its records on `environment.disk`.
 
 import assert from 'node:assert/strict'
-import type { LogRecord, OrderedLog } from '@heddle/core/plugin/ordering'
-import type { Disk, DiskFile, Plugin } from '@heddle/core/plugin/utilities'
-import { fileDisk, seededRandom } from '@heddle/core/testing'
+import type { Disk, DiskFile, Plugin } from '@heddle/api/utilities'
+import { seededRandom } from '@heddle/api/utilities'
+import type { LogRecord, OrderedLog } from '@heddle/consensus-kit'
+import { fileDisk } from '@heddle/sdk/testing'
 import { dutyOf } from '../backend.ts'
 import { faultyDisk } from '../disk/faulty-disk.ts'
 import { explained } from '../faults/points.ts'

@@ -1,10 +1,10 @@
 // The rules for the members of a store's provider, and for those of a store that concern its files.
 
 import assert from 'node:assert/strict'
-import type { BlockStore } from '@heddle/core/plugin/block-store'
-import type { StateDB } from '@heddle/core/plugin/state-db'
-import { DiskError, type DiskFile, type Plugin } from '@heddle/core/plugin/utilities'
-import { fileDisk } from '@heddle/core/testing'
+import type { BlockStore } from '@heddle/api/block-store'
+import type { StateDB } from '@heddle/api/state-db'
+import { DiskError, type DiskFile, type Plugin } from '@heddle/api/utilities'
+import { fileDisk } from '@heddle/sdk/testing'
 import { betweenSteps, type Image, readImage, restoreImage } from '../faults/crash-images.ts'
 import { explained } from '../faults/points.ts'
 import { assertRecovered } from '../faults/store-rules.ts'

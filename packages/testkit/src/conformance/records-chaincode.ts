@@ -1,6 +1,6 @@
 // The chaincode of the network rules. It has no run-time imports, so that a runtime can load it in any thread or process.
 
-import type { ChaincodeStub } from '@heddle/core/plugin/chaincode-runtime'
+import type { ChaincodeStub } from '@heddle/chaincode-node'
 
 /** `put KEY VALUE` writes a key, or deletes it if the value is empty. `list` returns all entries as JSON, and `peer` the peer's MSP ID. */
 export default {

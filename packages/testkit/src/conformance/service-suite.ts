@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import type { Service, ServiceEvent } from '@heddle/core/plugin/service'
-import type { Plugin } from '@heddle/core/plugin/utilities'
+import type { Service, ServiceEvent } from '@heddle/api/service'
+import type { Plugin } from '@heddle/api/utilities'
 import { NotTested, needs, type Rules, registerSuite, type TestApi } from '../test-api.ts'
 import type { Fixture, Target } from './fixture.ts'
 import { CHANNEL, TestNetwork } from './test-network.ts'

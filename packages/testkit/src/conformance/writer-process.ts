@@ -1,8 +1,8 @@
 // A program that writes to a store until it is killed. After each write it prints the position and the duration.
 
 import { writeSync } from 'node:fs'
-import { loadPlugin } from '@heddle/core'
-import { fileDisk } from '@heddle/core/testing'
+import { loadPlugin } from '@heddle/sdk'
+import { fileDisk } from '@heddle/sdk/testing'
 import { Fixture, type PluginOptions } from './fixture.ts'
 import { openStores, PEERS, type StoreKind, workloadOf } from './stores.ts'
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { CryptoProvider, SignaturePool, VerifyJob } from '@heddle/core/plugin/identity'
+import type { CryptoProvider, SignaturePool, VerifyJob } from '@heddle/api/identity'
 import { registerSuite, ruleTimeout, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { within } from '../wait.ts'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { createPrivateKey, createPublicKey, verify as verifyWithNode } from 'node:crypto'
-import type { CryptoProvider, PublicKey } from '@heddle/core/plugin/identity'
+import type { CryptoProvider, PublicKey } from '@heddle/api/identity'
 import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { encodePoint, G, multiply, N, toBytes } from './curve.ts'
 import { parseSignature } from './der.ts'

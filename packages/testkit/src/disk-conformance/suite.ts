@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { chmodSync, statSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
-import type { Disk } from '@heddle/core/plugin/utilities'
+import type { Disk } from '@heddle/api/utilities'
 import { registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 
 /** A disk under test. */

@@ -1,4 +1,4 @@
-import { type Disk, DiskError, type DiskFile, type OpenOptions, type Random } from '@heddle/core/plugin/utilities'
+import { type Disk, DiskError, type DiskFile, type OpenOptions, type Random } from '@heddle/api/utilities'
 import { FolderTree } from './folder-tree.ts'
 import { ReservedSpace } from './reserved-space.ts'
 

@@ -1,4 +1,4 @@
-import { DiskError } from '@heddle/core/plugin/utilities'
+import { DiskError } from '@heddle/api/utilities'
 
 /** The creation or removal of a folder entry that has not been synced. */
 interface EntryChange<Inode> {

@@ -1,5 +1,5 @@
 import process from 'node:process'
-import { type Disk, DiskError, type DiskFile } from '@heddle/core/plugin/utilities'
+import { type Disk, DiskError, type DiskFile } from '@heddle/api/utilities'
 
 /** The options of {@link writeBehindDisk}. */
 export interface WriteBehindOptions {

@@ -1,5 +1,5 @@
-import type { Block } from '@heddle/core/model'
-import type { DeliverEndpoint } from '@heddle/core/plugin/dissemination'
+import type { DeliverEndpoint } from '@heddle/api/dissemination'
+import type { Block } from '@heddle/api/model'
 
 /** How an orderer handles one deliver request. */
 export type Behavior =

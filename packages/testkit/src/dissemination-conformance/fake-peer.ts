@@ -1,4 +1,3 @@
-import type { Block } from '@heddle/core/model'
 import type {
   BlockVerdict,
   ChannelMember,
@@ -8,9 +7,10 @@ import type {
   PeerChannelHost,
   VerificationResult,
   VerifyBlockOptions,
-} from '@heddle/core/plugin/dissemination'
-import type { Signer } from '@heddle/core/plugin/identity'
-import type { Environment } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/dissemination'
+import type { Signer } from '@heddle/api/identity'
+import type { Block } from '@heddle/api/model'
+import type { Environment } from '@heddle/api/utilities'
 import { turn } from '../wait.ts'
 
 /** A peer's channel as a dissemination plugin sees it. It accepts blocks that extend its chain and records every result. */

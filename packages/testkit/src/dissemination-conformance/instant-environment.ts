@@ -1,4 +1,4 @@
-import type { Clock, Environment, Logger, LogLevel, Random } from '@heddle/core/plugin/utilities'
+import type { Clock, Environment, Logger, LogLevel, Random } from '@heddle/api/utilities'
 
 export interface LogLine {
   readonly level: LogLevel

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Clock, Logger, Metrics, Random } from '@heddle/core/plugin/utilities'
+import type { Clock, Logger, Metrics, Random } from '@heddle/api/utilities'
 import { type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 
 /** The options of {@link environmentConformance}. Each factory that is given adds the suite of its port. */

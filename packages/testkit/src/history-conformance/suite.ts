@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import type { HistoryStore } from '@heddle/core/plugin/pipeline'
-import type { Height } from '@heddle/core/plugin/state-db'
+import type { Height } from '@heddle/api/state-db'
+import type { HistoryStore } from '@heddle/core'
 import { RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { progress } from '../wait.ts'

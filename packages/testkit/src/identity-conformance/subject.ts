@@ -1,4 +1,4 @@
-import type { IdentityProvider, Role } from '@heddle/core/plugin/identity'
+import type { IdentityProvider, Role } from '@heddle/api/identity'
 import type { BackendHooks } from '../backend.ts'
 
 /** An identity with its private key. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { CombinedPrincipal, MSPPrincipalClassification, MSPRole, MSPRoleType, SerializedIdentity } from '@heddle/core/model'
-import type { Identity, Membership, Principal, Role } from '@heddle/core/plugin/identity'
+import type { Identity, Membership, Principal, Role } from '@heddle/api/identity'
+import { CombinedPrincipal, MSPPrincipalClassification, MSPRole, MSPRoleType, SerializedIdentity } from '@heddle/api/model'
 import { boundHooks } from '../backend.ts'
 import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { changeRules } from './changes.ts'

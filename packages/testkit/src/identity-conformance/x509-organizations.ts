@@ -1,6 +1,6 @@
 import { createPrivateKey } from 'node:crypto'
-import { CertificateAuthority, mspConfig, seededRandom, serializeIdentity } from '@heddle/core'
-import type { Role } from '@heddle/core/plugin/identity'
+import type { Role } from '@heddle/api/identity'
+import { CertificateAuthority, mspConfig, seededRandom, serializeIdentity } from '@heddle/sdk'
 import type { IdentitySubject, RefusedIdentity, TestMember, TestOrganization } from './subject.ts'
 
 const DAY_MS = 86_400_000

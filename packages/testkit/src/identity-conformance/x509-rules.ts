@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { hash, X509Certificate } from 'node:crypto'
-import { mspConfig, serializeIdentity } from '@heddle/core'
+import type { IdentityProvider, Principal } from '@heddle/api/identity'
 import {
   CombinedPrincipal,
   FabricMSPConfig,
@@ -8,9 +8,9 @@ import {
   MSPIdentityAnonymity,
   MSPPrincipalClassification,
   OrganizationUnit,
-} from '@heddle/core/model'
-import type { IdentityProvider, Principal } from '@heddle/core/plugin/identity'
-import { MAX_COMBINED_PRINCIPAL_DEPTH, MAX_COMBINED_PRINCIPALS, MAX_IDENTITY_BYTES } from '@heddle/core/testing'
+} from '@heddle/api/model'
+import { mspConfig, serializeIdentity } from '@heddle/sdk'
+import { MAX_COMBINED_PRINCIPAL_DEPTH, MAX_COMBINED_PRINCIPALS, MAX_IDENTITY_BYTES } from '@heddle/sdk/testing'
 import { NotTested, type Rule, type Rules } from '../test-api.ts'
 import { ED25519_CLIENT, ED25519_ISSUER } from './ed25519-vector.ts'
 import type { IdentitySubject } from './subject.ts'

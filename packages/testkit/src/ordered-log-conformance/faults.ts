@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { LogError, type LogRecord, type OrderedLog, type Position } from '@heddle/core/plugin/ordering'
+import { LogError, type LogRecord, type OrderedLog, type Position } from '@heddle/consensus-kit'
 import { assertTransient, duringOutage, retrying } from '../backend.ts'
 import { graceOf } from '../faults/grace.ts'
 import { cutAtEachPoint, holdAtEachPoint } from '../faults/points.ts'

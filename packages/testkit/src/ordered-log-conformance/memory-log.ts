@@ -1,5 +1,5 @@
-import { LogError, type LogRecord, type OrderedLog, type OrderedLogProvider, type Position } from '@heddle/core/plugin/ordering'
-import type { Random } from '@heddle/core/plugin/utilities'
+import type { Random } from '@heddle/api/utilities'
+import { LogError, type LogRecord, type OrderedLog, type OrderedLogProvider, type Position } from '@heddle/consensus-kit'
 
 /** The faults that a log may show within its contract. Probabilities are per append, from 0 to 1. */
 export interface MemoryLogFaults {

@@ -6,7 +6,7 @@ import {
   type OrderedLog,
   type OrderedLogProvider,
   type Position,
-} from '@heddle/core/plugin/ordering'
+} from '@heddle/consensus-kit'
 import type { BackendHooks } from '../backend.ts'
 import { observed } from '../intercepted.ts'
 import { progress, turn } from '../wait.ts'

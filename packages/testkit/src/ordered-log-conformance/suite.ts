@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { compareBytes, type LogRecord, type Position } from '@heddle/core/plugin/ordering'
+import { compareBytes, type LogRecord, type Position } from '@heddle/consensus-kit'
 import { boundHooks } from '../backend.ts'
 import { graceOf } from '../faults/grace.ts'
 import { fingerprint, RandomData } from '../random-data.ts'

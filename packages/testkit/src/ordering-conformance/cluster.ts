@@ -1,8 +1,8 @@
-import { type Block, type Config, ConfigUpdate } from '@heddle/core/model'
-import { type GenesisNode, orderingFromLog } from '@heddle/core/plugin/ordering'
-import type { Consenter, Ordered, OrderingConfig, OrderingService } from '@heddle/core/plugin/ordering-service'
-import { consenterMapping } from '@heddle/core/plugin/ordering-tools'
-import type { Environment, LocalNodes, Plugin } from '@heddle/core/plugin/utilities'
+import { type Block, type Config, ConfigUpdate } from '@heddle/api/model'
+import type { Environment, LocalNodes, Plugin } from '@heddle/api/utilities'
+import { noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
+import type { Consenter, Ordered, OrderingConfig, OrderingService } from '@heddle/consensus-kit'
+import { consenterMapping, type GenesisNode, orderingFromLog } from '@heddle/consensus-kit'
 import {
   type BatchLimits,
   BlockFileStore,
@@ -13,18 +13,14 @@ import {
   InProcessHub,
   localNodes,
   memoryDisk,
-  noMetrics,
   type OrderingHost,
   openOrdererChannel,
-  seededRandom,
   setBatchSize,
   setConsensusType,
   setConsenterMapping,
   setMaintenance,
   signConfigUpdate,
-  silentLogger,
-  systemClock,
-} from '@heddle/core/testing'
+} from '@heddle/sdk/testing'
 import { intercepted } from '../intercepted.ts'
 import { MemoryLogs } from '../ordered-log-conformance/memory-log.ts'
 import { CrashDisk } from './crash-disk.ts'

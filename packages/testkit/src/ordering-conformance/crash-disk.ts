@@ -1,5 +1,6 @@
-import type { Disk, DiskFile } from '@heddle/core/plugin/utilities'
-import { DiskError, type MemoryDisk, memoryDisk } from '@heddle/core/testing'
+import type { Disk, DiskFile } from '@heddle/api/utilities'
+import { DiskError } from '@heddle/api/utilities'
+import { type MemoryDisk, memoryDisk } from '@heddle/sdk/testing'
 
 /**
  * An in-memory disk on which `crash` truncates every file to what its last datasync covered. Handles opened before the

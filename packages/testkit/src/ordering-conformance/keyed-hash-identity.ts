@@ -1,3 +1,4 @@
+import type { Identity, IdentityProvider, Membership, Role, Signer } from '@heddle/api/identity'
 import {
   errorFamily,
   FabricMSPConfig,
@@ -7,8 +8,7 @@ import {
   MSPRoleType,
   SerializedIdentity,
   sha256,
-} from '@heddle/core/model'
-import type { Identity, IdentityProvider, Membership, Role, Signer } from '@heddle/core/plugin/identity'
+} from '@heddle/api/model'
 
 class KeyedHashError extends errorFamily('KeyedHashError', {
   KEYED_HASH_UNKNOWN: { duty: 'fix-input', meaning: 'A simulated identity belongs to no organization of the channel.' },

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { OrderError } from '@heddle/core/plugin/ordering-service'
+import { OrderError } from '@heddle/consensus-kit'
 import { graceOf } from '../faults/grace.ts'
 import { RandomData } from '../random-data.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { OrderError } from '@heddle/core/plugin/ordering-service'
+import { OrderError } from '@heddle/consensus-kit'
 import type { Cluster, ClusterNode, ClusterOptions } from './cluster.ts'
 import { textsOf } from './plain-envelope.ts'
 

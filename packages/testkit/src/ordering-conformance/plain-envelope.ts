@@ -1,5 +1,5 @@
-import { type Block, ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/core/model'
-import type { Signer } from '@heddle/core/plugin/identity'
+import type { Signer } from '@heddle/api/identity'
+import { type Block, ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
 
 /**
  * Creates an unendorsed envelope that orderers accept. Its content is `text`, padded to `size` bytes.

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { BlockWriteSet, PrivateDataStore } from '@heddle/core/plugin/pipeline'
+import type { BlockWriteSet, PrivateDataStore } from '@heddle/core'
 import { fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 

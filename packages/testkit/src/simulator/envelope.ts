@@ -1,3 +1,4 @@
+import type { Signer } from '@heddle/api/identity'
 import {
   ChaincodeAction,
   ChaincodeActionPayload,
@@ -13,8 +14,7 @@ import {
   Transaction,
   TxReadWriteSet,
   transactionId,
-} from '@heddle/core/model'
-import type { Signer } from '@heddle/core/plugin/identity'
+} from '@heddle/api/model'
 import { keyedHashSigner } from '../ordering-conformance/keyed-hash-identity.ts'
 import { CHANNEL } from './names.ts'
 

@@ -1,4 +1,4 @@
-import { setBatchSize } from '@heddle/core/testing'
+import { setBatchSize } from '@heddle/sdk/testing'
 import type { World } from './hooks.ts'
 import { errorName } from './names.ts'
 import { overthrow } from './overthrow.ts'

@@ -1,4 +1,4 @@
-import { HeddleError } from '@heddle/core/plugin/utilities'
+import { HeddleError } from '@heddle/api/utilities'
 
 /** The channel of every simulation. */
 export const CHANNEL = 'simulation'

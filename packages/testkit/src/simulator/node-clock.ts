@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@heddle/core/plugin/utilities'
+import type { Clock, Timer } from '@heddle/api/utilities'
 import type { Owner, Scheduler } from './scheduler.ts'
 
 /** How a node's clocks differ from true time. */

@@ -1,4 +1,4 @@
-import { type Block, BlockMetadataIndex, HeaderType, TxValidationCode } from '@heddle/core/model'
+import { type Block, BlockMetadataIndex, HeaderType, TxValidationCode } from '@heddle/api/model'
 import type { Clients } from './clients.ts'
 import type { SimContext } from './context.ts'
 import { SimPeer } from './sim-peer.ts'

@@ -1,5 +1,5 @@
-import type { Block } from '@heddle/core/model'
-import type { BlockStore } from '@heddle/core/plugin/block-store'
+import type { BlockStore } from '@heddle/api/block-store'
+import type { Block } from '@heddle/api/model'
 
 /** A block store that reports every durable block to a listener before the append resolves. */
 export class RecordingStore implements BlockStore {

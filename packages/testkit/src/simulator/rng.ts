@@ -1,4 +1,4 @@
-import type { Random } from '@heddle/core/plugin/utilities'
+import type { Random } from '@heddle/api/utilities'
 
 /**
  * A deterministic random number generator: sfc32 (Chris Doty-Humphrey, PractRand), seeded with a hash of a string. It

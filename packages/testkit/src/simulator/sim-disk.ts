@@ -1,4 +1,4 @@
-import { type Disk, DiskError, type DiskFile } from '@heddle/core/plugin/utilities'
+import { type Disk, DiskError, type DiskFile } from '@heddle/api/utilities'
 import { FolderTree } from '../disk/folder-tree.ts'
 import { contentAfterCrash, type SectorFates } from './crash-content.ts'
 import type { Rng } from './rng.ts'

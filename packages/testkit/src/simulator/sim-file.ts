@@ -1,4 +1,4 @@
-import { type Awaitable, DiskError, type DiskFile } from '@heddle/core/plugin/utilities'
+import { type Awaitable, DiskError, type DiskFile } from '@heddle/api/utilities'
 import { ReservedSpace } from '../disk/reserved-space.ts'
 import type { Rng } from './rng.ts'
 import type { Owner, Scheduler } from './scheduler.ts'

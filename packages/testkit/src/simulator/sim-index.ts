@@ -1,5 +1,5 @@
-import type { TransactionLocation } from '@heddle/core/plugin/block-store'
-import type { BlockIndex, IndexEntry } from '@heddle/core/testing'
+import type { TransactionLocation } from '@heddle/api/block-store'
+import type { BlockIndex, IndexEntry } from '@heddle/sdk/testing'
 import type { Rng } from './rng.ts'
 import type { Owner } from './scheduler.ts'
 

@@ -1,5 +1,5 @@
-import { type RemoteNode, type Route, type Transport, TransportError } from '@heddle/core/plugin/transport'
-import { HeddleError } from '@heddle/core/plugin/utilities'
+import { type RemoteNode, type Route, type Transport, TransportError } from '@heddle/api/transport'
+import { HeddleError } from '@heddle/api/utilities'
 import type { Rng } from './rng.ts'
 import type { Owner, Scheduler } from './scheduler.ts'
 import { SimLink } from './sim-stream.ts'

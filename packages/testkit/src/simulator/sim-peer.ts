@@ -1,17 +1,16 @@
-import type { Block } from '@heddle/core/model'
-import type { NodeDirectory } from '@heddle/core/plugin/dissemination'
-import type { Environment } from '@heddle/core/plugin/utilities'
+import type { NodeDirectory } from '@heddle/api/dissemination'
+import type { Block } from '@heddle/api/model'
+import type { Environment } from '@heddle/api/utilities'
+import { noMetrics, silentLogger } from '@heddle/api/utilities'
 import {
   BlockFileStore,
   DeliverDissemination,
   MemoryHistory,
   MemoryStateDB,
-  noMetrics,
   openPeerChannel,
   type PeerChannel,
   RemoteOrderer,
-  silentLogger,
-} from '@heddle/core/testing'
+} from '@heddle/sdk/testing'
 import { keyedHashProvider, keyedHashSigner } from '../ordering-conformance/keyed-hash-identity.ts'
 import type { SimContext } from './context.ts'
 import { CHANNEL } from './names.ts'

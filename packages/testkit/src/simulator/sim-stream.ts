@@ -1,4 +1,4 @@
-import { type Route, TransportError } from '@heddle/core/plugin/transport'
+import { type Route, TransportError } from '@heddle/api/transport'
 import type { Rng } from './rng.ts'
 import type { Owner, Scheduler } from './scheduler.ts'
 

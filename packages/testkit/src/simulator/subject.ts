@@ -1,4 +1,4 @@
-import type { Plugin } from '@heddle/core/plugin/utilities'
+import type { Plugin } from '@heddle/api/utilities'
 import type { Behaviors } from './byzantine/behavior.ts'
 import type { SubjectHooks, World } from './hooks.ts'
 import type { Focus, PlanLimits } from './plan.ts'

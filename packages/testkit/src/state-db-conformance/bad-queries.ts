@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { HeddleError } from '@heddle/core'
-import type { KeyedValue, StateDB } from '@heddle/core/plugin/state-db'
+import type { KeyedValue, StateDB } from '@heddle/api/state-db'
+import { HeddleError } from '@heddle/sdk'
 import { dutyOf } from '../backend.ts'
 import { RandomData } from '../random-data.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { StateDB } from '@heddle/core/plugin/state-db'
+import type { StateDB } from '@heddle/api/state-db'
 import { byUtf8, fingerprint, RandomData } from '../random-data.ts'
 import type { Rules } from '../test-api.ts'
 import { drain, type StateDbSubject } from './subject.ts'

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Height, StateDB, StateReader, StateWrite, VersionedValue } from '@heddle/core/plugin/state-db'
+import type { Height, StateDB, StateReader, StateWrite, VersionedValue } from '@heddle/api/state-db'
 import { assertTransient, duringOutage, retrying } from '../backend.ts'
 import { graceOf } from '../faults/grace.ts'
 import { cutAtEachPoint } from '../faults/points.ts'

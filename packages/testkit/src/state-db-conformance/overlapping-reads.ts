@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import type { KeyedValue, StateDB, StateIterator } from '@heddle/core/plugin/state-db'
-import { withSnapshots } from '@heddle/core/plugin/state-tools'
+import type { KeyedValue, StateDB, StateIterator } from '@heddle/api/state-db'
+import { withSnapshots } from '@heddle/storage'
 import { dutyOf } from '../backend.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'
 import { drain, type StateDbSubject } from './subject.ts'

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { KeyedValue, StateDB, StateIterator } from '@heddle/core/plugin/state-db'
+import type { KeyedValue, StateDB, StateIterator } from '@heddle/api/state-db'
 import { type BackendHooks, dutyOf } from '../backend.ts'
 import { progress } from '../wait.ts'
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Height, KeyedValue, StateDB, StateReader, StateWrite } from '@heddle/core/plugin/state-db'
+import type { Height, KeyedValue, StateDB, StateReader, StateWrite } from '@heddle/api/state-db'
 import { cutWrite, interruptedWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
 import { RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'

@@ -1,4 +1,4 @@
-import type { StateDB, StateWrite } from '@heddle/core/plugin/state-db'
+import type { StateDB, StateWrite } from '@heddle/api/state-db'
 import type { Workload } from '../faults/store-rules.ts'
 import { RandomData } from '../random-data.ts'
 import { assertSame, summary } from './model.ts'

@@ -1,4 +1,4 @@
-import type { Transport } from '@heddle/core/plugin/transport'
+import type { Transport } from '@heddle/api/transport'
 
 /** Two ends of a transport under test. */
 export interface TransportSubject {

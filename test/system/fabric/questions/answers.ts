@@ -1,5 +1,5 @@
 import { status } from '@grpc/grpc-js'
-import { sha256Hex } from '@heddle/core/model'
+import { sha256Hex } from '@heddle/api/model'
 
 /** By question. The wording of an error follows its status after ` | `. */
 export type Answers = Record<string, string>

@@ -8,7 +8,7 @@ import {
   type Input,
   MSPRole,
   SignedDiscoveryRequest,
-} from '@heddle/core/model'
+} from '@heddle/api/model'
 import { CHANNEL } from '../layout.ts'
 import type { MixedNetwork } from '../mixed-network.ts'
 import { COLLECTION } from '../records.ts'

@@ -1,4 +1,4 @@
-import { ChaincodeEventsRequest, ChaincodeEventsResponse, type Input, SignedChaincodeEventsRequest } from '@heddle/core/model'
+import { ChaincodeEventsRequest, ChaincodeEventsResponse, type Input, SignedChaincodeEventsRequest } from '@heddle/api/model'
 import { eventually } from '../../support/eventually.ts'
 import { CHANNEL } from '../layout.ts'
 import type { MixedNetwork } from '../mixed-network.ts'

@@ -1,4 +1,4 @@
-import { defineChaincode } from '@heddle/core'
+import { defineChaincode } from '@heddle/sdk'
 
 /** `put KEY VALUE` writes without reading, so nothing conflicts and a second VALID copy of a transaction would be visible. */
 export default defineChaincode({

@@ -1,8 +1,8 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type Peer, seededRandom, silentLogger } from '@heddle/core'
-import { type Block, BlockMetadataIndex, Metadata } from '@heddle/core/model'
-import { BlockFileStore, fileDisk } from '@heddle/core/testing'
+import { type Block, BlockMetadataIndex, Metadata } from '@heddle/api/model'
+import { type Peer, seededRandom, silentLogger } from '@heddle/sdk'
+import { BlockFileStore, fileDisk } from '@heddle/sdk/testing'
 import { CHANNEL, nodeFolder, ORDERERS } from './network.ts'
 
 const VALID = 0

@@ -1,5 +1,5 @@
-import type { Gateway, Transaction } from '@heddle/core'
-import type { Random } from '@heddle/core/plugin/utilities'
+import type { Random } from '@heddle/api/utilities'
+import type { Gateway, Transaction } from '@heddle/sdk'
 import { CHANNEL } from './network.ts'
 
 const WORKERS = 16

@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { createNetworkFromFile } from '@heddle/core'
+import { createNetworkFromFile } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 
 export const CHANNEL = 'main'

@@ -3,8 +3,8 @@
 // closes.
 import { dirname } from 'node:path'
 import process from 'node:process'
-import { createNetworkFromFile, Tokens } from '@heddle/core'
-import { fileDisk } from '@heddle/core/testing'
+import { createNetworkFromFile, Tokens } from '@heddle/sdk'
+import { fileDisk } from '@heddle/sdk/testing'
 import { writeBehindDisk } from '@heddle/testkit'
 import { nodeFolder } from './network.ts'
 

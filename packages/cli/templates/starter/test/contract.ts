@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { createNetwork } from '@heddle/core'
+import { createNetwork } from '@heddle/sdk'
 import contract from '../src/contract.ts'
 
 test('only the owner transfers an asset', async (t) => {

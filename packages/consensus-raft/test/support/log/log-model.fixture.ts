@@ -1,4 +1,4 @@
-import { type Disk, DiskError, type DiskFile, seededRandom } from '@heddle/core/plugin/utilities'
+import { type Disk, DiskError, type DiskFile, seededRandom } from '@heddle/api/utilities'
 import { type FaultyDisk, faultyDisk } from '@heddle/testkit'
 import type { Entry, HardState, Snapshot } from '../../../src/core/types.ts'
 import type { WriteAheadLog } from '../../../src/log/write-ahead-log.ts'

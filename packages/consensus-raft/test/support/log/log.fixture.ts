@@ -1,12 +1,4 @@
-import {
-  type Disk,
-  type Logger,
-  manualClock,
-  noMetrics,
-  type Random,
-  seededRandom,
-  silentLogger,
-} from '@heddle/core/plugin/utilities'
+import { type Disk, type Logger, manualClock, noMetrics, type Random, seededRandom, silentLogger } from '@heddle/api/utilities'
 import type { Entry, HardState, Membership, Snapshot } from '../../../src/core/types.ts'
 import { WriteAheadLog, type WriteAheadLogOptions } from '../../../src/log/write-ahead-log.ts'
 

@@ -1,18 +1,18 @@
-import { describe, expect, it } from 'vitest'
-import { plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'
-import { plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
-import { Block } from '../../model/block.ts'
+import type { Signer } from '@heddle/api/identity'
 import {
+  Block,
   BlockMetadataIndex,
   IdentifierHeader,
   Metadata,
   type MetadataSignature,
   OrdererBlockMetadata,
   SignatureHeader,
-} from '../../model/messages/common.ts'
-import { utf8Bytes } from '../../model/utf8.ts'
-import type { Signer } from '../../ports/identity.ts'
+  utf8Bytes,
+} from '@heddle/api/model'
+import { describe, expect, it } from 'vitest'
+import { plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'
+import { plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
+import { transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
 import { acceptBlock } from './block-acceptance.ts'
 import { lastConfigOf } from './block-metadata.ts'
 

@@ -1,24 +1,25 @@
-import type { Block } from '../../model/block.ts'
-import { isWellFormedBlockEntry } from '../../model/canonical-envelope.ts'
+import type { IdentityProvider } from '@heddle/api'
+import { BlockRefused } from '@heddle/api/dissemination'
+import { bftQuorum } from '@heddle/api/internal/channel/consenters'
+import type { Block } from '@heddle/api/model'
 import {
   BlockMetadataIndex,
+  DecodeError,
+  decoded,
+  defaultDecodeLimits,
   HeaderType,
   IdentifierHeader,
+  isWellFormedBlockEntry,
   Metadata,
   type MetadataSignature,
+  SerializedIdentity,
   SignatureHeader,
-} from '../../model/messages/common.ts'
-import { SerializedIdentity } from '../../model/messages/identities.ts'
-import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
-import { defaultDecodeLimits } from '../../model/protobuf/limits.ts'
-import type { IdentityProvider } from '../../ports/identity.ts'
+} from '@heddle/api/model'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { bftQuorum } from '../config/consenters.ts'
 import type { Policy } from '../policy/policy.ts'
 import { LazySignedData, memberOf, type VerifiedSigner, verifiedSigners } from '../policy/signed-data.ts'
 import { hasCanonicalHeader, withSignedMetadata } from './block-metadata.ts'
 import { BLOCK_VALIDATION } from './block-signers.ts'
-import { BlockRefused } from './errors.ts'
 
 /** With this capability, BFT ordering services sign with a consenter id instead of an identity. */
 const CONSENTER_ID_CAPABILITY = 'V3_0'

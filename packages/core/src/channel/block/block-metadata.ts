@@ -1,16 +1,16 @@
 // No hash covers a block's metadata, and the signatures cover only a part of it. Whoever relays a block can change the rest.
 
-import type { Block } from '../../model/block.ts'
+import type { Block } from '@heddle/api/model'
 import {
   BlockMetadataIndex,
+  decoded,
   IdentifierHeader,
   LastConfig,
   Metadata,
   type MetadataSignature,
   OrdererBlockMetadata,
   SignatureHeader,
-} from '../../model/messages/common.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
+} from '@heddle/api/model'
 
 const { SIGNATURES, LAST_CONFIG, ORDERER } = BlockMetadataIndex
 const NONE = new Uint8Array(0)

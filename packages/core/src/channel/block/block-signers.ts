@@ -1,12 +1,12 @@
-import { SerializedIdentity } from '../../model/messages/identities.ts'
-import { type MSPPrincipal, MSPPrincipalClassification, MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
+import { consenterKey, findConsenter } from '@heddle/api/internal/channel/consenters'
+import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
+import { fabricMspOf, hasOrdererRole } from '@heddle/api/internal/channel/fabric-msp'
+import { mspIdOf } from '@heddle/api/internal/channel/roles'
+import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
+import { type MSPPrincipal, MSPPrincipalClassification, MSPRoleType, SerializedIdentity } from '@heddle/api/model'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { consenterKey, findConsenter } from '../config/consenters.ts'
-import { fabricMspOf, hasOrdererRole } from '../config/fabric-msp.ts'
-import { mspIdOf } from '../policy/roles.ts'
 import { isSatisfiableWith, roleOf } from '../policy/satisfiability.ts'
 import { memberOf } from '../policy/signed-data.ts'
-import { channelGroupOf } from '../update/edit-tree.ts'
 
 /** The policy that a block's signatures must satisfy. */
 export const BLOCK_VALIDATION = '/Channel/Orderer/BlockValidation'

@@ -1,4 +1,4 @@
-import type { ACLs } from '../../model/messages/peer-configuration.ts'
+import type { ACLs } from '@heddle/api/model'
 
 const READERS = '/Channel/Application/Readers'
 const WRITERS = '/Channel/Application/Writers'

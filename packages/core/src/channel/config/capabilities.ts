@@ -1,4 +1,4 @@
-import { ChannelError } from '../errors.ts'
+import { ChannelError } from '@heddle/api/internal/channel/errors'
 
 export type CapabilitySection = 'channel' | 'orderer' | 'application'
 

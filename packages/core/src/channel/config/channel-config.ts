@@ -1,7 +1,6 @@
-import type { Config } from '../../model/messages/configtx.ts'
-import type { Consenter } from '../../model/messages/configuration.ts'
-import type { Membership, MembershipRules } from '../../ports/identity.ts'
-import type { OrderingConfig } from '../../ports/ordering-service.ts'
+import type { Membership, MembershipRules } from '@heddle/api/identity'
+import type { Config, Consenter } from '@heddle/api/model'
+import type { OrderingConfig } from '@heddle/api/ordering-service'
 import type { PolicyManager } from '../policy/policy.ts'
 
 /** The address of an anchor peer. */

@@ -1,7 +1,7 @@
+import { setConsensusMetadata } from '@heddle/api/internal/channel/consensus-metadata'
 import { describe, expect, it } from 'vitest'
 import { plainChannel, plainDefinition } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { setConsensusMetadata } from '../genesis/consensus-metadata.ts'
 import type { ChannelDefinition } from '../genesis/definition.ts'
 import { revokeCertificates, setAnchorPeers } from '../update/edit-config.ts'
 import { compareConfig } from './compare-config.ts'

@@ -1,4 +1,4 @@
-import type { Block } from '../../model/block.ts'
+import type { Block } from '@heddle/api/model'
 import { lastConfigOf } from '../block/block-metadata.ts'
 import type { ChannelConfig } from './channel-config.ts'
 import { readConfigBlock } from './load-config.ts'

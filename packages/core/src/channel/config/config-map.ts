@@ -1,7 +1,6 @@
-import type { ConfigGroup, ConfigPolicy, ConfigValue } from '../../model/messages/configtx.ts'
-import type { Long } from '../../model/protobuf/reader.ts'
-import { MAX_CONFIG_GROUP_DEPTH } from '../../model/protocol-limits.ts'
-import { ChannelError } from '../errors.ts'
+import { ChannelError } from '@heddle/api/internal/channel/errors'
+import { MAX_CONFIG_GROUP_DEPTH } from '@heddle/api/internal/model/protocol-limits'
+import type { ConfigGroup, ConfigPolicy, ConfigValue, Long } from '@heddle/api/model'
 import { isElementName } from './names.ts'
 
 /** Name of the root group. */

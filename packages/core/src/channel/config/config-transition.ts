@@ -1,5 +1,5 @@
-import type { ConfigUpdate } from '../../model/messages/configtx.ts'
-import { ConfigUpdateError } from '../errors.ts'
+import { ConfigUpdateError } from '@heddle/api/internal/channel/errors'
+import type { ConfigUpdate } from '@heddle/api/model'
 import type { ChannelConfig } from './channel-config.ts'
 
 /**

@@ -1,11 +1,10 @@
+import { Config, EnvelopeView } from '@heddle/api/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { editAnchorPeers, editEndpoints } from '../../../test/support/channel/fabric-tools.fixture.ts'
 import { admin1, admin2, ordererAdmin, plainDefinition, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { nextBlock, ordererMetadata, sealBlock, tipOf } from '../../flow/order/block-assembly.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { Config } from '../../model/messages/configtx.ts'
 import { genesisBlock } from '../genesis/genesis-block.ts'
 import { applyConfigUpdate } from '../update/config-transaction.ts'
 import {

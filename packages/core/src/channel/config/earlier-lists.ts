@@ -1,10 +1,9 @@
 // Fabric's tools drop the list of nodes from a value that they edit. An organization's list therefore stays current until the organization
 // writes another one or leaves the channel, and a config alone does not always say what it is. No rule of validation depends on it.
 
-import type { Block } from '../../model/block.ts'
-import { isVerdict } from '../../model/errors.ts'
-import { BlockMetadataIndex } from '../../model/messages/common.ts'
-import { TxValidationCode } from '../../model/validation-code.ts'
+import { isVerdict } from '@heddle/api/internal/model/errors'
+import type { Block } from '@heddle/api/model'
+import { BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
 import type { ChannelConfig } from './channel-config.ts'
 import { type ConfigChain, ConfigHistory } from './config-history.ts'
 import { hasAllLists, listsIn, type NodeLists, withEarlierLists } from './listed-nodes.ts'

@@ -1,24 +1,22 @@
-import type { ConfigGroup } from '../../model/messages/configtx.ts'
+import { ChannelError } from '@heddle/api/internal/channel/errors'
+import type { ConfigGroup, MessageType } from '@heddle/api/model'
 import {
-  BlockDataHashingStructure,
-  Capabilities,
-  Consortium,
-  HashingAlgorithm,
-  OrdererAddresses,
-  Orderers,
-} from '../../model/messages/configuration.ts'
-import { MSPConfig } from '../../model/messages/msp-config.ts'
-import {
+  ACLs,
+  AnchorPeers,
   BatchSize,
   BatchTimeout,
+  BlockDataHashingStructure,
+  Capabilities,
   ChannelRestrictions,
   ConsensusType,
+  Consortium,
+  DecodeError,
+  HashingAlgorithm,
   KafkaBrokers,
-} from '../../model/messages/orderer-configuration.ts'
-import { ACLs, AnchorPeers } from '../../model/messages/peer-configuration.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
-import type { MessageType } from '../../model/protobuf/message.ts'
-import { ChannelError } from '../errors.ts'
+  MSPConfig,
+  OrdererAddresses,
+  Orderers,
+} from '@heddle/api/model'
 
 /** The values allowed in each kind of config group. */
 export const CHANNEL_VALUES = {

@@ -1,9 +1,7 @@
-import { formatAddress, isWildcardAddress } from '../../model/address.ts'
-import { Block } from '../../model/block.ts'
-import { Config, ConfigEnvelope, type ConfigGroup } from '../../model/messages/configtx.ts'
-import { type NodeEntry, OrdererList, PeerList } from '../../model/messages/node-list.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
-import { ChannelError } from '../errors.ts'
+import { ChannelError } from '@heddle/api/internal/channel/errors'
+import { formatAddress, isWildcardAddress } from '@heddle/api/internal/model/address'
+import { type NodeEntry, OrdererList, PeerList } from '@heddle/api/internal/model/messages/node-list'
+import { Block, Config, ConfigEnvelope, type ConfigGroup, decoded } from '@heddle/api/model'
 import type { AnchorPeerAddress, ListedNode, ListingOrganization } from './channel-config.ts'
 
 type ListValue = 'AnchorPeers' | 'Endpoints'

@@ -1,13 +1,19 @@
+import type { IdentityProvider } from '@heddle/api'
+import type { Config, ConfigGroup, Input, MessageType } from '@heddle/api/model'
+import {
+  BatchSize,
+  BatchTimeout,
+  Block,
+  Capabilities,
+  ConsensusType,
+  FabricMSPConfig,
+  HashingAlgorithm,
+  MSPConfig,
+  OrdererAddresses,
+} from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { plainChannel, plainDefinition } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { Block } from '../../model/block.ts'
-import type { Config, ConfigGroup } from '../../model/messages/configtx.ts'
-import { Capabilities, HashingAlgorithm, OrdererAddresses } from '../../model/messages/configuration.ts'
-import { FabricMSPConfig, MSPConfig } from '../../model/messages/msp-config.ts'
-import { BatchSize, BatchTimeout, ConsensusType } from '../../model/messages/orderer-configuration.ts'
-import type { Input, MessageType } from '../../model/protobuf/message.ts'
-import type { IdentityProvider } from '../../ports/identity.ts'
 import { genesisBlock, genesisConfig } from '../genesis/genesis-block.ts'
 import { addValue, newGroup } from '../genesis/group-builder.ts'
 import { editConfig, setAcls, setCapabilities } from '../update/edit-config.ts'

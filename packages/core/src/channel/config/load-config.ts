@@ -1,21 +1,24 @@
-import type { Block } from '../../model/block.ts'
-import { HeaderType } from '../../model/messages/common.ts'
-import { Config, ConfigEnvelope, type ConfigGroup } from '../../model/messages/configtx.ts'
-import type { Capabilities } from '../../model/messages/configuration.ts'
-import { ConsensusTypeState } from '../../model/messages/orderer-configuration.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
-import { compareUtf8 } from '../../model/utf8.ts'
-import type { IdentityProvider } from '../../ports/identity.ts'
-import type { OrderingConfig } from '../../ports/ordering-service.ts'
-import { ChannelError } from '../errors.ts'
+import type { IdentityProvider } from '@heddle/api'
+import { readConsenters } from '@heddle/api/internal/channel/consenters'
+import { parseDuration } from '@heddle/api/internal/channel/duration'
+import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
+import { ChannelError } from '@heddle/api/internal/channel/errors'
+import type { Block, Capabilities } from '@heddle/api/model'
+import {
+  Config,
+  ConfigEnvelope,
+  type ConfigGroup,
+  ConsensusTypeState,
+  compareUtf8,
+  DecodeError,
+  HeaderType,
+} from '@heddle/api/model'
+import type { OrderingConfig } from '@heddle/api/ordering-service'
 import { policyManager } from '../policy/policy-manager.ts'
-import { channelGroupOf } from '../update/edit-tree.ts'
 import { absoluteAcls } from './acls.ts'
 import { type CapabilitySection, checkCapabilities, isCurrent } from './capabilities.ts'
 import type { ChannelConfig } from './channel-config.ts'
 import { configMap, ROOT } from './config-map.ts'
-import { readConsenters } from './consenters.ts'
-import { parseDuration } from './duration.ts'
 import { APPLICATION_VALUES, CHANNEL_VALUES, checkValue, groupValues, ORDERER_VALUES, required } from './group-values.ts'
 import { checkChannelName } from './names.ts'
 import { applicationOrganization, MspDefinitions, ordererOrganization } from './organizations.ts'

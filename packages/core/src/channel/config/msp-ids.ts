@@ -1,5 +1,5 @@
-import type { Config } from '../../model/messages/configtx.ts'
-import { FabricMSPConfig, MSPConfig } from '../../model/messages/msp-config.ts'
+import type { Config } from '@heddle/api/model'
+import { FabricMSPConfig, MSPConfig } from '@heddle/api/model'
 
 /** Returns the MSP ids of a channel's organizations, omitting MSPs in an identity plugin's own format. */
 export function mspIdsIn({ channelGroup }: Config): ReadonlySet<string> {

@@ -1,5 +1,5 @@
-import { MAX_CONFIG_NAME_CHARS } from '../../model/protocol-limits.ts'
-import { ChannelError } from '../errors.ts'
+import { ChannelError } from '@heddle/api/internal/channel/errors'
+import { MAX_CONFIG_NAME_CHARS } from '@heddle/api/internal/model/protocol-limits'
 
 /**
  * Checks that a channel name has at most 249 lowercase letters, digits, dots and dashes, and starts with a letter.

@@ -1,14 +1,11 @@
 // Raft's metadata names each consenter by a certificate: Heddle writes the enrollment certificate there, and Fabric the TLS certificate.
 
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto'
-import { type Address } from '../../model/address.ts'
-import { EtcdRaftConfigMetadata } from '../../model/messages/etcdraft.ts'
-import { SerializedIdentity } from '../../model/messages/identities.ts'
-import { readCertificate } from '../../model/pem.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
-import { sha256Hex } from '../../model/sha256.ts'
-import { type OrderingConfig } from '../../ports/ordering-service.ts'
-import { ETCDRAFT } from '../genesis/consensus-metadata.ts'
+import { ETCDRAFT } from '@heddle/api/internal/channel/consensus-metadata'
+import type { Address } from '@heddle/api/internal/model/address'
+import { readCertificate } from '@heddle/api/internal/model/pem'
+import { decoded, EtcdRaftConfigMetadata, SerializedIdentity, sha256Hex } from '@heddle/api/model'
+import type { OrderingConfig } from '@heddle/api/ordering-service'
 
 /** An entry of Raft's metadata. */
 export interface RaftEntry {

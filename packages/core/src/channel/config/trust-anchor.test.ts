@@ -1,9 +1,9 @@
 import { generateKeyPairSync } from 'node:crypto'
+import { consenterKey } from '@heddle/api/internal/channel/consenters'
+import { pemBlock } from '@heddle/api/internal/model/pem'
+import { SerializedIdentity } from '@heddle/api/model'
 import { expect, it } from 'vitest'
-import { rootAuthority } from '../../../test/support/identity/msp.fixture.ts'
-import { SerializedIdentity } from '../../model/messages/identities.ts'
-import { pemBlock } from '../../model/pem.ts'
-import { consenterKey } from './consenters.ts'
+import { rootAuthority } from '../../../../identity-x509/test/support/identity/msp.fixture.ts'
 import { keyFingerprint, privateKeyFingerprint } from './raft-consenters.ts'
 import { trustAnchorOf } from './trust-anchor.ts'
 

@@ -1,5 +1,5 @@
-import { readCertificate } from '../../model/pem.ts'
-import { sha256Hex } from '../../model/sha256.ts'
+import { readCertificate } from '@heddle/api/internal/model/pem'
+import { sha256Hex } from '@heddle/api/model'
 
 /**
  * Identifies a CA by the subject and public key of its PEM certificate, which stay the same when the certificate is

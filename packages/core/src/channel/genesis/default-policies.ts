@@ -1,4 +1,4 @@
-import { fabricMspOf, hasOrdererRole } from '../config/fabric-msp.ts'
+import { fabricMspOf, hasOrdererRole } from '@heddle/api/internal/channel/fabric-msp'
 import { anyOf, type PolicyExpression, signaturePolicy, signedBy } from '../policy/policy-expression.ts'
 import type { PolicyDefinitions } from './definition.ts'
 

@@ -1,5 +1,4 @@
-import type { Consenter } from '../../model/messages/configuration.ts'
-import type { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
+import type { Consenter, SignaturePolicyEnvelope } from '@heddle/api/model'
 import type { ListedNode } from '../config/channel-config.ts'
 
 /** A channel policy: text such as `OR('Org1MSP.admin')` or `MAJORITY Admins`, or a signature policy built in code. */

@@ -1,11 +1,11 @@
+import { DEFAULT_RAFT_OPTIONS, etcdraftMetadata, readEtcdraftMetadata } from '@heddle/api/internal/channel/consensus-metadata'
+import { BlockMetadataIndex, Metadata, OrdererBlockMetadata } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { plainChannel, plainDefinition } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainIdentity, plainMsp, plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { BlockMetadataIndex, Metadata, OrdererBlockMetadata } from '../../model/messages/common.ts'
 import { policyToString } from '../config/compare-config.ts'
 import { channelConfigFromBlock } from '../config/load-config.ts'
 import { anyOf, signaturePolicy, signedBy } from '../policy/policy-expression.ts'
-import { DEFAULT_RAFT_OPTIONS, etcdraftMetadata, readEtcdraftMetadata } from './consensus-metadata.ts'
 import type { ChannelDefinition } from './definition.ts'
 import { genesisBlock, genesisConfig } from './genesis-block.ts'
 

@@ -1,38 +1,36 @@
-import { Block } from '../../model/block.ts'
+import { formatDuration } from '@heddle/api/internal/channel/duration'
+import { setBlockSigners } from '@heddle/api/internal/channel/edit-block-signers'
+import { ChannelError } from '@heddle/api/internal/channel/errors'
 import {
+  ACLs,
+  BatchSize,
+  BatchTimeout,
+  Block,
+  BlockDataHashingStructure,
   BlockMetadataIndex,
+  Capabilities,
   ChannelHeader,
+  ChannelRestrictions,
+  Config,
+  ConfigEnvelope,
+  type ConfigGroup,
+  ConsensusType,
+  Consortium,
   Envelope,
+  HashingAlgorithm,
   HeaderType,
+  KafkaBrokers,
   LastConfig,
   Metadata,
+  OrdererAddresses,
   OrdererBlockMetadata,
   Payload,
   SignatureHeader,
-} from '../../model/messages/common.ts'
-import { Config, ConfigEnvelope, type ConfigGroup } from '../../model/messages/configtx.ts'
-import {
-  BlockDataHashingStructure,
-  Capabilities,
-  Consortium,
-  HashingAlgorithm,
-  OrdererAddresses,
-} from '../../model/messages/configuration.ts'
-import {
-  BatchSize,
-  BatchTimeout,
-  ChannelRestrictions,
-  ConsensusType,
-  KafkaBrokers,
-} from '../../model/messages/orderer-configuration.ts'
-import { ACLs } from '../../model/messages/peer-configuration.ts'
-import { sha256 } from '../../model/sha256.ts'
-import { transactionId } from '../../model/transaction-id.ts'
+  sha256,
+  transactionId,
+} from '@heddle/api/model'
 import { checkNewCapabilities } from '../config/capabilities.ts'
-import { formatDuration } from '../config/duration.ts'
 import { checkChannelName } from '../config/names.ts'
-import { ChannelError } from '../errors.ts'
-import { setBlockSigners } from '../update/edit-block-signers.ts'
 import { setConsenterMapping } from '../update/edit-consenters.ts'
 import { APPLICATION_POLICIES, CHANNEL_POLICIES } from './default-policies.ts'
 import {

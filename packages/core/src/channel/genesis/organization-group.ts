@@ -1,8 +1,8 @@
-import type { ConfigGroup } from '../../model/messages/configtx.ts'
-import { serializeIdentity } from '../../model/messages/identities.ts'
-import { MSPConfig } from '../../model/messages/msp-config.ts'
-import { OrdererList, PeerList } from '../../model/messages/node-list.ts'
-import { fabricMspOf } from '../config/fabric-msp.ts'
+import { fabricMspOf } from '@heddle/api/internal/channel/fabric-msp'
+import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
+import { OrdererList, PeerList } from '@heddle/api/internal/model/messages/node-list'
+import type { ConfigGroup } from '@heddle/api/model'
+import { MSPConfig } from '@heddle/api/model'
 import { anchorPeersOf, endpointsOf, nodeEntries } from '../config/listed-nodes.ts'
 import { applicationOrganizationPolicies, ordererOrganizationPolicies } from './default-policies.ts'
 import type {

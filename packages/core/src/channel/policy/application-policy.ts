@@ -1,5 +1,5 @@
-import type { ApplicationPolicy } from '../../model/messages/application-policy.ts'
-import type { Membership } from '../../ports/identity.ts'
+import type { Membership } from '@heddle/api/identity'
+import type { ApplicationPolicy } from '@heddle/api/model'
 import { type Policy, type PolicyManager, RejectPolicy } from './policy.ts'
 import { parseSignaturePolicy } from './policy-text.ts'
 import { compileSignaturePolicy } from './signature-policy.ts'

@@ -1,4 +1,4 @@
-import type { SignaturePolicy } from '../../model/messages/policies.ts'
+import type { SignaturePolicy } from '@heddle/api/model'
 import type { PolicyShape } from './policy.ts'
 
 /** Returns how many signatures a policy needs at least, if no signer counts twice; Infinity if it cannot be satisfied. */

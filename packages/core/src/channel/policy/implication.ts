@@ -1,7 +1,7 @@
-import { type MSPPrincipal, MSPRoleType } from '../../model/messages/msp-principal.ts'
-import type { SignaturePolicy } from '../../model/messages/policies.ts'
+import { mspIdOf } from '@heddle/api/internal/channel/roles'
+import type { SignaturePolicy } from '@heddle/api/model'
+import { type MSPPrincipal, MSPRoleType } from '@heddle/api/model'
 import type { PolicyShape } from './policy.ts'
-import { mspIdOf } from './roles.ts'
 import { roleOf } from './satisfiability.ts'
 
 /** Every subset of a policy's principals is tried, so a policy with more is not analyzed. */

@@ -1,6 +1,6 @@
-import { ImplicitMetaPolicy, ImplicitMetaPolicyRule } from '../../model/messages/policies.ts'
-import type { Identity } from '../../ports/identity.ts'
-import { PolicyError } from '../errors.ts'
+import type { Identity } from '@heddle/api'
+import { PolicyError } from '@heddle/api/internal/channel/errors'
+import { ImplicitMetaPolicy, ImplicitMetaPolicyRule } from '@heddle/api/model'
 import { DistinctPolicy, type PolicyShape } from './policy.ts'
 
 export type ImplicitMetaRule = keyof typeof ImplicitMetaPolicyRule

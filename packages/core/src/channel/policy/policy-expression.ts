@@ -1,7 +1,7 @@
-import { MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
-import type { SignaturePolicy, SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import { compareUtf8 } from '../../model/utf8.ts'
-import type { Role } from '../../ports/identity.ts'
+import type { Role } from '@heddle/api/identity'
+import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
+import type { SignaturePolicy, SignaturePolicyEnvelope } from '@heddle/api/model'
+import { compareUtf8, MSPRoleType } from '@heddle/api/model'
 
 /** A signature policy as an expression tree. */
 export type PolicyExpression = PolicyRole | PolicyGate

@@ -1,3 +1,5 @@
+import type { ConfigGroup } from '@heddle/api/model'
+import { ApplicationPolicy, ImplicitMetaPolicy, PolicyType, SignaturePolicyEnvelope } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import {
   plainIdentity,
@@ -6,9 +8,6 @@ import {
   plainProvider,
   plainSigner,
 } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { ApplicationPolicy } from '../../model/messages/application-policy.ts'
-import type { ConfigGroup } from '../../model/messages/configtx.ts'
-import { ImplicitMetaPolicy, PolicyType, SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
 import type { PolicyDefinitions } from '../genesis/definition.ts'
 import { addPolicies, newGroup } from '../genesis/group-builder.ts'
 import { compileApplicationPolicy, parseApplicationPolicy } from './application-policy.ts'

@@ -1,8 +1,7 @@
+import type { Role } from '@heddle/api/identity'
+import { MSPRole, SignaturePolicyEnvelope } from '@heddle/api/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { MSPRole } from '../../model/messages/msp-principal.ts'
-import { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import type { Role } from '../../ports/identity.ts'
 import { anyOf, outOf, type PolicyExpression, type PolicyGate, signaturePolicy, signedBy } from './policy-expression.ts'
 import { parsePolicyExpression, parseSignaturePolicy, signaturePolicyToString } from './policy-text.ts'
 

@@ -1,10 +1,16 @@
-import { ApplicationPolicy } from '../../model/messages/application-policy.ts'
-import { SerializedIdentity } from '../../model/messages/identities.ts'
-import { type MSPPrincipal, MSPPrincipalClassification, MSPRole, OrganizationUnit } from '../../model/messages/msp-principal.ts'
-import type { SignaturePolicy, SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
-import type { Role } from '../../ports/identity.ts'
-import { PolicyError } from '../errors.ts'
+import type { Role } from '@heddle/api/identity'
+import { PolicyError } from '@heddle/api/internal/channel/errors'
+import type { SignaturePolicy, SignaturePolicyEnvelope } from '@heddle/api/model'
+import {
+  ApplicationPolicy,
+  DecodeError,
+  decoded,
+  type MSPPrincipal,
+  MSPPrincipalClassification,
+  MSPRole,
+  OrganizationUnit,
+  SerializedIdentity,
+} from '@heddle/api/model'
 import { type PolicyExpression, type PolicyGate, type PolicyRole, roleName, signaturePolicy } from './policy-expression.ts'
 
 /** Maximum length of a policy text. */

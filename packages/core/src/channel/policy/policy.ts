@@ -1,5 +1,5 @@
-import type { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import type { Identity } from '../../ports/identity.ts'
+import type { Identity } from '@heddle/api'
+import type { SignaturePolicyEnvelope } from '@heddle/api/model'
 
 /** The structure of a policy, for endorsement planning and display. */
 export type PolicyShape =

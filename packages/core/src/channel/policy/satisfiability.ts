@@ -1,8 +1,7 @@
-import { type MSPPrincipal, MSPPrincipalClassification, MSPRole } from '../../model/messages/msp-principal.ts'
-import type { SignaturePolicy } from '../../model/messages/policies.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
+import { mspIdOf } from '@heddle/api/internal/channel/roles'
+import type { SignaturePolicy } from '@heddle/api/model'
+import { decoded, type MSPPrincipal, MSPPrincipalClassification, MSPRole } from '@heddle/api/model'
 import type { PolicyShape } from './policy.ts'
-import { mspIdOf } from './roles.ts'
 
 /**
  * Explains why members of these MSPs cannot satisfy a policy: it names missing MSPs or policies. Returns undefined if

@@ -1,8 +1,9 @@
-import type { MSPPrincipal } from '../../model/messages/msp-principal.ts'
-import { type SignaturePolicy, SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import { MAX_POLICY_CHECKS, MAX_POLICY_PRINCIPALS, MAX_POLICY_RULES } from '../../model/protocol-limits.ts'
-import type { Identity, Membership } from '../../ports/identity.ts'
-import { PolicyError } from '../errors.ts'
+import type { Identity } from '@heddle/api'
+import type { Membership } from '@heddle/api/identity'
+import { PolicyError } from '@heddle/api/internal/channel/errors'
+import { MAX_POLICY_CHECKS, MAX_POLICY_PRINCIPALS, MAX_POLICY_RULES } from '@heddle/api/internal/model/protocol-limits'
+import type { MSPPrincipal } from '@heddle/api/model'
+import { type SignaturePolicy, SignaturePolicyEnvelope } from '@heddle/api/model'
 import { DistinctPolicy, type Policy, type PolicyShape } from './policy.ts'
 
 /** The identities that rules have consumed so far. A failed gate releases the ones that it consumed. */

@@ -1,9 +1,9 @@
-import { andThen } from '../../concurrency/awaitable.ts'
-import { isVerdict } from '../../model/errors.ts'
-import { BASE_SIGNERS, MAX_SIGNATURES_PER_SIGNER, MAX_SIGNERS_PER_MSP } from '../../model/protocol-limits.ts'
-import type { PublicKey } from '../../ports/crypto-provider.ts'
-import type { Identity, IdentityProvider, Membership, SignedData } from '../../ports/identity.ts'
-import type { Awaitable } from '../../ports/lifecycle.ts'
+import type { Identity, IdentityProvider } from '@heddle/api'
+import type { Membership, PublicKey, SignedData } from '@heddle/api/identity'
+import { andThen } from '@heddle/api/internal/concurrency/awaitable'
+import { isVerdict } from '@heddle/api/internal/model/errors'
+import { BASE_SIGNERS, MAX_SIGNATURES_PER_SIGNER, MAX_SIGNERS_PER_MSP } from '@heddle/api/internal/model/protocol-limits'
+import type { Awaitable } from '@heddle/api/utilities'
 
 const maxSigners = ({ mspIds }: Membership): number => BASE_SIGNERS + MAX_SIGNERS_PER_MSP * mspIds.length
 

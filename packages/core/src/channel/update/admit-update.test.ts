@@ -1,3 +1,7 @@
+import type { Signer } from '@heddle/api/identity'
+import { groupAt } from '@heddle/api/internal/channel/edit-tree'
+import type { Config, ConfigGroup } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import {
   admin1,
@@ -11,9 +15,6 @@ import {
 import { plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { bftDefinition } from '../../../test/support/order/bft.fixture.ts'
 import { settled, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import type { Config, ConfigGroup } from '../../model/messages/configtx.ts'
-import type { Signer } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
 import type { ChannelDefinition } from '../genesis/definition.ts'
@@ -23,7 +24,6 @@ import { checkLockOut, estimateUpdateBytes } from './check-lock-out.ts'
 import { computeConfigUpdate } from './compute-update.ts'
 import { applyConfigUpdate } from './config-transaction.ts'
 import { editConfig, removeOrganization, revokeCertificates, setAnchorPeers, setBatchSize, setPolicy } from './edit-config.ts'
-import { groupAt } from './edit-tree.ts'
 import { withPrecondition } from './precondition.ts'
 import { configEnvelope } from './sign-update.ts'
 

@@ -1,14 +1,15 @@
-import { SignatureHeader } from '../../model/messages/common.ts'
-import type { ConfigSignature, ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
-import { MAX_CONFIG_UPDATE_ELEMENTS } from '../../model/protocol-limits.ts'
-import type { Identity, IdentityProvider, SignedData } from '../../ports/identity.ts'
+import type { Identity, IdentityProvider } from '@heddle/api'
+import type { SignedData } from '@heddle/api/identity'
+import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
+import { ConfigUpdateError } from '@heddle/api/internal/channel/errors'
+import { MAX_CONFIG_UPDATE_ELEMENTS } from '@heddle/api/internal/model/protocol-limits'
+import type { ConfigSignature, ConfigUpdate, ConfigUpdateEnvelope } from '@heddle/api/model'
+import { SignatureHeader } from '@heddle/api/model'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { type ConfigElement, type ConfigMap, configMap, nextVersion } from '../config/config-map.ts'
 import { isElementName } from '../config/names.ts'
-import { ConfigUpdateError } from '../errors.ts'
 import type { Policy } from '../policy/policy.ts'
 import { LazySignedData, verifiedIdentities } from '../policy/signed-data.ts'
-import { channelGroupOf } from './edit-tree.ts'
 
 /**
  * Authorizes an update and applies it to the current configuration (Fabric: common/configtx/update.go). Each changed

@@ -1,8 +1,8 @@
-import { Orderers } from '../../model/messages/configuration.ts'
-import type { ConsenterInfo } from '../../ports/ordering-service.ts'
+import { consenterKey } from '@heddle/api/internal/channel/consenters'
+import { ConfigUpdateError } from '@heddle/api/internal/channel/errors'
+import { Orderers } from '@heddle/api/model'
+import type { ConsenterInfo } from '@heddle/api/ordering-service'
 import type { ChannelConfig } from '../config/channel-config.ts'
-import { consenterKey } from '../config/consenters.ts'
-import { ConfigUpdateError } from '../errors.ts'
 import { memberOf } from '../policy/signed-data.ts'
 
 /**

@@ -1,8 +1,7 @@
-import type { Config, ConfigGroup, ConfigPolicy, ConfigUpdate, ConfigValue } from '../../model/messages/configtx.ts'
-import type { Long } from '../../model/protobuf/reader.ts'
+import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
+import { ConfigUpdateError } from '@heddle/api/internal/channel/errors'
+import type { Config, ConfigGroup, ConfigPolicy, ConfigUpdate, ConfigValue, Long } from '@heddle/api/model'
 import { nextVersion } from '../config/config-map.ts'
-import { ConfigUpdateError } from '../errors.ts'
-import { channelGroupOf } from './edit-tree.ts'
 
 const NONE = new Uint8Array(0)
 

@@ -1,17 +1,24 @@
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { Envelope, HeaderType } from '../../model/messages/common.ts'
-import { Config, ConfigEnvelope, type ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
-import { defaultDecodeLimits } from '../../model/protobuf/limits.ts'
-import { MAX_CONFIG_UPDATE_DECODED_ELEMENTS } from '../../model/protocol-limits.ts'
-import type { Identity, IdentityProvider } from '../../ports/identity.ts'
+import type { Identity, IdentityProvider } from '@heddle/api'
+import { checkType, decodingUpdate, malformed, readConfigEnvelope } from '@heddle/api/internal/channel/config-envelope'
+import { ConfigUpdateError } from '@heddle/api/internal/channel/errors'
+import { MAX_CONFIG_UPDATE_DECODED_ELEMENTS } from '@heddle/api/internal/model/protocol-limits'
+import {
+  Config,
+  ConfigEnvelope,
+  type ConfigGroup,
+  ConfigUpdate,
+  ConfigUpdateEnvelope,
+  defaultDecodeLimits,
+  Envelope,
+  EnvelopeView,
+  HeaderType,
+} from '@heddle/api/model'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { type ConfigMap, configTree, nextVersion } from '../config/config-map.ts'
 import { checkTransition } from '../config/config-transition.ts'
 import { withEarlierLists } from '../config/listed-nodes.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
-import { ConfigUpdateError } from '../errors.ts'
 import { authorizeUpdate } from './authorize-update.ts'
-import { checkType, decodingUpdate, malformed, readConfigEnvelope } from './config-envelope.ts'
 
 const decodeLimits = { ...defaultDecodeLimits, maxElements: MAX_CONFIG_UPDATE_DECODED_ELEMENTS }
 

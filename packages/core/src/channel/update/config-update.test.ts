@@ -1,3 +1,18 @@
+import type { Signer } from '@heddle/api/identity'
+import { extractConfigUpdate } from '@heddle/api/internal/channel/config-envelope'
+import {
+  BatchSize,
+  ChannelHeader,
+  Config,
+  ConfigEnvelope,
+  type ConfigGroup,
+  ConfigUpdate,
+  ConfigUpdateEnvelope,
+  Envelope,
+  EnvelopeView,
+  HeaderType,
+  Payload,
+} from '@heddle/api/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import {
@@ -10,14 +25,8 @@ import {
   updateTo,
 } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { ChannelHeader, Envelope, HeaderType, Payload } from '../../model/messages/common.ts'
-import { Config, ConfigEnvelope, type ConfigGroup, ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
-import { BatchSize } from '../../model/messages/orderer-configuration.ts'
-import type { Signer } from '../../ports/identity.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { computeConfigUpdate } from './compute-update.ts'
-import { extractConfigUpdate } from './config-envelope.ts'
 import { applyConfigUpdate, validateConfigTransaction } from './config-transaction.ts'
 import { addOrganization, editConfig, removeOrganization, setAnchorPeers, setBatchSize, setPolicy } from './edit-config.ts'
 import { configEnvelope } from './sign-update.ts'

@@ -1,10 +1,10 @@
+import { setConsensusMetadata } from '@heddle/api/internal/channel/consensus-metadata'
+import { Config } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainIdentity, plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { Config } from '../../model/messages/configtx.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
-import { setConsensusMetadata } from '../genesis/consensus-metadata.ts'
 import {
   addOrdererOrganization,
   addOrganization,

@@ -1,18 +1,35 @@
-import type { Config, ConfigGroup } from '../../model/messages/configtx.ts'
-import { Capabilities } from '../../model/messages/configuration.ts'
-import { FabricMSPConfig, type FabricOUIdentifier, MSPConfig } from '../../model/messages/msp-config.ts'
-import { OrdererList, PeerList } from '../../model/messages/node-list.ts'
-import { BatchSize, BatchTimeout, ConsensusType, ConsensusTypeState } from '../../model/messages/orderer-configuration.ts'
-import { ACLs } from '../../model/messages/peer-configuration.ts'
-import { splitRevocationLists } from '../../model/revocation-lists.ts'
+import { ETCDRAFT } from '@heddle/api/internal/channel/consensus-metadata'
+import { formatDuration } from '@heddle/api/internal/channel/duration'
+import { addBlockSigners, removeBlockSigner } from '@heddle/api/internal/channel/edit-block-signers'
+import {
+  ADMINS,
+  change,
+  channelGroupOf,
+  editConfig,
+  editConsensus,
+  groupAt,
+  notFound,
+} from '@heddle/api/internal/channel/edit-tree'
+import { ChannelError } from '@heddle/api/internal/channel/errors'
+import { fabricMspOf } from '@heddle/api/internal/channel/fabric-msp'
+import { OrdererList, PeerList } from '@heddle/api/internal/model/messages/node-list'
+import { splitRevocationLists } from '@heddle/api/internal/model/revocation-lists'
+import type { Config, ConfigGroup } from '@heddle/api/model'
+import {
+  ACLs,
+  BatchSize,
+  BatchTimeout,
+  Capabilities,
+  ConsensusType,
+  ConsensusTypeState,
+  FabricMSPConfig,
+  type FabricOUIdentifier,
+  MSPConfig,
+} from '@heddle/api/model'
 import { aclResources, isLegacyAclResource } from '../config/acls.ts'
 import type { ListedNode } from '../config/channel-config.ts'
-import { formatDuration } from '../config/duration.ts'
-import { fabricMspOf } from '../config/fabric-msp.ts'
 import { anchorPeersOf, endpointsOf, listFields, mergeAddresses, readListedNodes } from '../config/listed-nodes.ts'
 import { trustAnchorOf } from '../config/trust-anchor.ts'
-import { ChannelError } from '../errors.ts'
-import { ETCDRAFT } from '../genesis/consensus-metadata.ts'
 import type {
   ApplicationOrganizationDefinition,
   BatchLimits,
@@ -21,14 +38,12 @@ import type {
 } from '../genesis/definition.ts'
 import { addGroup, policyMessage } from '../genesis/group-builder.ts'
 import { applicationOrganizationGroup, ordererOrganizationGroup, orderersOf } from '../genesis/organization-group.ts'
-import { addBlockSigners, removeBlockSigner } from './edit-block-signers.ts'
-import { ADMINS, change, channelGroupOf, editConfig, editConsensus, groupAt, notFound } from './edit-tree.ts'
 
 // Each function returns a changed copy of a configuration, for `computeConfigUpdate`. The result is validated only when
 // the update is applied.
 
-export { setConsensusMetadata } from '../genesis/consensus-metadata.ts'
-export { setBlockSigners } from './edit-block-signers.ts'
+export { setConsensusMetadata } from '@heddle/api/internal/channel/consensus-metadata'
+export { setBlockSigners } from '@heddle/api/internal/channel/edit-block-signers'
 export {
   addConsenter,
   readConsenterMapping,

@@ -1,11 +1,12 @@
+import { bftQuorum, consenterMapping } from '@heddle/api/internal/channel/consenters'
+import { change, editConfig, groupAt } from '@heddle/api/internal/channel/edit-tree'
+import type { Config } from '@heddle/api/model'
+import { Orderers } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { bftDefinition, bftNode } from '../../../test/support/order/bft.fixture.ts'
-import type { Config } from '../../model/messages/configtx.ts'
-import { Orderers } from '../../model/messages/configuration.ts'
 import { acceptsBlocksOf } from '../block/block-signers.ts'
-import { bftQuorum, consenterMapping } from '../config/consenters.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
 import { checkConsenters } from './check-consenters.ts'
 import { checkLockOut, checkOrdererRemovable } from './check-lock-out.ts'
@@ -17,7 +18,6 @@ import {
   setConsenterIdentity,
   setConsenterMapping,
 } from './edit-consenters.ts'
-import { change, editConfig, groupAt } from './edit-tree.ts'
 
 const bft = plainChannel(bftDefinition())
 const mapping = readConsenterMapping(bft.config)

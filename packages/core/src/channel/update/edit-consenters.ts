@@ -1,13 +1,19 @@
-import { formatAddress } from '../../model/address.ts'
-import type { Config, ConfigGroup } from '../../model/messages/configtx.ts'
-import { Capabilities, type Consenter, OrdererAddresses, Orderers } from '../../model/messages/configuration.ts'
-import { OrdererList } from '../../model/messages/node-list.ts'
-import type { GenesisNode } from '../../ports/plugin.ts'
-import { BFT_CAPABILITY, consenterIdentity, consenterKey, consenterMapping, quorumPolicy } from '../config/consenters.ts'
-import { fabricMspOf } from '../config/fabric-msp.ts'
-import { ChannelError } from '../errors.ts'
-import { setBlockSigners } from './edit-block-signers.ts'
-import { ADMINS, change, channelGroupOf, editConfig, groupAt } from './edit-tree.ts'
+import {
+  BFT_CAPABILITY,
+  consenterIdentity,
+  consenterKey,
+  consenterMapping,
+  quorumPolicy,
+} from '@heddle/api/internal/channel/consenters'
+import { setBlockSigners } from '@heddle/api/internal/channel/edit-block-signers'
+import { ADMINS, change, channelGroupOf, editConfig, groupAt } from '@heddle/api/internal/channel/edit-tree'
+import { ChannelError } from '@heddle/api/internal/channel/errors'
+import { fabricMspOf } from '@heddle/api/internal/channel/fabric-msp'
+import { formatAddress } from '@heddle/api/internal/model/address'
+import { OrdererList } from '@heddle/api/internal/model/messages/node-list'
+import type { GenesisNode } from '@heddle/api/internal/ports/plugin'
+import type { Config, ConfigGroup } from '@heddle/api/model'
+import { Capabilities, type Consenter, OrdererAddresses, Orderers } from '@heddle/api/model'
 
 const ORDERER = '/Channel/Orderer'
 

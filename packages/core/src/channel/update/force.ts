@@ -1,7 +1,7 @@
 // Orderers refuse an update that would stop the channel, unless it is forced. The flag is in the update's `isolated_data`, so the
 // administrators sign it and no submitter can add it. Fabric ignores that field, and only ingress reads it.
 
-import type { ConfigUpdate } from '../../model/messages/configtx.ts'
+import type { ConfigUpdate } from '@heddle/api/model'
 
 const KEY = 'heddle.force'
 

@@ -1,18 +1,24 @@
 // A config transaction holds the whole configuration, and every node evaluates every organization's policies. An organization
 // changes its own group alone, so what the group may hold is bounded.
 
-import { Config, type ConfigGroup } from '../../model/messages/configtx.ts'
-import { OrdererAddresses } from '../../model/messages/configuration.ts'
-import { FabricMSPConfig, MSPConfig } from '../../model/messages/msp-config.ts'
-import { OrdererList, PeerList } from '../../model/messages/node-list.ts'
-import { AnchorPeers } from '../../model/messages/peer-configuration.ts'
-import { PolicyType, type SignaturePolicy, SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
-import { MAX_MSP_CERTIFICATES, MAX_MSP_CRL_BYTES, MAX_MSP_CRLS } from '../../model/protocol-limits.ts'
+import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
+import { ChannelError } from '@heddle/api/internal/channel/errors'
+import { OrdererList, PeerList } from '@heddle/api/internal/model/messages/node-list'
+import { MAX_MSP_CERTIFICATES, MAX_MSP_CRL_BYTES, MAX_MSP_CRLS } from '@heddle/api/internal/model/protocol-limits'
+import {
+  AnchorPeers,
+  Config,
+  type ConfigGroup,
+  decoded,
+  FabricMSPConfig,
+  MSPConfig,
+  OrdererAddresses,
+  PolicyType,
+  type SignaturePolicy,
+  SignaturePolicyEnvelope,
+} from '@heddle/api/model'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { MAX_LISTED_NODES } from '../config/listed-nodes.ts'
-import { ChannelError } from '../errors.ts'
-import { channelGroupOf } from './edit-tree.ts'
 import {
   MAX_ORGANIZATION_BYTES,
   MAX_ORGANIZATION_POLICIES,

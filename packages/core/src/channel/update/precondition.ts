@@ -2,11 +2,12 @@
 // also apply after any other update that leads to those versions, and undo it. Such an update carries a hash of the content that it
 // replaces, in its `isolated_data`, which is signed and which Fabric ignores. Only ingress checks it, so it never decides validity.
 
-import type { ConfigUpdate } from '../../model/messages/configtx.ts'
-import { sha256, sha256OfList } from '../../model/sha256.ts'
+import { ConfigUpdateError } from '@heddle/api/internal/channel/errors'
+import { sha256OfList } from '@heddle/api/internal/model/sha256'
+import type { ConfigUpdate } from '@heddle/api/model'
+import { sha256 } from '@heddle/api/model'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import type { ConfigElement } from '../config/config-map.ts'
-import { ConfigUpdateError } from '../errors.ts'
 import { changesOf } from './authorize-update.ts'
 
 const KEY = 'heddle.replaces'

@@ -1,6 +1,14 @@
-import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '../../model/messages/common.ts'
-import { ConfigSignature, ConfigUpdate, ConfigUpdateEnvelope } from '../../model/messages/configtx.ts'
-import type { Signer } from '../../ports/identity.ts'
+import type { Signer } from '@heddle/api/identity'
+import {
+  ChannelHeader,
+  ConfigSignature,
+  ConfigUpdate,
+  ConfigUpdateEnvelope,
+  Envelope,
+  HeaderType,
+  Payload,
+  SignatureHeader,
+} from '@heddle/api/model'
 
 /** The time and randomness that an envelope header needs. */
 export interface HeaderSeed {

@@ -1,6 +1,6 @@
-import type { EnvelopeView } from '../../model/envelope-view.ts'
-import type { HeddleError } from '../../model/errors.ts'
-import type { Ordered, OrderingConfig } from '../../ports/ordering-service.ts'
+import type { HeddleError } from '@heddle/api'
+import type { EnvelopeView } from '@heddle/api/model'
+import type { Ordered, OrderingConfig } from '@heddle/api/ordering-service'
 
 /** An orderer that accepts envelopes for a channel. */
 export interface BroadcastEndpoint {

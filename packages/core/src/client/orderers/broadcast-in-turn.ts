@@ -1,6 +1,6 @@
-import { firstResponse } from '../../concurrency/first-response.ts'
-import { HeddleError } from '../../model/errors.ts'
-import type { Ordered } from '../../ports/ordering-service.ts'
+import { HeddleError } from '@heddle/api'
+import { firstResponse } from '@heddle/api/internal/concurrency/first-response'
+import type { Ordered } from '@heddle/api/ordering-service'
 import type { BroadcastEndpoint } from './broadcast-endpoint.ts'
 
 /** An orderer's error. */

@@ -1,14 +1,14 @@
 import type { Stats } from 'node:fs'
 import { isAbsolute, resolve as resolvePath } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { nearest } from '../../config/nearest.ts'
-import { PluginError } from '../../ports/network-errors.ts'
-import type { Plugin, PluginKind } from '../../ports/plugin.ts'
+import type { PluginKind } from '@heddle/api'
+import { nearest } from '@heddle/api/internal/config/nearest'
+import { PluginError } from '@heddle/api/internal/ports/network-errors'
 
 /** The plugins that come with the program which assembles the nodes. */
 export interface PluginCatalog {
-  /** By configuration name, functions that load a plugin. The host trusts these plugins to keep the contracts of their ports. */
-  readonly builtins: Readonly<Record<string, () => Promise<Plugin<PluginKind, never>>>>
+  /** By configuration name, functions that import the module of a plugin. The host trusts these plugins to keep the contracts of their ports. */
+  readonly builtins: Readonly<Record<string, () => Promise<{ readonly default: unknown }>>>
   /** The URL of a module from which package names are resolved last, because a configuration may be in a folder without node_modules. */
   readonly base: string
 }
@@ -41,7 +41,7 @@ export async function findPlugin(
   use: string,
   base: string | undefined,
 ): Promise<unknown> {
-  if (Object.hasOwn(catalog.builtins, use)) return catalog.builtins[use]!()
+  if (Object.hasOwn(catalog.builtins, use)) return (await catalog.builtins[use]!()).default
   const url = await resolveFirst(catalog, use, pluginSpecifiers(kind, use), base, '')
   let module: Record<string, unknown>
   try {

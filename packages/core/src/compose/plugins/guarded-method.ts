@@ -1,8 +1,9 @@
-import type { Retrier } from '../../concurrency/retrier.ts'
-import { HeddleError, isTransient } from '../../model/errors.ts'
-import type { MethodContract, PortDescriptor } from '../../ports/descriptors/descriptor.ts'
-import { CALL_TIMEOUT_MS, missingMethod } from '../../ports/descriptors/descriptor.ts'
-import { type CallSite, undeclaredError, withinDeadline, wrongResult } from '../../ports/plugin-fault.ts'
+import { HeddleError } from '@heddle/api'
+import type { Retrier } from '@heddle/api/internal/concurrency/retrier'
+import { isTransient } from '@heddle/api/internal/model/errors'
+import type { MethodContract, PortDescriptor } from '@heddle/api/internal/ports/descriptors/descriptor'
+import { CALL_TIMEOUT_MS, missingMethod } from '@heddle/api/internal/ports/descriptors/descriptor'
+import { type CallSite, undeclaredError, withinDeadline, wrongResult } from '@heddle/api/internal/ports/plugin-fault'
 
 export type Callable = (...args: unknown[]) => unknown
 

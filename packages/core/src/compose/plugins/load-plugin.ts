@@ -1,15 +1,9 @@
+import { PLUGIN_API, type Plugin, type PluginContext, type PluginKind } from '@heddle/api'
+import { missingMethod } from '@heddle/api/internal/ports/descriptors/descriptor'
+import { PluginError } from '@heddle/api/internal/ports/network-errors'
+import { type PluginKinds, pluginBrand } from '@heddle/api/utilities'
 import { checkShape, pathText } from '../../config/check-shape.ts'
 import type { PluginReference } from '../../config/definition.ts'
-import { missingMethod } from '../../ports/descriptors/descriptor.ts'
-import { PluginError } from '../../ports/network-errors.ts'
-import {
-  PLUGIN_API,
-  type Plugin,
-  type PluginContext,
-  type PluginKind,
-  type PluginKinds,
-  pluginBrand,
-} from '../../ports/plugin.ts'
 import { findPlugin, type PluginCatalog } from './find-plugin.ts'
 import { attributeFaults, type HostedContext, RETRIER } from './plugin-faults.ts'
 import { PLUGIN_KINDS } from './plugin-kinds.ts'

@@ -1,6 +1,6 @@
-import type { Retrier } from '../../concurrency/retrier.ts'
-import type { PortDescriptor } from '../../ports/descriptors/descriptor.ts'
-import type { PluginContext, PluginKind } from '../../ports/plugin.ts'
+import type { PluginContext, PluginKind } from '@heddle/api'
+import type { Retrier } from '@heddle/api/internal/concurrency/retrier'
+import type { PortDescriptor } from '@heddle/api/internal/ports/descriptors/descriptor'
 import { type Callable, GuardedMethod } from './guarded-method.ts'
 import { PLUGIN_KINDS } from './plugin-kinds.ts'
 

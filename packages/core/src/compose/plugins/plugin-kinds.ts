@@ -1,6 +1,6 @@
-import type { Schema } from '../../config/schema-parts.ts'
-import type { PortDescriptor } from '../../ports/descriptors/descriptor.ts'
-import { IDENTITY_PROVIDER } from '../../ports/descriptors/identity.ts'
+import type { PluginKind } from '@heddle/api'
+import type { PortDescriptor } from '@heddle/api/internal/ports/descriptors/descriptor'
+import { IDENTITY_PROVIDER } from '@heddle/api/internal/ports/descriptors/identity'
 import {
   AUTHORITY_SERVICE,
   CHAINCODE_RUNTIME,
@@ -8,9 +8,9 @@ import {
   DISSEMINATION,
   SERVICE,
   TRANSPORT_PROVIDER,
-} from '../../ports/descriptors/services.ts'
-import { BLOCK_STORE_PROVIDER, STATE_DB_PROVIDER } from '../../ports/descriptors/stores.ts'
-import type { PluginKind } from '../../ports/plugin.ts'
+} from '@heddle/api/internal/ports/descriptors/services'
+import { BLOCK_STORE_PROVIDER, STATE_DB_PROVIDER } from '@heddle/api/internal/ports/descriptors/stores'
+import type { Schema } from '../../config/schema-parts.ts'
 
 /** What the host checks of one kind of plugin. */
 export interface KindRules {

@@ -1,9 +1,10 @@
+import type { Plugin, PluginKind } from '@heddle/api'
+import { suggestion } from '@heddle/api/internal/config/nearest'
+import { PluginError } from '@heddle/api/internal/ports/network-errors'
+import type { OptionsSchema } from '@heddle/api/utilities'
 import type { ErrorObject } from 'ajv'
 import { pathText } from '../../config/check-shape.ts'
-import { suggestion } from '../../config/nearest.ts'
 import { applicableSchemas, expandVariables, isPlainObject } from '../../config/variables.ts'
-import { PluginError } from '../../ports/network-errors.ts'
-import type { OptionsSchema, Plugin, PluginKind } from '../../ports/plugin.ts'
 
 type Options = Readonly<Record<string, unknown>>
 

@@ -1,7 +1,8 @@
-import { warnIfSlow } from '../../concurrency/warn-if-slow.ts'
-import { HeddleError, messageOf } from '../../model/errors.ts'
-import { PluginError } from '../../ports/network-errors.ts'
-import type { PluginContext } from '../../ports/plugin.ts'
+import type { PluginContext } from '@heddle/api'
+import { HeddleError } from '@heddle/api'
+import { warnIfSlow } from '@heddle/api/internal/concurrency/warn-if-slow'
+import { PluginError } from '@heddle/api/internal/ports/network-errors'
+import { messageOf } from '@heddle/api/utilities'
 
 /**
  * Runs plugin code during a node's start. An untyped error is a bug in the plugin, and is reported with its name.

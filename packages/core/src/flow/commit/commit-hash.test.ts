@@ -1,7 +1,6 @@
+import { finish } from '@heddle/api/internal/model/steps'
+import { sha256, utf8Bytes } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
-import { sha256 } from '../../model/sha256.ts'
-import { finish } from '../../model/steps.ts'
-import { utf8Bytes } from '../../model/utf8.ts'
 import { UpdateBatch } from '../validate/update-batch.ts'
 import { commitHash, commitHashMetadata, commitHashOf, updateBytes } from './commit-hash.ts'
 

@@ -1,4 +1,4 @@
-import { errorFamily } from '../../model/errors.ts'
+import { errorFamily } from '@heddle/api'
 
 /** A failure that prevents a peer from opening or extending the ledger of a channel. */
 export class PeerLedgerError extends errorFamily('PeerLedgerError', {

@@ -1,6 +1,6 @@
-import { WorkSlices } from '../../concurrency/work-slices.ts'
-import { implicitCollectionOwner } from '../../model/namespace.ts'
-import type { Height, Namespace, StateReader, StateWrite } from '../../ports/state-db.ts'
+import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
+import { implicitCollectionOwner } from '@heddle/api/model'
+import type { Height, Namespace, StateReader, StateWrite } from '@heddle/api/state-db'
 import { readDefinition } from '../lifecycle/definitions.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
 

@@ -1,5 +1,6 @@
-import type { Block } from '../../model/block.ts'
-import type { Height, StateDB, StateWrite } from '../../ports/state-db.ts'
+import type { StateDB } from '@heddle/api'
+import type { Block } from '@heddle/api/model'
+import type { Height, StateWrite } from '@heddle/api/state-db'
 import type { PrivateLedger } from '../private-data/private-ledger.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
 import { collectionHistoryWrites, touchesDefinitions } from './collection-history.ts'

@@ -1,6 +1,6 @@
+import type { BlockStore } from '@heddle/api/block-store'
+import { Block } from '@heddle/api/model'
 import { expect, it } from 'vitest'
-import { Block } from '../../model/block.ts'
-import type { BlockStore } from '../../ports/block-store.ts'
 import { ChainTail } from './chain-tail.ts'
 import { MAX_STREAMED_BYTES, RESERVED_BLOCK_BYTES } from './limits.ts'
 

@@ -1,7 +1,7 @@
-import { FairPool, type Lease } from '../../concurrency/fair-pool.ts'
-import type { Tenant } from '../../concurrency/fair-queue.ts'
-import type { Block } from '../../model/block.ts'
-import { type BlockStore, PrunedError } from '../../ports/block-store.ts'
+import { type BlockStore, PrunedError } from '@heddle/api/block-store'
+import type { Block } from '@heddle/api/model'
+import type { Tenant } from '@heddle/api/utilities'
+import { FairPool, type Lease } from '@heddle/api/utilities'
 import {
   MAX_CACHED_BLOCKS,
   MAX_CACHED_BYTES,

@@ -1,16 +1,21 @@
+import type { Identity, IdentityProvider } from '@heddle/api'
+import { HeddleError } from '@heddle/api'
+import {
+  Block,
+  DecodeError,
+  EnvelopeView,
+  HeaderType,
+  SeekBehavior,
+  SeekContentType,
+  SeekInfo,
+  type SeekPosition,
+} from '@heddle/api/model'
+import { OrderError } from '@heddle/api/ordering-service'
+import type { RemoteNode } from '@heddle/api/transport'
+import { nodeTenant } from '@heddle/api/transport'
+import type { Clock } from '@heddle/api/utilities'
 import { isConfigBlock } from '../../channel/block/block-acceptance.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { nodeTenant } from '../../concurrency/fair-queue.ts'
-import { Block } from '../../model/block.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { HeddleError } from '../../model/errors.ts'
-import { HeaderType } from '../../model/messages/common.ts'
-import { SeekBehavior, SeekContentType, SeekInfo, type SeekPosition } from '../../model/messages/orderer.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
-import type { Clock } from '../../ports/clock.ts'
-import type { Identity, IdentityProvider } from '../../ports/identity.ts'
-import type { RemoteNode } from '../../ports/transport.ts'
-import { OrderError } from '../order/errors.ts'
 import { memberOf, preverifyCaller } from '../order/member-of.ts'
 import type { ChainTail } from './chain-tail.ts'
 import { IdleStreamMonitor } from './idle-stream-monitor.ts'

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Clock, Timer } from '@heddle/api/utilities'
 import { IDLE_CHECK_INTERVAL_MS } from './limits.ts'
 
 export interface IdleStreamMonitorDeps {

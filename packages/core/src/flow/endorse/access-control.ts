@@ -1,11 +1,14 @@
+import type { Identity, IdentityProvider } from '@heddle/api'
+import { HeddleError } from '@heddle/api'
+import type { Membership, SignedData } from '@heddle/api/identity'
+import { callerOf } from '@heddle/api/internal/channel/preverify'
+import { EndorserError } from '@heddle/api/internal/endorsement/errors'
+import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
+import { MSPRoleType } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import { policyForResource } from '../../channel/config/acls.ts'
-import { callerOf } from '../../channel/policy/preverify.ts'
 import { memberOf } from '../../channel/policy/signed-data.ts'
-import { HeddleError, messageOf } from '../../model/errors.ts'
-import { MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
-import type { Identity, IdentityProvider, Membership, SignedData } from '../../ports/identity.ts'
 import type { EndorserChannelConfig } from './endorser-channel.ts'
-import { EndorserError } from './errors.ts'
 
 /** The resources of the peer itself, with the role in the peer's organization that they require regardless of any channel. */
 const PEER_RESOURCES: Readonly<Record<string, 'ADMIN' | 'MEMBER'>> = Object.freeze({

@@ -1,5 +1,4 @@
-import { LifecycleStateData } from '../../model/messages/lifecycle-db.ts'
-import { sha256 } from '../../model/sha256.ts'
+import { LifecycleStateData, sha256 } from '@heddle/api/model'
 
 /**
  * Finds the package that an approval names by the hash in the ledger, so that a peer can run an installed chaincode even

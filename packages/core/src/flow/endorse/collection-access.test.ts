@@ -1,6 +1,6 @@
+import type { ChaincodeStub } from '@heddle/chaincode-node'
 import { expect, it } from 'vitest'
 import { fakeConfig, object, type TestPeerOptions, testPeer } from '../../../test/support/endorse/endorsement.fixture.ts'
-import type { ChaincodeStub } from '../../shim/chaincode-stub.ts'
 
 const OWN = '_implicit_org_Org1MSP'
 

@@ -1,6 +1,5 @@
-import { HeddleError } from '../../model/errors.ts'
-import type { Clock } from '../../ports/clock.ts'
-import type { Counter, Histogram, Metrics } from '../../ports/metrics.ts'
+import { HeddleError } from '@heddle/api'
+import type { Clock, Counter, Histogram, Metrics } from '@heddle/api/utilities'
 
 /** The outcome of an invocation: endorsed, evaluated as a query, or refused with a status of 400 or more. */
 export type ProposalOutcome = 'endorsed' | 'evaluated' | 'refused'

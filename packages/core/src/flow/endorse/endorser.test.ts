@@ -1,3 +1,20 @@
+import { defaultSimulationLimits, MAX_CONCURRENT_BULK_READS } from '@heddle/api/internal/endorsement/limits'
+import {
+  ChaincodeEvent,
+  ChaincodeHeaderExtension,
+  Header,
+  HeaderType,
+  Proposal,
+  ProposalResponsePayload,
+  SignedProposal,
+  transactionId,
+} from '@heddle/api/model'
+import type { StateSnapshot } from '@heddle/api/state-db'
+import { StateError } from '@heddle/api/state-db'
+import { wrapPort } from '@heddle/api/utilities'
+import type { ChaincodeStub } from '@heddle/chaincode-node'
+import { defineChaincode } from '@heddle/chaincode-node/internal/shim/chaincode'
+import { MemoryMetrics } from '@heddle/sdk/internal/observability/metrics'
 import { describe, expect, it } from 'vitest'
 import {
   actionOf,
@@ -13,19 +30,7 @@ import {
   type TestPeerOptions,
   testPeer,
 } from '../../../test/support/endorse/endorsement.fixture.ts'
-import { MemoryMetrics } from '../../adapters/environment/metrics.ts'
-import { StateError } from '../../adapters/state-db/memory/errors.ts'
-import { ChaincodeEvent } from '../../model/messages/chaincode-event.ts'
-import { Header, HeaderType } from '../../model/messages/common.ts'
-import { ChaincodeHeaderExtension, Proposal, SignedProposal } from '../../model/messages/proposal.ts'
-import { ProposalResponsePayload } from '../../model/messages/proposal-response.ts'
-import { transactionId } from '../../model/transaction-id.ts'
-import type { StateSnapshot } from '../../ports/state-db.ts'
-import { wrapPort } from '../../ports/wrap-port.ts'
-import { defineChaincode } from '../../shim/chaincode.ts'
-import type { ChaincodeStub } from '../../shim/chaincode-stub.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
-import { defaultSimulationLimits, MAX_CONCURRENT_BULK_READS } from './limits.ts'
 import { parseProposal, parseProposalParts } from './proposal.ts'
 import { success } from './system-chaincode.ts'
 

@@ -1,17 +1,22 @@
+import type { ChaincodeInstance } from '@heddle/api'
+import { ManualClock } from '@heddle/api/internal/environment/clock'
+import type { Block } from '@heddle/api/model'
+import {
+  ChaincodeInvocationSpec,
+  ChaincodeProposalPayload,
+  Header,
+  HeaderType,
+  Proposal,
+  SerializedIdentity,
+  SignedProposal,
+} from '@heddle/api/model'
+import type { StateSnapshot } from '@heddle/api/state-db'
+import { noMetrics } from '@heddle/api/utilities'
+import { InlineRuntime } from '@heddle/chaincode-node/internal/runtimes/inline/inline-runtime'
+import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { applyVectorBlock, fakeConfig, object, vectorBlock } from '../../../test/support/endorse/endorsement.fixture.ts'
 import { kv } from '../../../test/support/endorse/recorded-kv.fixture.ts'
-import { InlineRuntime } from '../../adapters/chaincode/inline/inline-runtime.ts'
-import { ManualClock } from '../../adapters/environment/clock.ts'
-import { noMetrics } from '../../adapters/environment/metrics-decorators.ts'
-import { MemoryStateDB } from '../../adapters/state-db/memory/memory-state-db.ts'
-import type { Block } from '../../model/block.ts'
-import { ChaincodeInvocationSpec } from '../../model/messages/chaincode.ts'
-import { Header, HeaderType } from '../../model/messages/common.ts'
-import { SerializedIdentity } from '../../model/messages/identities.ts'
-import { ChaincodeProposalPayload, Proposal, SignedProposal } from '../../model/messages/proposal.ts'
-import type { ChaincodeInstance } from '../../ports/chaincode.ts'
-import type { StateSnapshot } from '../../ports/state-db.ts'
 import { PackageRegistry } from '../lifecycle/packages/package-registry.ts'
 import { LifecycleChaincode } from '../lifecycle/system-chaincode/lifecycle-chaincode.ts'
 import { Endorser } from './endorser.ts'

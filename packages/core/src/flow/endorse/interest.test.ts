@@ -1,9 +1,8 @@
+import { hashedKey, hashedNamespace } from '@heddle/api/internal/model/namespace'
+import { KVMetadataWrite, SignaturePolicyEnvelope } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { object, signedProposal, type TestPeer, testPeer } from '../../../test/support/endorse/endorsement.fixture.ts'
 import { parseSignaturePolicy } from '../../channel/policy/policy-text.ts'
-import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
-import { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import { hashedKey, hashedNamespace } from '../../model/namespace.ts'
 import { interestOf } from './interest.ts'
 
 interface Stub {

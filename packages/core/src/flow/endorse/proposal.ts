@@ -1,21 +1,25 @@
-import { decodeChannelHeader, decodeSignatureHeader } from '../../model/hot-codec.ts'
-import { HeaderType } from '../../model/messages/common.ts'
-import { ChaincodeProposalPayload, SignedProposal } from '../../model/messages/proposal.ts'
+import type { Identity } from '@heddle/api'
+import { EndorserError } from '@heddle/api/internal/endorsement/errors'
+import { decodeChannelHeader, decodeSignatureHeader } from '@heddle/api/internal/model/hot-codec'
 import {
   decodeChaincodeHeaderExtension,
   decodeChaincodeInvocationSpec,
   decodeChaincodeProposalPayload,
   decodeHeader,
   decodeProposal,
-} from '../../model/proposal-codec.ts'
-import { proposalHash } from '../../model/proposal-hash.ts'
-import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
-import { requestDecodeLimits } from '../../model/protobuf/limits.ts'
-import { MAX_MESSAGE_BYTES } from '../../model/protocol-limits.ts'
-import { transactionId } from '../../model/transaction-id.ts'
-import { isUnambiguousCreator, isUnambiguousProposal } from '../../model/unambiguous-proposal.ts'
-import type { Identity } from '../../ports/identity.ts'
-import { EndorserError } from './errors.ts'
+} from '@heddle/api/internal/model/proposal-codec'
+import { MAX_MESSAGE_BYTES } from '@heddle/api/internal/model/protocol-limits'
+import { isUnambiguousCreator, isUnambiguousProposal } from '@heddle/api/internal/model/unambiguous-proposal'
+import {
+  ChaincodeProposalPayload,
+  DecodeError,
+  decoded,
+  HeaderType,
+  proposalHash,
+  requestDecodeLimits,
+  SignedProposal,
+  transactionId,
+} from '@heddle/api/model'
 
 /** The largest proposal, as in Fabric. It may hold a chaincode package or transient data, which are never ordered. */
 export const MAX_PROPOSAL_BYTES: number = MAX_MESSAGE_BYTES

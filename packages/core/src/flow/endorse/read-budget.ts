@@ -1,6 +1,4 @@
-import { Mutex } from '../../concurrency/mutex.ts'
-import { ChaincodeError } from '../../ports/chaincode-errors.ts'
-import type { Awaitable } from '../../ports/lifecycle.ts'
+import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import {
   FIRST_READ_CHUNK_ENTRIES,
   MAX_CONCURRENT_READS,
@@ -9,7 +7,9 @@ import {
   READ_OVERHEAD_BYTES,
   READ_SLICE_BYTES,
   type SimulationLimits,
-} from './limits.ts'
+} from '@heddle/api/internal/endorsement/limits'
+import type { Awaitable } from '@heddle/api/utilities'
+import { Mutex } from '@heddle/api/utilities'
 import { RichQueries } from './rich-queries.ts'
 
 /** What a read returns for one key. */

@@ -1,10 +1,7 @@
+import { compareUtf8, HashedRWSet, KVRWSet, type RangeQueryInfo, sha256, TxReadWriteSet, utf8Bytes } from '@heddle/api/model'
+import type { Height } from '@heddle/api/state-db'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { HashedRWSet, KVRWSet, type RangeQueryInfo } from '../../model/messages/kv-rwset.ts'
-import { TxReadWriteSet } from '../../model/messages/rwset.ts'
-import { sha256 } from '../../model/sha256.ts'
-import { compareUtf8, utf8Bytes } from '../../model/utf8.ts'
-import type { Height } from '../../ports/state-db.ts'
 import { ReadWriteSetBuilder } from './read-write-set.ts'
 
 const NONE = new Uint8Array(0)

@@ -1,17 +1,19 @@
+import { Writer } from '@heddle/api/internal/model/protobuf/writer'
+import { sortUtf8 } from '@heddle/api/internal/model/utf8'
+import type { PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
 import {
+  CollectionHashedReadWriteSet,
+  compareUtf8,
   HashedRWSet,
   type KVMetadataEntry,
   KVMetadataWrite,
   type KVRead,
   type KVWriteHash,
   RangeQueryInfo,
-} from '../../model/messages/kv-rwset.ts'
-import { CollectionHashedReadWriteSet } from '../../model/messages/rwset.ts'
-import { Writer } from '../../model/protobuf/writer.ts'
-import { sha256 } from '../../model/sha256.ts'
-import { compareUtf8, sortUtf8, utf8Bytes } from '../../model/utf8.ts'
-import type { PrivateWriteSet } from '../../ports/private-data.ts'
-import type { Height } from '../../ports/state-db.ts'
+  sha256,
+  utf8Bytes,
+} from '@heddle/api/model'
+import type { Height } from '@heddle/api/state-db'
 import { encodeWriteSet } from '../private-data/write-set.ts'
 
 const NONE = new Uint8Array(0)

@@ -1,7 +1,7 @@
-import { Mutex } from '../../concurrency/mutex.ts'
-import { ChaincodeError } from '../../ports/chaincode-errors.ts'
-import type { Awaitable } from '../../ports/lifecycle.ts'
-import { MAX_UNFINISHED_RICH_QUERIES, RICH_QUERY_UNIT_CHARS } from './limits.ts'
+import { ChaincodeError } from '@heddle/api/chaincode-runtime'
+import { MAX_UNFINISHED_RICH_QUERIES, RICH_QUERY_UNIT_CHARS } from '@heddle/api/internal/endorsement/limits'
+import type { Awaitable } from '@heddle/api/utilities'
+import { Mutex } from '@heddle/api/utilities'
 
 interface Query<Batch> {
   next(): Awaitable<Batch>

@@ -1,6 +1,6 @@
+import { ManualClock } from '@heddle/api/internal/environment/clock'
+import type { Clock } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
-import { ManualClock } from '../../adapters/environment/clock.ts'
-import type { Clock } from '../../ports/clock.ts'
 import { SimulationQueue } from './simulation-queue.ts'
 
 const RUN_MS = 10_000

@@ -1,8 +1,6 @@
-import { FairPool, type Lease } from '../../concurrency/fair-pool.ts'
-import { FairQueue, type Tenant } from '../../concurrency/fair-queue.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
-import type { Awaitable } from '../../ports/lifecycle.ts'
-import { MAX_SIMULATION_PAUSE_MS, RECENT_CALLER_MS, SLOW_SIMULATION_MS } from './limits.ts'
+import { MAX_SIMULATION_PAUSE_MS, RECENT_CALLER_MS, SLOW_SIMULATION_MS } from '@heddle/api/internal/endorsement/limits'
+import type { Awaitable, Clock, Timer } from '@heddle/api/utilities'
+import { FairPool, FairQueue, type Lease, type Tenant } from '@heddle/api/utilities'
 
 /** The right to run one simulation. */
 export interface SimulationTurn {

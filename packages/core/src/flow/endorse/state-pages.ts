@@ -1,7 +1,7 @@
-import { compareUtf8 } from '../../model/utf8.ts'
-import { ChaincodeError } from '../../ports/chaincode-errors.ts'
-import type { HistoryEntry, HistoryOptions } from '../../ports/history.ts'
-import type { KeyedValue, Namespace, QueryStatistics, StateIterator, StateReader } from '../../ports/state-db.ts'
+import { ChaincodeError } from '@heddle/api/chaincode-runtime'
+import type { HistoryEntry, HistoryOptions } from '@heddle/api/internal/ports/history'
+import { compareUtf8 } from '@heddle/api/model'
+import type { KeyedValue, Namespace, QueryStatistics, StateIterator, StateReader } from '@heddle/api/state-db'
 
 /** Selects a page of entries. */
 export interface StatePageOptions {

@@ -1,4 +1,4 @@
-import { errorFamily } from '../../model/errors.ts'
+import { errorFamily } from '@heddle/api'
 
 /** A chaincode definition in the state that cannot be read. */
 export class DefinitionError extends errorFamily('DefinitionError', {

@@ -1,4 +1,4 @@
-import type { SignaturePolicy } from '../../model/messages/policies.ts'
+import type { SignaturePolicy } from '@heddle/api/model'
 
 // The rules for definitions that both of Fabric's lifecycles share (core/chaincode/lifecycle/scc.go,
 // core/scc/lscc/lscc.go).

@@ -1,11 +1,9 @@
+import { ChaincodeData, CollectionConfigPackage, LifecycleStateData, LifecycleStateMetadata } from '@heddle/api/model'
+import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { describe, expect, it } from 'vitest'
 import { definitionWrites } from '../../../test/support/validate/test-ledger.fixture.ts'
-import { MemoryStateDB } from '../../adapters/state-db/memory/memory-state-db.ts'
 import { parseApplicationPolicy } from '../../channel/policy/application-policy.ts'
 import { parseSignaturePolicy } from '../../channel/policy/policy-text.ts'
-import { ChaincodeData } from '../../model/messages/chaincode.ts'
-import { CollectionConfigPackage } from '../../model/messages/collection.ts'
-import { LifecycleStateData, LifecycleStateMetadata } from '../../model/messages/lifecycle-db.ts'
 import { readDefinition } from './definitions.ts'
 import { fieldKey, metadataKey, NAMESPACES } from './state-layout.ts'
 

@@ -1,11 +1,17 @@
-import { ApplicationPolicy } from '../../model/messages/application-policy.ts'
-import { ChaincodeData } from '../../model/messages/chaincode.ts'
-import { ChaincodeEndorsementInfo, ChaincodeValidationInfo } from '../../model/messages/chaincode-definition.ts'
-import { CollectionConfigPackage, type StaticCollectionConfig } from '../../model/messages/collection.ts'
-import { LifecycleStateData, LifecycleStateMetadata } from '../../model/messages/lifecycle-db.ts'
-import { LIFECYCLE_NAMESPACE } from '../../model/namespace.ts'
-import { DecodeError, decoded } from '../../model/protobuf/errors.ts'
-import type { StateReader, VersionedValue } from '../../ports/state-db.ts'
+import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
+import {
+  ApplicationPolicy,
+  ChaincodeData,
+  ChaincodeEndorsementInfo,
+  ChaincodeValidationInfo,
+  CollectionConfigPackage,
+  DecodeError,
+  decoded,
+  LifecycleStateData,
+  LifecycleStateMetadata,
+  type StaticCollectionConfig,
+} from '@heddle/api/model'
+import type { StateReader, VersionedValue } from '@heddle/api/state-db'
 import { DefinitionError } from './definition-errors.ts'
 import { fieldKey, metadataKey, NAMESPACES } from './state-layout.ts'
 

@@ -1,14 +1,7 @@
-import { Block } from '../../model/block.ts'
-import type { EnvelopeView } from '../../model/envelope-view.ts'
-import {
-  BlockMetadataIndex,
-  LastConfig,
-  Metadata,
-  type MetadataSignature,
-  OrdererBlockMetadata,
-} from '../../model/messages/common.ts'
-import type { Batch, Tip } from '../../ports/ordering-service.ts'
-import { envelopeBytes } from './submission.ts'
+import { envelopeBytes } from '@heddle/api/internal/ordering/submission'
+import type { EnvelopeView } from '@heddle/api/model'
+import { Block, BlockMetadataIndex, LastConfig, Metadata, type MetadataSignature, OrdererBlockMetadata } from '@heddle/api/model'
+import type { Batch, Tip } from '@heddle/api/ordering-service'
 
 const EMPTY = new Uint8Array(0)
 

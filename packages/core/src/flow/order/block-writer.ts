@@ -1,6 +1,6 @@
-import type { Block } from '../../model/block.ts'
-import type { BlockStore } from '../../ports/block-store.ts'
-import { MAX_BLOCKS_PER_WRITE } from './limits.ts'
+import type { BlockStore } from '@heddle/api/block-store'
+import { MAX_BLOCKS_PER_WRITE } from '@heddle/api/internal/ordering/limits'
+import type { Block } from '@heddle/api/model'
 
 /** A block that is not yet durable. */
 interface PendingBlock {

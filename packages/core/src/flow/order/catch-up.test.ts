@@ -1,11 +1,11 @@
+import { ManualClock } from '@heddle/api/internal/environment/clock'
+import { CATCH_UP_SOURCE_TIMEOUT_MS, CATCH_UP_TIMEOUTS_PER_ORGANIZATION } from '@heddle/api/internal/ordering/limits'
+import { Block } from '@heddle/api/model'
+import type { Environment } from '@heddle/api/utilities'
+import { silentLogger } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { ManualClock } from '../../adapters/environment/clock.ts'
-import { silentLogger } from '../../adapters/environment/silent-logger.ts'
-import { Block } from '../../model/block.ts'
-import type { Environment } from '../../ports/environment.ts'
 import { CatchUp } from './catch-up.ts'
-import { CATCH_UP_SOURCE_TIMEOUT_MS, CATCH_UP_TIMEOUTS_PER_ORGANIZATION } from './limits.ts'
 import type { OrderedChain } from './ordered-chain.ts'
 
 it.each(['stall', 'send large forged blocks late'])(

@@ -1,19 +1,7 @@
-import { acceptBlock, isConfigBlock } from '../../channel/block/block-acceptance.ts'
-import { BlockRefused } from '../../channel/block/errors.ts'
-import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { validateConfigTransaction } from '../../channel/update/config-transaction.ts'
-import { backoffDelay } from '../../concurrency/backoff.ts'
-import { sleep } from '../../concurrency/sleep.ts'
-import { withTimeout } from '../../concurrency/with-timeout.ts'
-import { Block } from '../../model/block.ts'
-import { HeddleError } from '../../model/errors.ts'
-import { SeekBehavior, SeekInfo } from '../../model/messages/orderer.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
-import type { Environment } from '../../ports/environment.ts'
-import type { IdentityProvider } from '../../ports/identity.ts'
-import type { Tip } from '../../ports/ordering-service.ts'
-import type { Transport } from '../../ports/transport.ts'
-import { OrderError } from './errors.ts'
+import type { IdentityProvider } from '@heddle/api'
+import { HeddleError } from '@heddle/api'
+import { BlockRefused } from '@heddle/api/dissemination'
+import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
 import {
   CATCH_UP_BFT_SOURCE_TIMEOUT_MS,
   CATCH_UP_INITIAL_BACKOFF_MS,
@@ -21,7 +9,16 @@ import {
   CATCH_UP_ROUNDS,
   CATCH_UP_SOURCE_TIMEOUT_MS,
   RECOVERY_PROBE_TIMEOUT_MS,
-} from './limits.ts'
+} from '@heddle/api/internal/ordering/limits'
+import { Block, DecodeError, SeekBehavior, SeekInfo } from '@heddle/api/model'
+import type { Tip } from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
+import type { Transport } from '@heddle/api/transport'
+import type { Environment } from '@heddle/api/utilities'
+import { backoffDelay, sleep } from '@heddle/api/utilities'
+import { acceptBlock, isConfigBlock } from '../../channel/block/block-acceptance.ts'
+import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { validateConfigTransaction } from '../../channel/update/config-transaction.ts'
 import type { OrderedChain } from './ordered-chain.ts'
 import { SourceDeadline, SourceRound } from './source-deadline.ts'
 

@@ -1,3 +1,4 @@
+import { EnvelopeView, MSPPrincipalClassification } from '@heddle/api/model'
 import { expect, it } from 'vitest'
 import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
@@ -6,8 +7,6 @@ import { BLOCK_VALIDATION } from '../../channel/block/block-signers.ts'
 import { applyConfigUpdate } from '../../channel/update/config-transaction.ts'
 import { setPolicy } from '../../channel/update/edit-config.ts'
 import { configEnvelope } from '../../channel/update/sign-update.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { MSPPrincipalClassification } from '../../model/messages/msp-principal.ts'
 
 it('refuses envelopes under a key whose blocks peers would refuse', async () => {
   await using orderer = await testOrderer()

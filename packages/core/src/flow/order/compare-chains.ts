@@ -1,11 +1,10 @@
-import { withTimeout } from '../../concurrency/with-timeout.ts'
-import { Block } from '../../model/block.ts'
-import { SeekBehavior, SeekInfo } from '../../model/messages/orderer.ts'
-import type { BlockStore } from '../../ports/block-store.ts'
-import type { Environment } from '../../ports/environment.ts'
-import type { ChainComparison, Tip } from '../../ports/ordering-service.ts'
+import type { BlockStore } from '@heddle/api/block-store'
+import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
+import { COMPARE_CHAINS_TIMEOUT_MS } from '@heddle/api/internal/ordering/limits'
+import { Block, SeekBehavior, SeekInfo } from '@heddle/api/model'
+import type { ChainComparison, Tip } from '@heddle/api/ordering-service'
+import type { Environment } from '@heddle/api/utilities'
 import { fetchBlocks } from './catch-up.ts'
-import { COMPARE_CHAINS_TIMEOUT_MS } from './limits.ts'
 
 export interface CompareChainsDeps {
   readonly channel: string

@@ -1,3 +1,4 @@
+import { EnvelopeView, HeaderType, LastConfig, Metadata } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { admin1, admin2, ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
@@ -5,8 +6,6 @@ import { envelope, settled, type TestOrderer, testOrderer } from '../../../test/
 import { applyConfigUpdate } from '../../channel/update/config-transaction.ts'
 import { setBatchSize, setConsensusType, setMaintenance } from '../../channel/update/edit-config.ts'
 import { configEnvelope } from '../../channel/update/sign-update.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { HeaderType, LastConfig, Metadata } from '../../model/messages/common.ts'
 
 const code = (expected: string) => expect.objectContaining({ code: expected })
 

@@ -1,11 +1,16 @@
+import {
+  CONFIG_BURST_MS,
+  MAX_CONFIG_CHARGE_MS,
+  MAX_QUEUED_CONFIG_BYTES,
+  MAX_QUEUED_CONFIG_UPDATES,
+} from '@heddle/api/internal/ordering/limits'
+import { manualClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { admin1, ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { settled, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
-import { manualClock } from '../../adapters/environment/clock.ts'
 import { setAnchorPeers, setBatchSize } from '../../channel/update/edit-config.ts'
 import { ConfigScheduler } from './config-scheduler.ts'
-import { CONFIG_BURST_MS, MAX_CONFIG_CHARGE_MS, MAX_QUEUED_CONFIG_BYTES, MAX_QUEUED_CONFIG_UPDATES } from './limits.ts'
 
 it('lets submitters take turns', async () => {
   const scheduler = new ConfigScheduler(manualClock(), () => 1)

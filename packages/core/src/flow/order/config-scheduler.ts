@@ -1,15 +1,13 @@
-import { KeyedMutex } from '../../concurrency/keyed-mutex.ts'
-import { Mutex } from '../../concurrency/mutex.ts'
-import { sleep } from '../../concurrency/sleep.ts'
-import type { Clock } from '../../ports/clock.ts'
-import { OrderError } from './errors.ts'
 import {
   CONFIG_BURST_MS,
   MAX_CONFIG_CHARGE_MS,
   MAX_CONFIG_PAUSE_MS,
   MAX_QUEUED_CONFIG_BYTES,
   MAX_QUEUED_CONFIG_UPDATES,
-} from './limits.ts'
+} from '@heddle/api/internal/ordering/limits'
+import { OrderError } from '@heddle/api/ordering-service'
+import type { Clock } from '@heddle/api/utilities'
+import { KeyedMutex, Mutex, sleep } from '@heddle/api/utilities'
 
 /** The updates of one submitter: the administrators of an organization, or its other identities. */
 interface Queue {

@@ -1,11 +1,16 @@
+import type { Signer } from '@heddle/api/identity'
+import { consenterMapping } from '@heddle/api/internal/channel/consenters'
+import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
+import type { Config } from '@heddle/api/model'
+import { BlockMetadataIndex, HeaderType, Metadata, OrdererBlockMetadata } from '@heddle/api/model'
+import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
 import { describe, expect, it } from 'vitest'
+import { enroll, rootAuthority } from '../../../../identity-x509/test/support/identity/msp.fixture.ts'
 import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { enroll, rootAuthority } from '../../../test/support/identity/msp.fixture.ts'
 import { BftOrderers, bftDefinition, bftNode } from '../../../test/support/order/bft.fixture.ts'
 import { envelope, HeldStore, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
 import { checkBlockSignatures } from '../../channel/block/block-acceptance.ts'
-import { consenterMapping } from '../../channel/config/consenters.ts'
 import {
   addConsenter,
   revokeCertificates,
@@ -13,11 +18,6 @@ import {
   setConsensusType,
   setConsenterMapping,
 } from '../../channel/update/edit-config.ts'
-import { BlockMetadataIndex, HeaderType, Metadata, OrdererBlockMetadata } from '../../model/messages/common.ts'
-import type { Config } from '../../model/messages/configtx.ts'
-import { serializeIdentity } from '../../model/messages/identities.ts'
-import { presentedCertificate } from '../../pki/ca/presented-certificate.ts'
-import type { Signer } from '../../ports/identity.ts'
 
 const { SIGNATURES } = BlockMetadataIndex
 const code = (value: string) => expect.objectContaining({ code: value })

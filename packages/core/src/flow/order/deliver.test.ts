@@ -1,3 +1,4 @@
+import { Block, Metadata, SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
@@ -10,9 +11,6 @@ import {
   Wire,
 } from '../../../test/support/order/ordering.fixture.ts'
 import { setBatchSize, setMaintenance } from '../../channel/update/edit-config.ts'
-import { Block } from '../../model/block.ts'
-import { Metadata } from '../../model/messages/common.ts'
-import { SeekBehavior, SeekContentType, SeekInfo } from '../../model/messages/orderer.ts'
 import { RESERVED_BLOCK_BYTES } from '../deliver/limits.ts'
 
 const code = (expected: string) => expect.objectContaining({ code: expected })

@@ -1,3 +1,6 @@
+import { InProcessHub } from '@heddle/api/internal/transport/in-process-transport'
+import { Block } from '@heddle/api/model'
+import { systemClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
 import {
@@ -8,10 +11,7 @@ import {
   testGenesis,
   testOrderer,
 } from '../../../test/support/order/ordering.fixture.ts'
-import { systemClock } from '../../adapters/environment/clock.ts'
-import { InProcessHub } from '../../adapters/environment/in-process-transport.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { Block } from '../../model/block.ts'
 import { serveNewestBlock } from './furthest-peer.ts'
 
 const { identity } = plainSigner('OrdererMSP', 'orderer', 'orderer0')

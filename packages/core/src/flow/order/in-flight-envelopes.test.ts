@@ -1,8 +1,7 @@
+import { DEFAULT_IN_FLIGHT_CAPACITY } from '@heddle/api/internal/ordering/limits'
+import { Envelope, EnvelopeView } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { Envelope } from '../../model/messages/common.ts'
 import { InFlightEnvelopes } from './in-flight-envelopes.ts'
-import { DEFAULT_IN_FLIGHT_CAPACITY } from './limits.ts'
 
 const signature = Buffer.alloc(70, 7)
 const view = (payload: string) => new EnvelopeView(Envelope.encode({ payload: Buffer.from(payload), signature }))

@@ -1,10 +1,16 @@
-import { FairPool, type Lease } from '../../concurrency/fair-pool.ts'
-import { anonymous, type Tenant } from '../../concurrency/fair-queue.ts'
-import { type InFlightHandle, InFlightMap, InFlightSet } from '../../concurrency/in-flight.ts'
-import type { EnvelopeView } from '../../model/envelope-view.ts'
-import type { Ordered } from '../../ports/ordering-service.ts'
-import { OrderError } from './errors.ts'
-import { queueWeight } from './submission.ts'
+import { queueWeight } from '@heddle/api/internal/ordering/submission'
+import type { EnvelopeView } from '@heddle/api/model'
+import type { Ordered } from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
+import {
+  anonymous,
+  FairPool,
+  type InFlightHandle,
+  InFlightMap,
+  InFlightSet,
+  type Lease,
+  type Tenant,
+} from '@heddle/api/utilities'
 
 /** An envelope in flight, and the callers that wait for its outcome. */
 export class PendingEnvelope {

@@ -1,16 +1,17 @@
+import type { IdentityProvider } from '@heddle/api'
+import type { Membership, Signer } from '@heddle/api/identity'
+import { IdentityError } from '@heddle/api/identity'
+import { MAX_PENDING_SLOW_SIGNATURES } from '@heddle/api/internal/ordering/limits'
+import { EnvelopeView } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { admin1, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { envelope, settled, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
 import { peer1, peer2, transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
-import { IdentityError } from '../../adapters/identity/errors.ts'
 import { applyConfigUpdate } from '../../channel/update/config-transaction.ts'
 import { setAnchorPeers } from '../../channel/update/edit-config.ts'
 import { MAX_EXPENSIVE_SIGNERS } from '../../channel/update/limits.ts'
 import { configEnvelope } from '../../channel/update/sign-update.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import type { IdentityProvider, Membership, Signer } from '../../ports/identity.ts'
-import { MAX_PENDING_SLOW_SIGNATURES } from './limits.ts'
 
 const refusal = (code: string, reason?: string) =>
   expect.objectContaining({ code, ...(reason && { data: expect.objectContaining({ reason }) }) })

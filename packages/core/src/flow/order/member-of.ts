@@ -1,14 +1,12 @@
+import type { Identity } from '@heddle/api'
+import { callerOf } from '@heddle/api/internal/channel/preverify'
+import { handled } from '@heddle/api/internal/concurrency/handled'
+import { isTransient, isVerdict } from '@heddle/api/internal/model/errors'
+import { MAX_ENDORSEMENTS } from '@heddle/api/internal/model/protocol-limits'
+import type { EnvelopeView } from '@heddle/api/model'
+import { decoded, EndorserTransactionView, HeaderType } from '@heddle/api/model'
+import { OrderError } from '@heddle/api/ordering-service'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { callerOf } from '../../channel/policy/preverify.ts'
-import { handled } from '../../concurrency/handled.ts'
-import { EndorserTransactionView } from '../../model/endorser-transaction-view.ts'
-import type { EnvelopeView } from '../../model/envelope-view.ts'
-import { isTransient, isVerdict } from '../../model/errors.ts'
-import { HeaderType } from '../../model/messages/common.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
-import { MAX_ENDORSEMENTS } from '../../model/protocol-limits.ts'
-import type { Identity } from '../../ports/identity.ts'
-import { OrderError } from './errors.ts'
 
 /**
  * Returns the identity of a caller, which must be a channel member with an unexpired certificate.

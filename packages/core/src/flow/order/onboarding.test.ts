@@ -1,3 +1,7 @@
+import { ManualClock } from '@heddle/api/internal/environment/clock'
+import type { Block } from '@heddle/api/model'
+import { SeekInfo } from '@heddle/api/model'
+import { sleep } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
 import { bftDefinition } from '../../../test/support/order/bft.fixture.ts'
@@ -11,10 +15,6 @@ import {
   textsOf,
   Wire,
 } from '../../../test/support/order/ordering.fixture.ts'
-import { ManualClock } from '../../adapters/environment/clock.ts'
-import { sleep } from '../../concurrency/sleep.ts'
-import type { Block } from '../../model/block.ts'
-import { SeekInfo } from '../../model/messages/orderer.ts'
 import { Onboarding } from './onboarding.ts'
 
 const CHANNEL = 'trade'

@@ -1,18 +1,20 @@
+import type { IdentityProvider } from '@heddle/api'
+import type { BlockStore, BlockStoreProvider } from '@heddle/api/block-store'
+import type { Signer } from '@heddle/api/identity'
+import { bftQuorum } from '@heddle/api/internal/channel/consenters'
+import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
+import {
+  ONBOARDING_BLOCK_TIMEOUT_MS,
+  ONBOARDING_INITIAL_BACKOFF_MS,
+  ONBOARDING_MAX_BACKOFF_MS,
+} from '@heddle/api/internal/ordering/limits'
+import type { Block } from '@heddle/api/model'
+import { OrderError } from '@heddle/api/ordering-service'
+import type { Environment, Logger } from '@heddle/api/utilities'
+import { backoffDelay, sleep } from '@heddle/api/utilities'
 import { checkChain, checkData, isConfigBlock } from '../../channel/block/block-acceptance.ts'
-import { bftQuorum } from '../../channel/config/consenters.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
-import { backoffDelay } from '../../concurrency/backoff.ts'
-import { sleep } from '../../concurrency/sleep.ts'
-import { withTimeout } from '../../concurrency/with-timeout.ts'
-import type { Block } from '../../model/block.ts'
-import type { BlockStore } from '../../ports/block-store.ts'
-import type { Environment } from '../../ports/environment.ts'
-import type { IdentityProvider, Signer } from '../../ports/identity.ts'
-import type { Logger } from '../../ports/logger.ts'
-import type { BlockStoreProvider } from '../../ports/plugin.ts'
 import { CatchUp, fetchBlocks } from './catch-up.ts'
-import { OrderError } from './errors.ts'
-import { ONBOARDING_BLOCK_TIMEOUT_MS, ONBOARDING_INITIAL_BACKOFF_MS, ONBOARDING_MAX_BACKOFF_MS } from './limits.ts'
 import { OrderedChain } from './ordered-chain.ts'
 
 export interface OnboardingDeps {

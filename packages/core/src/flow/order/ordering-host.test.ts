@@ -1,3 +1,5 @@
+import type { Block } from '@heddle/api/model'
+import { BlockMetadataIndex, EnvelopeView, LastConfig, Metadata, OrdererBlockMetadata, SignatureHeader } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
 import {
@@ -10,9 +12,6 @@ import {
   textsOf,
   Wire,
 } from '../../../test/support/order/ordering.fixture.ts'
-import type { Block } from '../../model/block.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { BlockMetadataIndex, LastConfig, Metadata, OrdererBlockMetadata, SignatureHeader } from '../../model/messages/common.ts'
 import { signedBytes } from './block-assembly.ts'
 
 const code = (expected: string) => expect.objectContaining({ code: expected })

@@ -1,6 +1,5 @@
-import type { Block } from '../../model/block.ts'
-import type { Environment } from '../../ports/environment.ts'
-import type { Counter, Gauge, Histogram, Metrics } from '../../ports/metrics.ts'
+import type { Block } from '@heddle/api/model'
+import type { Counter, Environment, Gauge, Histogram, Metrics } from '@heddle/api/utilities'
 
 /** The ordering metrics of one channel on one node. */
 export class OrderingMetrics {

@@ -1,7 +1,7 @@
+import { HeaderType } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { envelope, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
 import { transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
-import { HeaderType } from '../../model/messages/common.ts'
 
 const code = (value: string) => expect.objectContaining({ code: value })
 const withUnknownField = async (): Promise<Uint8Array> => Buffer.concat([Uint8Array.of(0x18, 5), await envelope('a')])

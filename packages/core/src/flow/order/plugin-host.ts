@@ -1,7 +1,10 @@
-import { consenterNode } from '../../channel/config/consenters.ts'
-import { handled } from '../../concurrency/handled.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import type { Environment } from '../../ports/environment.ts'
+import { consenterNode } from '@heddle/api/internal/channel/consenters'
+import { handled } from '@heddle/api/internal/concurrency/handled'
+import { BatchCutter } from '@heddle/api/internal/ordering/block-cutter'
+import { replayKey } from '@heddle/api/internal/ordering/replay-key'
+import { submissionOf } from '@heddle/api/internal/ordering/submission'
+import type { OrderingLoad } from '@heddle/api/internal/ports/ordering-service'
+import { EnvelopeView } from '@heddle/api/model'
 import type {
   Batch,
   BatchDigest,
@@ -15,20 +18,17 @@ import type {
   Decided,
   Decision,
   OrderingConfig,
-  OrderingLoad,
   PeerTip,
+  Recovery,
   Submission,
   Tip,
-} from '../../ports/ordering-service.ts'
-import type { Recovery } from '../../ports/recovery.ts'
-import { BatchCutter } from './block-cutter.ts'
+} from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
+import type { Environment } from '@heddle/api/utilities'
 import type { CatchUp } from './catch-up.ts'
 import { type CompareChainsDeps, compareChains } from './compare-chains.ts'
-import { OrderError } from './errors.ts'
 import type { FurthestPeerFinder } from './furthest-peer.ts'
 import type { ChannelRecovery } from './recovery/channel-recovery.ts'
-import { replayKey } from './replay-key.ts'
-import { submissionOf } from './submission.ts'
 import { type VerifyBatchDeps, verifyBatch } from './verify-batch.ts'
 
 export interface PluginHostDeps extends VerifyBatchDeps, CompareChainsDeps {

@@ -1,14 +1,15 @@
+import { HeddleError } from '@heddle/api'
+import { consenterNode } from '@heddle/api/internal/channel/consenters'
+import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
+import { CONSENTER_RESPONSE_TIMEOUT_MS } from '@heddle/api/internal/ordering/limits'
+import type { OrderingCapabilities } from '@heddle/api/internal/ports/ordering-service'
+import type { Consenter } from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
+import type { Environment } from '@heddle/api/utilities'
 import { canSignBlocks } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { consenterNode } from '../../channel/config/consenters.ts'
 import { memberOf } from '../../channel/policy/signed-data.ts'
-import { withTimeout } from '../../concurrency/with-timeout.ts'
-import { HeddleError } from '../../model/errors.ts'
-import type { Environment } from '../../ports/environment.ts'
-import type { Consenter, OrderingCapabilities } from '../../ports/ordering-service.ts'
 import { fetchBlocks } from './catch-up.ts'
-import { OrderError } from './errors.ts'
-import { CONSENTER_RESPONSE_TIMEOUT_MS } from './limits.ts'
 
 export interface QuorumGuardDeps {
   readonly environment: Environment

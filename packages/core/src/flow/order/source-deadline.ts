@@ -1,6 +1,10 @@
-import type { Block } from '../../model/block.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
-import { CATCH_UP_BYTES_PER_MS, CATCH_UP_MS_PER_BLOCK, CATCH_UP_TIMEOUTS_PER_ORGANIZATION } from './limits.ts'
+import {
+  CATCH_UP_BYTES_PER_MS,
+  CATCH_UP_MS_PER_BLOCK,
+  CATCH_UP_TIMEOUTS_PER_ORGANIZATION,
+} from '@heddle/api/internal/ordering/limits'
+import type { Block } from '@heddle/api/model'
+import type { Clock, Timer } from '@heddle/api/utilities'
 
 /**
  * Limits how long catch-up waits for one source. Waiting uses up the time, and each block restores a little, so a source

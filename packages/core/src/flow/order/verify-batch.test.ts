@@ -1,3 +1,7 @@
+import type { IdentityProvider } from '@heddle/api'
+import type { Signer } from '@heddle/api/identity'
+import { replayKey } from '@heddle/api/internal/ordering/replay-key'
+import { type Config, ConfigEnvelope, Envelope, EnvelopeView, HeaderType, Payload } from '@heddle/api/model'
 import { describe, expect, it, vi } from 'vitest'
 import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
@@ -5,11 +9,6 @@ import { BftOrderers } from '../../../test/support/order/bft.fixture.ts'
 import { envelope, HeldStore, settled, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
 import { transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
 import { setBatchTimeout, setConsensusType, setMaintenance, setPolicy } from '../../channel/update/edit-config.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { Envelope, HeaderType, Payload } from '../../model/messages/common.ts'
-import { type Config, ConfigEnvelope } from '../../model/messages/configtx.ts'
-import type { IdentityProvider, Signer } from '../../ports/identity.ts'
-import { replayKey } from './replay-key.ts'
 
 const code = (value: string) => expect.objectContaining({ code: value })
 const verify = (orderers: BftOrderers, ...envelopes: Uint8Array[]) => orderers.host().verify({ envelopes, isConfig: false })

@@ -1,15 +1,15 @@
+import { BlockCost } from '@heddle/api/internal/model/transaction-cost'
+import { BATCH_CEILING } from '@heddle/api/internal/ordering/block-cutter'
+import { replayKey } from '@heddle/api/internal/ordering/replay-key'
+import { submissionOf } from '@heddle/api/internal/ordering/submission'
+import { EnvelopeView, MAX_BLOCK_COST } from '@heddle/api/model'
+import type { Batch, Submission } from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { BlockCost, MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
-import type { Batch, Submission } from '../../ports/ordering-service.ts'
-import { BATCH_CEILING } from './block-cutter.ts'
 import type { ConfigProcessor } from './config-processor.ts'
-import { OrderError } from './errors.ts'
 import type { InFlightEnvelopes } from './in-flight-envelopes.ts'
 import type { IngressFilters } from './ingress-filters.ts'
 import type { OrderedChain } from './ordered-chain.ts'
-import { replayKey } from './replay-key.ts'
-import { submissionOf } from './submission.ts'
 
 export interface VerifyBatchDeps {
   readonly chain: OrderedChain

@@ -1,8 +1,5 @@
-import type { Block } from '../../model/block.ts'
-import { BlockMetadataIndex, HeaderType } from '../../model/messages/common.ts'
-import type { HashedRWSet } from '../../model/messages/kv-rwset.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
-import { TxValidationCode } from '../../model/validation-code.ts'
+import type { Block, HashedRWSet } from '@heddle/api/model'
+import { BlockMetadataIndex, decoded, HeaderType, TxValidationCode } from '@heddle/api/model'
 import { keyOfHash } from '../validate/block-state.ts'
 import type { WantedWriteSet } from './exchange.ts'
 

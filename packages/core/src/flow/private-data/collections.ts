@@ -1,9 +1,9 @@
-import { mspIdOf } from '../../channel/policy/roles.ts'
-import type { StaticCollectionConfig } from '../../model/messages/collection.ts'
-import type { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import { implicitCollectionOwner } from '../../model/namespace.ts'
-import type { Identity, Membership } from '../../ports/identity.ts'
-import type { StateReader } from '../../ports/state-db.ts'
+import type { Identity } from '@heddle/api'
+import type { Membership } from '@heddle/api/identity'
+import { mspIdOf } from '@heddle/api/internal/channel/roles'
+import type { SignaturePolicyEnvelope, StaticCollectionConfig } from '@heddle/api/model'
+import { implicitCollectionOwner } from '@heddle/api/model'
+import type { StateReader } from '@heddle/api/state-db'
 import { readDefinition } from '../lifecycle/definitions.ts'
 
 /** A private data collection of a chaincode, named or implicit. */

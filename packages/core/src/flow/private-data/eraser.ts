@@ -1,10 +1,9 @@
-import type { Mutex } from '../../concurrency/mutex.ts'
-import { inSlices } from '../../concurrency/work-slices.ts'
-import { privateNamespace } from '../../model/namespace.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
-import type { Logger } from '../../ports/logger.ts'
-import type { BlockWriteSet, PrivateDataStore } from '../../ports/private-data.ts'
-import { isAbove, type StateDB, type StateWrite } from '../../ports/state-db.ts'
+import type { StateDB } from '@heddle/api'
+import { inSlices } from '@heddle/api/internal/concurrency/work-slices'
+import type { BlockWriteSet, PrivateDataStore } from '@heddle/api/internal/ports/private-data'
+import { privateNamespace } from '@heddle/api/model'
+import { isAbove, type StateWrite } from '@heddle/api/state-db'
+import type { Clock, Logger, Mutex, Timer } from '@heddle/api/utilities'
 import {
   distinctWrites,
   EXPIRE,

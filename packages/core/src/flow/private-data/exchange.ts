@@ -1,5 +1,5 @@
-import type { BlockWriteSet, PrivateWriteSet } from '../../ports/private-data.ts'
-import { coreToken } from '../../ports/tokens.ts'
+import type { BlockWriteSet, PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 
 /** A private write set of which a block has the hash. */
 export interface WantedWriteSet {

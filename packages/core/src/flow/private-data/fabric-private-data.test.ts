@@ -1,4 +1,22 @@
 import { readdirSync, readFileSync } from 'node:fs'
+import { ManualClock } from '@heddle/api/internal/environment/clock'
+import type { BlockWriteSet, PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
+import {
+  Block,
+  BlockMetadataIndex,
+  implicitCollectionOwner,
+  KVRWSet,
+  privateNamespace,
+  StaticCollectionConfig,
+} from '@heddle/api/model'
+import { silentLogger as logger, noMetrics, seededRandom } from '@heddle/api/utilities'
+import type { ChaincodeStub } from '@heddle/chaincode-node'
+import { InlineRuntime } from '@heddle/chaincode-node/internal/runtimes/inline/inline-runtime'
+import { KeyEndorsementPolicy } from '@heddle/chaincode-node/internal/shim/key-endorsement-policy'
+import { BlockFileStore } from '@heddle/storage/internal/block-store/block-file-store'
+import { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
+import { PrivateFileStore } from '@heddle/storage/internal/private-data/private-file-store'
+import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { beforeAll, describe, expect, it } from 'vitest'
 import {
   actionOf,
@@ -9,24 +27,7 @@ import {
   object,
   signedProposal,
 } from '../../../test/support/endorse/endorsement.fixture.ts'
-import { BlockFileStore } from '../../adapters/block-store/block-file-store.ts'
-import { InlineRuntime } from '../../adapters/chaincode/inline/inline-runtime.ts'
-import { memoryDisk } from '../../adapters/disk/memory-disk.ts'
-import { ManualClock } from '../../adapters/environment/clock.ts'
-import { noMetrics } from '../../adapters/environment/metrics-decorators.ts'
-import { seededRandom } from '../../adapters/environment/random.ts'
-import { silentLogger as logger } from '../../adapters/environment/silent-logger.ts'
-import { PrivateFileStore } from '../../adapters/private-data/private-file-store.ts'
-import { MemoryStateDB } from '../../adapters/state-db/memory/memory-state-db.ts'
 import { collectionConfigs } from '../../config/collections.ts'
-import { Block } from '../../model/block.ts'
-import { StaticCollectionConfig } from '../../model/messages/collection.ts'
-import { BlockMetadataIndex } from '../../model/messages/common.ts'
-import { KVRWSet } from '../../model/messages/kv-rwset.ts'
-import { implicitCollectionOwner, privateNamespace } from '../../model/namespace.ts'
-import type { BlockWriteSet, PrivateWriteSet } from '../../ports/private-data.ts'
-import type { ChaincodeStub } from '../../shim/chaincode-stub.ts'
-import { KeyEndorsementPolicy } from '../../shim/key-endorsement-policy.ts'
 import { PeerLedger } from '../commit/peer-ledger.ts'
 import { Endorser } from '../endorse/endorser.ts'
 import { readDefinition } from '../lifecycle/definitions.ts'

@@ -8,9 +8,9 @@
 //
 // No key here is a hex string, so the hashed reads of a crafted transaction cannot reach one.
 
-import { privateNamespace } from '../../model/namespace.ts'
-import type { Steps } from '../../model/steps.ts'
-import type { Height, KeyedValue, StateReader, StateWrite } from '../../ports/state-db.ts'
+import type { Steps } from '@heddle/api/internal/model/steps'
+import { privateNamespace } from '@heddle/api/model'
+import type { Height, KeyedValue, StateReader, StateWrite } from '@heddle/api/state-db'
 
 export const INDEX_NAMESPACE = '\u0000private'
 

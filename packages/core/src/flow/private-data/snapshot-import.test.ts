@@ -1,8 +1,8 @@
+import { seededRandom } from '@heddle/api/utilities'
+import { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
+import { PrivateFileStore } from '@heddle/storage/internal/private-data/private-file-store'
+import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { expect, it, vi } from 'vitest'
-import { memoryDisk } from '../../adapters/disk/memory-disk.ts'
-import { seededRandom } from '../../adapters/environment/random.ts'
-import { PrivateFileStore } from '../../adapters/private-data/private-file-store.ts'
-import { MemoryStateDB } from '../../adapters/state-db/memory/memory-state-db.ts'
 import { PrivateSnapshotImport } from './snapshot-import.ts'
 
 it("reads only the stored blocks up to the snapshot's, however high a number it claims", async () => {

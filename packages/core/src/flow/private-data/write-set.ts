@@ -1,10 +1,7 @@
-import { type HashedRWSet, KVRWSet } from '../../model/messages/kv-rwset.ts'
-import { hashedKey } from '../../model/namespace.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
-import { sha256 } from '../../model/sha256.ts'
-import type { Steps } from '../../model/steps.ts'
-import { compareUtf8 } from '../../model/utf8.ts'
-import type { BlockWriteSet } from '../../ports/private-data.ts'
+import { hashedKey } from '@heddle/api/internal/model/namespace'
+import type { Steps } from '@heddle/api/internal/model/steps'
+import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
+import { compareUtf8, decoded, type HashedRWSet, KVRWSet, sha256 } from '@heddle/api/model'
 import { keyOfHash } from '../validate/block-state.ts'
 
 /** What a transaction does to one private key, in plaintext. */

@@ -1,6 +1,5 @@
+import { type KVRead, QueryReads, sha256 } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
-import { type KVRead, QueryReads } from '../../model/messages/kv-rwset.ts'
-import { sha256 } from '../../model/sha256.ts'
 import { RangeMerkle } from './merkle.ts'
 
 const reads = (count: number): KVRead[] =>

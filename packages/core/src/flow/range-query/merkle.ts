@@ -1,6 +1,5 @@
-import { type KVRead, QueryReads, type QueryReadsMerkleSummary } from '../../model/messages/kv-rwset.ts'
-import { RANGE_MERKLE_DEGREE } from '../../model/protocol-limits.ts'
-import { sha256 } from '../../model/sha256.ts'
+import { RANGE_MERKLE_DEGREE } from '@heddle/api/internal/model/protocol-limits'
+import { type KVRead, QueryReads, type QueryReadsMerkleSummary, sha256 } from '@heddle/api/model'
 
 /** The record of a range query's results in the read set: nothing, its reads, or the top hashes of a Merkle tree over them. */
 export interface RangeSummary {

@@ -1,4 +1,4 @@
-import { errorFamily } from '../../model/errors.ts'
+import { errorFamily } from '@heddle/api'
 
 /** Errors in taking or reading a ledger snapshot. */
 export class SnapshotError extends errorFamily('SnapshotError', {

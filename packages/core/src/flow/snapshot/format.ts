@@ -2,14 +2,11 @@
 //
 // A binary file starts with FORMAT_BYTE. Counts are varints, and every record is preceded by its length as a varint. Each kind of
 // record has a file NAME.data and a file NAME.metadata with the counts; a kind without records has neither.
-import { hashedNamespace, isLocalNamespace } from '../../model/namespace.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
-import { bytes } from '../../model/protobuf/field.ts'
-import { defaultDecodeLimits } from '../../model/protobuf/limits.ts'
-import { message } from '../../model/protobuf/message.ts'
-import { readUtf8 } from '../../model/protobuf/reader.ts'
-import { Writer } from '../../model/protobuf/writer.ts'
-import type { Height, Namespace, StateWrite } from '../../ports/state-db.ts'
+import { hashedNamespace } from '@heddle/api/internal/model/namespace'
+import { readUtf8 } from '@heddle/api/internal/model/protobuf/reader'
+import { Writer } from '@heddle/api/internal/model/protobuf/writer'
+import { bytes, DecodeError, defaultDecodeLimits, isLocalNamespace, message } from '@heddle/api/model'
+import type { Height, Namespace, StateWrite } from '@heddle/api/state-db'
 import type { CollectionRecord } from '../commit/collection-history.ts'
 import { writeVersion } from '../commit/commit-hash.ts'
 

@@ -1,5 +1,6 @@
-import type { PrivateDataStore } from '../../ports/private-data.ts'
-import type { StateDB, StateWrite } from '../../ports/state-db.ts'
+import type { StateDB } from '@heddle/api'
+import type { PrivateDataStore } from '@heddle/api/internal/ports/private-data'
+import type { StateWrite } from '@heddle/api/state-db'
 import { historyWrite } from '../commit/collection-history.ts'
 import { PrivateExpiry } from '../commit/private-expiry.ts'
 import { lastBlockWrite } from '../commit/state-writer.ts'

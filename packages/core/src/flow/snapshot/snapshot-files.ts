@@ -1,6 +1,6 @@
-import type { Disk } from '../../ports/disk.ts'
-import { folderOf, temporaryPath } from '../../storage/path.ts'
-import { displayPath } from '../../storage/segment-file.ts'
+import { folderOf, temporaryPath } from '@heddle/api/internal/files/path'
+import type { Disk } from '@heddle/api/utilities'
+import { displayPath } from '@heddle/api/utilities'
 import { CHUNK_BYTES } from './format.ts'
 import { SnapshotReader } from './snapshot-reader.ts'
 

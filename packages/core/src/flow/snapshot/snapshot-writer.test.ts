@@ -1,6 +1,6 @@
+import { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
 import { expect, it } from 'vitest'
-import { collect } from '../../../test/support/network/snapshot.fixture.ts'
-import { memoryDisk } from '../../adapters/disk/memory-disk.ts'
+import { collect } from '../../../../sdk/test/support/network/snapshot.fixture.ts'
 import { openStoredSnapshot } from './snapshot-files.ts'
 import { writeSnapshot } from './snapshot-writer.ts'
 

@@ -1,10 +1,8 @@
 import { createHash } from 'node:crypto'
+import { isLocalNamespace, sha256Hex, varint } from '@heddle/api/model'
+import type { Disk, DiskFile } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { encodeLists, hasAllLists, listsIn } from '../../channel/config/listed-nodes.ts'
-import { isLocalNamespace } from '../../model/namespace.ts'
-import { varint } from '../../model/protobuf/varint.ts'
-import { sha256Hex } from '../../model/sha256.ts'
-import type { Disk, DiskFile } from '../../ports/disk.ts'
 import { COLLECTION_HISTORY_NAMESPACE } from '../commit/collection-history.ts'
 import {
   ADDITIONAL_METADATA,

@@ -1,3 +1,18 @@
+import type { Identity, IdentityProvider } from '@heddle/api'
+import type { ChaincodeAction, Input } from '@heddle/api/model'
+import {
+  BatchSize,
+  ChannelHeader,
+  ConfigEnvelope,
+  Envelope,
+  HeaderType,
+  KVMetadataWrite,
+  SignatureHeader,
+  TxReadWriteSet,
+  utf8Bytes,
+  validationCodeName,
+} from '@heddle/api/model'
+import { STATE_PAGE_BYTES, type StateReader } from '@heddle/api/state-db'
 import { describe, expect, it } from 'vitest'
 import { admin1, admin2, plainChannel, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
@@ -14,17 +29,6 @@ import {
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { applyConfigUpdate } from '../../channel/update/config-transaction.ts'
 import { setCapabilities } from '../../channel/update/edit-config.ts'
-import { ChannelHeader, Envelope, HeaderType, SignatureHeader } from '../../model/messages/common.ts'
-import { ConfigEnvelope } from '../../model/messages/configtx.ts'
-import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
-import { BatchSize } from '../../model/messages/orderer-configuration.ts'
-import type { ChaincodeAction } from '../../model/messages/proposal.ts'
-import { TxReadWriteSet } from '../../model/messages/rwset.ts'
-import type { Input } from '../../model/protobuf/message.ts'
-import { utf8Bytes } from '../../model/utf8.ts'
-import { validationCodeName } from '../../model/validation-code.ts'
-import type { Identity, IdentityProvider } from '../../ports/identity.ts'
-import { STATE_PAGE_BYTES, type StateReader } from '../../ports/state-db.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from './config-state.ts'
 import { ValidationHalted } from './errors.ts'
 

@@ -1,5 +1,5 @@
-import { compareUtf8 } from '../../model/utf8.ts'
-import type { KeyedValue, Namespace, StateIterator } from '../../ports/state-db.ts'
+import { compareUtf8 } from '@heddle/api/model'
+import type { KeyedValue, Namespace, StateIterator } from '@heddle/api/state-db'
 import type { BlockState } from './block-state.ts'
 import type { UpdateBatch } from './update-batch.ts'
 

@@ -1,4 +1,4 @@
-import type { Height } from '../../ports/state-db.ts'
+import type { Height } from '@heddle/api/state-db'
 import type { UpdateBatch } from './update-batch.ts'
 
 /** The location of the channel configuration in the state, as in Fabric. The commit hash and the content hash exclude it. */

@@ -1,3 +1,5 @@
+import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
+import { MSPPrincipalClassification, MSPRoleType, SignaturePolicyEnvelope, utf8Bytes } from '@heddle/api/model'
 import { describe, expect, it, vi } from 'vitest'
 import { plainChannel, plainDefinition } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
@@ -12,9 +14,6 @@ import {
   transaction,
 } from '../../../test/support/validate/test-ledger.fixture.ts'
 import { DistinctPolicy } from '../../channel/policy/policy.ts'
-import { MSPPrincipalClassification, MSPRoleType, rolePrincipal } from '../../model/messages/msp-principal.ts'
-import { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import { utf8Bytes } from '../../model/utf8.ts'
 import { ValidationHalted } from './errors.ts'
 import { OwnSignatures } from './own-signatures.ts'
 

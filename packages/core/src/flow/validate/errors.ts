@@ -1,4 +1,4 @@
-import { errorFamily, HeddleError } from '../../model/errors.ts'
+import { errorFamily, HeddleError } from '@heddle/api'
 
 /**
  * Validation cannot continue because the node failed, not a transaction. Nothing was marked invalid, and the same block

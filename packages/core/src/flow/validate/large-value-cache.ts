@@ -1,4 +1,4 @@
-import type { Height, Namespace, VersionedValue } from '../../ports/state-db.ts'
+import type { Height, Namespace, VersionedValue } from '@heddle/api/state-db'
 import type { UpdateBatch } from './update-batch.ts'
 
 /** What validation needs to know about a committed key. It omits the value, which can be large and which any member can name. */

@@ -1,14 +1,15 @@
+import type { SignaturePolicyEnvelope } from '@heddle/api/model'
 import {
   ChaincodeData,
   ChaincodeDeploymentSpec,
   ChaincodeInvocationSpec,
+  ChaincodeProposalPayload,
   ChaincodeSpecType,
-} from '../../model/messages/chaincode.ts'
-import { CollectionConfigPackage, type StaticCollectionConfig } from '../../model/messages/collection.ts'
-import type { SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import { ChaincodeProposalPayload } from '../../model/messages/proposal.ts'
-import { decoded } from '../../model/protobuf/errors.ts'
-import type { StateReader } from '../../ports/state-db.ts'
+  CollectionConfigPackage,
+  decoded,
+  type StaticCollectionConfig,
+} from '@heddle/api/model'
+import type { StateReader } from '@heddle/api/state-db'
 import { isAnyOf, isChaincodeName, isChaincodeVersion, isSystemChaincode } from '../lifecycle/definition-rules.ts'
 import { collectionsKey, LEGACY_LIFECYCLE_NAMESPACE } from '../lifecycle/definitions.ts'
 import type { EndorsedTransaction } from './transaction-structure.ts'

@@ -1,3 +1,12 @@
+import {
+  ChaincodeData,
+  ChaincodeDeploymentSpec,
+  ChaincodeInvocationSpec,
+  ChaincodeProposalPayload,
+  ChaincodeSpecType,
+  CollectionConfigPackage,
+  utf8Bytes,
+} from '@heddle/api/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { admin1, plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
@@ -13,15 +22,6 @@ import {
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { parseSignaturePolicy } from '../../channel/policy/policy-text.ts'
 import { setCapabilities } from '../../channel/update/edit-config.ts'
-import {
-  ChaincodeData,
-  ChaincodeDeploymentSpec,
-  ChaincodeInvocationSpec,
-  ChaincodeSpecType,
-} from '../../model/messages/chaincode.ts'
-import { CollectionConfigPackage } from '../../model/messages/collection.ts'
-import { ChaincodeProposalPayload } from '../../model/messages/proposal.ts'
-import { utf8Bytes } from '../../model/utf8.ts'
 
 // Every expected code is that of a Fabric peer on a channel with application capability V1_4_2.
 

@@ -1,6 +1,5 @@
-import { ChaincodeSpecType } from '../../model/messages/chaincode.ts'
-import { TxValidationCode } from '../../model/validation-code.ts'
-import type { StateReader } from '../../ports/state-db.ts'
+import { ChaincodeSpecType, TxValidationCode } from '@heddle/api/model'
+import type { StateReader } from '@heddle/api/state-db'
 import { isSystemChaincode } from '../lifecycle/definition-rules.ts'
 import { LEGACY_LIFECYCLE_NAMESPACE } from '../lifecycle/definitions.ts'
 import { type LegacyDeployment, readLegacyDeployment } from './legacy-deployment.ts'

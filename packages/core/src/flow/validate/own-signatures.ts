@@ -1,6 +1,6 @@
-import { InFlightMap } from '../../concurrency/in-flight.ts'
-import { latin1Slice } from '../../model/protobuf/reader.ts'
-import { coreToken } from '../../ports/tokens.ts'
+import { latin1Slice } from '@heddle/api/internal/model/protobuf/reader'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
+import { InFlightMap } from '@heddle/api/utilities'
 
 /** Compares ranges of byte strings without allocating views. */
 const compare = Buffer.prototype.compare as (

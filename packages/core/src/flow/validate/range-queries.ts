@@ -1,14 +1,14 @@
-import type { KVRead, QueryReadsMerkleSummary, RangeQueryInfo } from '../../model/messages/kv-rwset.ts'
 import {
   MAX_BLOCK_RANGE_KEYS,
   MAX_RANGE_MERKLE_DEGREE,
   MAX_TRANSACTION_RANGE_KEYS,
   RANGE_QUERY_COST_KEYS,
   RANGE_VALUE_BYTES_PER_KEY,
-} from '../../model/protocol-limits.ts'
-import type { SortedKeys } from '../../model/sorted-keys.ts'
-import { compareUtf8 } from '../../model/utf8.ts'
-import type { Height, Namespace } from '../../ports/state-db.ts'
+} from '@heddle/api/internal/model/protocol-limits'
+import type { SortedKeys } from '@heddle/api/internal/model/sorted-keys'
+import type { KVRead, QueryReadsMerkleSummary, RangeQueryInfo } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/model'
+import type { Height, Namespace } from '@heddle/api/state-db'
 import { RangeMerkle } from '../range-query/merkle.ts'
 import { type BlockState, isPublicNamespace } from './block-state.ts'
 import { CommittedRange } from './committed-range.ts'

@@ -1,11 +1,17 @@
 // The limits on read-write sets, endorsements and blocks are tested beside their verdicts.
 
+import type { Input } from '@heddle/api/model'
+import {
+  CombinedPrincipal,
+  EnvelopeView,
+  type MSPPrincipal,
+  MSPPrincipalClassification,
+  MSPRole,
+  type SignaturePolicy,
+  SignaturePolicyEnvelope,
+} from '@heddle/api/model'
 import { expect, it } from 'vitest'
 import { outsider, TestLedger, transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { CombinedPrincipal, type MSPPrincipal, MSPPrincipalClassification, MSPRole } from '../../model/messages/msp-principal.ts'
-import { type SignaturePolicy, SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
-import type { Input } from '../../model/protobuf/message.ts'
 import { limitRefusal } from './reached-limits.ts'
 
 const put = { cc: { writes: { k: 'v' } } }

@@ -1,16 +1,10 @@
 // Finds the protocol limits that bear on a verdict. Fabric has none of them, so on a channel that is shared with it such a verdict could
 // split the peers. Each function returns the name of a limit, or undefined.
 
-import { type ChannelConfig } from '../../channel/config/channel-config.ts'
-import { type PolicyShape } from '../../channel/policy/policy.ts'
-import { preverified } from '../../channel/policy/preverify.ts'
-import { compileSignaturePolicy, decodeSignaturePolicy } from '../../channel/policy/signature-policy.ts'
-import { andThen } from '../../concurrency/awaitable.ts'
-import { EnvelopeView } from '../../model/envelope-view.ts'
-import { isVerdict } from '../../model/errors.ts'
-import { KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
-import { CombinedPrincipal, MSPPrincipal, MSPPrincipalClassification } from '../../model/messages/msp-principal.ts'
-import { SignaturePolicy, SignaturePolicyEnvelope } from '../../model/messages/policies.ts'
+import type { Membership } from '@heddle/api/identity'
+import { preverified } from '@heddle/api/internal/channel/preverify'
+import { andThen } from '@heddle/api/internal/concurrency/awaitable'
+import { isVerdict } from '@heddle/api/internal/model/errors'
 import {
   MAX_COMBINED_PRINCIPAL_DEPTH,
   MAX_COMBINED_PRINCIPALS,
@@ -19,12 +13,23 @@ import {
   MAX_PEM_CHARS,
   MAX_POLICY_CHECKS,
   MAX_RANGE_MERKLE_DEGREE,
-} from '../../model/protocol-limits.ts'
-import { type TxRwSet } from '../../model/rwset-view.ts'
-import { finish } from '../../model/steps.ts'
-import { type Membership } from '../../ports/identity.ts'
-import type { Awaitable } from '../../ports/lifecycle.ts'
-import { OrderError } from '../order/errors.ts'
+} from '@heddle/api/internal/model/protocol-limits'
+import { finish } from '@heddle/api/internal/model/steps'
+import type { TxRwSet } from '@heddle/api/model'
+import {
+  CombinedPrincipal,
+  EnvelopeView,
+  KVMetadataWrite,
+  MSPPrincipal,
+  MSPPrincipalClassification,
+  SignaturePolicy,
+  SignaturePolicyEnvelope,
+} from '@heddle/api/model'
+import { OrderError } from '@heddle/api/ordering-service'
+import type { Awaitable } from '@heddle/api/utilities'
+import { type ChannelConfig } from '../../channel/config/channel-config.ts'
+import { type PolicyShape } from '../../channel/policy/policy.ts'
+import { compileSignaturePolicy, decodeSignaturePolicy } from '../../channel/policy/signature-policy.ts'
 import { limitBehind, ValidationHalted } from './errors.ts'
 import { exceededRwSetLimit } from './rwset-limits.ts'
 import { checkStructure, type TransactionStructure } from './transaction-structure.ts'

@@ -1,5 +1,5 @@
-import type { KVRWSet, KVWrite } from '../../model/messages/kv-rwset.ts'
-import type { Steps } from '../../model/steps.ts'
+import type { Steps } from '@heddle/api/internal/model/steps'
+import type { KVRWSet, KVWrite } from '@heddle/api/model'
 
 const NONE: ReadonlySet<string> = new Set()
 /** Up to this many writes are compared pair by pair. */

@@ -1,8 +1,7 @@
+import type { Input } from '@heddle/api/model'
+import { type CollectionHashedReadWriteSet, HashedRWSet, KVMetadataWrite, TxReadWriteSet } from '@heddle/api/model'
 import { expect, it, vi } from 'vitest'
 import { TestLedger, transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
-import { HashedRWSet, KVMetadataWrite } from '../../model/messages/kv-rwset.ts'
-import { type CollectionHashedReadWriteSet, TxReadWriteSet } from '../../model/messages/rwset.ts'
-import type { Input } from '../../model/protobuf/message.ts'
 
 const POLICY_FAILURE = 'ENDORSEMENT_POLICY_FAILURE'
 

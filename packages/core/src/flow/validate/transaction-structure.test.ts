@@ -1,3 +1,4 @@
+import { ChaincodeHeaderExtension, ChannelHeader, Envelope, HeaderType, SignatureHeader, utf8Bytes } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import {
   CHANNEL,
@@ -11,9 +12,6 @@ import {
   type TransactionOptions,
   transaction,
 } from '../../../test/support/validate/test-ledger.fixture.ts'
-import { ChannelHeader, Envelope, HeaderType, SignatureHeader } from '../../model/messages/common.ts'
-import { ChaincodeHeaderExtension } from '../../model/messages/proposal.ts'
-import { utf8Bytes } from '../../model/utf8.ts'
 
 const garbage = Uint8Array.of(0x0a, 0xff)
 const put = { cc: { writes: { k: 'v' } } }

@@ -1,7 +1,7 @@
+import { finish } from '@heddle/api/internal/model/steps'
+import { sortUtf8 } from '@heddle/api/internal/model/utf8'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { finish } from '../../model/steps.ts'
-import { sortUtf8 } from '../../model/utf8.ts'
 import { UpdateBatch } from './update-batch.ts'
 
 const version = { blockNumber: 1, txNumber: 0 }

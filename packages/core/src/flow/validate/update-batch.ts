@@ -1,7 +1,8 @@
-import { SortedKeys } from '../../model/sorted-keys.ts'
-import type { Steps } from '../../model/steps.ts'
-import { compareUtf8, sortUtf8 } from '../../model/utf8.ts'
-import type { Height, Namespace, StateWrite } from '../../ports/state-db.ts'
+import { SortedKeys } from '@heddle/api/internal/model/sorted-keys'
+import type { Steps } from '@heddle/api/internal/model/steps'
+import { sortUtf8 } from '@heddle/api/internal/model/utf8'
+import { compareUtf8 } from '@heddle/api/model'
+import type { Height, Namespace, StateWrite } from '@heddle/api/state-db'
 
 /** Up to this many keys are sorted without interruption. */
 const MAX_SORTED_AT_ONCE = 1024

@@ -1,6 +1,6 @@
+import type { Block } from '@heddle/api/model'
+import { DecodeError } from '@heddle/api/model'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import type { Block } from '../../model/block.ts'
-import { DecodeError } from '../../model/protobuf/errors.ts'
 import type { Conflict } from './mvcc.ts'
 import type { TransactionStructure } from './transaction-structure.ts'
 import type { UpdateBatch } from './update-batch.ts'

@@ -1,5 +1,5 @@
-import type { Version } from '../../model/messages/kv-rwset.ts'
-import type { Height } from '../../ports/state-db.ts'
+import type { Version } from '@heddle/api/model'
+import type { Height } from '@heddle/api/state-db'
 
 /** Whether a recorded version equals the current one. Two absent versions are equal. */
 export function sameVersion(current: Height | undefined, recorded: Version | undefined): boolean {

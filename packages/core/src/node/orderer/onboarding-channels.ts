@@ -1,6 +1,6 @@
+import { HeddleError } from '@heddle/api'
+import type { Block } from '@heddle/api/model'
 import { Onboarding } from '../../flow/order/onboarding.ts'
-import type { Block } from '../../model/block.ts'
-import { HeddleError } from '../../model/errors.ts'
 import type { OrdererComponents, ParticipationInfo } from './participation.ts'
 
 export interface OnboardingChannelsDeps {

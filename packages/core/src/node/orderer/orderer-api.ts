@@ -1,8 +1,7 @@
+import type { Identity } from '@heddle/api'
+import type { Block, EnvelopeView } from '@heddle/api/model'
+import type { Ordered } from '@heddle/api/ordering-service'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
-import type { Block } from '../../model/block.ts'
-import type { EnvelopeView } from '../../model/envelope-view.ts'
-import type { Identity } from '../../ports/identity.ts'
-import type { Ordered } from '../../ports/ordering-service.ts'
 import { notRunning } from '../errors.ts'
 import type { OrdererNode } from './orderer-node.ts'
 

@@ -1,11 +1,11 @@
+import type { DeliverEndpoint } from '@heddle/api/dissemination'
+import type { Signer } from '@heddle/api/identity'
+import { awaitAll } from '@heddle/api/internal/concurrency/await-all'
+import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
+import type { Consenter } from '@heddle/api/ordering-service'
 import type { BroadcastEndpoint } from '../../client/orderers/broadcast-endpoint.ts'
-import { awaitAll } from '../../concurrency/await-all.ts'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { inject, injectable } from '../../injection.ts'
-import type { DeliverEndpoint } from '../../ports/dissemination.ts'
-import type { Signer } from '../../ports/identity.ts'
-import type { Consenter } from '../../ports/ordering-service.ts'
-import { coreToken, PortTokens } from '../../ports/tokens.ts'
 import { type NodeError, notRunning, unknownChannel } from '../errors.ts'
 
 export const OrdererNodeToken = coreToken<OrdererNode>('OrdererNode')

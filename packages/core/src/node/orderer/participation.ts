@@ -1,8 +1,8 @@
-import type { Disk } from '../../ports/disk.ts'
-import type { Environment } from '../../ports/environment.ts'
-import type { IdentityProvider, Signer } from '../../ports/identity.ts'
-import type { Consenter } from '../../ports/ordering-service.ts'
-import type { BlockStoreProvider } from '../../ports/plugin.ts'
+import type { IdentityProvider } from '@heddle/api'
+import type { BlockStoreProvider } from '@heddle/api/block-store'
+import type { Signer } from '@heddle/api/identity'
+import type { Consenter } from '@heddle/api/ordering-service'
+import type { Disk, Environment } from '@heddle/api/utilities'
 import type { OrdererNode } from './orderer-node.ts'
 
 /** An orderer's part in a channel, in the terms of Fabric's channel participation API (orderer/common/types). */

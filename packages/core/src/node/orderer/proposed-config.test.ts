@@ -1,9 +1,9 @@
+import { groupAt } from '@heddle/api/internal/channel/edit-tree'
+import { Config, type ConfigGroup } from '@heddle/api/model'
 import { expect, it } from 'vitest'
 import { plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { editConfig, setConsensusType, setEndpoints } from '../../channel/update/edit-config.ts'
-import { groupAt } from '../../channel/update/edit-tree.ts'
 import { MAX_NEW_ELEMENTS, MAX_ORGANIZATION_BYTES } from '../../channel/update/limits.ts'
-import { Config, type ConfigGroup } from '../../model/messages/configtx.ts'
 import { decodeProposedConfig } from './proposed-config.ts'
 
 const current = plainChannel()

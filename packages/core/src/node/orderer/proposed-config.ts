@@ -1,11 +1,10 @@
+import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
+import { Config, type ConfigGroup, defaultDecodeLimits } from '@heddle/api/model'
+import { OrderError } from '@heddle/api/ordering-service'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { configMap } from '../../channel/config/config-map.ts'
-import { channelGroupOf } from '../../channel/update/edit-tree.ts'
 import { MAX_NEW_ELEMENTS, MAX_ORGANIZATION_BYTES } from '../../channel/update/limits.ts'
 import { checkQuotas } from '../../channel/update/organization-quota.ts'
-import { OrderError } from '../../flow/order/errors.ts'
-import { Config, type ConfigGroup } from '../../model/messages/configtx.ts'
-import { defaultDecodeLimits } from '../../model/protobuf/limits.ts'
 
 /**
  * Decodes a configuration that another node proposes for a handover. No policy has authorized it, so it must not cost more to load

@@ -1,6 +1,6 @@
+import type { DeliverEndpoint } from '@heddle/api/dissemination'
+import { manualClock } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
-import { manualClock } from '../../adapters/environment/clock.ts'
-import type { DeliverEndpoint } from '../../ports/dissemination.ts'
 import { OrdererHeightTracker } from './orderer-height-tracker.ts'
 
 /** Tracks orderers that claim the given heights, for a peer with 10 blocks. The first four are the consenters. */

@@ -1,8 +1,8 @@
+import type { ChannelMember } from '@heddle/api/dissemination'
+import { callerOf } from '@heddle/api/internal/channel/preverify'
+import { isVerdict } from '@heddle/api/internal/model/errors'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import { callerOf } from '../../channel/policy/preverify.ts'
 import { checkAccess } from '../../flow/endorse/access-control.ts'
-import { isVerdict } from '../../model/errors.ts'
-import type { ChannelMember } from '../../ports/dissemination.ts'
 import { NodeError } from '../errors.ts'
 
 /** The ACL resource that is required to receive a channel's blocks. */

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
+import { ManualClock } from '@heddle/api/internal/environment/clock'
 import { expect, it } from 'vitest'
-import { ManualClock } from '../../adapters/environment/clock.ts'
 import { ChannelProgress } from './channel-progress.ts'
 
 const clock = new ManualClock()

@@ -1,5 +1,5 @@
-import { Deadlines } from '../../concurrency/deadlines.ts'
-import type { Clock } from '../../ports/clock.ts'
+import { Deadlines } from '@heddle/api/internal/concurrency/deadlines'
+import type { Clock } from '@heddle/api/utilities'
 import { SETTLE_TIMEOUT_MS } from '../limits.ts'
 
 export interface ProgressSource {

@@ -1,4 +1,4 @@
-import { OneShot } from '../../concurrency/one-shot.ts'
+import { OneShot } from '@heddle/api/internal/concurrency/one-shot'
 import type { Conflict } from '../../flow/validate/mvcc.ts'
 import type { ValidatedBlock } from '../../flow/validate/validated-block.ts'
 import { MAX_EXPECTED_TRANSACTIONS, MAX_UNCLAIMED_OUTCOMES } from '../limits.ts'

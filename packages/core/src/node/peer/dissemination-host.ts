@@ -1,7 +1,4 @@
-import type { AnchorPeerAddress } from '../../channel/config/channel-config.ts'
-import type { ConsenterLookup, ConsenterNodes } from '../../client/orderers/broadcast-endpoint.ts'
-import { inject, injectable } from '../../injection.ts'
-import type { Block } from '../../model/block.ts'
+import type { IdentityProvider } from '@heddle/api'
 import type {
   AnchorPeerEndpoint,
   BlockVerdict,
@@ -11,10 +8,14 @@ import type {
   PeerChannelHost,
   VerificationResult,
   VerifyBlockOptions,
-} from '../../ports/dissemination.ts'
-import type { Environment } from '../../ports/environment.ts'
-import type { IdentityProvider, Signer } from '../../ports/identity.ts'
-import { coreToken, PortTokens } from '../../ports/tokens.ts'
+} from '@heddle/api/dissemination'
+import type { Signer } from '@heddle/api/identity'
+import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
+import type { Block } from '@heddle/api/model'
+import type { Environment } from '@heddle/api/utilities'
+import type { AnchorPeerAddress } from '../../channel/config/channel-config.ts'
+import type { ConsenterLookup, ConsenterNodes } from '../../client/orderers/broadcast-endpoint.ts'
+import { inject, injectable } from '../../injection.ts'
 import { NodeError } from '../errors.ts'
 import { channelMember } from './channel-member.ts'
 import { type Committer, CommitterToken } from './committer.ts'

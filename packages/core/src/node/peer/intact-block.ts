@@ -1,5 +1,5 @@
+import type { Block } from '@heddle/api/model'
 import type { PeerLedger } from '../../flow/commit/peer-ledger.ts'
-import type { Block } from '../../model/block.ts'
 
 /** Returns undefined if the ledger lacks the block or it is damaged. Damage makes a peer unready, but does not keep it from starting. */
 export async function intactBlock({ blocks, first, height }: PeerLedger, number: number): Promise<Block | undefined> {

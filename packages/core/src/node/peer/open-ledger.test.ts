@@ -1,5 +1,5 @@
+import { Block } from '@heddle/api/model'
 import { expect, it } from 'vitest'
-import { Block } from '../../model/block.ts'
 import { committerOptions } from './open-ledger.ts'
 
 const joinBlock = Block.create(3, new Uint8Array(32), [])

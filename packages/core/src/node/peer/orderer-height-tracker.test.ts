@@ -1,6 +1,6 @@
+import type { DeliverEndpoint } from '@heddle/api/dissemination'
+import { ManualClock } from '@heddle/api/internal/environment/clock'
 import { expect, it } from 'vitest'
-import { ManualClock } from '../../adapters/environment/clock.ts'
-import type { DeliverEndpoint } from '../../ports/dissemination.ts'
 import { OrdererHeightTracker } from './orderer-height-tracker.ts'
 
 function setup(initial: readonly (DeliverEndpoint['height'] | undefined)[]) {

@@ -1,6 +1,6 @@
-import type { Block } from '../../model/block.ts'
-import { validationCodeName } from '../../model/validation-code.ts'
-import type { Counter, Gauge, Histogram, Metrics } from '../../ports/metrics.ts'
+import type { Block } from '@heddle/api/model'
+import { validationCodeName } from '@heddle/api/model'
+import type { Counter, Gauge, Histogram, Metrics } from '@heddle/api/utilities'
 
 /** The metrics of one channel on one peer. */
 export class PeerChannelMetrics {

@@ -1,6 +1,6 @@
+import { Block } from '@heddle/api/model'
 import { expect, it } from 'vitest'
 import { transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
-import { Block } from '../../model/block.ts'
 import { canEnqueue } from './pending-blocks.ts'
 
 const blockOf = (envelope: Uint8Array) => Block.create(1, new Uint8Array(32), [envelope])

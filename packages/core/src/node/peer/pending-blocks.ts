@@ -1,6 +1,6 @@
+import type { Block } from '@heddle/api/model'
+import { MAX_BLOCK_COST } from '@heddle/api/model'
 import type { PreparedBlock } from '../../flow/validate/block-validation.ts'
-import type { Block } from '../../model/block.ts'
-import { MAX_BLOCK_COST } from '../../model/transaction-cost.ts'
 
 /** A block that was accepted and is not committed yet. */
 export interface Pending {

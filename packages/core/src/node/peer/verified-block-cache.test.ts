@@ -1,7 +1,7 @@
+import type { Block } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { PreparedBlock } from '../../flow/validate/block-validation.ts'
-import type { Block } from '../../model/block.ts'
 import { VerifiedBlockCache } from './verified-block-cache.ts'
 
 const block = (number: number) => ({ number }) as Block

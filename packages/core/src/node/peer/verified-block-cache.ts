@@ -1,6 +1,6 @@
+import type { Block } from '@heddle/api/model'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { PreparedBlock } from '../../flow/validate/block-validation.ts'
-import type { Block } from '../../model/block.ts'
 import { MAX_VERIFIED_BLOCKS } from '../limits.ts'
 
 /** The previous hash and channel config against which a block was verified. */

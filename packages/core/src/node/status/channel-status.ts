@@ -1,5 +1,5 @@
+import type { Identity } from '@heddle/api'
 import type { RecoveryStatus } from '../../flow/order/recovery/channel-recovery.ts'
-import type { Identity } from '../../ports/identity.ts'
 import type { PeerState } from '../peer-state.ts'
 import type { RemedyStep } from './remedy-steps.ts'
 

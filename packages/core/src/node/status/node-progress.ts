@@ -1,6 +1,6 @@
 // What a peer or orderer tells the other members of a channel about itself. None of it is proved.
 
-import type { HeddleError } from '../../model/errors.ts'
+import type { HeddleError } from '@heddle/api'
 import { MAX_REASON_CHARS, MAX_REPORTED_NAMES } from '../limits.ts'
 import type { NodeDetails } from './channel-status.ts'
 import { isPlainWord } from './remedy-steps.ts'

@@ -1,8 +1,7 @@
-import { change, editConfig, groupAt } from '../../../src/channel/update/edit-tree.ts'
-import type { Address } from '../../../src/model/address.ts'
-import type { Config } from '../../../src/model/messages/configtx.ts'
-import { OrdererAddresses } from '../../../src/model/messages/configuration.ts'
-import { AnchorPeers } from '../../../src/model/messages/peer-configuration.ts'
+import { change, editConfig, groupAt } from '@heddle/api/internal/channel/edit-tree'
+import type { Address } from '@heddle/api/internal/model/address'
+import type { Config } from '@heddle/api/model'
+import { AnchorPeers, OrdererAddresses } from '@heddle/api/model'
 
 // Like configtxlator, these edits decode a value as Fabric defines it, and so drop Heddle's fields.
 

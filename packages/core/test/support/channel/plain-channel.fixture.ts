@@ -1,12 +1,12 @@
+import type { Signer } from '@heddle/api/identity'
+import type { Config } from '@heddle/api/model'
+import { ConfigUpdate } from '@heddle/api/model'
 import type { ChannelConfig } from '../../../src/channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../../src/channel/config/load-config.ts'
 import type { ChannelDefinition } from '../../../src/channel/genesis/definition.ts'
 import { genesisConfig } from '../../../src/channel/genesis/genesis-block.ts'
 import { computeConfigUpdate } from '../../../src/channel/update/compute-update.ts'
 import { configUpdateEnvelope, signConfigUpdate } from '../../../src/channel/update/sign-update.ts'
-import type { Config } from '../../../src/model/messages/configtx.ts'
-import { ConfigUpdate } from '../../../src/model/messages/configtx.ts'
-import type { Signer } from '../../../src/ports/identity.ts'
 import { plainMsp, plainProvider, plainSigner } from './plain-identity.fixture.ts'
 
 /** Two peer organizations and one orderer organization, all with test identities. */

@@ -1,10 +1,15 @@
-import { errorFamily } from '../../../src/model/errors.ts'
-import { SerializedIdentity } from '../../../src/model/messages/identities.ts'
-import { FabricMSPConfig, MSPConfig } from '../../../src/model/messages/msp-config.ts'
-import { MSPPrincipalClassification, MSPRole, MSPRoleType } from '../../../src/model/messages/msp-principal.ts'
-import { sha256 } from '../../../src/model/sha256.ts'
-import type { PublicKey } from '../../../src/ports/crypto-provider.ts'
-import type { Identity, IdentityProvider, Membership, Principal, Role, Signer } from '../../../src/ports/identity.ts'
+import type { Identity, IdentityProvider } from '@heddle/api'
+import { errorFamily } from '@heddle/api'
+import type { Membership, Principal, PublicKey, Role, Signer } from '@heddle/api/identity'
+import {
+  FabricMSPConfig,
+  MSPConfig,
+  MSPPrincipalClassification,
+  MSPRole,
+  MSPRoleType,
+  SerializedIdentity,
+  sha256,
+} from '@heddle/api/model'
 
 class PlainIdentityError extends errorFamily('PlainIdentityError', {
   PLAIN_IDENTITY_UNKNOWN: { duty: 'fix-input', meaning: 'A test identity that is not known.' },

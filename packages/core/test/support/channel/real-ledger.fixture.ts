@@ -1,9 +1,8 @@
 import { readFileSync } from 'node:fs'
-import { X509IdentityProvider } from '../../../src/adapters/identity/x509-identity-provider.ts'
-import { InlineSignaturePool } from '../../../src/adapters/signature-pool/inline-signature-pool.ts'
-import { Block } from '../../../src/model/block.ts'
-import { HeaderType } from '../../../src/model/messages/common.ts'
-import type { IdentityProvider } from '../../../src/ports/identity.ts'
+import type { IdentityProvider } from '@heddle/api'
+import { Block, HeaderType } from '@heddle/api/model'
+import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
+import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
 
 const BLOCKS = 52
 

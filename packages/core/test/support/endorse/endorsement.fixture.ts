@@ -1,9 +1,42 @@
 import { readFileSync } from 'node:fs'
-import { InlineRuntime } from '../../../src/adapters/chaincode/inline/inline-runtime.ts'
-import { ManualClock } from '../../../src/adapters/environment/clock.ts'
-import { noMetrics } from '../../../src/adapters/environment/metrics-decorators.ts'
-import { IdentityError } from '../../../src/adapters/identity/errors.ts'
-import { MemoryStateDB } from '../../../src/adapters/state-db/memory/memory-state-db.ts'
+import type { ChaincodeInstance, Identity, IdentityProvider } from '@heddle/api'
+import type { ChaincodeSource, KeyModification } from '@heddle/api/chaincode-runtime'
+import type { Membership, Signer } from '@heddle/api/identity'
+import { IdentityError } from '@heddle/api/identity'
+import { ManualClock } from '@heddle/api/internal/environment/clock'
+import { hashedKey, hashedNamespace, implicitCollection, LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
+import type { PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
+import {
+  Block,
+  ChaincodeAction,
+  ChaincodeHeaderExtension,
+  ChaincodeInvocationSpec,
+  ChaincodeProposalPayload,
+  ChannelHeader,
+  HashedRWSet,
+  Header,
+  HeaderType,
+  KVMetadataWrite,
+  KVRWSet,
+  LifecycleStateData,
+  LifecycleStateMetadata,
+  MSPRole,
+  MSPRoleType,
+  Proposal,
+  type ProposalResponse,
+  ProposalResponsePayload,
+  SerializedIdentity,
+  SignatureHeader,
+  SignedProposal,
+  sha256,
+  TxReadWriteSet,
+  transactionId,
+} from '@heddle/api/model'
+import type { StateWrite } from '@heddle/api/state-db'
+import type { Clock, Metrics } from '@heddle/api/utilities'
+import { noMetrics } from '@heddle/api/utilities'
+import { InlineRuntime } from '@heddle/chaincode-node/internal/runtimes/inline/inline-runtime'
+import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { Endorser, type EndorserOptions } from '../../../src/flow/endorse/endorser.ts'
 import type { EndorserChannel, EndorserChannelConfig } from '../../../src/flow/endorse/endorser-channel.ts'
 import {
@@ -15,31 +48,6 @@ import {
   RECORDS,
 } from '../../../src/flow/lifecycle/state-layout.ts'
 import { definitionRecord, parametersRecord } from '../../../src/flow/lifecycle/system-chaincode/definition.ts'
-import { Block } from '../../../src/model/block.ts'
-import { ChaincodeInvocationSpec } from '../../../src/model/messages/chaincode.ts'
-import { ChannelHeader, Header, HeaderType, SignatureHeader } from '../../../src/model/messages/common.ts'
-import { SerializedIdentity } from '../../../src/model/messages/identities.ts'
-import { HashedRWSet, KVMetadataWrite, KVRWSet } from '../../../src/model/messages/kv-rwset.ts'
-import { LifecycleStateData, LifecycleStateMetadata } from '../../../src/model/messages/lifecycle-db.ts'
-import { MSPRole, MSPRoleType } from '../../../src/model/messages/msp-principal.ts'
-import {
-  ChaincodeAction,
-  ChaincodeHeaderExtension,
-  ChaincodeProposalPayload,
-  Proposal,
-  SignedProposal,
-} from '../../../src/model/messages/proposal.ts'
-import { type ProposalResponse, ProposalResponsePayload } from '../../../src/model/messages/proposal-response.ts'
-import { TxReadWriteSet } from '../../../src/model/messages/rwset.ts'
-import { hashedKey, hashedNamespace, implicitCollection, LIFECYCLE_NAMESPACE } from '../../../src/model/namespace.ts'
-import { sha256 } from '../../../src/model/sha256.ts'
-import { transactionId } from '../../../src/model/transaction-id.ts'
-import type { ChaincodeInstance, ChaincodeSource, KeyModification } from '../../../src/ports/chaincode.ts'
-import type { Clock } from '../../../src/ports/clock.ts'
-import type { Identity, IdentityProvider, Membership, Signer } from '../../../src/ports/identity.ts'
-import type { Metrics } from '../../../src/ports/metrics.ts'
-import type { PrivateWriteSet } from '../../../src/ports/private-data.ts'
-import type { StateWrite } from '../../../src/ports/state-db.ts'
 
 const text = (value: string): Uint8Array => Buffer.from(value)
 

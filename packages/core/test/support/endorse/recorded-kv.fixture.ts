@@ -1,5 +1,5 @@
-import { defineChaincode } from '../../../src/shim/chaincode.ts'
-import { KeyEndorsementPolicy } from '../../../src/shim/key-endorsement-policy.ts'
+import { defineChaincode } from '@heddle/chaincode-node/internal/shim/chaincode'
+import { KeyEndorsementPolicy } from '@heddle/chaincode-node/internal/shim/key-endorsement-policy'
 
 /** The chaincode `kv` of the recorded network, reconstructed from its transactions. */
 export const kv = defineChaincode({

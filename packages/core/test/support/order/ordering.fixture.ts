@@ -1,18 +1,10 @@
-import { ManualClock } from '../../../src/adapters/environment/clock.ts'
-import { noMetrics } from '../../../src/adapters/environment/metrics-decorators.ts'
-import { seededRandom } from '../../../src/adapters/environment/random.ts'
-import { silentLogger } from '../../../src/adapters/environment/silent-logger.ts'
-import type { ChannelDefinition } from '../../../src/channel/genesis/definition.ts'
-import { genesisBlock } from '../../../src/channel/genesis/genesis-block.ts'
-import { openOrdererChannel } from '../../../src/compose/standalone.ts'
-import type { ChainSupportDeps } from '../../../src/flow/order/chain-support.ts'
-import type { OrderingHost } from '../../../src/flow/order/ordering-host.ts'
-import type { Block } from '../../../src/model/block.ts'
-import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '../../../src/model/messages/common.ts'
-import { ledgerTransactionId, transactionId } from '../../../src/model/transaction-id.ts'
-import type { BlockStore, TransactionLocation } from '../../../src/ports/block-store.ts'
-import type { Environment } from '../../../src/ports/environment.ts'
-import type { IdentityProvider, Signer } from '../../../src/ports/identity.ts'
+import type { IdentityProvider, OrderingService } from '@heddle/api'
+import type { BlockStore, TransactionLocation } from '@heddle/api/block-store'
+import type { Signer } from '@heddle/api/identity'
+import { ManualClock } from '@heddle/api/internal/environment/clock'
+import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
+import type { Block } from '@heddle/api/model'
+import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader, transactionId } from '@heddle/api/model'
 import type {
   ChannelHost,
   ConfigSubmission,
@@ -20,11 +12,17 @@ import type {
   Decision,
   Ordered,
   OrderingConfig,
-  OrderingService,
   Submission,
   Tip,
-} from '../../../src/ports/ordering-service.ts'
-import type { RemoteNode, Transport } from '../../../src/ports/transport.ts'
+} from '@heddle/api/ordering-service'
+import type { RemoteNode, Transport } from '@heddle/api/transport'
+import type { Environment } from '@heddle/api/utilities'
+import { noMetrics, seededRandom, silentLogger } from '@heddle/api/utilities'
+import { openOrdererChannel } from '@heddle/sdk/internal/compose/standalone'
+import type { ChannelDefinition } from '../../../src/channel/genesis/definition.ts'
+import { genesisBlock } from '../../../src/channel/genesis/genesis-block.ts'
+import type { ChainSupportDeps } from '../../../src/flow/order/chain-support.ts'
+import type { OrderingHost } from '../../../src/flow/order/ordering-host.ts'
 import { plainDefinition } from '../channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../channel/plain-identity.fixture.ts'
 

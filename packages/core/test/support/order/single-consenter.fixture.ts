@@ -1,6 +1,5 @@
-import { type ChannelHost, definePlugin, type OrderingService, type Submission } from '@heddle/core/plugin/ordering-service'
-import { findConsenter } from '@heddle/core/plugin/ordering-tools'
-import { Mutex } from '@heddle/core/plugin/utilities'
+import { Mutex } from '@heddle/api/utilities'
+import { type ChannelHost, definePlugin, findConsenter, type OrderingService, type Submission } from '@heddle/consensus-kit'
 
 /** The smallest plugin for a BFT channel: its only consenter is the quorum, and each envelope gets its own block. */
 export const singleConsenter = definePlugin<'ordering'>({

@@ -1,30 +1,44 @@
-import { MemoryStateDB } from '../../../src/adapters/state-db/memory/memory-state-db.ts'
+import type { IdentityProvider } from '@heddle/api'
+import type { Signer } from '@heddle/api/identity'
+import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
+import type { Input } from '@heddle/api/model'
+import {
+  ApplicationPolicy,
+  Block,
+  ChaincodeAction,
+  ChaincodeActionPayload,
+  ChaincodeEndorsementInfo,
+  ChaincodeEvent,
+  ChaincodeHeaderExtension,
+  ChaincodeValidationInfo,
+  ChannelHeader,
+  CollectionConfigPackage,
+  Envelope,
+  HashedRWSet,
+  HeaderType,
+  KVRWSet,
+  LifecycleStateData,
+  LifecycleStateMetadata,
+  Payload,
+  ProposalResponsePayload,
+  proposalHash,
+  type RangeQueryInfo,
+  SignatureHeader,
+  sha256,
+  Transaction,
+  TxReadWriteSet,
+  transactionId,
+  utf8Bytes,
+  validationCodeName,
+} from '@heddle/api/model'
+import type { StateWrite } from '@heddle/api/state-db'
+import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import type { ChannelConfig } from '../../../src/channel/config/channel-config.ts'
 import { parseApplicationPolicy } from '../../../src/channel/policy/application-policy.ts'
 import { fieldKey, metadataKey, NAMESPACES, RECORDS } from '../../../src/flow/lifecycle/state-layout.ts'
 import { BlockValidator } from '../../../src/flow/validate/block-validator.ts'
 import type { OwnSignatures } from '../../../src/flow/validate/own-signatures.ts'
 import type { ValidatedBlock } from '../../../src/flow/validate/validated-block.ts'
-import { Block } from '../../../src/model/block.ts'
-import { ApplicationPolicy } from '../../../src/model/messages/application-policy.ts'
-import { ChaincodeEndorsementInfo, ChaincodeValidationInfo } from '../../../src/model/messages/chaincode-definition.ts'
-import { ChaincodeEvent } from '../../../src/model/messages/chaincode-event.ts'
-import { CollectionConfigPackage } from '../../../src/model/messages/collection.ts'
-import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '../../../src/model/messages/common.ts'
-import { HashedRWSet, KVRWSet, type RangeQueryInfo } from '../../../src/model/messages/kv-rwset.ts'
-import { LifecycleStateData, LifecycleStateMetadata } from '../../../src/model/messages/lifecycle-db.ts'
-import { ChaincodeAction, ChaincodeHeaderExtension } from '../../../src/model/messages/proposal.ts'
-import { ProposalResponsePayload } from '../../../src/model/messages/proposal-response.ts'
-import { TxReadWriteSet } from '../../../src/model/messages/rwset.ts'
-import { ChaincodeActionPayload, Transaction } from '../../../src/model/messages/transaction.ts'
-import { proposalHash } from '../../../src/model/proposal-hash.ts'
-import type { Input } from '../../../src/model/protobuf/message.ts'
-import { sha256 } from '../../../src/model/sha256.ts'
-import { ledgerTransactionId, transactionId } from '../../../src/model/transaction-id.ts'
-import { utf8Bytes } from '../../../src/model/utf8.ts'
-import { validationCodeName } from '../../../src/model/validation-code.ts'
-import type { IdentityProvider, Signer } from '../../../src/ports/identity.ts'
-import type { StateWrite } from '../../../src/ports/state-db.ts'
 import { plainChannel } from '../channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../channel/plain-identity.fixture.ts'
 

@@ -17,8 +17,8 @@ import {
   string,
   uint32,
   uint64,
-} from '@heddle/core/model'
-import { asBuffer } from '@heddle/core/plugin/utilities'
+} from '@heddle/api/model'
+import { asBuffer } from '@heddle/api/utilities'
 import { MAX_GOSSIP_ELEMENTS } from '../limits.ts'
 
 const Signed = message('gossip.SecretEnvelope', { payload: bytes(1), signature: bytes(2) })

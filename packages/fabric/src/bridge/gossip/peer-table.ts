@@ -1,3 +1,5 @@
+import { GossipMember, GossipProperties, PeerTime, SerializedIdentity } from '@heddle/api/model'
+import { asBuffer } from '@heddle/api/utilities'
 import {
   type BridgeHost,
   commonNameOf,
@@ -7,9 +9,7 @@ import {
   parseAddress,
   pkiIdOf,
   type SharedChannel,
-} from '@heddle/core/host'
-import { GossipMember, GossipProperties, PeerTime, SerializedIdentity } from '@heddle/core/model'
-import { asBuffer } from '@heddle/core/plugin/utilities'
+} from '@heddle/sdk/host'
 import { foundNode } from '../found-nodes.ts'
 import { FORGET_PEER_MS, MAX_PEERS_PER_ORGANIZATION, MAX_STATEMENT_BYTES } from '../limits.ts'
 import { channelMac, Dropped, Sealed, Secret, unseal } from './messages.ts'

@@ -1,5 +1,5 @@
-import { ChaincodeID, ChaincodeMessage, ChaincodeMessageType, type Input, Response } from '@heddle/core/model'
-import { silentLogger } from '@heddle/core/plugin/utilities'
+import { ChaincodeID, ChaincodeMessage, ChaincodeMessageType, type Input, Response } from '@heddle/api/model'
+import { silentLogger } from '@heddle/api/utilities'
 import type { StreamCall } from '../../../src/grpc/method.ts'
 import { GrpcServer } from '../../../src/grpc/server.ts'
 

@@ -1,11 +1,11 @@
 // Leaders that propose what no honest consenter may accept. Each hands its bad input to its own plugin behind the ingress
 // filters, so the plugin proposes it in its own message format.
 
-import { type Config, ConfigEnvelope, Envelope, EnvelopeView } from '@heddle/core/model'
-import type { Signer } from '@heddle/core/plugin/identity'
-import type { ChannelHost, Submission } from '@heddle/core/plugin/ordering-service'
-import { submissionOf as submissionFor } from '@heddle/core/plugin/ordering-tools'
-import { applyConfigUpdate, configEnvelope, setBatchSize, setConsensusType } from '@heddle/core/testing'
+import type { Signer } from '@heddle/api/identity'
+import { type Config, ConfigEnvelope, Envelope, EnvelopeView } from '@heddle/api/model'
+import type { ChannelHost, Submission } from '@heddle/consensus-kit'
+import { submissionOf as submissionFor } from '@heddle/consensus-kit'
+import { applyConfigUpdate, configEnvelope, setBatchSize, setConsensusType } from '@heddle/sdk/testing'
 import { keyedHashProvider, keyedHashSigner } from '../../ordering-conformance/keyed-hash-identity.ts'
 import { plainEnvelope } from '../../ordering-conformance/plain-envelope.ts'
 import { CHANNEL } from '../names.ts'

@@ -1,5 +1,5 @@
-import type { Signer } from '@heddle/core/plugin/identity'
-import type { ChannelHost, OrderingService } from '@heddle/core/plugin/ordering-service'
+import type { Signer } from '@heddle/api/identity'
+import type { ChannelHost, OrderingService } from '@heddle/consensus-kit'
 import type { World } from '../hooks.ts'
 import type { Rng } from '../rng.ts'
 import type { SimNode } from '../sim-node.ts'

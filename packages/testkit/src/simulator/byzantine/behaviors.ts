@@ -1,6 +1,6 @@
 // The behaviors that need no knowledge of a protocol's message format.
 
-import { Block, BlockMetadataIndex, Metadata, OrdererBlockMetadata } from '@heddle/core/model'
+import { Block, BlockMetadataIndex, Metadata, OrdererBlockMetadata } from '@heddle/api/model'
 import { keyedHashSigner } from '../../ordering-conformance/keyed-hash-identity.ts'
 import { headerBytes } from '../chain-checker.ts'
 import type { EnvelopeRecord } from '../envelope.ts'

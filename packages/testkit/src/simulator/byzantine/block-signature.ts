@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/core/model'
+import type { Block } from '@heddle/api/model'
 
 /** The bytes that a block signature covers, in their three parts. */
 export interface SignedBlock {

@@ -1,10 +1,9 @@
 // Orderers that lie to clients and peers. The lies are put to core's own code for combining answers.
 
-import { EnvelopeView } from '@heddle/core/model'
-import { OrderError, type Ordered } from '@heddle/core/plugin/ordering-service'
-import { bftQuorum } from '@heddle/core/plugin/ordering-tools'
-import { type Clock, HeddleError } from '@heddle/core/plugin/utilities'
-import { OrdererHeightTracker, QuorumBroadcaster } from '@heddle/core/testing'
+import { EnvelopeView } from '@heddle/api/model'
+import { type Clock, HeddleError } from '@heddle/api/utilities'
+import { bftQuorum, OrderError, type Ordered } from '@heddle/consensus-kit'
+import { OrdererHeightTracker, QuorumBroadcaster } from '@heddle/sdk/testing'
 import { keyedHashSigner } from '../../ordering-conformance/keyed-hash-identity.ts'
 import type { World } from '../hooks.ts'
 import { NodeClock } from '../node-clock.ts'

@@ -1,5 +1,5 @@
-import type { Block, Config } from '@heddle/core/model'
-import { addConsenter, readConsenterMapping, removeConsenter, setConsenterIdentity } from '@heddle/core/testing'
+import type { Block, Config } from '@heddle/api/model'
+import { addConsenter, readConsenterMapping, removeConsenter, setConsenterIdentity } from '@heddle/sdk/testing'
 import type { World } from '../hooks.ts'
 import type { SimNode } from '../sim-node.ts'
 import { toleratedFaults } from './plan.ts'

@@ -5,8 +5,8 @@ import {
   Metadata,
   SerializedIdentity,
   SignatureHeader,
-} from '@heddle/core/model'
-import type { ChannelConfig } from '@heddle/core/testing'
+} from '@heddle/api/model'
+import type { ChannelConfig } from '@heddle/sdk/testing'
 import { isSignedBy } from '../../ordering-conformance/keyed-hash-identity.ts'
 import { headerBytes } from '../chain-checker.ts'
 import type { SimContext } from '../context.ts'

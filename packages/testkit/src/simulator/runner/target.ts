@@ -1,5 +1,5 @@
-import { loadPlugin } from '@heddle/core'
-import type { Plugin } from '@heddle/core/plugin/utilities'
+import type { Plugin } from '@heddle/api/utilities'
+import { loadPlugin } from '@heddle/sdk'
 import { byzantineMinimum } from '../byzantine/coverage.ts'
 import type { SubjectHooks, World } from '../hooks.ts'
 import { mutingAtCommit } from '../mute-at-commit.ts'

@@ -1,7 +1,7 @@
 import { posix } from 'node:path'
 import { promisify } from 'node:util'
 import { gunzip } from 'node:zlib'
-import { WorkSlices } from '../../../concurrency/work-slices.ts'
+import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
 import { LifecycleRefusal } from '../system-chaincode/refusal.ts'
 import { readTar, type TarEntry } from './tar.ts'
 

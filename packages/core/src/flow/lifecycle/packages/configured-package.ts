@@ -1,5 +1,4 @@
-import { sha256Hex } from '../../../model/sha256.ts'
-import { utf8Bytes } from '../../../model/utf8.ts'
+import { sha256Hex, utf8Bytes } from '@heddle/api/model'
 
 /** Returns the package ID of a configured chaincode. It has Fabric's `label:hash` form, but hashes the name and version. */
 export function configuredPackageId(name: string, version: string): string {

@@ -1,4 +1,4 @@
-import { ChaincodeError } from '../../../ports/chaincode-errors.ts'
+import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import type { EndorserChannel } from '../../endorse/endorser-channel.ts'
 import { type EndorsementDefinition, RunningDefinitions } from '../../endorse/running-definitions.ts'
 import { TransactionSimulator } from '../../endorse/simulator.ts'

@@ -1,6 +1,6 @@
-import { sha256Hex } from '../../../model/sha256.ts'
-import type { Disk } from '../../../ports/disk.ts'
-import { writeAtomic } from '../../../storage/write-atomic.ts'
+import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
+import { sha256Hex } from '@heddle/api/model'
+import type { Disk } from '@heddle/api/utilities'
 
 const FOLDER = 'chaincodes'
 const SUFFIX = '.tar.gz'

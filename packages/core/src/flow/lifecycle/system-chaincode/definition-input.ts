@@ -1,7 +1,7 @@
-import { callerOf } from '../../../channel/policy/preverify.ts'
-import type { CollectionConfigPackage, StaticCollectionConfig } from '../../../model/messages/collection.ts'
-import { MSPPrincipalClassification, MSPRole, OrganizationUnit } from '../../../model/messages/msp-principal.ts'
-import type { Membership } from '../../../ports/identity.ts'
+import type { Membership } from '@heddle/api/identity'
+import { callerOf } from '@heddle/api/internal/channel/preverify'
+import type { CollectionConfigPackage, StaticCollectionConfig } from '@heddle/api/model'
+import { MSPPrincipalClassification, MSPRole, OrganizationUnit } from '@heddle/api/model'
 import { isAnyOf, isChaincodeName, isChaincodeVersion, isSystemChaincode } from '../definition-rules.ts'
 import { LifecycleRefusal } from './refusal.ts'
 

@@ -1,7 +1,5 @@
+import { ApplicationPolicy, ChaincodeEndorsementInfo, ChaincodeValidationInfo, CollectionConfigPackage } from '@heddle/api/model'
 import { DEFAULT_ENDORSEMENT_POLICY } from '../../../channel/policy/application-policy.ts'
-import { ApplicationPolicy } from '../../../model/messages/application-policy.ts'
-import { ChaincodeEndorsementInfo, ChaincodeValidationInfo } from '../../../model/messages/chaincode-definition.ts'
-import { CollectionConfigPackage } from '../../../model/messages/collection.ts'
 import type { EndorserChannelConfig } from '../../endorse/endorser-channel.ts'
 import { type ReadableState, readField, type StateRecord } from './records.ts'
 import { LifecycleRefusal } from './refusal.ts'

@@ -1,12 +1,11 @@
+import { PrunedError } from '@heddle/api/block-store'
+import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import { EndorserError } from '@heddle/api/internal/endorsement/errors'
+import { unlessRefused } from '@heddle/api/internal/model/errors'
+import type { Block } from '@heddle/api/model'
+import { BlockchainInfo, ProcessedTransaction } from '@heddle/api/model'
 import { policyForResource } from '../../../channel/config/acls.ts'
-import type { Block } from '../../../model/block.ts'
-import { unlessRefused } from '../../../model/errors.ts'
-import { BlockchainInfo } from '../../../model/messages/ledger.ts'
-import { ProcessedTransaction } from '../../../model/messages/transaction.ts'
-import { PrunedError } from '../../../ports/block-store.ts'
-import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import type { EndorserBlocks, EndorserChannel } from '../../endorse/endorser-channel.ts'
-import { EndorserError } from '../../endorse/errors.ts'
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../endorse/system-chaincode.ts'
 
 const NONE = new Uint8Array(0)

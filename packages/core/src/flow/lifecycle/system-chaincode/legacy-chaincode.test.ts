@@ -1,7 +1,6 @@
+import { ChaincodeData, ChaincodeQueryResponse } from '@heddle/api/model'
 import { expect, it } from 'vitest'
 import { fakeConfig, fakeMembership, identityBytes, testPeer } from '../../../../test/support/endorse/endorsement.fixture.ts'
-import { ChaincodeData } from '../../../model/messages/chaincode.ts'
-import { ChaincodeQueryResponse } from '../../../model/messages/query.ts'
 import { LegacyChaincode } from './legacy-chaincode.ts'
 
 /** More than one batch of a range query. */

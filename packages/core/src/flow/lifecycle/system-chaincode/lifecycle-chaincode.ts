@@ -1,8 +1,13 @@
+import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import { EndorserError } from '@heddle/api/internal/endorsement/errors'
+import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import {
   ApproveChaincodeDefinitionForMyOrgArgs,
   CheckCommitReadinessArgs,
   CheckCommitReadinessResult,
   CommitChaincodeDefinitionArgs,
+  DecodeError,
+  Empty,
   GetInstalledChaincodePackageArgs,
   GetInstalledChaincodePackageResult,
   InstallChaincodeArgs,
@@ -16,13 +21,8 @@ import {
   QueryInstalledChaincodeArgs,
   QueryInstalledChaincodeResult,
   QueryInstalledChaincodesResult,
-} from '../../../model/messages/lifecycle.ts'
-import { Empty } from '../../../model/messages/well-known.ts'
-import { LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
-import { DecodeError } from '../../../model/protobuf/errors.ts'
-import { requestDecodeLimits } from '../../../model/protobuf/limits.ts'
-import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
-import { EndorserError } from '../../endorse/errors.ts'
+  requestDecodeLimits,
+} from '@heddle/api/model'
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../endorse/system-chaincode.ts'
 import type { PackageReferences } from '../packages/package-references.ts'
 import type { InstalledPackage, PackageRegistry } from '../packages/package-registry.ts'

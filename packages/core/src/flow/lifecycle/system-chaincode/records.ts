@@ -1,7 +1,6 @@
-import { LifecycleStateData, LifecycleStateMetadata } from '../../../model/messages/lifecycle-db.ts'
-import { type Input } from '../../../model/protobuf/message.ts'
-import { sha256 } from '../../../model/sha256.ts'
-import type { Awaitable } from '../../../ports/lifecycle.ts'
+import type { Input } from '@heddle/api/model'
+import { LifecycleStateData, LifecycleStateMetadata, sha256 } from '@heddle/api/model'
+import type { Awaitable } from '@heddle/api/utilities'
 import { fieldKey, metadataKey, RECORDS } from '../state-layout.ts'
 
 /** A state whose reads the simulation records. */

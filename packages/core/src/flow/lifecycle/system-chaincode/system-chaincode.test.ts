@@ -1,4 +1,37 @@
 import { gzipSync } from 'node:zlib'
+import { ManualClock } from '@heddle/api/internal/environment/clock'
+import { hashedNamespace } from '@heddle/api/internal/model/namespace'
+import type { Block, ProposalResponse } from '@heddle/api/model'
+import {
+  ApproveChaincodeDefinitionForMyOrgArgs,
+  BlockchainInfo,
+  ChannelQueryResponse,
+  CheckCommitReadinessResult,
+  CommitChaincodeDefinitionArgs,
+  GetInstalledChaincodePackageArgs,
+  GetInstalledChaincodePackageResult,
+  HashedRWSet,
+  InstallChaincodeArgs,
+  InstallChaincodeResult,
+  KVRWSet,
+  ProcessedTransaction,
+  privateNamespace,
+  QueryApprovedChaincodeDefinitionArgs,
+  QueryApprovedChaincodeDefinitionResult,
+  QueryApprovedChaincodeDefinitionsResult,
+  QueryChaincodeDefinitionArgs,
+  QueryChaincodeDefinitionResult,
+  QueryChaincodeDefinitionsResult,
+  QueryInstalledChaincodeArgs,
+  QueryInstalledChaincodeResult,
+  QueryInstalledChaincodesResult,
+  sha256Hex,
+  TxReadWriteSet,
+} from '@heddle/api/model'
+import type { StateWrite } from '@heddle/api/state-db'
+import { noMetrics, silentLogger } from '@heddle/api/utilities'
+import { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
+import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { describe, expect, it } from 'vitest'
 import {
   actionOf,
@@ -15,39 +48,6 @@ import {
   vectorBlock,
 } from '../../../../test/support/endorse/endorsement.fixture.ts'
 import { chaincodePackage, tar } from '../../../../test/support/lifecycle/packages/package.fixture.ts'
-import { memoryDisk } from '../../../adapters/disk/memory-disk.ts'
-import { ManualClock } from '../../../adapters/environment/clock.ts'
-import { noMetrics } from '../../../adapters/environment/metrics-decorators.ts'
-import { silentLogger } from '../../../adapters/environment/silent-logger.ts'
-import { MemoryStateDB } from '../../../adapters/state-db/memory/memory-state-db.ts'
-import type { Block } from '../../../model/block.ts'
-import { HashedRWSet, KVRWSet } from '../../../model/messages/kv-rwset.ts'
-import { BlockchainInfo } from '../../../model/messages/ledger.ts'
-import {
-  ApproveChaincodeDefinitionForMyOrgArgs,
-  CheckCommitReadinessResult,
-  CommitChaincodeDefinitionArgs,
-  GetInstalledChaincodePackageArgs,
-  GetInstalledChaincodePackageResult,
-  InstallChaincodeArgs,
-  InstallChaincodeResult,
-  QueryApprovedChaincodeDefinitionArgs,
-  QueryApprovedChaincodeDefinitionResult,
-  QueryApprovedChaincodeDefinitionsResult,
-  QueryChaincodeDefinitionArgs,
-  QueryChaincodeDefinitionResult,
-  QueryChaincodeDefinitionsResult,
-  QueryInstalledChaincodeArgs,
-  QueryInstalledChaincodeResult,
-  QueryInstalledChaincodesResult,
-} from '../../../model/messages/lifecycle.ts'
-import type { ProposalResponse } from '../../../model/messages/proposal-response.ts'
-import { ChannelQueryResponse } from '../../../model/messages/query.ts'
-import { TxReadWriteSet } from '../../../model/messages/rwset.ts'
-import { ProcessedTransaction } from '../../../model/messages/transaction.ts'
-import { hashedNamespace, privateNamespace } from '../../../model/namespace.ts'
-import { sha256Hex } from '../../../model/sha256.ts'
-import type { StateWrite } from '../../../ports/state-db.ts'
 import { Endorser } from '../../endorse/endorser.ts'
 import type { EndorserChannel } from '../../endorse/endorser-channel.ts'
 import { packageReferences } from '../packages/package-references.ts'

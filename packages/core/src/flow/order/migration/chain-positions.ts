@@ -1,9 +1,7 @@
-import { withTimeout } from '../../../concurrency/with-timeout.ts'
-import { uint64 } from '../../../model/protobuf/field.ts'
-import { message } from '../../../model/protobuf/message.ts'
-import type { Environment } from '../../../ports/environment.ts'
-import { MAX_TIP_BYTES } from '../../deliver/limits.ts'
-import { CHAIN_POSITION_TIMEOUT_MS } from '../limits.ts'
+import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
+import { CHAIN_POSITION_TIMEOUT_MS } from '@heddle/api/internal/ordering/limits'
+import { message, uint64 } from '@heddle/api/model'
+import type { Environment } from '@heddle/api/utilities'
 
 const SERVICE = 'chain-position'
 const EMPTY = new Uint8Array(0)

@@ -1,21 +1,17 @@
-import { backoffDelay } from '../../../concurrency/backoff.ts'
-import { handled } from '../../../concurrency/handled.ts'
-import { sleep } from '../../../concurrency/sleep.ts'
-import type { Block } from '../../../model/block.ts'
-import { messageOf } from '../../../model/errors.ts'
-import type { Logger } from '../../../ports/logger.ts'
-import type {
-  ChannelHost,
-  ConfigSubmission,
-  Consenter,
-  Ordered,
-  OrderingService,
-  Submission,
-  Tip,
-} from '../../../ports/ordering-service.ts'
+import type { OrderingService } from '@heddle/api'
+import { handled } from '@heddle/api/internal/concurrency/handled'
+import {
+  EPOCH_CONFIRMATION_TIMEOUT_MS,
+  EPOCH_WATCH_INTERVAL_MS,
+  FOLLOW_INTERVAL_MS,
+  TAKEOVER_MAX_BACKOFF_MS,
+} from '@heddle/api/internal/ordering/limits'
+import type { Block } from '@heddle/api/model'
+import type { ChannelHost, ConfigSubmission, Consenter, Ordered, Submission, Tip } from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
+import type { Logger } from '@heddle/api/utilities'
+import { backoffDelay, messageOf, sleep } from '@heddle/api/utilities'
 import type { ChainSupport } from '../chain-support.ts'
-import { OrderError } from '../errors.ts'
-import { EPOCH_CONFIRMATION_TIMEOUT_MS, EPOCH_WATCH_INTERVAL_MS, FOLLOW_INTERVAL_MS, TAKEOVER_MAX_BACKOFF_MS } from '../limits.ts'
 import type { OrderedChain } from '../ordered-chain.ts'
 import { type ChainPosition, ChainPositions } from './chain-positions.ts'
 import type { Handover, MigrationSupport } from './epoch.ts'

@@ -1,5 +1,5 @@
-import type { ChannelHost, Decision, OrderingConfig, Tip } from '../../../ports/ordering-service.ts'
-import { OrderError } from '../errors.ts'
+import type { ChannelHost, Decision, OrderingConfig, Tip } from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
 import { type Epoch, withinEpoch } from './epoch.ts'
 
 /** The methods through which a plugin could extend the chain, or help another orderer to do so. */

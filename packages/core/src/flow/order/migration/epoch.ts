@@ -1,13 +1,12 @@
+import type { IdentityProvider } from '@heddle/api'
+import type { BlockStore } from '@heddle/api/block-store'
+import type { Block } from '@heddle/api/model'
+import { ConfigEnvelope, ConsensusType } from '@heddle/api/model'
+import type { OrderingConfig } from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../../channel/config/load-config.ts'
-import type { Block } from '../../../model/block.ts'
-import { ConfigEnvelope } from '../../../model/messages/configtx.ts'
-import { ConsensusType } from '../../../model/messages/orderer-configuration.ts'
-import type { BlockStore } from '../../../ports/block-store.ts'
-import type { IdentityProvider } from '../../../ports/identity.ts'
-import type { OrderingConfig } from '../../../ports/ordering-service.ts'
 import { tipOf } from '../block-assembly.ts'
-import { OrderError } from '../errors.ts'
 
 /**
  * A run of blocks that one consensus type orders. It is identified by the block that precedes them: the genesis block, or the config

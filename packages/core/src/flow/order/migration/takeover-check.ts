@@ -1,8 +1,8 @@
+import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
+import { OrderError } from '@heddle/api/ordering-service'
+import type { Clock } from '@heddle/api/utilities'
+import { messageOf } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
-import { withTimeout } from '../../../concurrency/with-timeout.ts'
-import { messageOf } from '../../../model/errors.ts'
-import type { Clock } from '../../../ports/clock.ts'
-import { OrderError } from '../errors.ts'
 
 /** An orderer's chain. In maintenance mode, remote peers get no blocks, so only orderers have the current configuration. */
 export interface OrdererChainStatus {

@@ -1,16 +1,15 @@
-import { bftQuorum, consenterNode, findConsenter } from '../../../channel/config/consenters.ts'
-import { sleep } from '../../../concurrency/sleep.ts'
-import { parsePeerAt } from '../../../model/address.ts'
-import type { Consenter, OrderingCapabilities } from '../../../ports/ordering-service.ts'
-import type { Recovery } from '../../../ports/recovery.ts'
-import { OrderError } from '../errors.ts'
+import { bftQuorum, consenterNode, findConsenter } from '@heddle/api/internal/channel/consenters'
+import { parsePeerAt } from '@heddle/api/internal/model/address'
 import {
   NEW_CHANNEL_MAX_AGE_MS,
   RECOVERY_FIRST_WARNING_MS,
   RECOVERY_RETRY_INTERVAL_MS,
   RECOVERY_WARNING_INTERVAL_MS,
-} from '../limits.ts'
-import { haltIfAbandoned } from './abandoned-chain.ts'
+} from '@heddle/api/internal/ordering/limits'
+import type { OrderingCapabilities } from '@heddle/api/internal/ports/ordering-service'
+import type { Consenter, Recovery } from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
+import { sleep } from '@heddle/api/utilities'
 import { type LongestChainDeps, LongestChainSearch, lookBeyondTip, type SearchRules } from './longest-chain.ts'
 
 /** The durable record that an orderer may lack blocks that it once had. It lasts until the orderer's plugin has made up for that. */

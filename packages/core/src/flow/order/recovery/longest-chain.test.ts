@@ -1,5 +1,9 @@
-import { once } from 'node:events'
-import { beforeAll, describe, expect, it } from 'vitest'
+import { PrunedError } from '@heddle/api/block-store'
+import { InProcessHub } from '@heddle/api/internal/transport/in-process-transport'
+import { Block, SeekContentType, SeekInfo } from '@heddle/api/model'
+import { OrderError } from '@heddle/api/ordering-service'
+import { systemClock } from '@heddle/api/utilities'
+import { beforeAll, expect, it } from 'vitest'
 import { plainSigner } from '../../../../test/support/channel/plain-identity.fixture.ts'
 import {
   envelope,
@@ -10,15 +14,6 @@ import {
   testGenesis,
   testOrderer,
 } from '../../../../test/support/order/ordering.fixture.ts'
-import { ManualClock, systemClock } from '../../../adapters/environment/clock.ts'
-import { InProcessHub } from '../../../adapters/environment/in-process-transport.ts'
-import { Block } from '../../../model/block.ts'
-import { SeekContentType, SeekInfo } from '../../../model/messages/orderer.ts'
-import { PrunedError } from '../../../ports/block-store.ts'
-import type { Clock } from '../../../ports/clock.ts'
-import type { Consenter } from '../../../ports/ordering-service.ts'
-import { OrderError } from '../errors.ts'
-import { CATCH_UP_SOURCE_TIMEOUT_MS, CATCH_UP_TIMEOUTS_PER_ORGANIZATION } from '../limits.ts'
 import type { RecoveryRecord } from './channel-recovery.ts'
 
 const { identity } = plainSigner('OrdererMSP', 'orderer', 'orderer0')

@@ -1,19 +1,19 @@
-import { sleep } from '../../../concurrency/sleep.ts'
-import { withTimeout } from '../../../concurrency/with-timeout.ts'
-import { HeddleError } from '../../../model/errors.ts'
-import type { BlockStore } from '../../../ports/block-store.ts'
-import type { Environment } from '../../../ports/environment.ts'
-import type { IdentityProvider } from '../../../ports/identity.ts'
-import { type Finding, probeChain } from '../../deliver/probe-chain.ts'
-import { type CatchUp, fetchBlocks } from '../catch-up.ts'
-import { OrderError } from '../errors.ts'
+import type { IdentityProvider } from '@heddle/api'
+import { HeddleError } from '@heddle/api'
+import type { BlockStore } from '@heddle/api/block-store'
+import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
 import {
   RECOVERY_FIRST_WARNING_MS,
   RECOVERY_MAX_EMPTY_PULLS,
   RECOVERY_PROBE_TIMEOUT_MS,
   RECOVERY_RETRY_INTERVAL_MS,
   RECOVERY_WARNING_INTERVAL_MS,
-} from '../limits.ts'
+} from '@heddle/api/internal/ordering/limits'
+import { OrderError } from '@heddle/api/ordering-service'
+import type { Environment } from '@heddle/api/utilities'
+import { sleep } from '@heddle/api/utilities'
+import { type Finding, probeChain } from '../../deliver/probe-chain.ts'
+import { type CatchUp, fetchBlocks } from '../catch-up.ts'
 import type { OrderedChain } from '../ordered-chain.ts'
 
 export interface LongestChainDeps {

@@ -1,9 +1,9 @@
+import { hashedNamespace, implicitCollection, LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
+import type { Logger } from '@heddle/api/utilities'
 import { approvedPackage } from '../../../flow/endorse/approved-package.ts'
 import type { EndorserChannel } from '../../../flow/endorse/endorser-channel.ts'
 import { packageReferences } from '../../../flow/lifecycle/packages/package-references.ts'
 import type { UpdateBatch } from '../../../flow/validate/update-batch.ts'
-import { hashedNamespace, implicitCollection, LIFECYCLE_NAMESPACE } from '../../../model/namespace.ts'
-import type { Logger } from '../../../ports/logger.ts'
 import type { InstalledChaincode } from './installed-chaincode.ts'
 
 /** A channel of the peer. */

@@ -1,7 +1,7 @@
+import type { ChaincodeInstance } from '@heddle/api'
 import { expect, it, vi } from 'vitest'
 import type { RunningDefinition } from '../../../flow/endorse/endorser-channel.ts'
 import { configuredPackageId } from '../../../flow/lifecycle/packages/configured-package.ts'
-import type { ChaincodeInstance } from '../../../ports/chaincode.ts'
 import { ChaincodeRegistry } from './chaincode-registry.ts'
 
 const instance = (): ChaincodeInstance => ({ invoke: vi.fn(), close: async () => {} })

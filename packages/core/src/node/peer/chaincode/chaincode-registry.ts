@@ -1,11 +1,11 @@
+import type { ChaincodeInstance } from '@heddle/api'
+import type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { ChaincodeMode } from '../../../config/definition.ts'
 import type { RunningDefinition } from '../../../flow/endorse/endorser-channel.ts'
 import { configuredPackageId, packageLabel } from '../../../flow/lifecycle/packages/configured-package.ts'
 import { PackageRegistry } from '../../../flow/lifecycle/packages/package-registry.ts'
 import type { PackageStore } from '../../../flow/lifecycle/packages/package-store.ts'
-import type { ChaincodeInstance } from '../../../ports/chaincode.ts'
-import type { ChaincodeIndex } from '../../../ports/state-db.ts'
-import { coreToken } from '../../../ports/tokens.ts'
 
 /** What a configured chaincode keeps when an installed package replaces its code. */
 export interface KeptSettings {

@@ -1,10 +1,11 @@
-import { awaitAll } from '../../../concurrency/await-all.ts'
+import type { ChaincodeInstance, ChaincodeRuntime } from '@heddle/api'
+import type { ChaincodeSource } from '@heddle/api/chaincode-runtime'
+import { ChaincodeError } from '@heddle/api/chaincode-runtime'
+import { awaitAll } from '@heddle/api/internal/concurrency/await-all'
+import type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
+import type { PluginKinds } from '@heddle/api/utilities'
 import type { ChaincodeConfig, ChaincodeMode, PluginReference } from '../../../config/definition.ts'
-import type { ChaincodeInstance, ChaincodeRuntime, ChaincodeSource } from '../../../ports/chaincode.ts'
-import { ChaincodeError } from '../../../ports/chaincode-errors.ts'
-import type { PluginKinds } from '../../../ports/plugin.ts'
-import type { ChaincodeIndex } from '../../../ports/state-db.ts'
-import { coreToken } from '../../../ports/tokens.ts'
 import { notRunning } from '../../errors.ts'
 
 type RuntimeReference = PluginReference<'chaincodeRuntime'>

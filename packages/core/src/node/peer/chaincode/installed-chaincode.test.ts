@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
+import type { ChaincodeInstance } from '@heddle/api'
+import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { expect, it } from 'vitest'
-import type { ChaincodeInstance, ChaincodeResponse } from '../../../ports/chaincode.ts'
 import { InstalledChaincode } from './installed-chaincode.ts'
 
 it('closes code that finishes loading after close, and ignores a failure to close it', async () => {

@@ -1,4 +1,14 @@
-import { parseDuration } from '../../../channel/config/duration.ts'
+import type { ChaincodeInstance } from '@heddle/api'
+import type {
+  ChaincodeConnection,
+  ChaincodeResponse,
+  ChaincodeSource,
+  Invocation,
+  LedgerAccess,
+  ProjectType,
+} from '@heddle/api/chaincode-runtime'
+import { parseDuration } from '@heddle/api/internal/channel/duration'
+import { messageOf } from '@heddle/api/utilities'
 import {
   type ChaincodePackage,
   codeFiles,
@@ -7,16 +17,6 @@ import {
 } from '../../../flow/lifecycle/packages/chaincode-package.ts'
 import type { InstalledPackage, PackageRegistry } from '../../../flow/lifecycle/packages/package-registry.ts'
 import { LifecycleRefusal } from '../../../flow/lifecycle/system-chaincode/refusal.ts'
-import { messageOf } from '../../../model/errors.ts'
-import type {
-  ChaincodeConnection,
-  ChaincodeInstance,
-  ChaincodeResponse,
-  ChaincodeSource,
-  Invocation,
-  LedgerAccess,
-  ProjectType,
-} from '../../../ports/chaincode.ts'
 import { CHAINCODE_ABSENCE_TIMEOUT_MS, DEFAULT_DIAL_TIMEOUT_MS, MAX_DIAL_TIMEOUT_MS } from '../../limits.ts'
 
 const ADDRESS = /^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+):([0-9]{1,5})$/

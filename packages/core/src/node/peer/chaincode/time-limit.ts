@@ -1,7 +1,8 @@
-import { Deadlines } from '../../../concurrency/deadlines.ts'
-import type { ChaincodeInstance, ChaincodeResponse } from '../../../ports/chaincode.ts'
-import { ChaincodeError } from '../../../ports/chaincode-errors.ts'
-import type { Clock } from '../../../ports/clock.ts'
+import type { ChaincodeInstance } from '@heddle/api'
+import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import { ChaincodeError } from '@heddle/api/chaincode-runtime'
+import { Deadlines } from '@heddle/api/internal/concurrency/deadlines'
+import type { Clock } from '@heddle/api/utilities'
 
 /**
  * Wraps a chaincode with a timeout, in milliseconds, that is shorter than the endorser's. On timeout the invocation's

@@ -1,8 +1,7 @@
-import { Mutex } from '../../../concurrency/mutex.ts'
-import type { Retrier } from '../../../concurrency/retrier.ts'
-import type { Timer } from '../../../ports/clock.ts'
-import type { Environment } from '../../../ports/environment.ts'
-import { coreToken } from '../../../ports/tokens.ts'
+import type { Retrier } from '@heddle/api/internal/concurrency/retrier'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
+import type { Environment, Timer } from '@heddle/api/utilities'
+import { Mutex } from '@heddle/api/utilities'
 import { NodeError } from '../../errors.ts'
 import { ATTEMPT_OUTAGE_CHECK_MS } from '../../limits.ts'
 

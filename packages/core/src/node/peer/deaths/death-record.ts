@@ -1,6 +1,6 @@
-import type { Disk } from '../../../ports/disk.ts'
-import { ledgerFolder } from '../../../storage/data-folder.ts'
-import { readFile } from '../../../storage/read-file.ts'
+import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
+import { readFile } from '@heddle/api/internal/files/read-file'
+import type { Disk } from '@heddle/api/utilities'
 import { MAX_DEATHS_AT_BLOCK } from '../../limits.ts'
 
 const FORMAT = 1

@@ -1,5 +1,5 @@
-import { coreToken } from '../../../ports/tokens.ts'
-import { LEDGERS_FOLDER, RUNNING_FILE } from '../../../storage/data-folder.ts'
+import { LEDGERS_FOLDER, RUNNING_FILE } from '@heddle/api/internal/files/data-folder'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { BlockAttempts, type BlockAttemptsDeps } from './block-attempts.ts'
 import { type DeathRecord, isFatal, readDeaths, writeDeaths } from './death-record.ts'
 

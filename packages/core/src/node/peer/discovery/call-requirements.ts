@@ -1,12 +1,13 @@
 // What one call of a chaincode interest requires of its endorsers. Discovery and the gateway apply the same rules.
 
+import type { Identity } from '@heddle/api'
+import type { Membership } from '@heddle/api/identity'
+import type { ChaincodeCall } from '@heddle/api/model'
+import { SignaturePolicyEnvelope } from '@heddle/api/model'
 import type { Policy } from '../../../channel/policy/policy.ts'
 import type { ChaincodeDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { findCollection, isCollectionMember } from '../../../flow/private-data/collections.ts'
 import type { ChaincodePolicies, EndorsementPolicies } from '../../../flow/validate/chaincode-policies.ts'
-import { SignaturePolicyEnvelope } from '../../../model/messages/policies.ts'
-import type { ChaincodeCall } from '../../../model/messages/proposal-response.ts'
-import type { Identity, Membership } from '../../../ports/identity.ts'
 
 /**
  * Returns the policies that a call must satisfy: its key-level policies, and those of its collections or, if it names none, that of its

@@ -1,12 +1,11 @@
+import type { SignaturePolicy } from '@heddle/api/model'
+import { MSPPrincipalClassification, MSPRole, MSPRoleType, SerializedIdentity } from '@heddle/api/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { fakeMembership, identityBytes } from '../../../../test/support/endorse/endorsement.fixture.ts'
 import type { PolicyShape } from '../../../channel/policy/policy.ts'
 import { parseSignaturePolicy } from '../../../channel/policy/policy-text.ts'
 import { compileSignaturePolicy } from '../../../channel/policy/signature-policy.ts'
-import { SerializedIdentity } from '../../../model/messages/identities.ts'
-import { MSPPrincipalClassification, MSPRole, MSPRoleType } from '../../../model/messages/msp-principal.ts'
-import type { SignaturePolicy } from '../../../model/messages/policies.ts'
 import { bothOf, combinedPrincipalSets, type PrincipalSet, principalSets } from './principal-sets.ts'
 
 const shape = (text: string): PolicyShape => ({ kind: 'signature', envelope: parseSignaturePolicy(text) })

@@ -1,14 +1,14 @@
-import type { PolicyShape } from '../../../channel/policy/policy.ts'
-import { SerializedIdentity } from '../../../model/messages/identities.ts'
+import type { SignaturePolicy } from '@heddle/api/model'
 import {
   type MSPPrincipal,
   MSPPrincipalClassification,
   MSPRole,
   MSPRoleType,
   OrganizationUnit,
-} from '../../../model/messages/msp-principal.ts'
-import type { SignaturePolicy } from '../../../model/messages/policies.ts'
-import { sha256Hex } from '../../../model/sha256.ts'
+  SerializedIdentity,
+  sha256Hex,
+} from '@heddle/api/model'
+import type { PolicyShape } from '../../../channel/policy/policy.ts'
 import { NodeError } from '../../errors.ts'
 
 /** A principal and the fields used to compare it. */

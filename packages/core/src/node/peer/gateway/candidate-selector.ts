@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../../../ports/clock.ts'
-import type { Membership } from '../../../ports/identity.ts'
+import type { Membership } from '@heddle/api/identity'
+import type { Clock, Timer } from '@heddle/api/utilities'
 import type { EndorserEndpoint } from '../../directory.ts'
 import { credibleHeight, isFarBehind } from '../../far-behind.ts'
 import type { Candidate } from './endorsement-plan.ts'

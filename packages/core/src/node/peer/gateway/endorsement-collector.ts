@@ -1,4 +1,4 @@
-import type { Deadline, Deadlines } from '../../../concurrency/deadlines.ts'
+import type { Deadline, Deadlines } from '@heddle/api/internal/concurrency/deadlines'
 import type { ParsedProposal } from '../../../flow/endorse/proposal.ts'
 import type { EndorserEndpoint } from '../../directory.ts'
 import { NodeError } from '../../errors.ts'

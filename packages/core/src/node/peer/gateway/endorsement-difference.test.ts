@@ -1,12 +1,15 @@
+import {
+  ChaincodeAction,
+  ChaincodeEvent,
+  HashedRWSet,
+  KVRWSet,
+  ProposalResponsePayload,
+  SignaturePolicyEnvelope,
+  sha256,
+  TxReadWriteSet,
+} from '@heddle/api/model'
 import { expect, it } from 'vitest'
 import { parseSignaturePolicy } from '../../../channel/policy/policy-text.ts'
-import { ChaincodeEvent } from '../../../model/messages/chaincode-event.ts'
-import { HashedRWSet, KVRWSet } from '../../../model/messages/kv-rwset.ts'
-import { SignaturePolicyEnvelope } from '../../../model/messages/policies.ts'
-import { ChaincodeAction } from '../../../model/messages/proposal.ts'
-import { ProposalResponsePayload } from '../../../model/messages/proposal-response.ts'
-import { TxReadWriteSet } from '../../../model/messages/rwset.ts'
-import { sha256 } from '../../../model/sha256.ts'
 import { endorsementDifference } from './endorsement-difference.ts'
 
 type Results = Parameters<typeof KVRWSet.encode>[0]

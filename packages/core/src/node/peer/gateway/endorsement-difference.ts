@@ -1,9 +1,13 @@
+import {
+  ChaincodeAction,
+  ChaincodeEvent,
+  type CollectionRwSet,
+  decodeTxRwSet,
+  type NsRwSet,
+  ProposalResponsePayload,
+  SignaturePolicyEnvelope,
+} from '@heddle/api/model'
 import { signaturePolicyToString } from '../../../channel/policy/policy-text.ts'
-import { ChaincodeEvent } from '../../../model/messages/chaincode-event.ts'
-import { SignaturePolicyEnvelope } from '../../../model/messages/policies.ts'
-import { ChaincodeAction } from '../../../model/messages/proposal.ts'
-import { ProposalResponsePayload } from '../../../model/messages/proposal-response.ts'
-import { type CollectionRwSet, decodeTxRwSet, type NsRwSet } from '../../../model/rwset-view.ts'
 
 const MAX_FIELD_CHARS = 2048
 

@@ -1,7 +1,10 @@
 // The errors that a client receives when endorsement fails.
+
+import { HeddleError } from '@heddle/api'
+import type { ErrorData } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import type { ProposalCall } from '../../../client/connection.ts'
 import { EndorseError, type EndorseStage, type ErrorDetail } from '../../../client/errors.ts'
-import { type ErrorData, HeddleError, messageOf } from '../../../model/errors.ts'
 import type { EndorserEndpoint, KnownPeer } from '../../directory.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import type { EndorsementDifference } from './endorsement-difference.ts'

@@ -1,10 +1,10 @@
+import type { Identity } from '@heddle/api'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { plainIdentity, plainMembership } from '../../../../test/support/channel/plain-identity.fixture.ts'
 import type { Policy } from '../../../channel/policy/policy.ts'
 import { parseSignaturePolicy } from '../../../channel/policy/policy-text.ts'
 import { compileSignaturePolicy } from '../../../channel/policy/signature-policy.ts'
-import type { Identity } from '../../../ports/identity.ts'
 import { type Candidate, planEndorsers } from './endorsement-plan.ts'
 
 const candidate = (name: string): Candidate =>

@@ -1,6 +1,6 @@
+import type { Identity } from '@heddle/api'
 import { chooseSigners } from '../../../channel/policy/choose-signers.ts'
 import type { Policy } from '../../../channel/policy/policy.ts'
-import type { Identity } from '../../../ports/identity.ts'
 import type { EndorserEndpoint } from '../../directory.ts'
 import { MAX_PLAN_ATTEMPTS, MAX_UNLIKELY_PLAN_ATTEMPTS } from './limits.ts'
 

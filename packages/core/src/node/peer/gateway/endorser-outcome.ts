@@ -1,8 +1,11 @@
 // The outcome of a call to one endorser, and what it means for the choice of the next.
+
+import { HeddleError } from '@heddle/api'
+import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import { isTransient } from '@heddle/api/internal/model/errors'
+import type { ProposalResponse } from '@heddle/api/model'
+import { messageOf } from '@heddle/api/utilities'
 import type { ErrorDetail, StepErrorData } from '../../../client/errors.ts'
-import { HeddleError, isTransient, messageOf } from '../../../model/errors.ts'
-import type { ProposalResponse } from '../../../model/messages/proposal-response.ts'
-import type { ChaincodeResponse } from '../../../ports/chaincode.ts'
 import type { Candidate } from './endorsement-plan.ts'
 
 export interface Endorsed {

@@ -1,5 +1,5 @@
-import { Deadlines, within } from '../../../concurrency/deadlines.ts'
-import type { Clock } from '../../../ports/clock.ts'
+import { Deadlines, within } from '@heddle/api/internal/concurrency/deadlines'
+import type { Clock } from '@heddle/api/utilities'
 import type { EndorserEndpoint } from '../../directory.ts'
 import { CATCH_UP_TIMEOUT_MS, SETTLE_TIMEOUT_MS } from './limits.ts'
 

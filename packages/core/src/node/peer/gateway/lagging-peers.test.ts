@@ -1,6 +1,6 @@
+import { Deadlines } from '@heddle/api/internal/concurrency/deadlines'
+import { ManualClock } from '@heddle/api/internal/environment/clock'
 import { expect, it } from 'vitest'
-import { ManualClock } from '../../../adapters/environment/clock.ts'
-import { Deadlines } from '../../../concurrency/deadlines.ts'
 import { laggingLast, untilOvertaken, upToDateFirst } from './lagging-peers.ts'
 
 const OVERTAKE_CHECK_INTERVAL_MS = 1_000

@@ -1,5 +1,5 @@
-import { Cancellation } from '../../../concurrency/cancellation.ts'
-import type { Deadlines } from '../../../concurrency/deadlines.ts'
+import { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
+import type { Deadlines } from '@heddle/api/internal/concurrency/deadlines'
 
 /** A peer's commit progress on a channel. */
 export interface PeerProgress {

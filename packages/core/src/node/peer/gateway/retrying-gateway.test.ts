@@ -1,7 +1,7 @@
+import type { Clock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import type { GatewayConnection } from '../../../client/connection.ts'
 import { SubmitError } from '../../../client/errors.ts'
-import type { Clock } from '../../../ports/clock.ts'
 import { RetryingGateway } from './retrying-gateway.ts'
 
 /** Returns a clock that advances as soon as a timer is set. */

@@ -1,9 +1,8 @@
+import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
+import type { Clock } from '@heddle/api/utilities'
+import { backoffDelay, sleep } from '@heddle/api/utilities'
 import type { EventsCall, GatewayConnection, ProposalCall, StatusCall, SubmitCall } from '../../../client/connection.ts'
 import { SubmitError } from '../../../client/errors.ts'
-import { backoffDelay } from '../../../concurrency/backoff.ts'
-import type { Cancellation } from '../../../concurrency/cancellation.ts'
-import { sleep } from '../../../concurrency/sleep.ts'
-import type { Clock } from '../../../ports/clock.ts'
 import { INITIAL_SUBMIT_BACKOFF_MS, MAX_SUBMIT_BACKOFF_MS, SUBMIT_RETRY_TIMEOUT_MS } from './limits.ts'
 
 /** The error codes of a node that is stopping, starting or temporarily without a leader. */

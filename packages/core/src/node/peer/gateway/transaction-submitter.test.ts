@@ -1,9 +1,9 @@
+import { Envelope } from '@heddle/api/model'
+import type { Ordered } from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
+import { TransportError } from '@heddle/api/transport'
 import { describe, expect, it } from 'vitest'
-import { TransportError } from '../../../adapters/environment/transport-errors.ts'
 import type { BroadcastEndpoint } from '../../../client/orderers/broadcast-endpoint.ts'
-import { OrderError } from '../../../flow/order/errors.ts'
-import { Envelope } from '../../../model/messages/common.ts'
-import type { Ordered } from '../../../ports/ordering-service.ts'
 import { TransactionSubmitter } from './transaction-submitter.ts'
 
 const orderer = (node: string, broadcast: BroadcastEndpoint['broadcast']): BroadcastEndpoint => ({

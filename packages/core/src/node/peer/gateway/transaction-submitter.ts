@@ -1,13 +1,14 @@
+import { HeddleError } from '@heddle/api'
+import { encodeEnvelope } from '@heddle/api/internal/model/hot-encoder'
+import { EnvelopeView } from '@heddle/api/model'
+import type { Ordered } from '@heddle/api/ordering-service'
+import { messageOf } from '@heddle/api/utilities'
 import type { SubmitCall } from '../../../client/connection.ts'
 import { type ErrorDetail, reasonOf, SubmitError } from '../../../client/errors.ts'
 import type { BroadcastEndpoint } from '../../../client/orderers/broadcast-endpoint.ts'
 import { isOutdated } from '../../../client/orderers/broadcast-endpoint.ts'
 import type { BroadcastFailure } from '../../../client/orderers/broadcast-in-turn.ts'
 import { broadcastInTurn } from '../../../client/orderers/broadcast-in-turn.ts'
-import { EnvelopeView } from '../../../model/envelope-view.ts'
-import { HeddleError, messageOf } from '../../../model/errors.ts'
-import { encodeEnvelope } from '../../../model/hot-encoder.ts'
-import type { Ordered } from '../../../ports/ordering-service.ts'
 
 /**
  * Submits the transactions of one channel to its orderers. It picks the orderer with the fewest in-flight envelopes,

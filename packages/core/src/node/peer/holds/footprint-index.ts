@@ -1,4 +1,4 @@
-import { compareUtf8 } from '../../../model/utf8.ts'
+import { compareUtf8 } from '@heddle/api/model'
 import type { Footprint } from './footprint.ts'
 import { CHARS_PER_STEP } from './limits.ts'
 

@@ -1,6 +1,6 @@
+import { hashedNamespace } from '@heddle/api/internal/model/namespace'
+import type { NsRwSet, TxRwSet } from '@heddle/api/model'
 import { keyOfHash } from '../../../flow/validate/block-state.ts'
-import { hashedNamespace } from '../../../model/namespace.ts'
-import type { NsRwSet, TxRwSet } from '../../../model/rwset-view.ts'
 import type { KeyView } from './hot-key.ts'
 import { KEY_BYTES, MAX_FOOTPRINT_KEYS, MAX_KEY_CHARS } from './limits.ts'
 

@@ -1,6 +1,6 @@
+import { ManualClock } from '@heddle/api/internal/environment/clock'
+import { seededRandom } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
-import { ManualClock } from '../../../adapters/environment/clock.ts'
-import { seededRandom } from '../../../adapters/environment/random.ts'
 import type { Footprint } from './footprint.ts'
 import { type Claim, HoldTable } from './hold-table.ts'
 import { MAX_CLAIM_BYTES } from './limits.ts'

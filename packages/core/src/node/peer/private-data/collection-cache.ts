@@ -1,6 +1,6 @@
-import { BoundedMap } from '../../../concurrency/bounded-map.ts'
+import type { StateReader } from '@heddle/api/state-db'
+import { BoundedMap } from '@heddle/api/utilities'
 import { type Collection, readCollection } from '../../../flow/private-data/collections.ts'
-import type { StateReader } from '../../../ports/state-db.ts'
 import { MAX_CACHED_COLLECTIONS } from './limits.ts'
 
 /** The current definitions of a channel's collections. The owner calls `clear` after a block that changes any definition. */

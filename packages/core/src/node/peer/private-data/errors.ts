@@ -1,4 +1,4 @@
-import { errorFamily } from '../../../model/errors.ts'
+import { errorFamily } from '@heddle/api'
 
 /** Errors in distributing private data between peers. */
 export class PrivateDataError extends errorFamily('PrivateDataError', {

@@ -1,7 +1,4 @@
-import type { Clock } from '../../../ports/clock.ts'
-import type { Environment } from '../../../ports/environment.ts'
-import type { Logger } from '../../../ports/logger.ts'
-import type { Counter, Gauge, Metrics } from '../../../ports/metrics.ts'
+import type { Clock, Counter, Environment, Gauge, Logger, Metrics } from '@heddle/api/utilities'
 import { REFUSAL_LOG_INTERVAL_MS } from './limits.ts'
 
 export type RefusalReason = 'not_a_peer' | 'not_a_member' | 'hash_mismatch' | 'malformed' | 'busy' | 'store_full'

@@ -5,8 +5,7 @@
  * Values therefore travel only in the response to a pull. The responder knows the caller's authenticated identity at that point, so
  * eligibility is decided in one place, and a peer that endorsed the same transaction is not sent the values again.
  */
-import { bytes, embed, enumeration, repeated, string, uint32, uint64 } from '../../../model/protobuf/field.ts'
-import { type Infer, type Input, message } from '../../../model/protobuf/message.ts'
+import { bytes, embed, enumeration, type Infer, type Input, message, repeated, string, uint32, uint64 } from '@heddle/api/model'
 
 /** The services of the Transport port. */
 export const OFFER = 'private-data-offer'

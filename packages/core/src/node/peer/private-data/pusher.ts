@@ -1,5 +1,5 @@
+import { messageOf } from '@heddle/api/utilities'
 import type { Collection } from '../../../flow/private-data/collections.ts'
-import { messageOf } from '../../../model/errors.ts'
 import { PrivateDataError } from './errors.ts'
 import { MAX_BATCH_SETS, MAX_QUEUED_OFFERS } from './limits.ts'
 import { type ReferenceInput, Status } from './protocol.ts'

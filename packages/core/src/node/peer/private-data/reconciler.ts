@@ -1,8 +1,7 @@
-import { backoffDelay } from '../../../concurrency/backoff.ts'
+import type { Clock, Gauge, Timer } from '@heddle/api/utilities'
+import { backoffDelay } from '@heddle/api/utilities'
 import type { Collection } from '../../../flow/private-data/collections.ts'
 import type { MissingWriteSet } from '../../../flow/private-data/private-ledger.ts'
-import type { Clock, Timer } from '../../../ports/clock.ts'
-import type { Gauge } from '../../../ports/metrics.ts'
 import {
   MAX_BATCH_SETS,
   MAX_REPORTED_BLOCKS,

@@ -1,18 +1,23 @@
 // What the administrators of a member have agreed to when they signed a config update.
 
 import { isDeepStrictEqual } from 'node:util'
-import { fabricMspOf } from '../../../channel/config/fabric-msp.ts'
+import type { IdentityProvider } from '@heddle/api'
+import type { Membership, SignedData } from '@heddle/api/identity'
+import { fabricMspOf } from '@heddle/api/internal/channel/fabric-msp'
+import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
+import {
+  ConfigUpdateEnvelope,
+  decoded,
+  Envelope,
+  EnvelopeView,
+  FabricMSPConfig,
+  MSPConfig,
+  MSPRoleType,
+  SerializedIdentity,
+  sha256Hex,
+} from '@heddle/api/model'
 import { verifiedIdentities } from '../../../channel/policy/signed-data.ts'
 import { signedData } from '../../../channel/update/authorize-update.ts'
-import { EnvelopeView } from '../../../model/envelope-view.ts'
-import { Envelope } from '../../../model/messages/common.ts'
-import { ConfigUpdateEnvelope } from '../../../model/messages/configtx.ts'
-import { SerializedIdentity } from '../../../model/messages/identities.ts'
-import { FabricMSPConfig, MSPConfig } from '../../../model/messages/msp-config.ts'
-import { MSPRoleType, rolePrincipal } from '../../../model/messages/msp-principal.ts'
-import { decoded } from '../../../model/protobuf/errors.ts'
-import { sha256Hex } from '../../../model/sha256.ts'
-import type { IdentityProvider, Membership, SignedData } from '../../../ports/identity.ts'
 
 /** The fields of an MSP whose entries are added and removed one by one. */
 const LISTS = ['rootCerts', 'intermediateCerts', 'admins', 'revocationList', 'tlsRootCerts', 'tlsIntermediateCerts'] as const

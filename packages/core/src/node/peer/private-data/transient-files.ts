@@ -1,10 +1,9 @@
 import { crc32 } from 'node:zlib'
-import { Mutex } from '../../../concurrency/mutex.ts'
-import type { Disk, DiskFile } from '../../../ports/disk.ts'
-import type { Logger } from '../../../ports/logger.ts'
-import { folderOf } from '../../../storage/path.ts'
-import { readFile } from '../../../storage/read-file.ts'
-import { writeAtomic } from '../../../storage/write-atomic.ts'
+import { folderOf } from '@heddle/api/internal/files/path'
+import { readFile } from '@heddle/api/internal/files/read-file'
+import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
+import type { Disk, DiskFile, Logger } from '@heddle/api/utilities'
+import { Mutex } from '@heddle/api/utilities'
 import { PrivateDataError } from './errors.ts'
 
 // A segment is the format line followed by records:  length u32  crc32 (of the length and the body) u32  body.

@@ -1,5 +1,9 @@
 // Chains that only hostile orderers produce. The end-to-end tests cover the others.
 
+import type { Config } from '@heddle/api/model'
+import { Block, BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
+import { silentLogger } from '@heddle/api/utilities'
+import { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
 import { expect, it } from 'vitest'
 import {
   admin1,
@@ -9,8 +13,6 @@ import {
   updateTo,
 } from '../../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider as provider } from '../../../../test/support/channel/plain-identity.fixture.ts'
-import { memoryDisk } from '../../../adapters/disk/memory-disk.ts'
-import { silentLogger } from '../../../adapters/environment/silent-logger.ts'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../../channel/config/load-config.ts'
 import { genesisBlock } from '../../../channel/genesis/genesis-block.ts'
@@ -18,10 +20,6 @@ import { applyConfigUpdate } from '../../../channel/update/config-transaction.ts
 import { addOrganization, removeOrganization, revokeCertificates } from '../../../channel/update/edit-config.ts'
 import { configEnvelope } from '../../../channel/update/sign-update.ts'
 import type { PeerLedger } from '../../../flow/commit/peer-ledger.ts'
-import { Block } from '../../../model/block.ts'
-import { BlockMetadataIndex } from '../../../model/messages/common.ts'
-import type { Config } from '../../../model/messages/configtx.ts'
-import { TxValidationCode } from '../../../model/validation-code.ts'
 import { TrustedMsps } from './trusted-msps.ts'
 
 const genesis = genesisBlock(plainDefinition())

@@ -1,7 +1,7 @@
-import type { Block } from '../../../model/block.ts'
-import type { Disk } from '../../../ports/disk.ts'
-import { readFile } from '../../../storage/read-file.ts'
-import { writeAtomic } from '../../../storage/write-atomic.ts'
+import { readFile } from '@heddle/api/internal/files/read-file'
+import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
+import type { Block } from '@heddle/api/model'
+import type { Disk } from '@heddle/api/utilities'
 import type { LedgerReader } from '../ledger-reader.ts'
 
 const VERSION = 1

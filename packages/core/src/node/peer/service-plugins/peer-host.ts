@@ -1,7 +1,7 @@
+import type { Environment } from '@heddle/api/utilities'
 import type { GatewayConnection } from '../../../client/connection.ts'
 import type { Gateway } from '../../../client/gateway.ts'
 import type { ClientIdentity } from '../../../client/options.ts'
-import type { Environment } from '../../../ports/environment.ts'
 import type { ChannelNode, ChannelStatus, StatusCaller } from '../../status/channel-status.ts'
 import type { LedgerReader } from '../ledger-reader.ts'
 

@@ -1,4 +1,4 @@
-import type { ServiceHost } from '../../../ports/service.ts'
+import type { ServiceHost } from '@heddle/api/service'
 import type { PeerHost } from './peer-host.ts'
 
 /** Everything that a peer passes to the `start` of a service. */

@@ -1,10 +1,10 @@
 // A ledger whose chain does not start at block 0 consists of a base snapshot and the blocks after it. The peer keeps its own copy of
 // that snapshot, because the state and the index of transaction IDs can be rebuilt only from both.
 
+import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
+import type { Block } from '@heddle/api/model'
+import type { Disk } from '@heddle/api/utilities'
 import type { SnapshotReader } from '../../../flow/snapshot/snapshot-reader.ts'
-import type { Block } from '../../../model/block.ts'
-import type { Disk } from '../../../ports/disk.ts'
-import { ledgerFolder } from '../../../storage/data-folder.ts'
 
 /** Returns the numbers that name the entries of a folder, in ascending order. Temporary folders have other names. */
 export async function numbersIn(disk: Disk, folder: string): Promise<number[]> {

@@ -1,8 +1,8 @@
+import type { IdentityProvider } from '@heddle/api'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import { memberOf } from '../../../channel/policy/signed-data.ts'
 import { SnapshotError } from '../../../flow/snapshot/errors.ts'
 import type { SnapshotReader } from '../../../flow/snapshot/snapshot-reader.ts'
-import type { IdentityProvider } from '../../../ports/identity.ts'
 
 /** What a peer knows of the snapshot that it is about to join by. */
 export interface Expected {

@@ -1,5 +1,4 @@
-import type { Clock } from '../../../ports/clock.ts'
-import type { Logger } from '../../../ports/logger.ts'
+import type { Clock, Logger } from '@heddle/api/utilities'
 import { SNAPSHOT_LOG_INTERVAL_MS } from '../../limits.ts'
 import type { SnapshotProgress } from './ledger-snapshot.ts'
 

@@ -5,7 +5,7 @@ import module from 'node:module'
 import { Socket } from 'node:net'
 import process from 'node:process'
 import { inspect } from 'node:util'
-import { type ProcessSetup, runChaincodeProcess } from '@heddle/core/worker'
+import { type ProcessSetup, runChaincodeProcess } from '@heddle/chaincode-node/process'
 import { FrameReader, writeFrame } from '../../../grpc/frame-reader.ts'
 
 /** The content of the environment variable HEDDLE_CHAINCODE. */

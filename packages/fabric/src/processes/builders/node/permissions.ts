@@ -10,7 +10,7 @@ import { findDependency, type Manifest } from './manifest.ts'
  */
 export function permissionFlags({ folder, isInstalled, options }: Project, manifest: Manifest): string[] {
   const require = createRequire(import.meta.url)
-  const heddle = ['@heddle/fabric', '@heddle/core'].map((name) => dirname(require.resolve(`${name}/package.json`)))
+  const heddle = ['fabric', 'chaincode-node', 'api'].map((name) => dirname(require.resolve(`@heddle/${name}/package.json`)))
   // The dependencies of the operator's own project may be linked from elsewhere, as in a workspace.
   const linked = isInstalled ? [] : manifest.dependencies.flatMap((name) => findDependency(folder, name) ?? [])
   const roots = [folder, realpathSync(folder), ...heddle, ...linked]

@@ -1,0 +1,69 @@
+// The declarations use Node's types, which TypeScript 6 and later do not load by default.
+/// <reference types="node" preserve="true" />
+
+// `@heddle/api/utilities`: the environment, errors, concurrency, files and codecs, for plugins of any kind.
+
+export { backoffDelay, withJitter } from '../concurrency/backoff.ts'
+export { BoundedMap } from '../concurrency/bounded-map.ts'
+export { EvictingPool } from '../concurrency/evicting-pool.ts'
+export { FairPool, type Lease } from '../concurrency/fair-pool.ts'
+export { anonymous, FairQueue, type Tenant } from '../concurrency/fair-queue.ts'
+export { type InFlightHandle, InFlightMap, InFlightSet } from '../concurrency/in-flight.ts'
+export { KeyedMutex } from '../concurrency/keyed-mutex.ts'
+export { microtask } from '../concurrency/microtask.ts'
+export { Mutex } from '../concurrency/mutex.ts'
+export { sleep } from '../concurrency/sleep.ts'
+export type { Timers } from '../concurrency/timers.ts'
+export { manualClock, realClock, systemClock } from '../environment/clock.ts'
+export { noMetrics } from '../environment/metrics-decorators.ts'
+export { seededRandom } from '../environment/random.ts'
+export { silentLogger } from '../environment/silent-logger.ts'
+export { ByteReader, ByteWriter, MalformedError } from '../files/byte-codec.ts'
+export { durableMarkPath, type MarkedFile, removeMarkedFile, withDurableMark } from '../files/durable-mark.ts'
+export {
+  asBuffer,
+  classifyTail,
+  type Frame,
+  type FrameHeader,
+  type FrameLayout,
+  MAX_FRAME_BODY_BYTES,
+  readFrame,
+  repairTail,
+  scanFrames,
+  type TailState,
+} from '../files/frame-scanner.ts'
+export {
+  createSegmentFile,
+  displayPath,
+  openSegmentFile,
+  SEGMENT_HEADER_BYTES,
+  type SegmentFile,
+  type SegmentFormat,
+  type SegmentHeader,
+} from '../files/segment-file.ts'
+export { type ErrorFamily, errorFamily, HeddleError, messageOf } from '../model/errors.ts'
+export type { Clock, Timer } from '../ports/clock.ts'
+export type { Disk, DiskFile, OpenOptions } from '../ports/disk.ts'
+export { DiskError } from '../ports/disk-errors.ts'
+export type { Environment } from '../ports/environment.ts'
+export type { Awaitable, Lifecycle } from '../ports/lifecycle.ts'
+export type { Logger, LogLevel } from '../ports/logger.ts'
+export type { Counter, Gauge, Histogram, Labels, Metrics } from '../ports/metrics.ts'
+export {
+  definePlugin,
+  type LocalNodes,
+  type OptionsSchema,
+  PLUGIN_API,
+  type Plugin,
+  type PluginContext,
+  type PluginFactory,
+  type PluginKind,
+  type PluginKinds,
+  type PluginReference,
+  pluginBrand,
+} from '../ports/plugin.ts'
+export type { Random } from '../ports/random.ts'
+export { wrapPort } from '../ports/wrap-port.ts'
+export { ConnectionLimit } from '../transport/connection-limit.ts'
+export { ConnectionOptionReader, type Secret, secretSchema, type TlsOptions, tlsSchema } from '../transport/connection-options.ts'
+export { serverNameOf } from '../transport/server-name.ts'

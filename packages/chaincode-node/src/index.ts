@@ -1,0 +1,16 @@
+// The declarations use Node's types, which TypeScript 6 and later do not load by default.
+/// <reference types="node" preserve="true" />
+
+// `@heddle/chaincode-node`: what chaincode runtime plugins can build on: the stub, and the peer's side of Fabric's chaincode protocol.
+
+export { ChaincodeHandler, type ChaincodeHandlerDeps } from './protocol/chaincode-handler.ts'
+export type { ProtocolLimits } from './protocol/limits.ts'
+export type { MessageStream } from './protocol/message-stream.ts'
+export { forEachLine } from './runtimes/worker/console-lines.ts'
+export type { LoadedChaincode } from './shim/chaincode.ts'
+export { ChaincodeStub } from './shim/chaincode-stub.ts'
+export { type LedgerOperation, type LedgerReply, type PlainError, plainError } from './shim/ledger-messages.ts'
+export { loadChaincode } from './shim/load-module.ts'
+export { RemoteLedger } from './shim/remote-ledger.ts'
+export { thrownResponse, toResponse } from './shim/response.ts'
+export type { SignedProposalView } from './shim/signed-proposal.ts'

@@ -1,0 +1,56 @@
+import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import type { LedgerOperation, LedgerReply, PlainError } from '../../shim/ledger-messages.ts'
+import type { PackedInvocation } from './packed-invocation.ts'
+
+/** The messages between the host and a worker. They are tuples of plain data, which are the cheapest to clone. */
+
+// The host always posts an array of these.
+export type ToWorker =
+  | readonly ['invoke', id: number, invocation: PackedInvocation]
+  | readonly ['answers', id: number, answers: readonly LedgerReply[]]
+  | readonly ['ping']
+
+export type FromWorker =
+  | readonly ['ready']
+  | readonly ['failed', error: PlainError]
+  | readonly ['operations', id: number, operations: readonly LedgerOperation[]]
+  | readonly [
+      'done',
+      id: number,
+      operations: readonly LedgerOperation[],
+      response: ChaincodeResponse | undefined,
+      error: PlainError | undefined,
+    ]
+  | readonly ['pong']
+  | readonly ['batch', messages: readonly FromWorker[]]
+
+/**
+ * Returns a function that collects messages and passes them to `send` together, in a microtask. A message between threads
+ * costs far more than its content, and under load invocations proceed in groups.
+ */
+export function batching<T>(send: (messages: readonly T[]) => void): (message: T) => void {
+  let queued: T[] = []
+  const flush = (): void => {
+    const messages = queued
+    queued = []
+    send(messages)
+  }
+  return (message) => {
+    if (queued.push(message) === 1) void Promise.resolve().then(flush)
+  }
+}
+
+/** The index in `progress` of the last invocation that the thread started. */
+export const LAST_STARTED = 0
+/** The index in `progress` of the invocation that called `process.exit`: -1 if other code did, and 0 if none did. */
+export const EXITED_BY = 1
+
+/** The data with which a worker is started. */
+export interface WorkerSetup {
+  /** Invocation numbers in shared memory, which the host can read after the thread has ended. */
+  readonly progress: Int32Array
+  readonly name: string
+  readonly url: string
+  readonly export: string | undefined
+  readonly mspId: string
+}

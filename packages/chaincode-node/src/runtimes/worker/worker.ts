@@ -1,0 +1,58 @@
+import { parentPort, workerData } from 'node:worker_threads'
+import type { Invocation } from '@heddle/api/chaincode-runtime'
+import type { LoadedChaincode } from '../../shim/chaincode.ts'
+import { compact, plainError } from '../../shim/ledger-messages.ts'
+import { loadChaincode } from '../../shim/load-module.ts'
+import { RemoteLedger } from '../../shim/remote-ledger.ts'
+import { runInvocation } from '../../shim/run-invocation.ts'
+import { StrayErrors } from '../../shim/stray-errors.ts'
+import { unpackInvocation } from './packed-invocation.ts'
+import { batching, EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
+
+const setup = workerData as WorkerSetup
+const port = parentPort!
+const post = (message: FromWorker): void => port.postMessage(message)
+const postInBatch = batching(postBatch)
+const running = new Map<number, RemoteLedger>()
+const strays = new StrayErrors(setup.name)
+
+process.on('exit', () => Atomics.store(setup.progress, EXITED_BY, strays.current ?? -1))
+
+/** If a chaincode passed a value that cannot be cloned, only its invocation fails. */
+function postBatch(messages: readonly Extract<FromWorker, readonly ['operations' | 'done', ...unknown[]]>[]): void {
+  try {
+    post(['batch', messages])
+  } catch (error) {
+    if (messages.length === 1) post(['done', messages[0]![1], [], undefined, plainError(error)])
+    else for (const message of messages) postBatch([message])
+  }
+}
+
+async function run(chaincode: LoadedChaincode, id: number, invocation: Invocation): Promise<void> {
+  const ledger = new RemoteLedger((operations) => postInBatch(['operations', id, operations]), invocation)
+  running.set(id, ledger)
+  Atomics.store(setup.progress, LAST_STARTED, id)
+  try {
+    const { status, message, payload } = await strays.run(id, () => runInvocation(chaincode, invocation, ledger, setup.mspId))
+    postInBatch(['done', id, ledger.finish(), { status, message, payload: compact(payload) }, undefined])
+  } catch (error) {
+    postInBatch(['done', id, [], undefined, plainError(error)])
+  }
+  running.delete(id)
+}
+
+try {
+  const source = setup.export === undefined ? {} : { export: setup.export }
+  const chaincode = await loadChaincode(setup.name, { kind: 'module', url: setup.url, ...source })
+  port.on('message', (messages: readonly ToWorker[]) => {
+    for (const message of messages) {
+      if (message[0] === 'invoke') void run(chaincode, message[1], unpackInvocation(message[2]))
+      else if (message[0] === 'answers') running.get(message[1])?.receive(message[2])
+      else post(['pong'])
+    }
+  })
+  strays.catchExceptions()
+  post(['ready'])
+} catch (error) {
+  post(['failed', plainError(error)])
+}

@@ -1,0 +1,35 @@
+import type { LedgerAccess } from '@heddle/api/chaincode-runtime'
+import { errorCatalog, HeddleError, messageOf } from '@heddle/api/internal/model/errors'
+import { ChaincodeError } from '@heddle/api/internal/ports/chaincode-errors'
+
+/** A chaincode's call of the ledger: its number (0 if no reply is needed), the method, and the arguments. */
+export type LedgerOperation = readonly [number: number, method: keyof LedgerAccess, ...args: readonly unknown[]]
+
+/** The reply to an operation: its number, whether it succeeded, and the value or the error. */
+export type LedgerReply = readonly [number: number, ok: boolean, value: unknown]
+
+/** An error in a form that can be sent to another thread or process. */
+export interface PlainError {
+  readonly code: string | undefined
+  readonly message: string
+  readonly data: Readonly<Record<string, unknown>> | undefined
+}
+
+/** Converts an error to plain data. Only a ChaincodeError or a refusal of the input keeps its code and data. */
+export function plainError(error: unknown): PlainError {
+  const isKept = error instanceof ChaincodeError || (error instanceof HeddleError && error.duty === 'fix-input')
+  if (isKept) return { code: error.code, message: error.message, data: error.data }
+  const message = messageOf(error)
+  return { code: undefined, message, data: undefined }
+}
+
+export function restoredError({ code, message, data }: PlainError): Error {
+  if (code === undefined) return new Error(message)
+  if (errorCatalog.get(code)?.family !== 'ChaincodeError') return new HeddleError(code, 'fix-input', message, data)
+  return new ChaincodeError(code as ChaincodeError['code'], message, data)
+}
+
+/** Returns the bytes in a buffer of their own, because cloning a view clones its entire buffer. */
+export function compact(bytes: Uint8Array): Uint8Array {
+  return bytes.byteLength === bytes.buffer.byteLength && bytes.constructor === Uint8Array ? bytes : new Uint8Array(bytes)
+}

@@ -1,0 +1,83 @@
+import type { LeaderHost, LeaderProtocol } from '@heddle/api/internal/ports/leader-protocol'
+import type { Consenter } from '@heddle/api/ordering-service'
+import { realClock } from '@heddle/api/utilities'
+import { type BatchingConfig, resolveBatching } from '../batching/batch-pacer.ts'
+import type { LeaderDriver, LeaderPipeline, LeaderTiming } from '../leader/driver.ts'
+import type { RouterOptions } from '../leader/envelope-router.ts'
+import { LeaderOrdering } from '../leader/leader-ordering.ts'
+import { LEADER_DEFAULTS } from '../leader/limits.ts'
+import { checkMembers } from './member-list.ts'
+import { ProtocolDriver } from './protocol-driver.ts'
+
+/** The options that both forms of `orderingFromLeader` have. Members of Consenter replace defaults that do nothing. */
+type CommonOptions = BatchingConfig &
+  Partial<Omit<RouterOptions, 'batching'>> &
+  Partial<Pick<Consenter, 'start' | 'stop' | 'preflight' | 'forget'>>
+
+/**
+ * Options of `orderingFromLeader`. The host derives its own timeouts from `heartbeat` (default: 100 ms) and `electionTimeout` (600 ms).
+ * With the default `maxInflightBlocks` of 1, it proposes a batch only when the previous one is committed.
+ */
+export interface OrderingFromLeaderOptions<Message = unknown, State = unknown> extends CommonOptions, Partial<LeaderTiming> {
+  /** Creates the protocol for a channel. */
+  join(host: LeaderHost<Message, State>): LeaderProtocol<Message>
+  /**
+   * For a protocol of one node that commits each batch at once. The plugin then needs no `listMembers`, the host stores nothing but
+   * the blocks, and `lastIndex` and `lastTerm` are 0 after each start. Default: false.
+   */
+  readonly isStateless?: boolean
+}
+
+/** Options of `orderingFromLeader` for a protocol that must keep its own formats for batches, messages and block metadata. */
+export interface OrderingFromDriverOptions
+  extends CommonOptions,
+    Pick<Consenter, 'validateMetadata' | 'isConsenter' | 'generationOf'> {
+  driver(pipeline: LeaderPipeline): LeaderDriver
+}
+
+/**
+ * Creates the consenter of an ordering plugin from a leader-based protocol. The protocol says which node leads, agrees on opaque
+ * batches and reports them in order. The host forwards envelopes to the leader, queues them, rechecks them after a config block, cuts
+ * batches, answers clients, fetches missing blocks and handles migrations. It trusts the other orderers, so it tolerates crashes only.
+ *
+ * @example
+ * genesisMetadata: listMembers,
+ * create: () => orderingFromLeader({ join: (host) => new MyProtocol(host) })
+ */
+export function orderingFromLeader<Message = unknown, State = unknown>(
+  options: OrderingFromLeaderOptions<Message, State> | OrderingFromDriverOptions,
+): Consenter {
+  const given: Partial<OrderingFromLeaderOptions> = options as CommonOptions
+  const numberOf = (name: keyof typeof LEADER_DEFAULTS): number => given[name] ?? LEADER_DEFAULTS[name]
+  const routing = {
+    batching: resolveBatching(options),
+    submitTimeout: numberOf('submitTimeout'),
+    outcomeTimeout: numberOf('outcomeTimeout'),
+    maxForwardedBytes: numberOf('maxForwardedBytes'),
+  }
+  const timing = {
+    heartbeat: numberOf('heartbeat'),
+    electionTimeout: numberOf('electionTimeout'),
+    maxInflightBlocks: numberOf('maxInflightBlocks'),
+  }
+  const createDriver = (pipeline: LeaderPipeline): LeaderDriver =>
+    'driver' in options
+      ? options.driver(pipeline)
+      : new ProtocolDriver({ pipeline, timing, isStateless: given.isStateless === true, join: (host) => given.join!(host) })
+  const { start = async () => {}, stop = async () => {}, forget, preflight } = options
+  const { validateMetadata, isConsenter } =
+    'driver' in options
+      ? options
+      : { validateMetadata: given.isStateless === true ? () => {} : checkMembers, isConsenter: () => true }
+  return {
+    start,
+    stop,
+    validateMetadata,
+    isConsenter,
+    ...(forget && { forget }),
+    ...(preflight && { preflight }),
+    ...('generationOf' in options && { generationOf: options.generationOf }),
+    // No leader would be elected under a manual clock. The order of envelopes does not depend on time.
+    join: (host) => new LeaderOrdering(host, realClock(host.environment.clock), routing, createDriver),
+  }
+}

@@ -1,8 +1,0 @@
-// The declarations use Node's types, which TypeScript 6 and later do not load by default.
-/// <reference types="node" preserve="true" />
-
-// `@heddle/core/plugin/block-store`: for block store plugins.
-
-export { BlockStoreError } from '../adapters/block-store/errors.ts'
-export { type BlockStore, type ChainStart, PrunedError, type TransactionLocation } from '../ports/block-store.ts'
-export { type BlockStoreProvider, definePlugin, type PluginContext, type PluginFactory } from '../ports/plugin.ts'

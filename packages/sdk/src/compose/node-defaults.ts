@@ -1,0 +1,81 @@
+// The components that core's provider lists leave to their caller. Each list here goes after core's list for the same scope, which creates
+// a component when the first of its own needs it.
+
+import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
+import { StateSupportToken } from '@heddle/api/internal/ports/state-support'
+import { coreToken } from '@heddle/api/internal/ports/tokens'
+import { Tokens } from '@heddle/core'
+import { Context } from '@heddle/core/internal/compose/context'
+import { close, type Provider, stop, useFactory } from '@heddle/core/internal/compose/provider'
+import { ChaincodePluginsToken } from '@heddle/core/internal/node/peer/chaincode/chaincode-runtimes'
+import { ExplainTransactionToken } from '@heddle/core/internal/node/peer/peer-channel'
+import { openHistory } from '@heddle/storage/internal/history/open-history'
+import { PrivateFileStore } from '@heddle/storage/internal/private-data/private-file-store'
+import { stateSupport } from '@heddle/storage/internal/state-db/state-support'
+import { ConsenterSet, ConsenterSetToken } from '../nodes/consenter-set.ts'
+import { signerOf } from '../pki/external-key.ts'
+import { RotatingSigner } from '../pki/rotating-signer.ts'
+import { chaincodePlugins } from './plugins/chaincode-plugins.ts'
+import { ProcessContext } from './process-context.ts'
+
+/** The default `Signer`, whose certificate can be renewed while the node runs. */
+export const RotatingSignerToken = coreToken<RotatingSigner>('RotatingSigner')
+
+const { NodeName, ChannelName, Disk, Transport, Environment, IdentityProvider, Consenter, HistoryStore } = Tokens
+const { BaseEnvironment, Config, Plugins, PluginContext } = Context
+const { Hub, Member, Resources } = ProcessContext
+
+const NODE_DEFAULTS: readonly Provider[] = [
+  useFactory(Context.Identity, [Member], { create: ({ identity }) => identity }),
+  useFactory(Disk, [Resources, NodeName], { create: ({ disks }, name) => disks.open(name) }),
+  useFactory(Transport, [Resources, Hub, Member, BaseEnvironment], {
+    create: ({ wire }, hub, member, base) =>
+      wire?.node(member, { ...base, logger: base.logger.child({ subsystem: 'transport' }) }) ??
+      hub.connect({ name: member.name, identity: member.identity }, base.metrics),
+    // With an external key, TLS needs the Signer, which is created later. The node then starts the transport.
+    start: (transport, { wire }, _hub, member) =>
+      wire !== undefined && member.isKeyExternal === true ? undefined : transport.start(),
+    stop,
+  }),
+  useFactory(RotatingSignerToken, [IdentityProvider, Member], {
+    create: (provider, member) => new RotatingSigner(signerOf(provider, member)),
+  }),
+  useFactory(Tokens.Signer, [RotatingSignerToken], { create: (signer) => signer }),
+]
+
+export const ORDERER_DEFAULTS: readonly Provider[] = [
+  ...NODE_DEFAULTS,
+  // One plugin, or during a migration several
+  useFactory(ConsenterSetToken, [ProcessContext.Setups, Context.PluginContext], {
+    create: (setups, context) => new ConsenterSet(setups, context),
+  }),
+  useFactory(Consenter, [ConsenterSetToken], { create: (consenters) => consenters }),
+]
+
+/** What a peer's channels need besides ports. It depends on no node, so a standalone channel uses it too. */
+export const LEDGER_SUPPORT: readonly Provider[] = [
+  useFactory(StateSupportToken, [], { create: () => stateSupport }),
+  useFactory(ExplainTransactionToken, [], {
+    create: () => async (ledger, txId) =>
+      (await import('../inspect/ledger-inspector.ts')).LedgerInspector.of(ledger).transaction(txId),
+  }),
+]
+
+export const PEER_DEFAULTS: readonly Provider[] = [
+  ...NODE_DEFAULTS,
+  ...LEDGER_SUPPORT,
+  useFactory(ChaincodePluginsToken, [Config, Plugins, PluginContext], { create: chaincodePlugins }),
+]
+
+export const PEER_CHANNEL_DEFAULTS: readonly Provider[] = [
+  useFactory(HistoryStore, [Disk, ChannelName], { create: openHistory, stop: close }),
+  useFactory(Tokens.PrivateDataStore, [Environment, ChannelName], {
+    async create({ disk, random }, channel) {
+      const folder = `${ledgerFolder(channel)}/private`
+      // The folder exists even without private data, so that a rebuild can tell when it was lost.
+      await disk.makeFolder(folder)
+      return new PrivateFileStore(disk, folder, random)
+    },
+    stop: close,
+  }),
+]

@@ -1,0 +1,137 @@
+// The declarations use Node's types, which TypeScript 6 and later do not load by default.
+/// <reference types="node" preserve="true" />
+
+// `@heddle/sdk/types`: the other types that the signatures of `@heddle/sdk` mention. The compiler usually infers them.
+
+export type { PluginFactory } from '@heddle/api'
+export type { Trace, TracedCall } from '@heddle/api/internal/model/trace'
+export type { HistoryEntry, HistoryOptions } from '@heddle/api/internal/ports/history'
+export type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
+export type { ErrorData } from '@heddle/api/model'
+export type { CommitEvent } from '@heddle/api/service'
+export type {
+  HistoryQueryIterator,
+  KeyChange,
+  PageResult,
+  QueryIterator,
+  QueryPromise,
+  StateQueryIterator,
+} from '@heddle/chaincode-node/internal/shim/query-iterator'
+export type { WorkerRuntimeOptions } from '@heddle/chaincode-node/worker'
+export type { Resolver } from '@heddle/core'
+export type {
+  AnchorPeerAddress,
+  ApplicationOrganization,
+  ListedNode,
+  ListingOrganization,
+  OrdererOrganization,
+} from '@heddle/core/internal/channel/config/channel-config'
+export type {
+  ApplicationOrganizationDefinition,
+  BatchLimits,
+  OrdererOrganizationDefinition,
+  PolicyDefinition,
+} from '@heddle/core/internal/channel/genesis/definition'
+export type { Policy, PolicyManager, PolicyShape } from '@heddle/core/internal/channel/policy/policy'
+export type {
+  BlockAndPrivateData,
+  ContractBinding,
+  ContractHost,
+  EventOptions,
+  PrivateDataWrite,
+} from '@heddle/core/internal/client/channel-client'
+export type { Checkpoint } from '@heddle/core/internal/client/checkpointer'
+export type { BlockWithWriteSets, Conflict, EventPosition } from '@heddle/core/internal/client/connection'
+export type { CommitErrorData, EndorseStage, ErrorDetail, StepErrorData } from '@heddle/core/internal/client/errors'
+export type { KnownName } from '@heddle/core/internal/client/names'
+export type { CallArguments, StepTimeouts, UserIdentity } from '@heddle/core/internal/client/options'
+export type {
+  ChannelScope,
+  ComponentSource,
+  GatewayScope,
+  InjectableClass,
+  NodeScope,
+  PublicMembers,
+} from '@heddle/core/internal/compose/container'
+export type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
+export type { ChaincodeValue } from '@heddle/core/internal/config/chaincode-value'
+export type {
+  Address,
+  BatchDefinition,
+  ChaincodeMode,
+  ChaincodeServerDefinition,
+  ListenerDefinition,
+  LogLevelName,
+  NodeDefinition,
+  OptionTypes,
+  OrderingChoice,
+  OrderingDefinition,
+  PeerServiceConfig,
+  PeerServiceDefinition,
+  PluginChoice,
+  PluginReference,
+  PluginWithOptions,
+  ServiceDefinition,
+  StorageDefinition,
+  UncheckedOptions,
+} from '@heddle/core/internal/config/definition'
+export type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
+export type { RecoveryStatus } from '@heddle/core/internal/flow/order/recovery/channel-recovery'
+export type { SnapshotInfo } from '@heddle/core/internal/flow/snapshot/format'
+export type { ParticipationInfo } from '@heddle/core/internal/node/orderer/participation'
+export type { DeliverOptions } from '@heddle/core/internal/node/peer/dissemination/deliver-dissemination'
+export type { HotKey, KeyView } from '@heddle/core/internal/node/peer/holds/hot-key'
+export type { PeerChannelStatus } from '@heddle/core/internal/node/peer/peer-channel'
+export type { MissingPrivateData } from '@heddle/core/internal/node/peer/private-data/reconciler'
+export type { LocalUser } from '@heddle/core/internal/node/peer/service-plugins/peer-host'
+export type { ServiceProgress, ServiceStatus } from '@heddle/core/internal/node/peer/service-plugins/service'
+export type { ChannelSnapshots } from '@heddle/core/internal/node/peer/snapshots/channel-snapshots'
+export type {
+  JoinBySnapshotOptions,
+  LedgerSnapshot,
+  SnapshotProgress,
+} from '@heddle/core/internal/node/peer/snapshots/ledger-snapshot'
+export type {
+  Advice,
+  AssessedNode,
+  ChainAgreement,
+  ChaincodeStatus,
+  ChannelFinding,
+  ChannelNode,
+  FindingKind,
+  MspChange,
+  NodeDetails,
+  StatusCaller,
+} from '@heddle/core/internal/node/status/channel-status'
+export type { RemedyStep } from '@heddle/core/internal/node/status/remedy-steps'
+export type { IssuedCertificate, X509IdentityOptions } from '@heddle/identity-x509'
+export type { SubjectName } from '@heddle/identity-x509/internal/ca/certificate-encoding'
+export type { Enrollment, EnrollmentOptions, EnrollmentRole, Registration } from '@heddle/identity-x509/internal/ca/certification'
+export type { MspDefinition, NodeOus } from '@heddle/identity-x509/internal/ca/msp-definition'
+export type { BlockFilesOptions } from '@heddle/storage/files'
+export type { LevelStateOptions } from '@heddle/storage/level'
+export type { SettingChange } from '../admin/chaincode/upgrade.ts'
+export type { MigrationEnd, MigrationPlan, MigrationResult, MigrationStep, MigrationUpdate } from '../admin/migration/types.ts'
+export type { ConfigOrigin } from '../config/resolve-config.ts'
+export type { InspectedLedger } from '../inspect/inspected-ledger.ts'
+export type { ReplayDifference } from '../inspect/replay/differences.ts'
+export type { ReplayResult } from '../inspect/replay/replay-transaction.ts'
+export type { MissingSignatures } from '../inspect/update-preview.ts'
+export type { ExportSnapshotOptions } from '../ledger-tools/verify/export-snapshot.ts'
+export type { Difference, DifferenceKind } from '../ledger-tools/verify/report.ts'
+export type { StoredState } from '../ledger-tools/verify/stored-state.ts'
+export type { VerifyFolderOptions } from '../ledger-tools/verify/verify-folder.ts'
+export type { VerifyOptions } from '../ledger-tools/verify/verify-ledger.ts'
+export type { UpdateOptions, UpdateResult } from '../network/channel-handle.ts'
+export type { CertificateSummary, ConfigBlockSummary, MemberSummary } from '../network/consortium/config-block.ts'
+export type { FoundChannelOptions } from '../network/consortium/found-channel.ts'
+export type { JoinChannelOptions, JoinedChannel } from '../network/consortium/join-channel.ts'
+export type { DeployedChaincode } from '../network/deployment/network-chaincodes.ts'
+export type { NetworkSnapshot } from '../network/network.ts'
+export type { NodeStatus, OrdererStatus, PeerStatus } from '../network/node-handles.ts'
+export type { AddPeerOptions } from '../network/node-launcher.ts'
+export type { ReplayOptions } from '../network/replay.ts'
+export type { PrometheusMetrics } from '../observability/metrics.ts'
+export type { LogOptions } from '../observability/pino-logger.ts'
+export type { BundleNode, OrganizationBundle } from '../pki/bundle.ts'
+export type { MemberOptions } from '../pki/identities.ts'

@@ -1,0 +1,89 @@
+import { type FileHandle, open, readFile } from 'node:fs/promises'
+import { type DurableMark, readMark } from '@heddle/api/internal/files/durable-mark'
+import { decodeSegmentHeader } from '@heddle/api/internal/files/segment-file'
+import { classifyTail, readFrame, SEGMENT_HEADER_BYTES, type SegmentFormat, scanFrames } from '@heddle/api/utilities'
+import { blockFrames } from '@heddle/storage/internal/block-store/frame'
+import { BackupError } from './errors.ts'
+
+const CHUNK_BYTES = 1 << 20
+
+/** The complete frames at the start of a file of blocks or private data. */
+export interface IntactPart {
+  /** 0 if even the header is incomplete. */
+  readonly bytes: number
+  /** The block number in the file's header. */
+  readonly base: number
+  readonly frames: number
+  readonly firstFrame: Uint8Array | undefined
+}
+
+/** Reads a file that a running node may append to, truncate or replace. A replaced file stays readable through its handle. */
+export class LiveFile implements AsyncDisposable {
+  private constructor(
+    private readonly path: string,
+    private readonly handle: FileHandle,
+    /** The size when the file was opened. */
+    readonly size: number,
+    private readonly mark: DurableMark | undefined,
+  ) {}
+
+  static async open(path: string): Promise<LiveFile> {
+    // The mark is read first, so that it cannot be ahead of the file.
+    const mark = await readMark((name) => readFile(name).catch(ignoreMissing), path)
+    const handle = await open(path, 'r')
+    return new LiveFile(path, handle, (await handle.stat()).size, mark)
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.handle.close()
+  }
+
+  /** Bytes that are gone read as zeros, because a node truncates only reserved space and torn writes. */
+  async read(offset: number, length: number): Promise<Uint8Array> {
+    const buffer = Buffer.alloc(length)
+    for (let done = 0, count = -1; done < length && count !== 0; done += count)
+      count = (await this.handle.read(buffer, done, length - done, offset + done)).bytesRead
+    return buffer
+  }
+
+  async *chunks(bytes: number): AsyncIterable<Uint8Array> {
+    for (let at = 0; at < bytes; at += CHUNK_BYTES) yield await this.read(at, Math.min(CHUNK_BYTES, bytes - at))
+  }
+
+  /**
+   * Verifies the checksums of the frames, and finds where a write in flight or reserved space begins.
+   *
+   * @param unit what the `durable` field of a frame counts
+   * @throws BackupError BACKUP_SOURCE_DAMAGED
+   */
+  async intactPart(format: SegmentFormat, unit: 'blocks' | 'bytes'): Promise<IntactPart> {
+    const header = decodeSegmentHeader(format, await this.read(0, SEGMENT_HEADER_BYTES), this.path)
+    if (header === undefined && (this.size > SEGMENT_HEADER_BYTES || this.mark !== undefined)) throw this.damaged(0)
+    if (header === undefined) return { bytes: 0, base: 0, frames: 0, firstFrame: undefined }
+    const layout = blockFrames(header.salt)
+    let bytes = SEGMENT_HEADER_BYTES
+    let frames = 0
+    let firstFrame: Uint8Array | undefined
+    for await (const { end, body } of scanFrames(this, layout, bytes)) {
+      firstFrame ??= body
+      frames++
+      bytes = end
+    }
+    if (this.mark?.id === header.salt && bytes < this.mark.size) throw this.damaged(bytes)
+    const tail = await classifyTail(this, layout, bytes, unit === 'bytes' ? bytes : header.base + frames)
+    // The node may have written this frame and later ones since the scan passed.
+    if (tail === 'corrupt' && (await readFrame(this, layout, bytes)) === undefined) throw this.damaged(bytes)
+    // A block that the node has not synced could be replaced by another after a power failure. Windows and read-only file systems
+    // refuse the call.
+    await this.handle.datasync().catch(() => {})
+    return { bytes, base: header.base, frames, firstFrame }
+  }
+
+  damaged(offset: number): BackupError {
+    return new BackupError('BACKUP_SOURCE_DAMAGED', `${this.path} is damaged at byte ${offset}`, { path: this.path, offset })
+  }
+}
+
+function ignoreMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT') throw error
+}

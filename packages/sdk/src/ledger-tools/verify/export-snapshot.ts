@@ -1,0 +1,47 @@
+import { readdir } from 'node:fs/promises'
+import { basename, dirname, resolve } from 'node:path'
+import { SnapshotError } from '@heddle/core/internal/flow/snapshot/errors'
+import type { SnapshotInfo } from '@heddle/core/internal/flow/snapshot/format'
+import { replayFolder, type VerifyFolderOptions } from './verify-folder.ts'
+
+/** Options for `exportSnapshot`. */
+export interface ExportSnapshotOptions extends VerifyFolderOptions {
+  /** The folder to create. It may exist if it is empty. */
+  readonly output: string
+  /** The last block that the snapshot includes. Default: the last block of the ledger. */
+  readonly block?: number | undefined
+}
+
+/**
+ * Verifies a Heddle or Fabric ledger up to a block, as `verifyFolder` does, and writes the snapshot that a peer would have taken there.
+ * The replayed state is held in memory. The output folder appears only once it is complete.
+ *
+ * @throws SnapshotError SNAPSHOT_BAD_REQUEST, SNAPSHOT_LEDGER_INVALID; the errors of `verifyFolder`
+ */
+export async function exportSnapshot(folder: string, options: ExportSnapshotOptions): Promise<SnapshotInfo> {
+  const { block } = options
+  const output = resolve(options.output)
+  const existing = await readdir(output).catch((error: NodeJS.ErrnoException) => (error.code === 'ENOTDIR' ? [output] : []))
+  if (existing.length > 0)
+    throw new SnapshotError('SNAPSHOT_BAD_REQUEST', `${output} exists and is not an empty folder`, { output })
+  const verifier = await replayFolder(folder, { ...options, until: block })
+  const { firstDifference: at } = await verifier.report()
+  if (at !== null) {
+    const message = `the ledger fails verification: ${at.what} in block ${at.block}: expected ${at.expected}, got ${at.got}`
+    throw new SnapshotError('SNAPSHOT_LEDGER_INVALID', message, { firstDifference: at })
+  }
+  const content = verifier.content()
+  if (block !== undefined && content.block !== block) {
+    const message = `the ledger ${content.block < block ? 'ends' : 'starts with a snapshot'} at block ${content.block}`
+    throw new SnapshotError('SNAPSHOT_BAD_REQUEST', `cannot export block ${block}: ${message}`, { block })
+  }
+  const [{ fileDisk }, { writeFolder }, { writeSnapshot }] = await Promise.all([
+    import('@heddle/storage/internal/disk/file-disk'),
+    import('@heddle/core/internal/flow/snapshot/snapshot-files'),
+    import('@heddle/core/internal/flow/snapshot/snapshot-writer'),
+  ])
+  const disk = fileDisk(dirname(output))
+  // The temporary folder is removed first, so it must have a name that the user does not use.
+  const temporary = `.snapshot-${process.pid}-${content.blockHash.slice(0, 16)}`
+  return writeFolder(disk, basename(output), (into) => writeSnapshot(disk, into, content), temporary)
+}

@@ -1,0 +1,44 @@
+import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
+import { ThreadedSignaturePool } from '@heddle/identity-x509/internal/signature-pool/threaded-signature-pool'
+import { openLedgerWithBase, stateFolderIn } from '../offline/ledger-folder.ts'
+import type { VerifyReport } from './report.ts'
+import { openStateCopy } from './stored-state.ts'
+import { type LedgerVerifier, type VerifyOptions, verifyLedger } from './verify-ledger.ts'
+
+/** Options for `verifyFolder`. */
+export interface VerifyFolderOptions extends Pick<VerifyOptions, 'progress'> {
+  /**
+   * The folder of a snapshot to start from. The snapshot is trusted, and only the later blocks are needed and verified. Default: the
+   * snapshot that the peer's chain starts after, if any.
+   */
+  readonly snapshot?: string | undefined
+}
+
+/**
+ * Verifies the ledger in a folder of serialized blocks (`0000.block`, ...) or in a peer's data folder. It reads the
+ * files and verifies all certificates and signatures itself, without using a running node's caches. If the folder contains
+ * the peer's LevelDB state, a temporary copy of it is compared with the replayed state.
+ *
+ * @throws VerifyError if there is no ledger or more than one; SnapshotError
+ * @throws ValidationHalted if a block cannot be validated
+ */
+export async function verifyFolder(folder: string, options: VerifyFolderOptions = {}): Promise<VerifyReport> {
+  // The state is copied before the blocks are read, so that it is not ahead of them on a running peer.
+  const stateFolder = await stateFolderIn(folder)
+  await using state = stateFolder === undefined ? undefined : await openStateCopy(stateFolder)
+  return await (await replayFolder(folder, { ...options, state })).report()
+}
+
+/** Verifies the ledger in a folder, and returns the verifier with the ledger that it has recomputed. */
+export async function replayFolder(
+  folder: string,
+  options: VerifyFolderOptions & Pick<VerifyOptions, 'state' | 'until'>,
+): Promise<LedgerVerifier> {
+  const { base, blocks } = await openLedgerWithBase(folder, options.snapshot)
+  const signatures = new ThreadedSignaturePool()
+  try {
+    return await verifyLedger(blocks, { ...options, base, provider: new X509IdentityProvider(signatures) })
+  } finally {
+    await signatures.close()
+  }
+}

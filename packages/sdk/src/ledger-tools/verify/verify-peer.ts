@@ -1,0 +1,39 @@
+import { join, relative, sep } from 'node:path'
+import { DataFolder } from '@heddle/api/internal/files/data-folder'
+import type { NetworkConfig } from '@heddle/core/internal/config/definition'
+import { levelStateDb } from '@heddle/storage/internal/state-db/level/plugin'
+import { VerifyError } from '../offline/errors.ts'
+import { stateFolderIn } from '../offline/ledger-folder.ts'
+import { configuredNodes, openStoppedNode, stateDbOf } from '../stopped-node.ts'
+import type { VerifyReport } from './report.ts'
+import { replayFolder, type VerifyFolderOptions, verifyFolder } from './verify-folder.ts'
+
+/**
+ * Like `verifyFolder`, but compares the state in whichever database the configuration gives the peer. Unless that is
+ * LevelDB, the peer must be stopped.
+ *
+ * @param folder a folder of one of the network's peers that contains one ledger
+ * @throws VerifyError; DiskError DISK_LOCKED if the peer is running; StateError if the database cannot be reached
+ */
+export async function verifyPeer(
+  config: NetworkConfig,
+  folder: string,
+  options: VerifyFolderOptions = {},
+): Promise<VerifyReport> {
+  const nodes = new DataFolder(config.folder ?? '').nodes
+  // NODE/ledgers/CHANNEL/state
+  const [node = '', , channel] = relative(nodes, (await stateFolderIn(folder)) ?? nodes).split(sep)
+  const peer = configuredNodes(config).find(({ name, role }) => name === node && role === 'peer')
+  if (peer === undefined || channel === undefined) {
+    const message = `${folder} is not the ledger of one peer of this network, such as ${join(nodes, 'PEER/ledgers/CHANNEL')}`
+    throw new VerifyError('VERIFY_NO_LEDGER', message, { folder })
+  }
+  const plugin = await stateDbOf(config, node)
+  if (plugin.name === levelStateDb.name || !plugin.capabilities.durable) return verifyFolder(folder, options)
+
+  await using stopped = await openStoppedNode(config, peer)
+  const stores = stopped.own(await plugin.create(stopped.context))
+  const state = stopped.own(await stores.open(channel))
+  await state.open?.()
+  return await (await replayFolder(folder, { ...options, state })).report()
+}

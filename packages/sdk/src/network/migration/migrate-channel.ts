@@ -1,0 +1,58 @@
+import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
+import type { MigrationTarget } from '../../admin/migration/connection.ts'
+import { migrationRefused } from '../../admin/migration/connection.ts'
+import { Migration } from '../../admin/migration/migration.ts'
+import type { MigrateOptions, MigrationEnd, MigrationResult } from '../../admin/migration/types.ts'
+import type { OrderingSetup } from '../../compose/plugins/ordering-setup.ts'
+import { waitForHeight } from '../channel-peers.ts'
+import { ChannelOrderers } from './channel-orderers.ts'
+import { ConfiguredScheme } from './configured-scheme.ts'
+import { ConsortiumScheme } from './consortium-scheme.ts'
+import type { MigrationDeps, MigrationScheme } from './scheme.ts'
+
+/** Returns how the network's channels migrate. */
+export function schemeOf(deps: MigrationDeps, channel: string, options: MigrateOptions): MigrationScheme {
+  return deps.topology.isConsortium ? new ConsortiumScheme(deps) : new ConfiguredScheme(deps, channel, options)
+}
+
+/** Runs `NetworkChannel.migrate`. */
+export async function migrateChannel(deps: MigrationDeps, channel: string, options: MigrateOptions): Promise<MigrationResult> {
+  const { setups, organizations, nodes } = deps
+  const scheme = schemeOf(deps, channel, options)
+  const orderers = new ChannelOrderers(deps, channel, scheme)
+  const endOf = (setup: OrderingSetup): MigrationEnd => {
+    const { consensusType, name: plugin, faultModel } = setup
+    return { consensusType, plugin, faultModel, orderers: scheme.orderersOf(setup, channel) }
+  }
+  const committed = Math.max(-1, ...nodes.channelPeers(channel).map(({ config }) => config.sequence))
+  const namesTarget = (options.ordering ?? options.orderers ?? options.configuration ?? options.signatures?.[0]) !== undefined
+  const targetFrom = async (current: ChannelConfig, isJustHandedOver: boolean): Promise<MigrationTarget> => {
+    const { consensusType, maintenance } = current.ordering
+    if (current.sequence < committed)
+      throw migrationRefused(
+        channel,
+        options,
+        'its orderers lack config blocks that a peer has; wait until `heddle status` shows that they have recovered',
+      )
+    const from = setups.get(consensusType)
+    if (from === undefined) {
+      const reason = `it is ordered by ${consensusType}, whose plugin the data folder does not record; name it in 'previousOrdering'`
+      throw migrationRefused(channel, options, reason)
+    }
+    // After the handover, the configuration may still name the plugin that the channel has left.
+    const isFinishing = isJustHandedOver && maintenance && !namesTarget
+    const to = options.abort === true || isFinishing ? from : await scheme.target(options)
+    return {
+      from: endOf(from),
+      to: endOf(to),
+      goal: { consensus: to === from ? undefined : await scheme.consensusOf(to, current), leaving: scheme.leaving(to, to) },
+      abortGoal: { consensus: undefined, leaving: scheme.leaving(from, to) },
+      start: () => scheme.start(to),
+      retire: () => scheme.retire(),
+    }
+  }
+  const signers = (config: ChannelConfig) => organizations.updateSigners(config, options.signedBy)
+  const { height, ...result } = await new Migration(orderers, signers, options).run(targetFrom)
+  if (height !== undefined) await waitForHeight(nodes.channelPeers(channel), height)
+  return result
+}

@@ -1,0 +1,97 @@
+import type { IdentityProvider } from '@heddle/api'
+import { TAKEOVER_CHECK_TIMEOUT_MS } from '@heddle/api/internal/ordering/limits'
+import type { Block } from '@heddle/api/model'
+import { OrderError } from '@heddle/api/ordering-service'
+import type { Environment } from '@heddle/api/utilities'
+import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
+import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
+import type { NetworkConfig } from '@heddle/core/internal/config/definition'
+import type { MigrationSupport } from '@heddle/core/internal/flow/order/migration/epoch'
+import type { TakeoverEndpoint } from '@heddle/core/internal/flow/order/migration/takeover-check'
+import { checkTakeover } from '@heddle/core/internal/flow/order/migration/takeover-check'
+import { remoteTakeover } from '@heddle/core/internal/node/orderer/takeover'
+import type { OrderingSetup } from '../compose/plugins/ordering-setup.ts'
+import { ordererNames } from '../compose/plugins/ordering-setup.ts'
+import type { OrderingSetups } from '../compose/plugins/ordering-setups.ts'
+import { nodesOnChannel } from '../config/channel-nodes.ts'
+import { nodesOf } from '../directory/channel-nodes.ts'
+import type { NetworkDirectory } from '../directory/network-directory.ts'
+import type { ConsenterSet } from './consenter-set.ts'
+
+interface ChannelMigrationDeps {
+  readonly node: string
+  readonly mspId: string
+  readonly channel: string
+  readonly genesis: Block
+  readonly config: NetworkConfig
+  readonly setups: OrderingSetups
+  readonly consenters: ConsenterSet
+  readonly directory: NetworkDirectory
+  readonly provider: IdentityProvider
+  readonly environment: Environment
+  /** Returns this orderer's own endpoint. */
+  takeover(): TakeoverEndpoint | undefined
+}
+
+/** Tells one channel of an orderer which nodes run which ordering plugin, before and after a migration. */
+export class ChannelMigration implements MigrationSupport {
+  constructor(private readonly deps: ChannelMigrationDeps) {}
+
+  runs(type: string): boolean {
+    return this.deps.consenters.runs(type) && !this.wouldFork(type)
+  }
+
+  isOrderer(node: string, type: string): boolean {
+    const { setups } = this.deps
+    // Which plugin an orderer runs is known only if the configuration has that orderer.
+    return setups.includes(type, node) || !ordererNames(setups).includes(node)
+  }
+
+  isNewcomer(type: string): boolean {
+    const { setups, node } = this.deps
+    return (
+      setups.all.length > 1 && setups.all.every(({ consensusType: other }) => other === type || !setups.includes(other, node))
+    )
+  }
+
+  async checkTakeover(next: ChannelConfig): Promise<void> {
+    const { node: self, channel, setups, environment, takeover } = this.deps
+    const to = next.ordering.consensusType
+    const setup = setups.get(to)
+    if (setup === undefined) {
+      const message = `${self} has no plugin for the consensus type ${to}; to change consensus, use \`heddle channel migrate\` or channel.migrate()`
+      throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_FORBIDDEN', to })
+    }
+    const endpointOf = (node: string): TakeoverEndpoint =>
+      (node === self ? takeover() : undefined) ?? remoteTakeover(environment.transport, node, channel)
+    const endpoints = new Map(this.takingOver(setup, next).map((node) => [node, endpointOf(node)]))
+    await checkTakeover(next, endpoints, { clock: environment.clock, timeoutMs: TAKEOVER_CHECK_TIMEOUT_MS, preflight: false })
+  }
+
+  /** Opens the plugin that a config names, and returns it with the orderers that would run it. */
+  async openPlugin(next: ChannelConfig) {
+    const type = next.ordering.consensusType
+    const consenter = await this.deps.consenters.open(type)
+    const setup = this.deps.setups.get(type)!
+    return { consenter, members: this.takingOver(setup, next), isByzantine: setup.faultModel === 'byzantine' }
+  }
+
+  /**
+   * Returns whether another orderer already runs a plugin that allows only one. No configuration of a consortium has all orderers, so this
+   * is the one in the genesis block, or after a migration the only one. The others follow the chain.
+   */
+  private wouldFork(type: string): boolean {
+    const { deps } = this
+    if (!deps.config.consortium || deps.setups.get(type)?.faultModel !== 'none') return false
+    const genesis = channelConfigFromBlock(deps.genesis, deps.provider)
+    const config = genesis.ordering.consensusType === type ? genesis : (deps.directory.config(genesis.channel) ?? genesis)
+    return nodesOf(config).some(({ role, name, mspId }) => role === 'orderer' && (name !== deps.node || mspId !== deps.mspId))
+  }
+
+  /** Returns the orderers that run a plugin once a config is in effect: its consenters, or else the channel's configured ones. */
+  private takingOver(setup: OrderingSetup, next: ChannelConfig): readonly string[] {
+    const configured = ordererNames(nodesOnChannel({ ...this.deps.config, orderers: setup.orderers }, next.channel))
+    const consenters = this.deps.directory.consenters(next)
+    return consenters.length > 0 ? consenters : configured
+  }
+}

@@ -1,0 +1,50 @@
+import { EnvelopeView, SignaturePolicyEnvelope } from '@heddle/api/model'
+import { QUEUED } from '@heddle/core/internal/client/orderers/broadcast-endpoint'
+import { defineChaincode, type Network } from '@heddle/sdk'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
+import { transaction } from '../../../core/test/support/validate/test-ledger.fixture.ts'
+import { expectHealthy, member, orderingOf, startNetwork } from '../bad-input/bad-input.fixture.ts'
+
+const chaincode = defineChaincode({
+  protect: (stub) =>
+    stub.setStateValidationParameter(
+      'k',
+      SignaturePolicyEnvelope.encode({ identities: Array(10_001).fill({}), rule: { signedBy: 0 } }),
+    ),
+})
+
+let network: Network
+beforeAll(async () => {
+  network = await startNetwork({ channels: { main: { fabric: true }, own: {} }, chaincodes: { keys: { chaincode } } })
+})
+afterAll(() => network.stop())
+
+it('endorsers refuse a transaction beyond a protocol limit only on a channel that is shared with Fabric', async () => {
+  const protect = (channel: string) => network.gateway('Org1').channel(channel).contract('keys').submit('protect')
+  await expect(protect('main')).rejects.toThrow('MAX_POLICY_PRINCIPALS')
+  await protect('own')
+})
+
+it('so do orderers', async () => {
+  const creator = await member(network)
+  const order = async (channel: string) =>
+    orderingOf(network, channel).broadcast(
+      new EnvelopeView(await transaction({ ['n'.repeat(513)]: { reads: { a: null } } }, { channel, creator })),
+    )
+  await expect(order('main')).rejects.toMatchObject({ code: 'ORDER_EXCEEDS_PROTOCOL_LIMIT' })
+  await order('own')
+  await expectHealthy(network)
+})
+
+it('a transaction that an orderer has only queued counts as submitted once it is in a block', async () => {
+  const orderer = orderingOf(network)
+  const broadcast = orderer.broadcast.bind(orderer)
+  const submit = async (timeouts = {}) =>
+    (
+      await network.gateway('Org1', { timeouts }).channel('main').contract('asset').newProposal('put', 'a', '1').endorse()
+    ).submit()
+  using queue = vi.spyOn(orderer, 'broadcast').mockImplementation((...call) => broadcast(...call).then(() => QUEUED))
+  await submit()
+  queue.mockResolvedValue(QUEUED)
+  await expect(submit({ submit: 200 })).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+})

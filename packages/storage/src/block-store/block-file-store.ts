@@ -1,0 +1,462 @@
+import { type BlockStore, BlockStoreError, type ChainStart, PrunedError, type TransactionLocation } from '@heddle/api/block-store'
+import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
+import { diskError } from '@heddle/api/internal/ports/disk-errors'
+import type { Block } from '@heddle/api/model'
+import { BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
+import type { Disk, Logger, Random } from '@heddle/api/utilities'
+import { DiskError, displayPath, InFlightMap, removeMarkedFile, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
+import { LRUCache } from 'lru-cache'
+import type { LevelFailure } from '../level/level-store.ts'
+import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
+import { readStart, type StoredStart, writeStart } from './chain-start.ts'
+import { envelopeLength, envelopeTable, readEnvelope } from './envelope-table.ts'
+import { encodeFrameHeader, FRAME_HEADER_BYTES } from './frame.ts'
+import type { LevelBlockIndex } from './level-index.ts'
+import { MemoryBlockIndex } from './memory-index.ts'
+import { recover } from './recover.ts'
+import {
+  type BlockLocation,
+  createSegment,
+  openSegment,
+  readBlock,
+  type Segment,
+  segmentIndexes,
+  segmentPath,
+} from './segment.ts'
+import { truncateFiles } from './truncate.ts'
+
+/** The options of the built-in plugin `files`. */
+export interface BlockFilesOptions {
+  /** The size at which a new file is started. Default 64 MiB, which keeps files few and each quick to copy. */
+  readonly segmentBytes?: number
+  /** The serialized size of the read cache. Default 8 MiB, enough for readers that traverse the chain close together. */
+  readonly cacheBytes?: number
+}
+
+export interface BlockFileStoreDeps {
+  readonly disk: Disk
+  /** The folder of the block files. The index is next to it, in `FOLDER-index`. */
+  readonly folder: string
+  readonly random: Random
+  readonly logger: Logger
+  /** Default: a LevelDB index, or an in-memory one if the disk is not a real file system. */
+  readonly index?: BlockIndex
+}
+
+const DEFAULTS: Required<BlockFilesOptions> = { segmentBytes: 64 << 20, cacheBytes: 8 << 20 }
+/** The number of earlier files that stay open for reading. */
+const MAX_OPEN_FILES = 16
+
+/**
+ * Stores blocks in append-only files.
+ *
+ * Appends are pipelined: a block may be appended while the previous block's sync is in flight, and waiting calls share
+ * a sync. A block becomes visible to `height` and `get` only once it is durable.
+ */
+export class BlockFileStore implements BlockStore {
+  private readonly deps: BlockFileStoreDeps
+  private readonly options: Required<BlockFilesOptions>
+  private readonly index: BlockIndex
+  private readonly cache: LRUCache<number, Block>
+  /** Reads in flight. All clients whose transactions conflicted with one transaction request its block at the same time. */
+  private readonly reading = new InFlightMap<number, Promise<Block>>()
+  private readonly openSegments = new LRUCache<number, Promise<Segment>>({
+    max: MAX_OPEN_FILES,
+    dispose: (segment) => void segment.then(({ file }) => file.close()).catch(() => {}),
+  })
+  private segment: Segment | undefined
+  /** Set while a new file is being created. Appends wait for it in call order. */
+  private rolling: Promise<void> | undefined
+  private start: StoredStart
+  private nextNumber: number
+  private tipHash: Uint8Array | undefined
+  private next: number
+  private tailHash: Uint8Array | undefined
+  private failed: Error | undefined
+  private foundDamage: string | undefined
+  private closed = false
+
+  private constructor(
+    deps: BlockFileStoreDeps,
+    options: Required<BlockFilesOptions>,
+    index: BlockIndex,
+    cache: LRUCache<number, Block>,
+    start: StoredStart,
+    at: { height: number; lastHash: Uint8Array | undefined; last: Segment | undefined },
+  ) {
+    this.deps = deps
+    this.options = options
+    this.index = index
+    this.cache = cache
+    this.start = start
+    this.segment = at.last
+    this.nextNumber = at.height
+    this.tipHash = at.lastHash
+    this.next = at.height
+    this.tailHash = at.lastHash
+  }
+
+  /** Opens or creates a store and recovers from a crash. Throws BlockStoreError or DiskError. */
+  static async open(deps: BlockFileStoreDeps, given: BlockFilesOptions = {}): Promise<BlockFileStore> {
+    const options = { ...DEFAULTS, ...given }
+    const store = await BlockFileStore.openIndexed(deps, options)
+    if (!(await store.lacksTransactionIds())) return store
+    const { disk, folder, logger } = deps
+    logger.warn({ blocks: store.height }, 'the block index lacks transaction IDs; rebuilding it from the block files, once')
+    await store.close()
+    await disk.remove(`${folder}-index`)
+    return BlockFileStore.openIndexed(deps, options)
+  }
+
+  private static async openIndexed(deps: BlockFileStoreDeps, options: Required<BlockFilesOptions>): Promise<BlockFileStore> {
+    const { disk, folder, logger } = deps
+    await disk.makeFolder(folder)
+    const index = await openIndex(deps)
+    try {
+      // LRUCache requires a positive size. No block fits in one byte, so 0 still disables the cache.
+      const cache = new LRUCache<number, Block>({ maxSize: Math.max(1, options.cacheBytes) })
+      const start = await readStart(disk, folder)
+      const at = await recover(disk, folder, start, index, logger, (block, location) => index.add(entryOf(block, location)))
+      return new BlockFileStore(deps, options, index, cache, start, at)
+    } catch (error) {
+      await index.close()
+      throw error
+    }
+  }
+
+  get first(): number {
+    return this.start.first
+  }
+
+  get height(): number {
+    return this.nextNumber
+  }
+
+  get lastHash(): Uint8Array | undefined {
+    return this.tipHash
+  }
+
+  get damage(): string | undefined {
+    return this.foundDamage
+  }
+
+  append(block: Block): Promise<void> {
+    return this.appendAll([block])
+  }
+
+  async appendAll(blocks: readonly Block[]): Promise<void> {
+    this.check()
+    if (blocks.length === 0) return
+    this.reserveNumbers(blocks)
+    try {
+      while (this.rolling !== undefined) await this.rolling
+      let segment = this.segment
+      if (segment === undefined || segment.file.size >= this.options.segmentBytes) {
+        this.rolling = this.roll(blocks[0]!.number)
+        await this.rolling
+        // Cleared here and not inside `roll`, where a later call could overtake this one.
+        this.rolling = undefined
+        segment = this.segment!
+      }
+      const entries = await this.write(segment, blocks)
+      await segment.file.datasync()
+      if (this.failed !== undefined) throw this.failed
+      const last = blocks.at(-1)!
+      this.nextNumber = last.number + 1
+      this.tipHash = last.hash()
+      let backpressure: Promise<void> | undefined
+      // New blocks are not cached: subscribers get them from the node, and each would keep its underlying buffers
+      // alive.
+      for (const entry of entries) backpressure = this.index.add(entry) ?? backpressure
+      if (backpressure !== undefined) await backpressure
+    } catch (error) {
+      this.failed ??= new BlockStoreError(
+        'LEDGER_WRITE_FAILED',
+        `failed to store block ${blocks[0]!.number}: ${(error as Error).message}`,
+        { block: blocks[0]!.number },
+        { cause: error },
+      )
+      throw this.failed
+    }
+  }
+
+  async get(number: number): Promise<Block | undefined> {
+    if (this.closed) throw closed()
+    if (!Number.isSafeInteger(number) || number < 0 || number >= this.nextNumber) return undefined
+    if (number < this.first) return number === this.start.configBlock?.number ? this.start.configBlock : undefined
+    const known = this.cache.get(number) ?? this.reading.get(number)
+    if (known !== undefined) return known
+    const reading = this.load(number)
+      .catch((error: unknown) => this.readFailed(number, error))
+      .finally(() => this.reading.delete(number))
+    this.reading.set(number, reading)
+    return reading
+  }
+
+  async envelope(blockNumber: number, txNumber: number, maxBytes = Number.POSITIVE_INFINITY): Promise<Uint8Array | undefined> {
+    const isOnDisk = !this.closed && blockNumber >= this.first && blockNumber < this.nextNumber && !this.cache.has(blockNumber)
+    const location = isOnDisk ? this.index.block(blockNumber) : undefined
+    if (location !== undefined && (envelopeLength(location, txNumber) ?? 0) > maxBytes) return undefined
+    const read = async () => location && readEnvelope(await this.segmentOf(location), location, txNumber)
+    // Reading the whole block overcomes or reports whatever went wrong.
+    return (await read().catch(() => undefined)) ?? (await this.get(blockNumber))?.data[txNumber]
+  }
+
+  /**
+   * Whether an orderer of release 0.3 wrote the index, or its last part. It left out the IDs of all but BFT blocks. A rebuilt index would end
+   * at a damaged block, so a store with one keeps its index.
+   */
+  private async lacksTransactionIds(): Promise<boolean> {
+    const { index, first } = this
+    if (this.deps.index !== undefined || index.height <= first) return false
+    try {
+      const ends = await Promise.all([first, index.height - 1].map((number) => this.load(number)))
+      const ids = new Set(ends.flatMap((block) => (block.data.length > 0 && ledgerTransactionId(block.envelope(0))) || []))
+      if (index.known([...ids]).size === ids.size) return false
+      for (let number = first; number < this.height; number++) await this.load(number)
+      return true
+    } catch {
+      return false
+    } finally {
+      this.cache.clear()
+    }
+  }
+
+  /** Otherwise only the client that asked for a damaged block would learn of it. */
+  private readFailed(number: number, error: unknown): never {
+    const isDamage =
+      error instanceof BlockStoreError && (error.code === 'LEDGER_BLOCK_CORRUPT' || error.code === 'LEDGER_BLOCKS_LOST')
+    // A read that overlaps with pruning or closing may miss an intact block.
+    if (isDamage && this.foundDamage === undefined && !this.closed && number >= this.first) {
+      this.foundDamage = error.message
+      this.deps.logger.error(
+        { err: error, block: number },
+        'a stored block is damaged; restore the ledger or fetch it from other nodes',
+      )
+    }
+    throw error
+  }
+
+  private async load(number: number): Promise<Block> {
+    const location = this.index.block(number)
+    if (location === undefined)
+      throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `block ${number} is not in the index`, { block: number })
+    for (;;) {
+      const segment = await this.segmentOf(location)
+      try {
+        const block = await readBlock(segment, location, number)
+        this.cache.set(number, block.undecoded(), { size: location.length })
+        return block
+      } catch (error) {
+        // Retry if the file was evicted and closed between the lookup and the read.
+        if (this.closed || (error as { code?: string }).code !== 'DISK_CLOSED') throw error
+      }
+    }
+  }
+
+  async byHash(hash: Uint8Array): Promise<Block | undefined> {
+    if (this.closed) throw closed()
+    const number = this.index.numberOf(hash)
+    return number === undefined ? undefined : this.get(number)
+  }
+
+  async transaction(txId: string): Promise<TransactionLocation | undefined> {
+    if (this.closed) throw closed()
+    return this.index.transaction(txId)
+  }
+
+  knownTransactions(txIds: readonly string[]): ReadonlySet<string> {
+    if (this.closed) throw closed()
+    return txIds.length === 0 ? NONE_KNOWN : this.index.known(txIds)
+  }
+
+  async *read(from: number, to = Number.POSITIVE_INFINITY): AsyncIterable<Block> {
+    const end = Math.min(to, this.nextNumber - 1)
+    for (let number = from; number <= end; number++) {
+      if (number < this.first) throw PrunedError.of(`block ${number}`, this.first)
+      const block = await this.get(number)
+      if (block === undefined) return
+      yield block
+    }
+  }
+
+  transactionIds(): AsyncIterable<readonly string[]> {
+    return this.index.ids()
+  }
+
+  /** Only whole files are deleted, so the file that holds the first block may also hold some earlier ones. */
+  async startAt(start: ChainStart, txIds: () => AsyncIterable<readonly string[]>): Promise<void> {
+    this.check()
+    const { disk, folder } = this.deps
+    const { first } = start
+    const isEmpty = this.nextNumber === this.first
+    const hasIds = !isEmpty && this.index.prunedBelow >= this.first
+    if (first !== this.first) {
+      // An empty store has a file if it crashed before its first block was written. That file names another first block.
+      const next = {
+        segment: this.segment === undefined ? this.start.segment : this.segment.index + 1,
+        offset: SEGMENT_HEADER_BYTES,
+      }
+      const location = isEmpty ? next : this.index.block(first)
+      if (first < this.first || location === undefined) {
+        const message = `cannot start the chain at block ${first}: it has blocks ${this.first} to ${this.nextNumber - 1}`
+        throw new BlockStoreError('LEDGER_OUT_OF_ORDER', message, { block: first })
+      }
+      const stored = { ...start, segment: location.segment, offset: location.offset }
+      await writeStart(disk, folder, stored)
+      this.start = stored
+      if (isEmpty) {
+        await this.segment?.file.close()
+        this.segment = undefined
+        this.nextNumber = this.next = first
+        this.tipHash = this.tailHash = start.previousHash
+      }
+    }
+    if (this.index.prunedBelow < first) await this.index.addPruned(first, hasIds ? [] : txIds())
+    for (const index of await segmentIndexes(disk, folder)) {
+      if (index >= this.start.segment) break
+      this.openSegments.delete(index)
+      await removeMarkedFile(disk, segmentPath(folder, index))
+    }
+  }
+
+  /** Closes the store, and removes the blocks from number `height` on. */
+  async closeAndTruncate(height: number): Promise<void> {
+    const location = this.index.block(height)
+    await this.close()
+    if (location !== undefined) await truncateFiles(this.deps.disk, this.deps.folder, location)
+  }
+
+  async close(): Promise<void> {
+    if (this.closed) return
+    this.closed = true
+    await this.rolling?.catch(() => {})
+    for (const opening of [...this.openSegments.values()]) await (await opening.catch(() => undefined))?.file.close()
+    // This waits for syncs in flight, so that every append is either durable or rejected.
+    await this.segment?.file.close()
+    await this.index.close()
+  }
+
+  /** Checks that the blocks continue the chain, and reserves their numbers. */
+  private reserveNumbers(blocks: readonly Block[]): void {
+    let next = this.next
+    let hash = this.tailHash
+    for (const block of blocks) {
+      if (block.number !== next) {
+        const data = { block: block.number, expected: next }
+        throw new BlockStoreError('LEDGER_OUT_OF_ORDER', `expected block ${next}, got block ${block.number}`, data)
+      }
+      if (hash !== undefined && Buffer.compare(block.header.previousHash, hash) !== 0) {
+        throw new BlockStoreError('LEDGER_OUT_OF_ORDER', `the previous hash of block ${next} does not match block ${next - 1}`, {
+          block: next,
+        })
+      }
+      hash = block.hash()
+      next++
+    }
+    this.next = next
+    this.tailHash = hash
+  }
+
+  private async write(segment: Segment, blocks: readonly Block[]): Promise<IndexEntry[]> {
+    const chunks: Uint8Array[] = []
+    const lengths: number[] = []
+    for (const block of blocks) {
+      const content = block.encodedParts()
+      chunks.push(encodeFrameHeader(content, block.number, this.nextNumber, segment.salt), ...content)
+      lengths.push(content[0].length + content[1].length)
+    }
+    // A synchronous append is not awaited, so that the next append cannot overtake this one.
+    const appended = segment.file.append(chunks)
+    let offset = typeof appended === 'number' ? appended : await appended
+    return blocks.map((block, i) => {
+      const length = lengths[i]!
+      const entry = entryOf(block, { segment: segment.index, offset, length })
+      offset += FRAME_HEADER_BYTES + length
+      return entry
+    })
+  }
+
+  private async roll(first: number): Promise<void> {
+    const full = this.segment
+    // Recovery relies on only the last file having unsynced data or reserved zeros.
+    await full?.file.truncate(full.file.size)
+    await full?.file.datasync()
+    const { disk, folder, random } = this.deps
+    this.segment = await createSegment(disk, folder, full === undefined ? this.start.segment : full.index + 1, first, random)
+    if (full !== undefined) this.openSegments.set(full.index, Promise.resolve(full))
+  }
+
+  private segmentOf(location: BlockLocation): Promise<Segment> | Segment {
+    const current = this.segment
+    if (current?.index === location.segment) return current
+    const open = this.openSegments.get(location.segment)
+    if (open !== undefined) return open
+    const { disk, folder } = this.deps
+    const opening = openSegment(disk, folder, location.segment).then((segment) => {
+      if (segment === undefined)
+        throw new BlockStoreError(
+          'LEDGER_BLOCK_CORRUPT',
+          `${displayPath(disk, segmentPath(folder, location.segment))} has no header`,
+          {
+            ...location,
+          },
+        )
+      return segment
+    })
+    opening.catch(() => this.openSegments.delete(location.segment))
+    this.openSegments.set(location.segment, opening)
+    return opening
+  }
+
+  private check(): void {
+    if (this.failed !== undefined) throw this.failed
+    if (this.closed) throw closed()
+  }
+}
+
+function closed(): BlockStoreError {
+  return new BlockStoreError('LEDGER_CLOSED', 'the block store is closed')
+}
+
+async function openIndex({ disk, folder, logger, index: given }: BlockFileStoreDeps): Promise<BlockIndex> {
+  if (given !== undefined) return given
+  const path = disk.realPath(`${folder}-index`)
+  if (path === undefined) return new MemoryBlockIndex()
+  // LevelDB's native code is loaded on demand.
+  const { LevelBlockIndex: Level } = await import('./level-index.ts')
+  let index: LevelBlockIndex | undefined
+  try {
+    index = await Level.open(path)
+  } catch (error) {
+    const { kind, message } = error as LevelFailure
+    const options = { cause: error }
+    if (kind === 'locked') throw new DiskError('DISK_LOCKED', `${path} is in use by another process`, { folder: path }, options)
+    if (kind === 'foreign') throw new BlockStoreError('LEDGER_INDEX_FOREIGN', message, { folder: path }, options)
+    const { code } = diskError(error, 'open', path)
+    throw new DiskError(code, `the block index ${path} cannot be opened: ${message}`, { folder: path }, options)
+  }
+  if (index !== undefined) return index
+  logger.warn({ folder: path }, 'the block index is unusable; rebuilding it from the block files')
+  await disk.remove(`${folder}-index`)
+  const fresh = await Level.open(path)
+  if (fresh === undefined)
+    throw new BlockStoreError('LEDGER_WRITE_FAILED', `cannot create the block index ${path}`, { folder: path })
+  return fresh
+}
+
+function entryOf(block: Block, { segment, offset, length }: BlockLocation): IndexEntry {
+  const [envelopes, transactions] = [envelopeTable(block), transactionsOf(block)]
+  return { number: block.number, hash: block.hash(), segment, offset, length, envelopes, transactions }
+}
+
+function transactionsOf(block: Block): IndexEntry['transactions'] {
+  const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
+  const transactions: { txId: string; txNumber: number; code: number }[] = []
+  for (let txNumber = 0; txNumber < block.data.length; txNumber++) {
+    // A malformed transaction has a position in the block but no ID.
+    const txId = ledgerTransactionId(block.envelope(txNumber))
+    if (txId !== undefined) transactions.push({ txId, txNumber, code: flags[txNumber] ?? TxValidationCode.NOT_VALIDATED })
+  }
+  return transactions
+}

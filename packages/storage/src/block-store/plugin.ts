@@ -1,0 +1,51 @@
+import type { Plugin } from '@heddle/api'
+import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
+import type { BlockFilesOptions } from './block-file-store.ts'
+
+/** The default block store: indexed append-only files on the node's disk. */
+export const fileBlockStore: Plugin<'blockStore', BlockFilesOptions> = {
+  name: '@heddle/core/block-files',
+  provides: 'blockStore',
+  api: 1,
+  capabilities: { durable: true, checksums: true },
+  options: {
+    type: 'object',
+    additionalProperties: false,
+    properties: {
+      segmentBytes: {
+        type: 'integer',
+        minimum: 4096,
+        default: 67108864,
+        description: 'Size at which a new block file is started, in bytes.',
+      },
+      cacheBytes: {
+        type: 'integer',
+        minimum: 0,
+        default: 8388608,
+        description: 'Size of the cache of blocks that were read, in bytes.',
+      },
+    },
+  },
+  create({ environment }, options) {
+    const { disk, random, logger } = environment
+    const open = async (channel: string) => {
+      // Loaded on demand, because it brings in native code.
+      const { BlockFileStore } = await import('./block-file-store.ts')
+      return BlockFileStore.open(
+        {
+          disk,
+          folder: `${ledgerFolder(channel)}/blocks`,
+          random: random.fork(`block files of ${channel}`),
+          logger: logger.child({ subsystem: 'ledger', channel }),
+        },
+        options,
+      )
+    }
+    return {
+      open,
+      truncate: async (channel, height) => (await open(channel)).closeAndTruncate(height),
+      remove: (channel) => disk.remove(ledgerFolder(channel)),
+      close: async () => {},
+    }
+  },
+}

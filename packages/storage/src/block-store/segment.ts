@@ -1,0 +1,97 @@
+import { BlockStoreError } from '@heddle/api/block-store'
+import { decodeFrameHeader } from '@heddle/api/internal/files/frame-scanner'
+import { Block, defaultDecodeLimits } from '@heddle/api/model'
+import type { Disk, Random } from '@heddle/api/utilities'
+import { asBuffer, createSegmentFile, displayPath, openSegmentFile, type SegmentFile } from '@heddle/api/utilities'
+import { BLOCK_FILE_FORMAT, blockFrames, FRAME_HEADER_BYTES } from './frame.ts'
+
+/** An open block file. Its `base` is the number of its first block. */
+export interface Segment extends SegmentFile {
+  readonly index: number
+  /** The path shown in messages. */
+  readonly path: string
+}
+
+/** The location of a block's frame. */
+export interface BlockLocation {
+  readonly segment: number
+  readonly offset: number
+  /** The length of the serialized block, without the frame header. */
+  readonly length: number
+  /** The block's `envelopeTable`. Earlier releases have indexed some blocks without it. */
+  readonly envelopes?: string | undefined
+}
+
+export function segmentPath(folder: string, index: number): string {
+  return `${folder}/blocks-${String(index).padStart(6, '0')}`
+}
+
+/** Returns the index after that of the last segment. Throws LEDGER_BLOCKS_LOST if the indexes from `first` on have a gap. */
+export async function segmentsEnd(disk: Disk, folder: string, first: number): Promise<number> {
+  const indexes = (await segmentIndexes(disk, folder)).filter((index) => index >= first)
+  const gap = indexes.findIndex((index, i) => index !== first + i)
+  if (gap >= 0) {
+    const path = displayPath(disk, segmentPath(folder, first + gap))
+    throw new BlockStoreError('LEDGER_BLOCKS_LOST', `the block file ${path} is missing`, { path })
+  }
+  return first + indexes.length
+}
+
+export async function segmentIndexes(disk: Disk, folder: string): Promise<number[]> {
+  return (await disk.list(folder))
+    .map((name) => /^blocks-(\d{6,})$/.exec(name)?.[1])
+    .filter((digits) => digits !== undefined)
+    .map(Number)
+    .sort((a, b) => a - b)
+}
+
+export async function createSegment(disk: Disk, folder: string, index: number, first: number, random: Random): Promise<Segment> {
+  const path = segmentPath(folder, index)
+  return { ...(await createSegmentFile(disk, path, BLOCK_FILE_FORMAT, first, random)), index, path: displayPath(disk, path) }
+}
+
+/** Opens a segment. Returns undefined if a crash left its header incomplete, which is legitimate only for the last one. */
+export async function openSegment(disk: Disk, folder: string, index: number): Promise<Segment | undefined> {
+  const path = displayPath(disk, segmentPath(folder, index))
+  const opened = await openSegmentFile(disk, segmentPath(folder, index), BLOCK_FILE_FORMAT, path)
+  if (opened === 'corrupt') throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `${path} has no valid header`, { path, offset: 0 })
+  return opened === 'torn' ? undefined : { ...opened, index, path }
+}
+
+/** Reads, verifies and decodes one block. The index supplies its length, so a single disk read is enough. */
+export async function readBlock(segment: Segment, { offset, length }: BlockLocation, number: number): Promise<Block> {
+  if (offset + FRAME_HEADER_BYTES + length > segment.file.size) {
+    const data = { path: segment.path, offset, block: number }
+    throw new BlockStoreError('LEDGER_BLOCKS_LOST', `${segment.path} ends before the end of block ${number}`, data)
+  }
+  const frame = await segment.file.read(offset, FRAME_HEADER_BYTES + length)
+  const layout = blockFrames(segment.salt)
+  const header = decodeFrameHeader(layout, frame, offset)
+  if (header?.length !== length || header.number !== number || !layout.isIntact(asBuffer(frame))) {
+    throw corrupt(segment, offset, number)
+  }
+  return decodeBlock(segment, offset, number, frame.subarray(FRAME_HEADER_BYTES))
+}
+
+/** Decodes the body of an intact frame. */
+export function decodeBlock(segment: Segment, offset: number, number: number, body: Uint8Array): Block {
+  let block: Block
+  try {
+    // The size limit is lifted: a node must be able to read any block that it stored.
+    block = Block.decode(body, { ...defaultDecodeLimits, maxBytes: body.length })
+  } catch (error) {
+    throw corrupt(segment, offset, number, `cannot be decoded: ${(error as Error).message}`)
+  }
+  if (block.number !== number) throw corrupt(segment, offset, number, `has block number ${block.number} in its header`)
+  return block
+}
+
+export function corrupt(
+  segment: Segment,
+  offset: number,
+  number: number,
+  reason = 'does not match its checksum',
+): BlockStoreError {
+  const message = `block ${number} at byte ${offset} of ${segment.path} ${reason}`
+  return new BlockStoreError('LEDGER_BLOCK_CORRUPT', message, { path: segment.path, offset, block: number })
+}

@@ -1,0 +1,141 @@
+import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
+import type { HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
+import type { Height } from '@heddle/api/state-db'
+import { nameKey, numberKey, parseNumberKey } from '../level/keys.ts'
+import type { LevelBatch } from '../level/level-batch.ts'
+import { BLOCKS_PER_BATCH, LevelStore, levelFailure, RECORDS_PER_BATCH } from '../level/level-store.ts'
+import { HistoryError } from './errors.ts'
+
+const FORMAT = '1'
+const SAVE_POINT = 'p'
+const PUT_STEPS = 2
+
+/**
+ * Key history in LevelDB. Keys: `p` for the save point, and `h` NAMESPACE KEY BLOCK TRANSACTION with an empty value.
+ *
+ * Several blocks are written in one batch, which is flushed before any read. Blocks lost in a crash are replayed from
+ * the block store.
+ */
+export class LevelHistory implements HistoryStore {
+  private readonly store: LevelStore
+  private readonly path: string
+  private saved: number | undefined
+  private batch: LevelBatch | undefined
+  private blocks = 0
+  private records = 0
+  /** The last write that was started. Writes are sequential. */
+  private writing: Promise<void> = Promise.resolve()
+
+  private constructor(store: LevelStore, path: string) {
+    this.store = store
+    this.path = path
+    const savePoint = store.getText(SAVE_POINT)
+    this.saved = savePoint === undefined ? undefined : Number(savePoint)
+  }
+
+  /** Opens or creates the history in a folder. Throws HistoryError; after HISTORY_CORRUPT it can be rebuilt from the blocks. */
+  static async open(path: string): Promise<LevelHistory> {
+    try {
+      return new LevelHistory(
+        await LevelStore.open(path, {
+          contents: 'a history of keys',
+          format: FORMAT,
+          cacheBytes: 4 << 20,
+          writeBufferBytes: 2 << 20,
+        }),
+        path,
+      )
+    } catch (error) {
+      throw historyError(error, path)
+    }
+  }
+
+  savePoint(): number | undefined {
+    return this.saved
+  }
+
+  async commit(blockNumber: number, writes: readonly HistoryWrite[]): Promise<void> {
+    try {
+      const slices = new WorkSlices()
+      for (const { namespace, key, txNumber } of writes) {
+        // A read during a pause writes the batch. Its save point is still the previous block's, so a crash loses nothing.
+        this.batch ??= this.store.batch()
+        this.batch.put(`h${nameKey(namespace)}${nameKey(key)}${numberKey(blockNumber)}${numberKey(txNumber)}`, '')
+        const pause = slices.spend(PUT_STEPS)
+        if (pause !== undefined) await pause
+      }
+      this.batch ??= this.store.batch()
+      this.saved = blockNumber
+      this.blocks++
+      this.records += writes.length
+      if (this.blocks >= BLOCKS_PER_BATCH || this.records >= RECORDS_PER_BATCH) await this.write()
+    } catch (error) {
+      throw historyError(error, this.path)
+    }
+  }
+
+  writes(namespace: string, key: string, count: number, before?: Height): Promise<readonly Height[]> {
+    return this.positions(namespace, key, count, true, before)
+  }
+
+  writesAfter(namespace: string, key: string, count: number, after: Height): Promise<readonly Height[]> {
+    return this.positions(namespace, key, count, false, after)
+  }
+
+  private async positions(namespace: string, key: string, limit: number, reverse: boolean, from?: Height): Promise<Height[]> {
+    const prefix = `h${nameKey(namespace)}${nameKey(key)}`
+    // Number keys start with a letter or digit, so all of them sort before a tilde.
+    const range = { gt: prefix, lt: `${prefix}~`, reverse, limit }
+    if (from !== undefined) range[reverse ? 'lt' : 'gt'] = prefix + numberKey(from.blockNumber) + numberKey(from.txNumber)
+    try {
+      await this.write()
+      const keys = await this.store.db.keys(range).all()
+      return keys.map((stored) => {
+        const block = parseNumberKey(stored, prefix.length)
+        return { blockNumber: block.value, txNumber: parseNumberKey(stored, block.end).value }
+      })
+    } catch (error) {
+      throw historyError(error, this.path)
+    }
+  }
+
+  async close(): Promise<void> {
+    // Blocks that fail to be written are replayed at the next start.
+    await this.write().catch(() => {})
+    await this.store.close()
+  }
+
+  /** Resolves when all committed blocks are in LevelDB. */
+  private write(): Promise<void> {
+    const batch = this.batch
+    if (batch === undefined) return this.writing
+    this.batch = undefined
+    this.blocks = 0
+    this.records = 0
+    if (this.saved !== undefined) batch.put(SAVE_POINT, `${this.saved}`)
+    this.writing = this.writing.then(() => this.store.write(batch))
+    return this.writing
+  }
+}
+
+function historyError(error: unknown, path: string): HistoryError {
+  const failure = levelFailure(error)
+  const data = { folder: path }
+  const options = { cause: error }
+  switch (failure.kind) {
+    case 'locked':
+      return new HistoryError('HISTORY_LOCKED', `${path} is already open`, data, options)
+    case 'corrupt':
+      return new HistoryError(
+        'HISTORY_CORRUPT',
+        `${path}: ${failure.message}. Remove the folder: it is rebuilt from the blocks`,
+        data,
+        options,
+      )
+    case 'format':
+    case 'foreign':
+      return new HistoryError('HISTORY_FORMAT_UNKNOWN', failure.message, data, options)
+    default:
+      return new HistoryError('HISTORY_FAILED', `${path}: ${failure.message}`, data, options)
+  }
+}

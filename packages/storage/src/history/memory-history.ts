@@ -1,0 +1,65 @@
+import type { HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
+import { type Height, isAbove } from '@heddle/api/state-db'
+
+/** In-memory key history, for networks whose blocks are in memory too. */
+export class MemoryHistory implements HistoryStore {
+  /** Heights are stored oldest first. Most keys are written only once and have a single height instead of a list. */
+  private readonly namespaces = new Map<string, Map<string, Height | Height[]>>()
+  private saved: number | undefined
+
+  savePoint(): number | undefined {
+    return this.saved
+  }
+
+  commit(blockNumber: number, writes: readonly HistoryWrite[]): void {
+    let height: Height | undefined
+    for (const { namespace, key, txNumber } of writes) {
+      if (height?.txNumber !== txNumber) height = { blockNumber, txNumber }
+      const keys = this.keysOf(namespace)
+      const known = keys.get(key)
+      if (known === undefined) keys.set(key, height)
+      else if (Array.isArray(known)) {
+        if (isAbove(height, known.at(-1)!)) known.push(height)
+      } else if (isAbove(height, known)) keys.set(key, [known, height])
+    }
+    this.saved = blockNumber
+  }
+
+  writes(namespace: string, key: string, count: number, before?: Height): readonly Height[] {
+    const heights = this.heightsOf(namespace, key)
+    const end = before === undefined ? heights.length : countBelow(heights, before)
+    return heights.slice(Math.max(0, end - count), end).reverse()
+  }
+
+  writesAfter(namespace: string, key: string, count: number, after: Height): readonly Height[] {
+    const heights = this.heightsOf(namespace, key)
+    const start = countBelow(heights, { ...after, txNumber: after.txNumber + 1 })
+    return heights.slice(start, start + count)
+  }
+
+  async close(): Promise<void> {}
+
+  private heightsOf(namespace: string, key: string): readonly Height[] {
+    const known = this.namespaces.get(namespace)?.get(key) ?? []
+    return Array.isArray(known) ? known : [known]
+  }
+
+  private keysOf(namespace: string): Map<string, Height | Height[]> {
+    let keys = this.namespaces.get(namespace)
+    if (keys === undefined) {
+      keys = new Map()
+      this.namespaces.set(namespace, keys)
+    }
+    return keys
+  }
+}
+
+function countBelow(heights: readonly Height[], limit: Height): number {
+  let [low, high] = [0, heights.length]
+  while (low < high) {
+    const middle = (low + high) >> 1
+    if (isAbove(limit, heights[middle]!)) low = middle + 1
+    else high = middle
+  }
+  return low
+}

@@ -1,0 +1,216 @@
+import { folderOf, temporaryPath } from '@heddle/api/internal/files/path'
+import type { BlockWriteSet, PrivateDataStore } from '@heddle/api/internal/ports/private-data'
+import { bytes, embed, message, repeated, string, uint32 } from '@heddle/api/model'
+import type { Disk, Random } from '@heddle/api/utilities'
+import {
+  createSegmentFile,
+  displayPath,
+  durableMarkPath,
+  Mutex,
+  messageOf,
+  openSegmentFile,
+  readFrame,
+  repairTail,
+  SEGMENT_HEADER_BYTES,
+  type SegmentFile,
+  type SegmentFormat,
+  scanFrames,
+} from '@heddle/api/utilities'
+import { blockFrames, encodeFrameHeader } from '../block-store/frame.ts'
+import { PrivateStoreError } from './errors.ts'
+
+/** The number of blocks that share a file. Erasure rewrites whole files. */
+const BLOCKS_PER_FILE = 128
+const MAX_OPEN_FILES = 4
+
+export const PRIVATE_FILE_FORMAT: SegmentFormat = {
+  magic: Buffer.from('HDLPRIVD'),
+  version: 1,
+  versionError: (text, data) => new PrivateStoreError('PRIVATE_STORE_FORMAT_UNKNOWN', text, data),
+}
+const WriteSet = message('heddle.WriteSet', { txNumber: uint32(1), namespace: string(2), collection: string(3), rwset: bytes(4) })
+const WriteSets = message('heddle.WriteSets', { sets: repeated(embed(1, WriteSet)) })
+
+interface Segment extends SegmentFile {
+  /** The offset of each block's last frame. */
+  readonly offsets: Map<number, number>
+}
+
+/**
+ * Stores private write sets in one append-only file for each range of 128 blocks. A frame holds all sets of a block, and
+ * the block's last frame counts. Frames are those of the block store, with the file offset as the `durable` position.
+ *
+ * A file is scanned when it is first used, so neither startup time nor memory grows with the chain. Erasure writes a new
+ * file and renames it over the old one.
+ */
+export class PrivateFileStore implements PrivateDataStore {
+  private readonly disk: Disk
+  private readonly folder: string
+  private readonly random: Random
+  private readonly mutex = new Mutex()
+  /** The open files by their first block, least recently used first. */
+  private readonly segments = new Map<number, Segment>()
+  /** The first block of a file that does not exist. Readers ask for block after block, and most have no private data. */
+  private absent: number | undefined
+  private failure: PrivateStoreError | undefined
+
+  constructor(disk: Disk, folder: string, random: Random) {
+    this.disk = disk
+    this.folder = folder
+    this.random = random
+  }
+
+  put(blockNumber: number, sets: readonly BlockWriteSet[]): Promise<void> {
+    return this.run(async () => {
+      const base = baseOf(blockNumber)
+      const existing = await this.open(base)
+      try {
+        const segment = existing ?? (await this.create(base))
+        const offset = await append(segment, blockNumber, WriteSets.encode({ sets: [...sets] }))
+        await segment.file.datasync()
+        segment.offsets.set(blockNumber, offset)
+      } catch (cause) {
+        // After a failed write or sync the file's contents are unknown, so no write may follow.
+        const text = `failed to store the private data of block ${blockNumber}: ${messageOf(cause)}`
+        this.failure = new PrivateStoreError('PRIVATE_STORE_FAILED', text, { block: blockNumber }, { cause })
+        throw this.failure
+      }
+    })
+  }
+
+  get(blockNumber: number): Promise<readonly BlockWriteSet[]> {
+    return this.run(async () => {
+      const segment = await this.open(baseOf(blockNumber))
+      return segment?.offsets.has(blockNumber) ? WriteSets.decode(await this.read(segment, blockNumber)).sets : []
+    })
+  }
+
+  async blockNumbers(): Promise<readonly number[]> {
+    const numbers: number[] = []
+    for (const name of await this.run(() => this.disk.list(this.folder))) {
+      const base = Number.parseInt(name, 10)
+      // The folder also has durable marks, and perhaps the temporary file of an interrupted erasure.
+      if (name === privateFileName(base)) numbers.push(...((await this.run(() => this.open(base)))?.offsets.keys() ?? []))
+    }
+    return numbers.sort((a, b) => a - b)
+  }
+
+  async erase(replacements: ReadonlyMap<number, readonly BlockWriteSet[]>): Promise<void> {
+    const files = Map.groupBy(replacements, ([blockNumber]) => baseOf(blockNumber))
+    await Promise.all([...files].map(([base, blocks]) => this.run(() => this.rewrite(base, new Map(blocks)))))
+  }
+
+  close(): Promise<void> {
+    return this.mutex.run(async () => {
+      this.failure ??= new PrivateStoreError('PRIVATE_STORE_FAILED', 'the private data store is closed')
+      for (const base of [...this.segments.keys()]) await this.evict(base)
+    })
+  }
+
+  private run<T>(task: () => Promise<T>): Promise<T> {
+    return this.mutex.run(() => (this.failure === undefined ? task() : Promise.reject(this.failure)))
+  }
+
+  private async rewrite(base: number, replacements: ReadonlyMap<number, readonly BlockWriteSet[]>): Promise<void> {
+    const { disk } = this
+    const old = (await this.open(base)) ?? (await this.create(base))
+    const path = this.pathOf(base)
+    const next = await createSegmentFile(disk, temporaryPath(path), PRIVATE_FILE_FORMAT, base, this.random)
+    try {
+      for (let blockNumber = base; blockNumber < base + BLOCKS_PER_FILE; blockNumber++) {
+        const sets = replacements.get(blockNumber)
+        if (sets === undefined && !old.offsets.has(blockNumber)) continue
+        const body = sets === undefined ? await this.read(old, blockNumber) : WriteSets.encode({ sets: [...sets] })
+        if (body.length > 0) await append(next, blockNumber, body)
+      }
+      await next.file.datasync()
+    } finally {
+      await next.file.close()
+    }
+    await this.evict(base)
+    await disk.rename(temporaryPath(path), path)
+    if (next.file.durableSize > 0) await disk.rename(durableMarkPath(temporaryPath(path)), durableMarkPath(path))
+    await disk.syncFolder(this.folder)
+  }
+
+  private async read(segment: Segment, blockNumber: number): Promise<Uint8Array> {
+    const offset = segment.offsets.get(blockNumber)!
+    const frame = await readFrame(segment.file, blockFrames(segment.salt), offset)
+    if (frame === undefined) throw this.corrupt(segment.base, offset)
+    return frame.body
+  }
+
+  /** Opens a file, and truncates a write that a crash interrupted. Returns undefined if there is no file. */
+  private async open(base: number): Promise<Segment | undefined> {
+    const known = this.segments.get(base)
+    if (known !== undefined) return this.remember(known)
+    const path = this.pathOf(base)
+    if (base === this.absent || !(await this.disk.exists(path))) {
+      this.absent = base
+      return undefined
+    }
+    const opened = await openSegmentFile(this.disk, path, PRIVATE_FILE_FORMAT, displayPath(this.disk, path))
+    if (opened === 'torn') return undefined
+    if (opened === 'corrupt') throw this.corrupt(base, 0)
+    const { file, salt } = opened
+    const offsets = new Map<number, number>()
+    try {
+      let end = SEGMENT_HEADER_BYTES
+      for await (const frame of scanFrames(file, blockFrames(salt), end)) {
+        offsets.set(frame.number, frame.offset)
+        end = frame.end
+      }
+      if ((await repairTail(file, blockFrames(salt), end, end)) === 'corrupt') throw this.corrupt(base, end)
+    } catch (error) {
+      await file.close()
+      throw error
+    }
+    return this.remember({ ...opened, offsets })
+  }
+
+  private async create(base: number): Promise<Segment> {
+    this.absent = undefined
+    await this.disk.makeFolder(this.folder)
+    await this.disk.syncFolder(folderOf(this.folder))
+    return this.remember({
+      ...(await createSegmentFile(this.disk, this.pathOf(base), PRIVATE_FILE_FORMAT, base, this.random)),
+      offsets: new Map(),
+    })
+  }
+
+  private async remember(segment: Segment): Promise<Segment> {
+    this.segments.delete(segment.base)
+    this.segments.set(segment.base, segment)
+    if (this.segments.size > MAX_OPEN_FILES) await this.evict(this.segments.keys().next().value!)
+    return segment
+  }
+
+  private async evict(base: number): Promise<void> {
+    const segment = this.segments.get(base)
+    this.segments.delete(base)
+    await segment?.file.close()
+  }
+
+  private pathOf(base: number): string {
+    return `${this.folder}/${privateFileName(base)}`
+  }
+
+  private corrupt(base: number, offset: number): PrivateStoreError {
+    const path = displayPath(this.disk, this.pathOf(base))
+    const text = `${path} is corrupt at byte ${offset}: restore it from a backup, or move it and the state folder aside so that the peer fetches the data again`
+    return new PrivateStoreError('PRIVATE_STORE_CORRUPT', text, { path, offset })
+  }
+}
+
+/** Returns the name of the file that holds a block's write sets. */
+export function privateFileName(blockNumber: number): string {
+  return `${String(baseOf(blockNumber)).padStart(12, '0')}.private`
+}
+
+function baseOf(blockNumber: number): number {
+  return blockNumber - (blockNumber % BLOCKS_PER_FILE)
+}
+
+async function append({ file, salt }: SegmentFile, blockNumber: number, body: Uint8Array): Promise<number> {
+  return file.append([encodeFrameHeader([body], blockNumber, file.size, salt), body])
+}

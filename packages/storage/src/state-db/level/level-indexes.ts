@@ -1,0 +1,234 @@
+import { crc32 } from 'node:zlib'
+import type { Steps } from '@heddle/api/internal/model/steps'
+import type { IndexDefinition, StateWrite, VersionedValue } from '@heddle/api/state-db'
+import { Mutex } from '@heddle/api/utilities'
+import type { Snapshot } from 'classic-level'
+import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
+import type { LevelBatch } from '../../level/level-batch.ts'
+import { LevelFailure, type LevelStore } from '../../level/level-store.ts'
+import { documentOf } from '../rich-query/document.ts'
+import type { IndexScan } from '../rich-query/find-in-indexes.ts'
+import type { IndexRange } from '../rich-query/index-plan.ts'
+import { OrderedIndex } from '../rich-query/ordered-index.ts'
+import { levelStateError } from './level-error.ts'
+import { decodeValue, encodeValue } from './value-codec.ts'
+
+/*
+ * x NAMESPACE               the catalog of a namespace: its IndexRecords as JSON, encoded like a value
+ * i NAMESPACE ID ENTRY KEY  a row: the length of ENTRY (u16), and a CRC-32 of the LevelDB key and that length (u32)
+ */
+
+interface IndexRecord {
+  readonly id: string
+  readonly definition: IndexDefinition
+  readonly state: 'building' | 'ready' | 'dropping'
+  /** While building, the last key that has been indexed. */
+  readonly cursor?: string | undefined
+}
+
+/** The number of values that are indexed, or of rows that are deleted, while a commit may have to wait. */
+const SLICE_ENTRIES = 512
+const SLICE = { limit: SLICE_ENTRIES, highWaterMarkBytes: 1 << 20 }
+const CATALOG_VERSION = { blockNumber: 0, txNumber: 0 }
+const ROW_VALUE_BYTES = 6
+/** Greater than the first byte of any entry. */
+const AFTER_ENTRIES = Buffer.of(0xff)
+
+/**
+ * The secondary indexes of a LevelDB state.
+ *
+ * A commit updates the rows of its values in its own batch, also while an index is being built. The build adds the
+ * existing values in slices between commits. Each slice stores its position in the same batch as its rows, so the build
+ * resumes after a crash.
+ */
+export class LevelIndexes {
+  private readonly store: LevelStore
+  /** The mutex under which every batch of the store is filled and written. */
+  private readonly writes: Mutex
+  private readonly changes = new Mutex()
+  /** The indexes that commits maintain, by namespace. */
+  private readonly maintained = new Map<string, readonly OrderedIndex[]>()
+  private isClosed = false
+
+  constructor(store: LevelStore, writes: Mutex) {
+    this.store = store
+    this.writes = writes
+  }
+
+  async open(): Promise<void> {
+    for (const key of await this.store.db.keys({ gte: 'x', lt: 'y' }).all()) {
+      const { name } = splitName(key.slice(1))
+      const records = this.catalog(name)
+      // Commits cannot maintain an index that was built with another collation.
+      const current = records.map((each) => (new OrderedIndex(each.definition).id === each.id ? each : dropping(each)))
+      await this.save(name, current, this.store.batch())
+    }
+  }
+
+  /** Interrupts a build after its current slice. */
+  close(): void {
+    this.isClosed = true
+  }
+
+  /** Returns the indexes that are complete in a snapshot. */
+  ready(namespace: string, snapshot: Snapshot): OrderedIndex[] {
+    return this.catalog(namespace, snapshot).flatMap(({ state, definition }) =>
+      state === 'ready' ? new OrderedIndex(definition) : [],
+    )
+  }
+
+  /** Adds the changes of rows to the batch of a commit. `previous` returns the value before the commit. */
+  *update(
+    batch: LevelBatch,
+    writes: readonly StateWrite[],
+    previous: (namespace: string, key: string) => VersionedValue | undefined,
+  ): Steps {
+    if (this.maintained.size === 0) return
+    const seen = new Set<string>()
+    // Of several writes to one key, the last counts.
+    for (const { namespace, key, value } of writes.toReversed()) {
+      const indexes = this.maintained.get(namespace)
+      if (indexes === undefined || seen.has(nameKey(namespace) + key)) continue
+      seen.add(nameKey(namespace) + key)
+      const old = previous(namespace, key)?.value
+      const before = old && documentOf(key, old)
+      const after = value && documentOf(key, value)
+      for (const index of indexes) {
+        const [removed, added] = [index.entry(before), index.entry(after)]
+        if (removed !== undefined && added !== undefined && Buffer.compare(removed, added) === 0) continue
+        if (removed !== undefined) batch.del(rowKey(prefixOf(namespace, index.id), removed, key))
+        if (added !== undefined) putRow(batch, prefixOf(namespace, index.id), added, key)
+      }
+      // Parsing JSON takes about a microsecond for 50 bytes.
+      yield 5 * (1 + indexes.length) + ((old?.length ?? 0) + (value?.length ?? 0)) / 50
+    }
+  }
+
+  scan(namespace: string, { id }: OrderedIndex, range: IndexRange, snapshot: Snapshot): IndexScan {
+    const prefix = prefixOf(namespace, id)
+    let gte = Buffer.concat([prefix, range.from])
+    let lt: Buffer = Buffer.concat([prefix, range.to])
+    if (range.after !== undefined) {
+      const last = rowKey(prefix, range.after.entry, range.after.key)
+      if (range.descending && last.compare(lt) < 0) lt = last
+      if (!range.descending && last.compare(gte) >= 0) gte = Buffer.concat([last, Buffer.of(0)])
+    }
+    const options = { gte, lt, reverse: range.descending, snapshot, keyEncoding: 'buffer', highWaterMarkBytes: 256 << 10 }
+    const rows = this.store.db.iterator<Buffer, Buffer>(options)
+    const keyOf = ([row, value]: [Buffer, Buffer]): { key: string } => {
+      if (value.length !== ROW_VALUE_BYTES || !value.equals(rowValue(row, value.readUInt16LE())))
+        throw new LevelFailure('corrupt', `an index of ${namespace} does not match its checksums`)
+      return { key: row.toString('utf8', prefix.length + value.readUInt16LE()) }
+    }
+    return {
+      next: (count) =>
+        rows
+          .nextv(count)
+          .then((page) => page.map(keyOf))
+          .catch((error: unknown) => Promise.reject(levelStateError(this.store.db.location, error))),
+      close: () => rows.close(),
+    }
+  }
+
+  /** See `StateDB.setIndexes`. */
+  set(namespace: string, definitions: readonly IndexDefinition[]): Promise<void> {
+    // Definitions with the same fields share one index, under the first name.
+    const wanted = new Map(definitions.toReversed().map((each) => [new OrderedIndex(each).id, each]))
+    const change = (records: readonly IndexRecord[]): Promise<void> =>
+      this.slice(() => this.save(namespace, records, this.store.batch()))
+    return this.changes.run(async () => {
+      if (wanted.size === 0 && !this.isClosed && this.catalog(namespace).length === 0) return
+      const marked = this.catalog(namespace).map((each) => (wanted.has(each.id) ? each : dropping(each)))
+      await change(marked)
+      for (const { id, state } of marked) if (state === 'dropping') await this.deleteRows(prefixOf(namespace, id))
+      const kept = (id: string) => marked.find((each) => each.id === id && each.state !== 'dropping')
+      await change([...wanted].reverse().map(([id, definition]) => ({ id, state: 'building', ...kept(id), definition })))
+      while (await this.slice(() => this.buildSlice(namespace)));
+    })
+  }
+
+  private slice<T>(work: () => Promise<T>): Promise<T> {
+    return this.writes.run(() => {
+      if (this.isClosed) throw new LevelFailure('closed', 'the state database is closed')
+      return work()
+    })
+  }
+
+  /** Indexes the next values for the first unfinished index. Returns false if there is none. */
+  private async buildSlice(namespace: string): Promise<boolean> {
+    const records = this.catalog(namespace)
+    const record = records.find(({ state }) => state === 'building')
+    if (record === undefined) return false
+    const index = new OrderedIndex(record.definition)
+    const rows = prefixOf(namespace, index.id)
+    const prefix = `s${nameKey(namespace)}`
+    const start = record.cursor === undefined ? prefix : `${prefix}${record.cursor}\0`
+    const values = this.store.db.iterator({ gte: start, lt: `s${nameEnd(namespace)}`, ...SLICE })
+    const page = await values.nextv(SLICE_ENTRIES).finally(() => values.close())
+    const batch = this.store.batch()
+    let cursor: string | undefined
+    for (const [stored, bytes] of page) {
+      cursor = stored.slice(prefix.length)
+      const entry = index.entry(documentOf(cursor, decodeValue(namespace, cursor, bytes).value))
+      if (entry !== undefined) putRow(batch, rows, entry, cursor)
+    }
+    const next: IndexRecord = { ...record, state: cursor === undefined ? 'ready' : 'building', cursor }
+    await this.save(namespace, records.with(records.indexOf(record), next), batch)
+    return true
+  }
+
+  private async deleteRows(prefix: Buffer): Promise<void> {
+    const range = { lt: Buffer.concat([prefix, AFTER_ENTRIES]), keyEncoding: 'buffer', ...SLICE }
+    for (let last: Buffer | undefined = prefix; last !== undefined; ) {
+      const gt: Buffer = last
+      last = await this.slice(async () => {
+        const rows = await this.store.db.keys<Buffer>({ gt, ...range }).all()
+        const batch = this.store.batch()
+        for (const row of rows) batch.del(row)
+        await this.store.write(batch)
+        return rows.at(-1)
+      })
+    }
+  }
+
+  private catalog(namespace: string, snapshot?: Snapshot): readonly IndexRecord[] {
+    const key = `x${nameKey(namespace)}`
+    const bytes = this.store.db.getSync(key, { snapshot } as never) as Buffer | undefined
+    return bytes === undefined ? [] : JSON.parse(Buffer.from(decodeValue('', key, bytes).value).toString())
+  }
+
+  /** Writes a batch together with a namespace's catalog. */
+  private async save(namespace: string, records: readonly IndexRecord[], batch: LevelBatch): Promise<void> {
+    const key = `x${nameKey(namespace)}`
+    if (records.length === 0) batch.del(key)
+    else batch.put(key, encodeValue('', key, Buffer.from(JSON.stringify(records)), undefined, CATALOG_VERSION))
+    await this.store.write(batch)
+    const indexes = records.flatMap(({ state, definition }) => (state === 'dropping' ? [] : new OrderedIndex(definition)))
+    if (indexes.length === 0) this.maintained.delete(namespace)
+    else this.maintained.set(namespace, indexes)
+  }
+}
+
+function dropping(record: IndexRecord): IndexRecord {
+  return { ...record, state: 'dropping', cursor: undefined }
+}
+
+function prefixOf(namespace: string, id: string): Buffer {
+  return Buffer.from(`i${nameKey(namespace)}${id}`)
+}
+
+function rowKey(prefix: Buffer, entry: Uint8Array, key: string): Buffer {
+  return Buffer.concat([prefix, entry, Buffer.from(key)])
+}
+
+function rowValue(row: Buffer, entryLength: number): Buffer {
+  const value = Buffer.allocUnsafe(ROW_VALUE_BYTES)
+  value.writeUInt16LE(entryLength)
+  value.writeUInt32LE(crc32(row, entryLength), 2)
+  return value
+}
+
+function putRow(batch: LevelBatch, prefix: Buffer, entry: Uint8Array, key: string): void {
+  const row = rowKey(prefix, entry, key)
+  batch.put(row, rowValue(row, entry.length))
+}

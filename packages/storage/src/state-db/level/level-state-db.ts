@@ -1,0 +1,413 @@
+import type { StateDB } from '@heddle/api'
+import { inSlices } from '@heddle/api/internal/concurrency/work-slices'
+import type { Steps } from '@heddle/api/internal/model/steps'
+import {
+  type Height,
+  type IndexDefinition,
+  isAbove,
+  type KeyedValue,
+  StateError,
+  type StateIterator,
+  type StateQueryIterator,
+  type StateSnapshot,
+  type StateWrite,
+  type VersionedValue,
+} from '@heddle/api/state-db'
+import { BoundedMap, Mutex } from '@heddle/api/utilities'
+import { eraseRanges } from '../../level/erase-ranges.ts'
+import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
+import type { LevelBatch } from '../../level/level-batch.ts'
+import { LevelStore } from '../../level/level-store.ts'
+import { findInIndexes, type IndexedSource } from '../rich-query/find-in-indexes.ts'
+import { openJsonQuery } from '../rich-query/open-json-query.ts'
+import type { QuerySource } from '../rich-query/query-source.ts'
+import { levelStateError } from './level-error.ts'
+import { LevelIndexes } from './level-indexes.ts'
+import { SharedSnapshot, SharedSnapshots } from './shared-snapshot.ts'
+import { ValueCache } from './value-cache.ts'
+import { decodeSavePoint, decodeValue, encodeSavePoint, encodeValue, SAVE_POINT_KEY } from './value-codec.ts'
+
+/** A larger commit empties the cache instead of updating it. */
+const MAX_CACHED_WRITES = 20_000
+/** The work of adding one key to a batch, in steps. */
+const PUT_STEPS = 3
+
+/** The options of the built-in plugin `level`. */
+export interface LevelStateOptions {
+  /** The size of the cache of decoded current values. Default 32 MiB, the working set of most networks. */
+  readonly cacheBytes?: number
+  /** The size of LevelDB's cache of uncompressed blocks. Default 16 MiB. */
+  readonly blockCacheBytes?: number
+  /**
+   * The size of LevelDB's write buffer; two are in memory. Default 16 MiB. All databases of a process share one
+   * compaction thread, and commits stall if a buffer fills before that thread gets to it. A bulk load of a million keys
+   * stalled 16 times with 4 MiB, for up to 17 seconds on a busy machine, and once with 16 MiB. A larger buffer only
+   * slows down recovery, which replays it.
+   */
+  readonly writeBufferBytes?: number
+  /** Whether table checksums are verified at startup, which takes about two seconds per gigabyte. Default: true. */
+  readonly checkTables?: boolean
+}
+
+/**
+ * A flipped bit in a key hides its value, which no checksum of values can reveal. Each start therefore verifies this many
+ * bytes of tables even if they were intact recently.
+ */
+const RECHECKED_TABLE_BYTES = 32 << 20
+/** From this many keys on, reading in the thread pool costs the main thread less than reading synchronously. */
+const MIN_ASYNC_READ_KEYS = 64
+
+/**
+ * World state in LevelDB. Keys: `p` for the save point, `s` NAMESPACE KEY for values, and those of {@link LevelIndexes}.
+ *
+ * Reads are synchronous, because getSync is about ten times cheaper than a trip through the thread pool. While a batch
+ * is being written, readers see the previous state through a snapshot. They see the entire batch once `commit`
+ * resolves.
+ */
+export class LevelStateDB implements StateDB {
+  readonly capabilities = { snapshot: true, richQuery: true, durable: true }
+  private readonly path: string
+  private readonly options: Required<LevelStateOptions>
+  private readonly cache: ValueCache
+  private readonly prefixes = new BoundedMap<string, string>(10_000)
+  private readonly writes = new Mutex()
+  private store: LevelStore | undefined
+  private indexes: LevelIndexes | undefined
+  private saved: Height | undefined
+  /** The number of batches committed since the database was opened. */
+  private batch = 0
+  private readonly snapshots = new SharedSnapshots(
+    () => new SharedSnapshot(this.openedStore().db.snapshot(), this.batch, this.saved),
+  )
+
+  constructor(path: string, options: LevelStateOptions = {}) {
+    this.path = path
+    const sizes = { cacheBytes: 32 << 20, blockCacheBytes: 16 << 20, writeBufferBytes: 16 << 20 }
+    this.options = { ...sizes, checkTables: true, ...options }
+    this.cache = new ValueCache(this.options.cacheBytes)
+  }
+
+  async open(): Promise<void> {
+    if (this.store !== undefined) return
+    try {
+      this.store = await LevelStore.open(this.path, {
+        contents: 'a world state',
+        format: '2',
+        retiredFormat: '1',
+        cacheBytes: this.options.blockCacheBytes,
+        writeBufferBytes: this.options.writeBufferBytes,
+        checkTables: this.options.checkTables,
+        recheckedBytes: RECHECKED_TABLE_BYTES,
+      })
+      const savePoint = this.store.get(SAVE_POINT_KEY)
+      this.saved = savePoint && decodeSavePoint(savePoint)
+      this.indexes = new LevelIndexes(this.store, this.writes)
+      await this.indexes.open()
+    } catch (error) {
+      await this.close()
+      throw this.error(error)
+    }
+  }
+
+  async close(): Promise<void> {
+    const store = this.store
+    this.store = undefined
+    this.indexes?.close()
+    await this.writes.idle()
+    this.cache.clear()
+    await store?.close()
+  }
+
+  savePoint(): Height | undefined {
+    return this.saved
+  }
+
+  get(namespace: string, key: string): VersionedValue | undefined {
+    const cached = this.cache.get(namespace, key)
+    if (cached !== undefined) return cached.value
+    const value = this.load(namespace, key, this.snapshots.beforeCommit)
+    // The cache copies small values into slabs, because a separate buffer per value is expensive for the garbage
+    // collector.
+    this.cache.store(namespace, key, value, this.batch)
+    return value
+  }
+
+  getMany(
+    namespace: string,
+    keys: readonly string[],
+  ): readonly (VersionedValue | undefined)[] | Promise<readonly (VersionedValue | undefined)[]> {
+    const values = new Array<VersionedValue | undefined>(keys.length)
+    let missing: number[] | undefined
+    for (let i = 0; i < keys.length; i++) {
+      const cached = this.cache.get(namespace, keys[i]!)
+      if (cached !== undefined) values[i] = cached.value
+      else if (missing === undefined) missing = [i]
+      else missing.push(i)
+    }
+    if (missing === undefined) return values
+    if (missing.length < MIN_ASYNC_READ_KEYS) {
+      for (const i of missing) values[i] = this.get(namespace, keys[i]!)
+      return values
+    }
+    const shared = this.snapshots.acquire()
+    return this.loadMany(namespace, keys, missing, values, shared).finally(() => this.snapshots.release(shared))
+  }
+
+  range(namespace: string, start: string, end: string): StateIterator {
+    const shared = this.snapshots.acquire()
+    return this.iterate(namespace, start, end, shared, () => this.snapshots.release(shared))
+  }
+
+  snapshot(): StateSnapshot {
+    const shared = this.snapshots.acquire()
+    let released = false
+    const check = (): void => {
+      if (released) throw new StateError('STATE_SNAPSHOT_RELEASED', 'the snapshot was released')
+    }
+    const snapshot: StateSnapshot = {
+      height: shared.height,
+      get: (namespace, key) => {
+        check()
+        return this.getAt(namespace, key, shared)
+      },
+      getMany: (namespace, keys) => {
+        check()
+        return keys.map((key) => this.getAt(namespace, key, shared))
+      },
+      range: (namespace, start, end) => {
+        check()
+        shared.hold()
+        return this.iterate(namespace, start, end, shared, () => this.snapshots.drop(shared))
+      },
+      query: (namespace, query, page) => {
+        check()
+        shared.hold()
+        return openJsonQuery(
+          this.querySource(namespace, shared, () => this.snapshots.drop(shared)),
+          query,
+          page,
+        )
+      },
+      release: () => {
+        if (released) return
+        released = true
+        this.snapshots.release(shared)
+      },
+    }
+    return snapshot
+  }
+
+  query(namespace: string, query: string, page?: { readonly size: number; readonly bookmark: string }): StateQueryIterator {
+    const shared = this.snapshots.acquire()
+    return openJsonQuery(
+      this.querySource(namespace, shared, () => this.snapshots.release(shared)),
+      query,
+      page,
+    )
+  }
+
+  async setIndexes(namespace: string, definitions: readonly IndexDefinition[]): Promise<void> {
+    this.openedStore()
+    await this.indexes!.set(namespace, definitions).catch((error: unknown) => Promise.reject(this.error(error)))
+    this.snapshots.renew()
+  }
+
+  async commit(writes: readonly StateWrite[], savePoint: Height): Promise<void> {
+    const store = this.openedStore()
+    const last = this.saved
+    if (this.snapshots.beforeCommit !== undefined || (last !== undefined && !isAbove(savePoint, last))) {
+      const data = { savePoint, last }
+      throw new StateError(
+        'STATE_DB_NOT_ASCENDING',
+        `cannot commit block ${savePoint.blockNumber}: the state is at block ${last?.blockNumber}`,
+        data,
+      )
+    }
+    this.snapshots.beginCommit()
+    try {
+      await this.writes.run(async () => {
+        const filling = inSlices(this.fill(store.batch(), writes))
+        const batch = filling instanceof Promise ? await filling : filling
+        return store.write(batch.put(SAVE_POINT_KEY, encodeSavePoint(savePoint)))
+      })
+      this.batch++
+      this.saved = savePoint
+      // The cache must change together with the save point, and updating it for this many keys would block the event loop.
+      const isCached = writes.length <= MAX_CACHED_WRITES
+      if (!isCached) this.cache.clear()
+      for (let i = 0; isCached && i < writes.length; i++) {
+        const { namespace, key, value, metadata, version } = writes[i]!
+        this.cache.store(namespace, key, value && { value, metadata, version }, this.batch)
+      }
+    } catch (error) {
+      throw this.error(error)
+    } finally {
+      this.snapshots.endCommit()
+    }
+  }
+
+  async erase(namespaces: readonly string[]): Promise<void> {
+    // Index entries (`i`) contain the values of fields. The lower bound lacks the last byte of a name's terminator.
+    const ranges = namespaces.flatMap((name) =>
+      ['i', 's'].map((kind) => [kind + nameKey(name).slice(0, -1), kind + nameEnd(name)] as const),
+    )
+    await eraseRanges(this.openedStore().db, ranges, () => this.snapshots.readersEnded()).catch((error) =>
+      Promise.reject(this.error(error)),
+    )
+  }
+
+  async *entries(): AsyncIterable<StateWrite & { value: Uint8Array }> {
+    const shared = this.snapshots.acquire()
+    const iterator = this.openedStore().db.iterator({ gte: 's', lt: 't', snapshot: shared.level, highWaterMarkBytes: 1 << 20 })
+    try {
+      for (let page = await iterator.nextv(1000); page.length > 0; page = await iterator.nextv(1000)) {
+        for (const [stored, bytes] of page) {
+          const { name, rest } = splitName(stored.slice(1))
+          yield { namespace: name, key: rest, ...decodeValue(name, rest, bytes) }
+        }
+      }
+    } catch (error) {
+      throw this.error(error)
+    } finally {
+      await iterator.close()
+      this.snapshots.release(shared)
+    }
+  }
+
+  private *fill(batch: LevelBatch, writes: readonly StateWrite[]): Steps<LevelBatch> {
+    yield* this.indexes!.update(batch, writes, (namespace, key) => this.get(namespace, key))
+    for (let i = 0; i < writes.length; i++) {
+      const write = writes[i]!
+      const key = this.prefix(write.namespace) + write.key
+      if (write.value === undefined) batch.del(key)
+      else batch.put(key, encodeValue(write.namespace, write.key, write.value, write.metadata, write.version))
+      yield PUT_STEPS
+    }
+    return batch
+  }
+
+  private querySource(namespace: string, shared: SharedSnapshot, close: () => void): QuerySource {
+    const indexes = this.indexes!
+    const range = (start: string): StateIterator => this.iterate(namespace, start, '', shared, () => {})
+    const getMany: IndexedSource['getMany'] = (keys, maxBytes) => {
+      const values: (VersionedValue | undefined)[] = []
+      for (let bytes = 0; values.length < keys.length && bytes < maxBytes; ) {
+        const found = this.load(namespace, keys[values.length]!, shared)
+        values.push(found)
+        bytes += (found?.value.length ?? 0) + (found?.metadata?.length ?? 0)
+      }
+      return values
+    }
+    return {
+      range,
+      find: (query, after) => {
+        this.openedStore()
+        const scan: IndexedSource['scan'] = (index, rows) => indexes.scan(namespace, index, rows, shared.level)
+        return findInIndexes({ range, getMany, scan, indexes: indexes.ready(namespace, shared.level) }, query, after)
+      },
+      close,
+    }
+  }
+
+  private getAt(namespace: string, key: string, shared: SharedSnapshot): VersionedValue | undefined {
+    const cached = this.cache.get(namespace, key)
+    if (cached !== undefined && cached.since <= shared.batch) return cached.value
+    const value = this.load(namespace, key, shared)
+    if (shared.batch === this.batch) this.cache.store(namespace, key, value, shared.batch)
+    return value
+  }
+
+  private load(namespace: string, key: string, shared: SharedSnapshot | undefined): VersionedValue | undefined {
+    const { db } = this.openedStore()
+    let bytes: Buffer | undefined
+    try {
+      const stored = this.prefix(namespace) + key
+      bytes = shared === undefined ? db.getSync(stored) : db.getSync(stored, { snapshot: shared.level } as never)
+    } catch (error) {
+      throw this.error(error)
+    }
+    return bytes && decodeValue(namespace, key, bytes)
+  }
+
+  private async loadMany(
+    namespace: string,
+    keys: readonly string[],
+    missing: readonly number[],
+    values: (VersionedValue | undefined)[],
+    shared: SharedSnapshot,
+  ): Promise<(VersionedValue | undefined)[]> {
+    const prefix = this.prefix(namespace)
+    let found: (Buffer | undefined)[]
+    try {
+      found = await this.openedStore().db.getMany(
+        missing.map((i) => prefix + keys[i]!),
+        { snapshot: shared.level } as never,
+      )
+    } catch (error) {
+      throw this.error(error)
+    }
+    for (let j = 0; j < missing.length; j++) {
+      const i = missing[j]!
+      const bytes = found[j]
+      values[i] = bytes && decodeValue(namespace, keys[i]!, bytes)
+      // If a commit happened meanwhile, the value may be stale and must not be cached.
+      if (shared.batch === this.batch) this.cache.store(namespace, keys[i]!, values[i], shared.batch)
+    }
+    return values
+  }
+
+  private iterate(namespace: string, start: string, end: string, shared: SharedSnapshot, done: () => void): StateIterator {
+    const prefix = this.prefix(namespace)
+    const limit = end === '' ? `s${nameEnd(namespace)}` : prefix + end
+    const iterator = this.openedStore().db.iterator({
+      gte: prefix + start,
+      lt: limit,
+      snapshot: shared.level,
+      highWaterMarkBytes: 256 << 10,
+    })
+    let closed = false
+    const close = async (): Promise<void> => {
+      if (closed) return
+      closed = true
+      await iterator.close()
+      done()
+    }
+    return {
+      next: async (count: number): Promise<readonly KeyedValue[]> => {
+        if (closed || count <= 0) return []
+        let page: [string, Buffer][]
+        try {
+          page = await iterator.nextv(count)
+        } catch (error) {
+          throw this.error(error)
+        }
+        // An exhausted iterator closes itself.
+        if (page.length === 0) await close()
+        return page.map(([stored, bytes]) => {
+          const key = stored.slice(prefix.length)
+          const { value, metadata, version } = decodeValue(namespace, key, bytes)
+          return { key, value, metadata, version }
+        })
+      },
+      close,
+    }
+  }
+
+  private prefix(namespace: string): string {
+    let prefix = this.prefixes.get(namespace)
+    if (prefix === undefined) {
+      prefix = `s${nameKey(namespace)}`
+      this.prefixes.set(namespace, prefix)
+    }
+    return prefix
+  }
+
+  private openedStore(): LevelStore {
+    if (this.store === undefined) throw new StateError('STATE_DB_CLOSED', 'the state database is not open')
+    return this.store
+  }
+
+  private error(error: unknown): StateError {
+    return levelStateError(this.path, error)
+  }
+}
