@@ -5,7 +5,7 @@ import { recordLoadedModules, sourceOf } from '../../sdk/test/support/loaded-mod
 const loaded = recordLoadedModules()
 const [ordering = ''] = process.argv.slice(2)
 
-// Node cannot run `@heddle/core/testing` from source, because it includes the container's decorated classes.
+// Node cannot run `@heddle/sdk/testing` from source, because it includes the container's decorated classes.
 const { memoryDisk } = await import('../../storage/src/disk/memory-disk.ts')
 const { noMetrics, seededRandom, silentLogger, systemClock } = await import('@heddle/api/utilities')
 const { default: plugin } = (await import(

@@ -7,7 +7,7 @@ import type { FakePeer } from '../../testkit/src/dissemination-conformance/fake-
 const loaded = recordLoadedModules()
 const [what = ''] = process.argv.slice(2)
 
-// Node cannot run `@heddle/core/testing` from source, because it includes the container's decorated classes.
+// Node cannot run `@heddle/sdk/testing` from source, because it includes the container's decorated classes.
 const { memoryDisk } = await import('../../storage/src/disk/memory-disk.ts')
 const { noMetrics, seededRandom, silentLogger, systemClock } = await import('@heddle/api/utilities')
 const environment = {

@@ -1,8 +1,8 @@
 import type { OrderedLog } from '@heddle/api/internal/ports/ordered-log'
-import { openOrdererChannel } from '@heddle/sdk/internal/compose/standalone'
 import { expect, it, vi } from 'vitest'
 import { plainProvider, plainSigner } from '../../../core/test/support/channel/plain-identity.fixture.ts'
 import { HeldStore, testEnvironment, testGenesis, Wire } from '../../../core/test/support/order/ordering.fixture.ts'
+import { openOrdererChannel } from '../../../sdk/src/compose/standalone.ts'
 import { orderingFromLog } from './ordering-from-log.ts'
 
 it('does not wait for the log to start if the orderer is stopped while opening it', async () => {

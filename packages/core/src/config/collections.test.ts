@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { resolveConfig } from '@heddle/sdk/internal/config/resolve-config'
 import { afterAll, expect, it } from 'vitest'
+import { resolveConfig } from '../../../sdk/src/config/resolve-config.ts'
 import { type CollectionDefinition, collectionConfigs } from './collections.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'heddle-collections-'))

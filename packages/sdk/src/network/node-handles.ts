@@ -307,7 +307,7 @@ export class Orderer {
     if (typeof block?.envelope !== 'function')
       throw new NetworkError(
         'NETWORK_BAD_ARGUMENT',
-        'join requires a Block; decode bytes with Block.decode from @heddle/core/model',
+        'join requires a Block; decode bytes with Block.decode from @heddle/api/model',
       )
     return this.orderer.participation.join(block)
   }

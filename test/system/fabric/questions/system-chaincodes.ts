@@ -1,4 +1,4 @@
-import * as model from '@heddle/core/model'
+import * as model from '@heddle/api/model'
 import { CHANNEL } from '../layout.ts'
 import type { MixedNetwork } from '../mixed-network.ts'
 import type { Contents } from '../recorded-network.ts'

@@ -14,8 +14,8 @@ import { StateError } from '@heddle/api/state-db'
 import { wrapPort } from '@heddle/api/utilities'
 import type { ChaincodeStub } from '@heddle/chaincode-node'
 import { defineChaincode } from '@heddle/chaincode-node/internal/shim/chaincode'
-import { MemoryMetrics } from '@heddle/sdk/internal/observability/metrics'
 import { describe, expect, it } from 'vitest'
+import { MemoryMetrics } from '../../../../sdk/src/observability/metrics.ts'
 import {
   actionOf,
   fakeConfig,

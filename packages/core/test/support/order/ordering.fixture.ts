@@ -18,7 +18,7 @@ import type {
 import type { RemoteNode, Transport } from '@heddle/api/transport'
 import type { Environment } from '@heddle/api/utilities'
 import { noMetrics, seededRandom, silentLogger } from '@heddle/api/utilities'
-import { openOrdererChannel } from '@heddle/sdk/internal/compose/standalone'
+import { openOrdererChannel } from '../../../../sdk/src/compose/standalone.ts'
 import type { ChannelDefinition } from '../../../src/channel/genesis/definition.ts'
 import { genesisBlock } from '../../../src/channel/genesis/genesis-block.ts'
 import type { ChainSupportDeps } from '../../../src/flow/order/chain-support.ts'

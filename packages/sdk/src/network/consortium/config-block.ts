@@ -58,7 +58,7 @@ export interface ConfigBlockSummary {
  */
 export function validateConfigBlock(block: Block): ChannelConfig {
   if (typeof block?.envelope !== 'function')
-    throw new NetworkError('NETWORK_BAD_ARGUMENT', 'expected a Block; decode bytes with Block.decode from @heddle/core/model')
+    throw new NetworkError('NETWORK_BAD_ARGUMENT', 'expected a Block; decode bytes with Block.decode from @heddle/api/model')
   if (!block.hasDataHash())
     throw new ChannelError('CHANNEL_NOT_A_CONFIG_BLOCK', 'the block is damaged: its data does not match its header')
   return channelConfigFromBlock(block, new X509IdentityProvider(new InlineSignaturePool()))

@@ -2,9 +2,9 @@
 
 import type { OrderingService } from '@heddle/api'
 import { submissionOf } from '@heddle/api/internal/ordering/submission'
+import * as model from '@heddle/api/model'
 import type { Endorser } from '@heddle/core'
 import type { OrderingHost } from '@heddle/core/internal/flow/order/ordering-host'
-import * as model from '@heddle/core/model'
 import { createNetwork, defineChaincode, HeddleError, type Network } from '@heddle/sdk'
 import { computeConfigUpdate } from '@heddle/sdk/host'
 import { componentsOf } from '../../support/network-components.ts'

@@ -3,7 +3,7 @@
 
 import { Reader } from '@heddle/api/internal/model/protobuf/reader'
 import type { Field, MessageType } from '@heddle/api/model'
-import * as model from '@heddle/core/model'
+import * as model from '@heddle/api/model'
 import type { CertificatePlan } from './certificates.ts'
 
 /** One field of a message. It has `fields`, `text`, `number` or `certificate`, or else the member computes it when it signs. */
