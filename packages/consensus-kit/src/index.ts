@@ -61,7 +61,7 @@ export {
 } from './batching/batch-pacer.ts'
 export { claimEpochFolder } from './epoch-folder.ts'
 export type { BlockFollower, BlockFollowerDeps } from './leader/block-follower.ts'
-export type { LeaderDriver, LeaderPipeline, LeaderTiming, Proposal } from './leader/driver.ts'
+export type { BatchProposal, LeaderDriver, LeaderPipeline, LeaderTiming } from './leader/driver.ts'
 export {
   type Forward,
   type ForwardAck,

@@ -3,7 +3,7 @@
 
 // `@heddle/api/model`: Fabric's data types and their codecs.
 
-export { Block, type BlockHeader as BlockHeaderFields, blockDataHash } from '../model/block.ts'
+export { Block, type BlockHeaderFields, blockDataHash } from '../model/block.ts'
 export { blockHeaderBytes } from '../model/block-header.ts'
 export { isCanonicalEnvelope, isWellFormedBlockEntry } from '../model/canonical-envelope.ts'
 export { ContentHasher, isContentNamespace } from '../model/content-hash.ts'

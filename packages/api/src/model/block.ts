@@ -8,7 +8,7 @@ import { Writer } from './protobuf/writer.ts'
 import { sha256, sha256OfList } from './sha256.ts'
 
 /** The header of a block, which the block hash covers. */
-export interface BlockHeader {
+export interface BlockHeaderFields {
   readonly number: number
   readonly previousHash: Uint8Array
   readonly dataHash: Uint8Array
@@ -32,7 +32,7 @@ interface Memo {
  * copy that shares the header, data, hashes and decoded envelopes.
  */
 export class Block {
-  readonly header: BlockHeader
+  readonly header: BlockHeaderFields
   /** The serialized envelopes. */
   readonly data: readonly Uint8Array[]
   /** The metadata by BlockMetadataIndex. Blocks from `create` have five slots; others may have fewer. */
@@ -41,7 +41,7 @@ export class Block {
   private encoded: Uint8Array | undefined
   private readonly computed: { readonly compute: (block: Block) => unknown; readonly result: unknown }[] = []
 
-  private constructor(header: BlockHeader, data: readonly Uint8Array[], metadata: readonly Uint8Array[], memo: Memo) {
+  private constructor(header: BlockHeaderFields, data: readonly Uint8Array[], metadata: readonly Uint8Array[], memo: Memo) {
     this.header = header
     this.data = data
     this.metadata = metadata
@@ -65,7 +65,7 @@ export class Block {
   }
 
   /** Creates a block from existing fields without checking them. */
-  static of(header: BlockHeader, data: readonly Uint8Array[], metadata: readonly Uint8Array[]): Block {
+  static of(header: BlockHeaderFields, data: readonly Uint8Array[], metadata: readonly Uint8Array[]): Block {
     return new Block(header, data, metadata, { envelopes: [] })
   }
 
@@ -181,7 +181,7 @@ export class Block {
   }
 }
 
-function writeFront(header: BlockHeader, data: readonly Uint8Array[]): Uint8Array {
+function writeFront(header: BlockHeaderFields, data: readonly Uint8Array[]): Uint8Array {
   const headerBytes = BlockHeaderMessage.encode(header)
   let size = 1024
   for (let i = 0; i < data.length; i++) size += data[i]!.length + 6

@@ -24,7 +24,7 @@ export interface FetchOptions extends JsonChainOptions {
   readonly force?: true
 }
 
-export interface CreateOptions {
+export interface CreateChannelOptions {
   readonly config: string
   readonly organizations?: string
   readonly json?: true
@@ -80,7 +80,7 @@ export function inspect(options: JsonChainOptions, output: Output): Promise<void
 }
 
 /** Adds a channel to the configuration file, creates its genesis block, and joins the running nodes that are reachable. */
-export async function create(name: string, options: CreateOptions, output: Output): Promise<void> {
+export async function create(name: string, options: CreateChannelOptions, output: Output): Promise<void> {
   const { config: file, organizations } = options
   const before = await loadConfigFile(file)
   if (before.consortium) {

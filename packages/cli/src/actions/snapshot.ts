@@ -16,7 +16,7 @@ export interface SnapshotOptions extends ClientOptions {
   readonly json?: true
 }
 
-export interface ExportOptions {
+export interface SnapshotExportOptions {
   readonly output: string
   readonly block?: string
   readonly fromSnapshot?: string
@@ -61,7 +61,7 @@ export async function join(folder: string, options: SnapshotOptions, output: Out
   print(result, `${client.peer} joined ${result.channel} after block ${result.block}\n`, options, output)
 }
 
-export async function exportLedger(ledger: string, options: ExportOptions, output: Output): Promise<void> {
+export async function exportLedger(ledger: string, options: SnapshotExportOptions, output: Output): Promise<void> {
   const progress = progressLine()
   const info = await exportSnapshot(ledger, {
     output: options.output,

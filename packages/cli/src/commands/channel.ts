@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { CreateOptions, FetchOptions, JsonChainOptions } from '../actions/channel.ts'
+import type { CreateChannelOptions, FetchOptions, JsonChainOptions } from '../actions/channel.ts'
 import type { UpdateOptions } from '../actions/channel-update.ts'
 import type { FoundOptions, JoinOptions } from '../actions/founding.ts'
 import type { MigrateCommandOptions } from '../actions/migrate.ts'
@@ -166,7 +166,9 @@ ${example(
     .option('--organizations <names>', 'member organizations, such as Org1,Org2 (default: all)')
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle channel create audit --organizations Org1'))
-    .action(async (name: string, options: CreateOptions) => (await import('../actions/channel.ts')).create(name, options, output))
+    .action(async (name: string, options: CreateChannelOptions) =>
+      (await import('../actions/channel.ts')).create(name, options, output),
+    )
   channel
     .command('recover')
     .description('make stopped orderers continue from the longest remaining chain, after a majority was lost or restored')

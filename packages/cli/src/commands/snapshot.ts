@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { ExportOptions, SnapshotOptions } from '../actions/snapshot.ts'
+import type { SnapshotExportOptions, SnapshotOptions } from '../actions/snapshot.ts'
 import type { Output } from '../output.ts'
 import { example, withClient } from './options.ts'
 
@@ -48,5 +48,5 @@ export function snapshotCommand(program: Command, output: Output): void {
     .option('--from-snapshot <folder>', 'snapshot that the blocks follow, if they do not start at 0')
     .option(...JSON_OPTION)
     .addHelpText('after', example('heddle snapshot export data/nodes/peer0.org1 --block 1000 --output snapshot-1000'))
-    .action(async (ledger: string, options: ExportOptions) => (await actions()).exportLedger(ledger, options, output))
+    .action(async (ledger: string, options: SnapshotExportOptions) => (await actions()).exportLedger(ledger, options, output))
 }

@@ -1,13 +1,13 @@
 import type { LeaderPipeline } from '../leader/driver.ts'
 import { violation } from '../leader/violation.ts'
-import { metadataOf, type Position, positionOf } from './position.ts'
+import { type BatchPosition, metadataOf, positionOf } from './position.ts'
 import { openBatch } from './sealed-batch.ts'
 
 const NONE = new Uint8Array(0)
 
 /** Checks the batches that a protocol commits against the rules of `LeaderHost.commit`, and makes their blocks. */
 export class BatchSequence {
-  position: Position
+  position: BatchPosition
   /** Resolves when the blocks up to the position are durable. */
   chainDurable: Promise<void> = Promise.resolve()
   private readonly pipeline: LeaderPipeline
@@ -60,7 +60,7 @@ export class BatchSequence {
   }
 
   /** Advances to a position whose blocks the chain has. */
-  skipTo(position: Position): void {
+  skipTo(position: BatchPosition): void {
     this.position = position
     this.pipeline.commit(position.term)
   }

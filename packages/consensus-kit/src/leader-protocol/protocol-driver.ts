@@ -6,12 +6,12 @@ import type { ChannelHost, Tip } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Awaitable, Logger } from '@heddle/api/utilities'
 import { messageOf } from '@heddle/api/utilities'
-import type { LeaderDriver, LeaderPipeline, LeaderTiming, Proposal } from '../leader/driver.ts'
+import type { BatchProposal, LeaderDriver, LeaderPipeline, LeaderTiming } from '../leader/driver.ts'
 import { violation } from '../leader/violation.ts'
 import { BatchSequence } from './batch-sequence.ts'
 import { BootstrapProbe } from './bootstrap-probe.ts'
 import { membersOf } from './member-list.ts'
-import { type Position, positionOf } from './position.ts'
+import { type BatchPosition, positionOf } from './position.ts'
 import { decodeMessage, encodeMessage, type ProtocolMessage } from './protocol-messages.ts'
 import { type BootstrapResult, ProtocolStore } from './protocol-store.ts'
 import { type OpenBatch, sealBatch } from './sealed-batch.ts'
@@ -102,7 +102,7 @@ export class ProtocolDriver implements LeaderDriver {
     await Promise.all([this.protocol?.stop?.(), this.store.close()])
   }
 
-  propose({ term, number, envelopes, config }: Proposal): boolean {
+  propose({ term, number, envelopes, config }: BatchProposal): boolean {
     this.sealAndPropose({ term, number, isConfig: config !== undefined, envelopes: envelopes.map(({ bytes }) => bytes) })
     return true
   }
@@ -284,7 +284,7 @@ export class ProtocolDriver implements LeaderDriver {
     )
   }
 
-  private async advanceTo(position: Position): Promise<void> {
+  private async advanceTo(position: BatchPosition): Promise<void> {
     const { host, sequence } = this
     if (position.index <= sequence.position.index) return
     await this.pipeline.follower.tryPull(position.block)
@@ -293,7 +293,7 @@ export class ProtocolDriver implements LeaderDriver {
     this.savePosition()
   }
 
-  private skipTo(position: Position): void {
+  private skipTo(position: BatchPosition): void {
     this.sequence.skipTo(position)
     if (this.state === 'running') this.call('caughtUp', () => this.protocol!.caughtUp?.())
   }

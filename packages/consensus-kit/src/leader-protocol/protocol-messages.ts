@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
 import { type PipelineMessage, pipelineMessages } from '../leader/pipeline-messages.ts'
 import { MAX_NAME_BYTES } from './member-list.ts'
 import { readPlainData, writePlainData } from './plain-data.ts'
-import { type Position, readPosition, writePosition } from './position.ts'
+import { type BatchPosition, readPosition, writePosition } from './position.ts'
 
 /** A member's response to a node that has no state. See `BootstrapProbe`. */
 export interface ProbeResponse {
@@ -22,7 +22,7 @@ export interface ProbeResponse {
 export type ProtocolMessage =
   | { readonly kind: 'protocol'; readonly data: unknown }
   | { readonly kind: 'position-request' }
-  | { readonly kind: 'position'; readonly position: Position }
+  | { readonly kind: 'position'; readonly position: BatchPosition }
   | { readonly kind: 'probe-request'; readonly id: number }
   | ProbeResponse
   /** The answer to a member that a recovery has excluded. */

@@ -7,7 +7,7 @@ import { ByteReader, ByteWriter, displayPath } from '@heddle/api/utilities'
 import { claimEpochFolder, epochFolder } from '../epoch-folder.ts'
 import { uniqueNumber } from '../unique-number.ts'
 import { readPlainData, writePlainData } from './plain-data.ts'
-import type { Position } from './position.ts'
+import type { BatchPosition } from './position.ts'
 import { seal, unseal } from './sealed-batch.ts'
 
 const ROOT = 'consensus'
@@ -32,7 +32,7 @@ export interface BootstrapResult extends Pick<Incarnation, 'excluded'> {
 interface Stored {
   readonly incarnation: Incarnation
   readonly admitted?: BootstrapResult
-  readonly position?: Position
+  readonly position?: BatchPosition
   /** Set when the others have recovered without this node. It starts as a new node next time. */
   readonly isExcluded?: true
   /** The protocol's state, encoded. */

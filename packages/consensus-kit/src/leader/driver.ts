@@ -7,7 +7,7 @@ import type { BlockFollower } from './block-follower.ts'
 import type { PipelineMessage } from './pipeline-messages.ts'
 
 /** The envelopes that the leader wants in one block. */
-export interface Proposal {
+export interface BatchProposal {
   readonly term: number
   /** The number of that block, if the earlier proposals of the term are committed too. */
   readonly number: number
@@ -64,7 +64,7 @@ export interface LeaderDriver {
   resign?(): Promise<void>
   stop(): Promise<void>
   /** Starts consensus on a batch, and must not commit it before it returns. Returning false defers the batch. */
-  propose(proposal: Proposal): boolean
+  propose(proposal: BatchProposal): boolean
   /**
    * Decides whether a config update may be proposed now.
    *

@@ -4,7 +4,7 @@ import { RaftLog } from './log.ts'
 import { createMessage, isSnapshot, type MessageFields } from './message.ts'
 import { type ResolvedOptions, resolveOptions } from './options.ts'
 import { Outbox } from './outbox.ts'
-import type { HardState, MemberId, MessageType, RaftOptions, Restored, Role } from './types.ts'
+import type { HardState, MemberId, MessageType, RaftCoreOptions, Restored, Role } from './types.ts'
 import { randomizedTimeout } from './votes.ts'
 
 /**
@@ -80,7 +80,7 @@ export class NodeState {
   /** `no`, or why this node does not participate; see {@link CoreStatus.silent}. */
   silent: 'no' | 'survey' | 'returning' | 'disowned' = 'no'
 
-  constructor(options: RaftOptions, restored: Restored, random: () => number, now: number) {
+  constructor(options: RaftCoreOptions, restored: Restored, random: () => number, now: number) {
     this.options = resolveOptions(options)
     this.id = this.options.id
     this.incarnation = this.options.incarnation

@@ -1,8 +1,8 @@
 import { RaftOptionsError } from './errors.ts'
-import type { RaftOptions } from './types.ts'
+import type { RaftCoreOptions } from './types.ts'
 
 /** Options with every default filled in. */
-export type ResolvedOptions = Required<RaftOptions>
+export type ResolvedOptions = Required<RaftCoreOptions>
 
 const MEBIBYTE = 1024 * 1024
 
@@ -23,7 +23,7 @@ const DEFAULTS = {
  *
  * @throws RaftOptionsError
  */
-export const resolveOptions = (options: RaftOptions): ResolvedOptions => {
+export const resolveOptions = (options: RaftCoreOptions): ResolvedOptions => {
   const all = { ...DEFAULTS, ...options }
   for (const name of ['id', 'incarnation', 'maxInflight', 'maxInflightBytes', 'maxMessageBytes', 'maxUncommittedBytes'] as const)
     if (!Number.isSafeInteger(all[name]) || all[name] < 1)

@@ -15,7 +15,7 @@ import type {
   MembershipTarget,
   Message,
   ProposeResult,
-  RaftOptions,
+  RaftCoreOptions,
   Restored,
   RoleState,
   Snapshot,
@@ -44,7 +44,7 @@ export class RaftCore {
    * @param random returns numbers in [0, 1), for election timeouts
    * @throws RaftOptionsError if the options or the restored state are invalid
    */
-  constructor(options: RaftOptions, restored: Restored, random: () => number, now: number) {
+  constructor(options: RaftCoreOptions, restored: Restored, random: () => number, now: number) {
     const node = new NodeState(options, restored, random, now)
     this.node = node
     this.election = new Election(node)

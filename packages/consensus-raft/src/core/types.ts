@@ -140,7 +140,7 @@ export interface Message {
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
 
 /** Times are in milliseconds and sizes in bytes. An invalid option throws {@link RaftOptionsError}. */
-export interface RaftOptions {
+export interface RaftCoreOptions {
   readonly id: MemberId
   /**
    * A random positive safe integer, chosen when the log is created and stored with it. Every message carries it. A member that

@@ -7,7 +7,7 @@ import type { ConsenterIds } from '../ordering/entry-payload.ts'
 export const EXCLUDED = 0
 
 /** A consenter of the channel configuration with its id. */
-export interface Consenter {
+export interface RaftMember {
   readonly id: number
   /** The host in the configuration: an address, or the node's name if no address was known. */
   readonly host: string
@@ -17,7 +17,7 @@ export interface Consenter {
 
 /** The consenters of a channel as of some block. */
 export interface ConsenterSet {
-  readonly consenters: readonly Consenter[]
+  readonly consenters: readonly RaftMember[]
   readonly ids: ConsenterIds
 }
 
@@ -111,7 +111,7 @@ export function consenterSet(config: OrderingConfig, ids: ConsenterIds): Consent
 }
 
 /** Returns the consenter that has the key of a SerializedIdentity. */
-export function consenterWith({ consenters }: ConsenterSet, identity: Uint8Array): Consenter | undefined {
+export function consenterWith({ consenters }: ConsenterSet, identity: Uint8Array): RaftMember | undefined {
   const certificate = certificateOf(identity)
   return certificate === '' ? undefined : consenters.find((each) => each.certificate === certificate)
 }

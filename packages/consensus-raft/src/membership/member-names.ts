@@ -1,7 +1,7 @@
 import { BoundedMap } from '@heddle/api/utilities'
 import type { OrdererCluster } from '@heddle/consensus-kit'
 import { MAX_CACHED_CERTIFICATES } from '../limits.ts'
-import { type Consenter, type ConsenterSet, certificateOf } from './consenters.ts'
+import { type ConsenterSet, certificateOf, type RaftMember } from './consenters.ts'
 
 /** Maps consenter ids to transport node names by matching configured certificates to authenticated ones. */
 export class MemberNames {
@@ -41,7 +41,7 @@ export class MemberNames {
   }
 
   /** Like {@link nameOf}, but not cached. It also finds excluded consenters, which share one id. */
-  search(consenter: Consenter): string | undefined {
+  search(consenter: RaftMember): string | undefined {
     const authenticated = this.nameByCertificate.get(consenter.certificate)
     if (authenticated !== undefined) return authenticated
     const { members } = this.host

@@ -1,7 +1,7 @@
 import type { Logger } from '@heddle/api/utilities'
 import type { ChannelHost, PipelineMessage } from '@heddle/consensus-kit'
 import { MAX_MESSAGE_BYTES } from '../limits.ts'
-import { type Consenter, type ConsenterSet, consenterWith, EXCLUDED } from '../membership/consenters.ts'
+import { type ConsenterSet, consenterWith, EXCLUDED, type RaftMember } from '../membership/consenters.ts'
 import { MemberNames } from '../membership/member-names.ts'
 import type { ChannelOptions } from '../membership/metadata-rules.ts'
 import {
@@ -16,11 +16,11 @@ import { Detours } from './detours.ts'
 import type { RaftMetrics } from './raft-metrics.ts'
 
 /** The authenticated origin of a message. */
-export interface Sender {
+export interface ClusterSender {
   /** The node to which a response goes. */
   readonly name: string
   /** Undefined if the sender is not in the configuration. */
-  readonly consenter: Consenter | undefined
+  readonly consenter: RaftMember | undefined
 }
 
 export interface ClusterLinkDeps {
@@ -31,7 +31,7 @@ export interface ClusterLinkDeps {
   readonly consenters: ConsenterSet
   readonly ownId: () => number
   /** Handles a message, and returns the reason if it was dropped. */
-  readonly handle: (sender: Sender, message: Exclude<WireMessage, Relay | Relayed>) => string | undefined
+  readonly handle: (sender: ClusterSender, message: Exclude<WireMessage, Relay | Relayed>) => string | undefined
 }
 
 /** Exchanges the channel's messages with other orderers: it encodes them, identifies their senders, and routes around broken links. */
@@ -138,7 +138,7 @@ export class ClusterLink {
     if (this.reported.delete(id)) this.deps.logger.info({ orderer: this.names.nameOf(id) }, 'the link to an orderer works again')
   }
 
-  private other(id: number): Consenter | undefined {
+  private other(id: number): RaftMember | undefined {
     return id === EXCLUDED || id === this.deps.ownId() ? undefined : this.set.consenters.find((each) => each.id === id)
   }
 }

@@ -1,5 +1,5 @@
 import type { Timers } from '@heddle/api/utilities'
-import type { ChannelHost, ConfigSubmission, OrderingConfig, Proposal } from '@heddle/consensus-kit'
+import type { BatchProposal, ChannelHost, ConfigSubmission, OrderingConfig } from '@heddle/consensus-kit'
 import type { Replica } from '../driver/replica.ts'
 import { LEARNER_MAX_LAG_ENTRIES } from '../limits.ts'
 import type { ConsenterSet } from '../membership/consenters.ts'
@@ -31,7 +31,7 @@ export class LeaderDuties {
   }
 
   /** Returns the index of the new entry, or undefined if the log takes none now. */
-  propose({ envelopes, config }: Proposal): number | undefined {
+  propose({ envelopes, config }: BatchProposal): number | undefined {
     const result =
       config === undefined
         ? this.deps.replica.propose([encodeBatch(envelopes.map(({ bytes }) => bytes))])

@@ -3,7 +3,7 @@ import { type ConsenterSet, EXCLUDED } from '../membership/consenters.ts'
 import type { Relay, Relayed, WireMessage } from '../messages/message.ts'
 import type { StateReport } from '../messages/recovery-message.ts'
 import type { LogRecovery } from '../recovery/log-recovery.ts'
-import type { ClusterLink, Sender } from './cluster-link.ts'
+import type { ClusterLink, ClusterSender } from './cluster-link.ts'
 import type { RunningConsenter } from './running-consenter.ts'
 import { fingerprintOf } from './snapshot-data.ts'
 
@@ -37,7 +37,7 @@ export class MessageDispatcher {
   }
 
   /** Returns the reason if the message was dropped. */
-  handle({ name, consenter }: Sender, message: Exclude<WireMessage, Relay | Relayed>): string | undefined {
+  handle({ name, consenter }: ClusterSender, message: Exclude<WireMessage, Relay | Relayed>): string | undefined {
     const { pipeline, link, running, recovery, onExcluded } = this.deps
     const isExcluded = consenter?.id === EXCLUDED
     if (isExcluded && (message.kind === 'raft' || message.kind === 'height-request')) this.announceExclusion(name)

@@ -1,12 +1,12 @@
 import type { Logger } from '@heddle/api/utilities'
 import type {
+  BatchProposal,
   ChannelHost,
   ConfigSubmission,
   LeaderDriver,
   LeaderPipeline,
   OrderingConfig,
   PipelineMessage,
-  Proposal,
   Recovery,
   Tip,
 } from '@heddle/consensus-kit'
@@ -16,13 +16,13 @@ import { type LogExtent, openReplica } from '../driver/open-replica.ts'
 import { EXCLUSION_CHECK_TIMEOUTS, RECOVERY_WARNING_TIMEOUTS } from '../limits.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
 import {
-  type Consenter,
   type ConsenterSet,
   consenterSet,
   consenterWith,
   EXCLUDED,
   initialConsenterIds,
   metadataOf,
+  type RaftMember,
   readBlockMetadata,
 } from '../membership/consenters.ts'
 import { type ChannelOptions, channelOptions } from '../membership/metadata-rules.ts'
@@ -153,7 +153,7 @@ export class RaftOrdering implements LeaderDriver {
     return retired ? `this orderer ${causeOf(retired)} and cannot participate until it has a new id` : this.recovery?.reason
   }
 
-  propose(proposal: Proposal): boolean {
+  propose(proposal: BatchProposal): boolean {
     const index = this.running?.duties.propose(proposal)
     if (index !== undefined) this.metrics.proposed(index, this.host.environment.clock.monotonic())
     return index !== undefined
@@ -223,7 +223,7 @@ export class RaftOrdering implements LeaderDriver {
     return this.ownId === EXCLUDED ? 'excluded' : this.silent?.id === this.ownId && this.silent.reason
   }
 
-  private get own(): Consenter | undefined {
+  private get own(): RaftMember | undefined {
     return consenterWith(this.consenters, this.host.identity)
   }
 

@@ -3,7 +3,7 @@ import type { ChannelHost, Recovery } from '@heddle/consensus-kit'
 import { type BlockFollower, uniqueNumber } from '@heddle/consensus-kit'
 import { RECOVERY_WARNING_TIMEOUTS } from '../limits.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
-import { blockMetadata, type Consenter, type ConsenterSet, EXCLUDED, readBlockMetadata } from '../membership/consenters.ts'
+import { blockMetadata, type ConsenterSet, EXCLUDED, type RaftMember, readBlockMetadata } from '../membership/consenters.ts'
 import type { ChannelOptions } from '../membership/metadata-rules.ts'
 import type { StateReport } from '../messages/recovery-message.ts'
 import type { ClusterLink } from '../ordering/cluster-link.ts'
@@ -21,7 +21,7 @@ export interface LogRecoveryDeps {
   readonly options: ChannelOptions
   readonly consenters: () => ConsenterSet
   /** Returns this node's entry in `consenters`, if the configuration lists it. */
-  readonly own: () => Consenter | undefined
+  readonly own: () => RaftMember | undefined
 }
 
 /** The term in which the log of a majority recovery starts. It has no leader. */
@@ -68,7 +68,7 @@ export class LogRecovery {
     return `this orderer is recovering, and waits for ${this.waitingFor.join(', ') || 'the other consenters'}`
   }
 
-  handleReport({ certificate }: Consenter, report: StateReport): void {
+  handleReport({ certificate }: RaftMember, report: StateReport): void {
     if (report.nonce !== this.nonce) return
     this.states.set(certificate, report)
     const { log } = report
@@ -197,20 +197,20 @@ export class LogRecovery {
   }
 
   /** This node, if it counts as a consenter. */
-  private get self(): Consenter | undefined {
+  private get self(): RaftMember | undefined {
     const own = this.deps.own()
     return this.isRequested || own?.id !== EXCLUDED ? own : undefined
   }
 
-  private others(): readonly Consenter[] {
+  private others(): readonly RaftMember[] {
     const { consenters, link } = this.deps
     const { self } = this
     // An operator cannot give up a node that has no name, so it stays excluded. Two excluded nodes must not assume that of each other.
-    const mayReturn = (other: Consenter) => this.isRequested && (self?.id === EXCLUDED || link.names.search(other) !== undefined)
+    const mayReturn = (other: RaftMember) => this.isRequested && (self?.id === EXCLUDED || link.names.search(other) !== undefined)
     return consenters().consenters.filter((each) => each !== self && (each.id !== EXCLUDED || mayReturn(each)))
   }
 
-  private nameOf(consenter: Consenter): string {
+  private nameOf(consenter: RaftMember): string {
     return this.deps.link.names.search(consenter) ?? consenter.host
   }
 }

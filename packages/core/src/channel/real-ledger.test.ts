@@ -18,7 +18,7 @@ import {
 import { describe, expect, it } from 'vitest'
 import { realBlock, realConfigBlocks, realProvider } from '../../test/support/channel/real-ledger.fixture.ts'
 import { channelConfigFromBlock } from './config/load-config.ts'
-import type { ChannelDefinition, PolicyDefinition } from './genesis/definition.ts'
+import type { GenesisDefinition, PolicyDefinition } from './genesis/definition.ts'
 import { genesisBlock } from './genesis/genesis-block.ts'
 import { implicitMetaPolicyToString } from './policy/implicit-meta.ts'
 import { verifiedIdentities } from './policy/signed-data.ts'
@@ -45,7 +45,7 @@ function policiesOf(group: ConfigGroup): Record<string, PolicyDefinition> {
 }
 
 /** The definition that produces this ledger's genesis block. */
-function definitionOfGenesis(): ChannelDefinition {
+function definitionOfGenesis(): GenesisDefinition {
   const root = genesis.config.channelGroup!
   const [orderer, application] = [root.groups.get('Orderer')!, root.groups.get('Application')!]
   const mspOf = (group: ConfigGroup) => group.values.get('MSP')!.value

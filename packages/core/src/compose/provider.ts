@@ -39,6 +39,21 @@ export function useFactory<T, const D extends readonly Token<unknown>[]>(
   return { token, dependencies, ...factory } as Provider
 }
 
+/** The components of some tokens, under the same keys. */
+export type ResolvedByName<D> = { [K in keyof D]: D[K] extends Token<infer T> ? T : never }
+
+/** Like `useFactory`, for a component that takes its dependencies as the properties of one object. */
+export function useNamed<T, D extends Record<string, Token<unknown>>>(
+  token: Token<T>,
+  dependencies: D,
+  create: (dependencies: ResolvedByName<D>) => Awaitable<NoInfer<T>>,
+): Provider {
+  const names = Object.keys(dependencies)
+  return useFactory(token, Object.values(dependencies), {
+    create: (...values) => create(Object.fromEntries(names.map((name, i) => [name, values[i]])) as ResolvedByName<D>),
+  })
+}
+
 /**
  * Provides a step that nothing depends on, such as serving a component to other nodes.
  *

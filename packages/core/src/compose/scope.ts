@@ -10,7 +10,7 @@ import { messageOf, wrapPort } from '@heddle/api/utilities'
 import { constructorDependencies, createRootContainer, type DependencyContainer, nameOf } from '../injection.ts'
 import type { ComponentSource, Container, InjectableClass, Resolver, ScopeKind } from './container.ts'
 import { guardPort } from './plugins/plugin-faults.ts'
-import type { Key, Provider } from './provider.ts'
+import type { Key, Provider, ResolvedByName } from './provider.ts'
 import { ScopeOverrides, shapeProblem, wrapperProblem } from './scope-overrides.ts'
 import { rulesOf, Tokens } from './tokens.ts'
 
@@ -53,6 +53,11 @@ export class Scope {
   /** Returns a component of this scope or an enclosing one. The scope must be open. */
   get<T>(token: Token<T>): T {
     return this.resolver([]).resolve(token)
+  }
+
+  /** Like `get`, for several components at once. */
+  getNamed<D extends Record<string, Token<unknown>>>(tokens: D): ResolvedByName<D> {
+    return Object.fromEntries(Object.entries(tokens).map(([name, token]) => [name, this.get(token)])) as ResolvedByName<D>
   }
 
   /** Returns a component of this scope or an enclosing one if it exists already. */

@@ -22,23 +22,6 @@ export type PluginChoice<K extends PluginKind = PluginKind, O = never> =
   | Omit<Plugin<K, never>, 'options'>
   | PluginWithOptions<K, O>
 
-/** The option types of the plugins of a network, by configuration key. `createNetwork` infers them; `never` accepts any. */
-export type OptionTypes = Record<
-  | 'ordering'
-  | 'previousOrdering'
-  | 'stateDb'
-  | 'identity'
-  | 'chaincodeRuntime'
-  | 'externalChaincode'
-  | 'dissemination'
-  | 'blockStore'
-  | 'certificateAuthority',
-  unknown
->
-
-/** Leaves the options of `{ use, options }` to the check at run time. */
-export type UncheckedOptions = Record<keyof OptionTypes, never>
-
 /** An organization with its peers and clients. */
 export interface OrganizationDefinition {
   readonly name: string
@@ -207,7 +190,7 @@ export type StorageDefinition = 'memory' | { readonly folder: string }
 export type LogLevelName = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal' | 'silent'
 
 /** A network as written in code or in network.yaml. See `DEFAULTS` for omitted values. */
-export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
+export interface NetworkDefinition {
   readonly name?: string
   /**
    * Describes one organization of a consortium instead of a whole network. Its channels are those that it has joined with `joinChannel`, and
@@ -218,19 +201,19 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
   readonly orderers?: number | OrdererDefinition | readonly OrdererDefinition[]
   readonly channels?: Readonly<Record<string, ChannelDefinition>>
   readonly chaincodes?: Readonly<Record<string, ChaincodeDefinition>>
-  readonly ordering?: PluginChoice<'ordering', T['ordering']>
+  readonly ordering?: PluginChoice<'ordering'>
   /**
    * The `ordering` and `orderers` that channels still use, if the data folder does not record them. While it is set, the network also
    * starts if a channel has not been migrated yet.
    */
-  readonly previousOrdering?: OrderingDefinition<T['previousOrdering']>
-  readonly stateDb?: PluginChoice<'stateDb', T['stateDb']>
+  readonly previousOrdering?: OrderingDefinition
+  readonly stateDb?: PluginChoice<'stateDb'>
   /** The state databases of the peers that do not use `stateDb`, by peer name. */
   readonly stateDbByPeer?: Readonly<Record<string, PluginChoice<'stateDb'>>>
-  readonly identity?: PluginChoice<'identity', T['identity']>
-  readonly chaincodeRuntime?: PluginChoice<'chaincodeRuntime', T['chaincodeRuntime']>
+  readonly identity?: PluginChoice<'identity'>
+  readonly chaincodeRuntime?: PluginChoice<'chaincodeRuntime'>
   /** The runtime for `ccaas` packages. Without it, a peer installs such a package but cannot run it. */
-  readonly externalChaincode?: PluginChoice<'chaincodeRuntime', T['externalChaincode']>
+  readonly externalChaincode?: PluginChoice<'chaincodeRuntime'>
   /** The runtime that builds and starts projects and installed packages. `{ options }` configures the default one. */
   readonly processChaincode?: PluginChoice<'chaincodeRuntime'> | { readonly options: Readonly<Record<string, unknown>> }
   /** How the peers may run chaincode. They refuse to load or install any other kind. Default: all. */
@@ -240,8 +223,8 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
    * endorsement of the inline runtime again, and refuses a result that changes. Default: both, only for a network in code and in memory.
    */
   readonly debug?: boolean | { readonly traces?: boolean; readonly determinism?: boolean }
-  readonly dissemination?: PluginChoice<'dissemination', T['dissemination']>
-  readonly blockStore?: PluginChoice<'blockStore', T['blockStore']>
+  readonly dissemination?: PluginChoice<'dissemination'>
+  readonly blockStore?: PluginChoice<'blockStore'>
   readonly storage?: StorageDefinition
   /** The addresses of all nodes, by name. If set, the network runs over TCP in any number of processes; otherwise in one. */
   readonly nodes?: Readonly<Record<string, NodeDefinition>>
@@ -252,7 +235,7 @@ export interface NetworkDefinition<T extends OptionTypes = UncheckedOptions> {
   /** The plugin that connects nodes that have addresses under `nodes`. */
   readonly transport?: PluginChoice<'transport', never>
   /** The plugin that serves certificate authorities and that nodes use to renew their certificates. */
-  readonly certificateAuthority?: PluginChoice<'certificateAuthority', T['certificateAuthority']>
+  readonly certificateAuthority?: PluginChoice<'certificateAuthority'>
   readonly certificates?: {
     /** A node renews its certificates when this fraction of their lifetime remains. */
     readonly renewBeforeFraction?: number

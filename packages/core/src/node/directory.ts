@@ -42,13 +42,13 @@ export interface EndorserEndpoint {
 }
 
 /** The identity of a peer, whether or not it is running. */
-export type KnownPeer = Pick<EndorserEndpoint, 'node' | 'mspId' | 'identity'>
+export type DirectoryPeer = Pick<EndorserEndpoint, 'node' | 'mspId' | 'identity'>
 
 /** The nodes that serve each channel. A gateway queries it on every call, because nodes start and stop. */
 export interface ChannelDirectory {
   endorsers(channel: string): readonly EndorserEndpoint[]
   /** Returns the channel's peers in this process that have no endpoint now, because they are stopped or starting. */
-  stoppedPeers(channel: string): readonly KnownPeer[]
+  stoppedPeers(channel: string): readonly DirectoryPeer[]
   /** Returns endpoints whose answers can each be believed. On a BFT channel that is a single one, which combines all consenters. */
   orderers(channel: string): readonly BroadcastEndpoint[]
 }

@@ -19,7 +19,7 @@ import { type KeyPair } from '../tls/certificate-files.ts'
 import { badSource } from './fabric-settings.ts'
 
 /** A node's or user's identity and TLS certificates, in PEM. */
-export interface Credentials {
+export interface AdoptedCredentials {
   readonly definition: MspDefinition
   readonly certificate: string
   readonly privateKey: string
@@ -32,7 +32,7 @@ export interface Credentials {
  *
  * @throws AdoptionError ADOPT_BAD_SOURCE; CaError CA_BAD_FOLDER
  */
-export async function readIdentity(folder: string, mspId: string): Promise<Credentials> {
+export async function readIdentity(folder: string, mspId: string): Promise<AdoptedCredentials> {
   const { definition, certificate } = await readMspFolder(folder, mspId)
   if (certificate === undefined) throw badSource(`${folder} has no signcerts; give the MSP folder of a node or user`)
   const pair = await readTlsPair(folder, 'client')
@@ -42,7 +42,7 @@ export async function readIdentity(folder: string, mspId: string): Promise<Crede
 }
 
 /** Reads a user's MSP folder, and the client certificate in the `tls` folder beside it, if there is one. */
-export async function readUser(folder: string, mspId: string): Promise<Credentials> {
+export async function readUser(folder: string, mspId: string): Promise<AdoptedCredentials> {
   const tls = join(folder, '..', 'tls')
   return {
     ...(await readIdentity(folder, mspId)),
@@ -64,7 +64,7 @@ export function readSourceFile(path: string): Promise<string> {
 }
 
 /** Writes `msp` and `tls` below a folder, as cryptogen does. */
-export async function writeCredentials(folder: string, credentials: Credentials): Promise<void> {
+export async function writeCredentials(folder: string, credentials: AdoptedCredentials): Promise<void> {
   await writeMspFolder(join(folder, 'msp'), credentials.definition)
   await replaceMspIdentity(join(folder, 'msp'), credentials)
   for (const side of ['server', 'client'] as const) {
@@ -80,7 +80,7 @@ export async function writeCredentials(folder: string, credentials: Credentials)
  *
  * @throws AdoptionError ADOPT_BAD_SOURCE; NetworkError NETWORK_CHANNEL_NOT_SUITED
  */
-export function checkMember(config: ChannelConfig, { definition: { mspId }, certificate }: Credentials): void {
+export function checkMember(config: ChannelConfig, { definition: { mspId }, certificate }: AdoptedCredentials): void {
   checkServable(config)
   try {
     config.membership.identity(serializeIdentity(mspId, certificate))

@@ -8,7 +8,7 @@ import { FabricNode } from '../bridge/fabric-node.ts'
 import { signerIn } from '../client/credentials.ts'
 import { AdoptionError } from '../errors.ts'
 import { Status } from '../grpc/status.ts'
-import { type Credentials, checkMember, readIdentity, readSourceFile, readUser } from './credentials.ts'
+import { type AdoptedCredentials, checkMember, readIdentity, readSourceFile, readUser } from './credentials.ts'
 import { badSource } from './fabric-settings.ts'
 import { badTarget, type KnownChannel, NodeFile, type TargetOptions } from './node-file.ts'
 
@@ -88,14 +88,14 @@ export async function prepareFollower(options: FollowOptions): Promise<string> {
 /** The CA's key is not kept, so the certificate cannot be renewed. */
 const FOLLOWER_TLS_LIFETIME_MS = 9 * 365 * 86_400_000
 
-function guessMspId({ certificate }: Credentials): string {
+function guessMspId({ certificate }: AdoptedCredentials): string {
   const [, first = '', rest = ''] = /^O=(\w)([\w-]*)/m.exec(new X509Certificate(certificate).issuer) ?? []
   return `${first.toUpperCase()}${rest}MSP`
 }
 
 async function fetchChannel(
   { address, channel, tlsRoot, msp, addressOverrides }: FollowOptions,
-  { definition, client }: Credentials,
+  { definition, client }: AdoptedCredentials,
 ): Promise<KnownChannel> {
   const { mspId, tlsRoots = [], tlsIntermediates = [] } = definition
   const signer = await signerIn(msp, mspId, 'the user')

@@ -29,7 +29,7 @@ import { CONNECT_TIMEOUT_MS } from '../bridge/limits.ts'
 import { hasUsers } from '../client/network-files.ts'
 import { AdoptionError } from '../errors.ts'
 import { type KeyPair } from '../tls/certificate-files.ts'
-import { type Credentials, checkMember, readIdentity, readKeyPair, readUser } from './credentials.ts'
+import { type AdoptedCredentials, checkMember, readIdentity, readKeyPair, readUser } from './credentials.ts'
 import { channelsIn, continuedSince, FabricStore, isLocked, ledgerSource, packagesIn, recordedHeight } from './fabric-ledgers.ts'
 import { badSource, type FabricSettings, readFabricSettings } from './fabric-settings.ts'
 import { badTarget, type KnownChannel, NodeFile, nameFrom, type TargetOptions } from './node-file.ts'
@@ -195,7 +195,7 @@ async function recordedHeights(blocks: string, scratch: string): Promise<Map<str
 function describeNode(
   file: NodeFile,
   settings: FabricSettings,
-  own: Credentials,
+  own: AdoptedCredentials,
   channels: readonly KnownChannel[],
   given: string | undefined,
 ): string {
@@ -238,7 +238,10 @@ function describeNode(
   return address
 }
 
-function ownConsenter({ privateKey, client, server }: Credentials, channels: readonly KnownChannel[]): LedgerNode | undefined {
+function ownConsenter(
+  { privateKey, client, server }: AdoptedCredentials,
+  channels: readonly KnownChannel[],
+): LedgerNode | undefined {
   const consenters = channels.flatMap(({ config }) => nodesOf(config)).filter(({ isConsenter }) => isConsenter)
   for (const key of [privateKey, (client ?? server)!.key]) {
     const found = consenters.find(
@@ -252,7 +255,7 @@ function ownConsenter({ privateKey, client, server }: Credentials, channels: rea
 }
 
 /** A local MSP from Fabric CA has no TLS roots, but the channels have them. */
-function withTlsAuthorities(own: Credentials, channels: readonly KnownChannel[]): Credentials {
+function withTlsAuthorities(own: AdoptedCredentials, channels: readonly KnownChannel[]): AdoptedCredentials {
   const all = [...new Set(channels.flatMap(({ config }) => tlsAuthoritiesOf(config, own.definition.mspId)))]
   const isRoot = (pem: string): boolean => new X509Certificate(pem).checkIssued(new X509Certificate(pem))
   return {

@@ -17,7 +17,7 @@ import {
 } from '@heddle/sdk/host'
 import { Document, parseDocument } from 'yaml'
 import { AdoptionError } from '../errors.ts'
-import { type Credentials, writeCredentials } from './credentials.ts'
+import { type AdoptedCredentials, writeCredentials } from './credentials.ts'
 
 /** Where a new node goes. */
 export interface TargetOptions {
@@ -120,7 +120,7 @@ export class NodeFile {
   /** Checks that the data folder has no other node of this name, and no other chains of these names. */
   async checkFits(
     network: NetworkConfig,
-    { certificate, definition }: Credentials,
+    { certificate, definition }: AdoptedCredentials,
     channels: readonly KnownChannel[],
   ): Promise<void> {
     for (const node of new Set([...this.siblings, this.node])) {
@@ -148,8 +148,8 @@ export class NodeFile {
   /** Stores the keys and config blocks, and then the file. */
   async save(
     network: NetworkConfig,
-    node: Credentials,
-    admin: Credentials | undefined,
+    node: AdoptedCredentials,
+    admin: AdoptedCredentials | undefined,
     channels: readonly KnownChannel[],
   ): Promise<void> {
     const msp = join(organizationPath(network.folder!, this.role, this.organization), 'msp')

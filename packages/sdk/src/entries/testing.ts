@@ -14,7 +14,7 @@ export { InProcessHub } from '@heddle/api/internal/transport/in-process-transpor
 export { explainLeaderMessage } from '@heddle/consensus-kit/internal/leader-protocol/explain-message'
 export type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 export { channelConfigFrom, channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
-export type { BatchLimits, ChannelDefinition } from '@heddle/core/internal/channel/genesis/definition'
+export type { BatchLimits, GenesisDefinition } from '@heddle/core/internal/channel/genesis/definition'
 export { genesisBlock } from '@heddle/core/internal/channel/genesis/genesis-block'
 export { computeConfigUpdate } from '@heddle/core/internal/channel/update/compute-update'
 export { applyConfigUpdate } from '@heddle/core/internal/channel/update/config-transaction'

@@ -63,7 +63,6 @@ export type {
   ListenerDefinition,
   LogLevelName,
   NodeDefinition,
-  OptionTypes,
   OrderingChoice,
   OrderingDefinition,
   PeerServiceConfig,
@@ -73,7 +72,6 @@ export type {
   PluginWithOptions,
   ServiceDefinition,
   StorageDefinition,
-  UncheckedOptions,
 } from '@heddle/core/internal/config/definition'
 export type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
 export type { RecoveryStatus } from '@heddle/core/internal/flow/order/recovery/channel-recovery'
@@ -126,6 +124,7 @@ export type { UpdateOptions, UpdateResult } from '../network/channel-handle.ts'
 export type { CertificateSummary, ConfigBlockSummary, MemberSummary } from '../network/consortium/config-block.ts'
 export type { FoundChannelOptions } from '../network/consortium/found-channel.ts'
 export type { JoinChannelOptions, JoinedChannel } from '../network/consortium/join-channel.ts'
+export type { NamedNetworkOptions, PluginKeys, TypedPlugins } from '../network/create-network.ts'
 export type { DeployedChaincode } from '../network/deployment/network-chaincodes.ts'
 export type { NetworkSnapshot } from '../network/network.ts'
 export type { NodeStatus, OrdererStatus, PeerStatus } from '../network/node-handles.ts'

@@ -12,12 +12,12 @@ import {
 } from '@heddle/api/model'
 import type { PolicyManager, PolicyShape } from '@heddle/core/internal/channel/policy/policy'
 import { policyText } from '@heddle/core/internal/channel/policy/policy-text'
-import { type ChaincodeDefinition, staticCollections } from '@heddle/core/internal/flow/lifecycle/definitions'
+import { type LedgerDefinition, staticCollections } from '@heddle/core/internal/flow/lifecycle/definitions'
 import { clipped } from './field-views.ts'
 import { MAX_LIST_ITEMS } from './limits.ts'
 import type { DefinitionView } from './views.ts'
 
-export function definitionView(definition: ChaincodeDefinition, policies: PolicyManager): DefinitionView {
+export function definitionView(definition: LedgerDefinition, policies: PolicyManager): DefinitionView {
   const { name, version, sequence, initRequired, endorsementPolicy, collections } = definition
   const path = endorsementPolicy?.channelConfigPolicyReference
   const shape = path === undefined ? undefined : policies.policy(path)?.shape

@@ -17,14 +17,14 @@ import { createLogger } from '../compose/network.ts'
 import { loadPlugin } from '../compose/plugins/builtin-plugins.ts'
 
 /** A peer or an orderer of a configuration. */
-export interface ConfiguredNode {
+export interface NodeInConfig {
   readonly name: string
   readonly role: 'peer' | 'orderer'
   readonly mspId: string
 }
 
 /** Returns the peers and then the orderers of a configuration. */
-export function configuredNodes({ organizations, orderers }: NetworkConfig): readonly ConfiguredNode[] {
+export function configuredNodes({ organizations, orderers }: NetworkConfig): readonly NodeInConfig[] {
   return [
     ...organizations.flatMap(({ peers, mspId }) => peers.map((name) => ({ name, mspId, role: 'peer' as const }))),
     ...orderers.flatMap(({ nodes, mspId }) => nodes.map((name) => ({ name, mspId, role: 'orderer' as const }))),
@@ -57,7 +57,7 @@ export interface StoppedNode extends AsyncDisposable {
  * @throws DiskError DISK_LOCKED if the node is running
  * @throws NodeError NODE_RESTORE_INCOMPLETE
  */
-export async function openStoppedNode(config: NetworkConfig, { name, role, mspId }: ConfiguredNode): Promise<StoppedNode> {
+export async function openStoppedNode(config: NetworkConfig, { name, role, mspId }: NodeInConfig): Promise<StoppedNode> {
   const disk = fileDisk(new DataFolder(config.folder!).node(name))
   const identity = new Uint8Array(0)
   const environment = {

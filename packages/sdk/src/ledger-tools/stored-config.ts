@@ -6,7 +6,7 @@ import { lastConfigOf } from '@heddle/core/internal/channel/block/block-metadata
 import { checkChannelName } from '@heddle/core/internal/channel/config/names'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { findGenesis, readJoinBlock } from '../pki/stored-genesis.ts'
-import type { ConfiguredNode } from './stopped-node.ts'
+import type { NodeInConfig } from './stopped-node.ts'
 import { configuredNodes, openStoppedNode } from './stopped-node.ts'
 
 /**
@@ -31,7 +31,7 @@ export async function storedConfigBlock(config: NetworkConfig, channel: string, 
     .sort((a, b) => b.number - a.number)[0]
 }
 
-async function readConfig(config: NetworkConfig, node: ConfiguredNode, channel: string, number: number | undefined) {
+async function readConfig(config: NetworkConfig, node: NodeInConfig, channel: string, number: number | undefined) {
   await using stopped = await openStoppedNode(config, node)
   const store = stopped.own(await (await stopped.blockStores()).open(channel))
   return await store.get(number ?? lastConfigOf((await store.get(store.height - 1))!))

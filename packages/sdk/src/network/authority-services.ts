@@ -12,7 +12,7 @@ import { DiskWatch } from '@heddle/core/internal/node/disk-watch'
 import { lockNodeFolder } from '@heddle/core/internal/node/staged-restore'
 import { loadPlugin } from '../compose/plugins/builtin-plugins.ts'
 import { newTlsAuthority, openTlsAuthority } from '../pki/tls-authority.ts'
-import type { NetworkComponents } from './open-network.ts'
+import type { NetworkComponents } from './components.ts'
 
 export type AuthorityDeps = Pick<NetworkComponents, 'config' | 'topology' | 'scope' | 'environment' | 'disks' | 'organizations'>
 

@@ -8,7 +8,7 @@ import { Status } from '@heddle/core/internal/node/peer/private-data/protocol'
 import { sharesPort } from '../config/listeners.ts'
 import { withDistinctNames } from '../directory/channel-nodes.ts'
 import type { BridgeHost } from '../rpc/bridge.ts'
-import type { NetworkComponents } from './open-network.ts'
+import type { NetworkComponents } from './components.ts'
 
 /** Returns what a node of this process offers to a bridge; undefined if the nodes have no addresses. */
 export function bridgeHost(

@@ -2,7 +2,7 @@ import { consenterMapping } from '@heddle/api/internal/channel/consenters'
 import { formatAddress, isWildcardAddress } from '@heddle/api/internal/model/address'
 import type { GenesisNode } from '@heddle/api/internal/ports/plugin'
 import type { ListedNode } from '@heddle/core/internal/channel/config/channel-config'
-import type { ChannelDefinition, ConsensusDefinition } from '@heddle/core/internal/channel/genesis/definition'
+import type { ConsensusDefinition, GenesisDefinition } from '@heddle/core/internal/channel/genesis/definition'
 import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
 import { effectiveOptions } from '@heddle/core/internal/compose/plugins/plugin-options'
 import type {
@@ -33,7 +33,7 @@ export function channelDefinition(
   ordering: LoadedPlugin<'ordering'>,
   organizations: ReadonlyMap<string, OrganizationIdentities>,
   tlsRoots: ReadonlyMap<string, string> = new Map(),
-): ChannelDefinition {
+): GenesisDefinition {
   const config = nodesOnChannel(network, channel.name)
   const mspOf = (name: string) => mspWithTlsRoot(organizations.get(name)!, tlsRoots.get(name))
   return {

@@ -30,8 +30,8 @@ import { resolveOrganization } from '../config/resolve-config.ts'
 import type { ReplayResult } from '../inspect/replay/replay-transaction.ts'
 import type { Member, OrganizationIdentities } from '../pki/identities.ts'
 import { committedDefinition, mostAdvancedPeer, waitForHeight } from './channel-peers.ts'
+import type { NetworkComponents } from './components.ts'
 import { noneRunning } from './connections/network-connection.ts'
-import type { NetworkComponents } from './open-network.ts'
 import type { ReplayOptions } from './replay.ts'
 
 export type NetworkChannelDeps = Pick<

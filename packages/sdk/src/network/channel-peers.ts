@@ -1,7 +1,7 @@
 import { Deadlines } from '@heddle/api/internal/concurrency/deadlines'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Clock } from '@heddle/api/utilities'
-import { type ChaincodeDefinition, readDefinition } from '@heddle/core/internal/flow/lifecycle/definitions'
+import { type LedgerDefinition, readDefinition } from '@heddle/core/internal/flow/lifecycle/definitions'
 import { laggingLast } from '@heddle/core/internal/node/peer/gateway/lagging-peers'
 import type { PeerChannel } from '@heddle/core/internal/node/peer/peer-channel'
 import { COMMIT_STALL_TIMEOUT_MS, LAGGING_PEER_TIMEOUT_MS } from './limits.ts'
@@ -21,7 +21,7 @@ export function mostAdvancedPeer(peers: readonly PeerChannel[]): PeerChannel | u
 export async function committedDefinition(
   peers: () => readonly PeerChannel[],
   chaincode: string,
-): Promise<ChaincodeDefinition | undefined> {
+): Promise<LedgerDefinition | undefined> {
   for (;;) {
     const peer = mostAdvancedPeer(peers())
     if (peer === undefined) return undefined

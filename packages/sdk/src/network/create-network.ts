@@ -15,16 +15,16 @@ import type {
   ChannelDefinition,
   NetworkConfig,
   NetworkDefinition,
-  OptionTypes,
   OrdererDefinition,
   OrganizationDefinition,
-  UncheckedOptions,
+  PluginChoice,
 } from '@heddle/core/internal/config/definition'
 import { loadConfigFile } from '../config/load-file.ts'
 import { resolveConfig } from '../config/resolve-config.ts'
+import type { NetworkComponents } from './components.ts'
 import type { HealthMonitor } from './health/health-monitor.ts'
 import { Network, type NetworkServices } from './network.ts'
-import { type NetworkComponents, openNetwork, startNodes } from './open-network.ts'
+import { openNetwork, startNodes } from './open-network.ts'
 import { Topology } from './topology.ts'
 
 /** The options of a network that cannot be written in a configuration file. */
@@ -50,12 +50,45 @@ export interface CodeOptions {
 }
 
 /** The options of {@link createNetwork}: everything that network.yaml can contain, plus {@link CodeOptions}. */
-export interface NetworkOptions<T extends OptionTypes = UncheckedOptions> extends NetworkDefinition<T>, CodeOptions {
+export interface NetworkOptions extends NetworkDefinition, CodeOptions {
   /**
    * The location from which relative paths and plugin names are resolved: pass `import.meta.url`, or `__filename` in
    * CommonJS. Default: the working directory.
    */
   readonly base?: string | URL
+}
+
+/** The keys of {@link NetworkOptions} that select a plugin, with the kind of each. */
+export interface PluginKeys {
+  ordering: 'ordering'
+  stateDb: 'stateDb'
+  identity: 'identity'
+  chaincodeRuntime: 'chaincodeRuntime'
+  externalChaincode: 'chaincodeRuntime'
+  dissemination: 'dissemination'
+  blockStore: 'blockStore'
+  certificateAuthority: 'certificateAuthority'
+}
+
+/** Lets the compiler check `{ use, options }`. It infers `Options`, which has the type of each plugin's options under that plugin's key. */
+export type TypedPlugins<Options> = {
+  readonly [Key in keyof Options & keyof PluginKeys]?: PluginChoice<PluginKeys[Key], Options[Key]>
+}
+
+/** {@link NetworkOptions} in a form from which the compiler infers the names in the network. */
+export interface NamedNetworkOptions<
+  Organization extends string,
+  Orderer extends string,
+  Channel extends string,
+  Chaincode extends string,
+> extends Omit<NetworkOptions, 'organizations' | 'orderers' | 'channels' | 'chaincodes'> {
+  readonly organizations: readonly (Organization | (OrganizationDefinition & { readonly name: Organization }))[]
+  readonly orderers?:
+    | number
+    | (OrdererDefinition & { readonly organization?: Orderer })
+    | readonly (OrdererDefinition & { readonly organization?: Orderer })[]
+  readonly channels?: { readonly [Name in Channel]?: ChannelDefinition }
+  readonly chaincodes?: { readonly [Name in Chaincode]?: ChaincodeDefinition }
 }
 
 /**
@@ -68,47 +101,21 @@ export interface NetworkOptions<T extends OptionTypes = UncheckedOptions> extend
  * await network.gateway('Org1').contract('asset').submit('put', 'key', 'value')
  * ```
  *
- * If any step fails, everything that was started is stopped before the promise rejects. The type parameters are the option
- * types of the plugins and the names in the network; the compiler infers them.
+ * If any step fails, everything that was started is stopped before the promise rejects. The compiler infers the type
+ * parameters. With them it checks the options of the plugins, and the names that are passed to the network's methods.
  *
  * @throws ConfigError if the options are invalid or contradict the ledgers in the data folder
  * @throws PluginError if a plugin cannot be found, loaded or created
  * @throws NetworkError, or the error of the component that failed to start
  */
 export async function createNetwork<
-  O = never,
-  P = never,
-  S = never,
-  I = never,
-  R = never,
-  E = never,
-  D = never,
-  B = never,
-  C = never,
+  Options,
   Organization extends string = string,
   Orderer extends string = 'Orderer',
   Channel extends string = 'main',
   Chaincode extends string = string,
 >(
-  options: NetworkOptions<{
-    ordering: O
-    previousOrdering: P
-    stateDb: S
-    identity: I
-    chaincodeRuntime: R
-    externalChaincode: E
-    dissemination: D
-    blockStore: B
-    certificateAuthority: C
-  }> & {
-    readonly organizations: readonly (Organization | (OrganizationDefinition & { readonly name: Organization }))[]
-    readonly orderers?:
-      | number
-      | (OrdererDefinition & { readonly organization?: Orderer })
-      | readonly (OrdererDefinition & { readonly organization?: Orderer })[]
-    readonly channels?: { readonly [Name in Channel]?: ChannelDefinition }
-    readonly chaincodes?: { readonly [Name in Chaincode]?: ChaincodeDefinition }
-  },
+  options: NamedNetworkOptions<Organization, Orderer, Channel, Chaincode> & TypedPlugins<Options>,
 ): Promise<Network<{ organization: Organization | Orderer; channel: Channel; chaincode: Chaincode }>> {
   if (typeof options !== 'object' || options === null)
     throw new ConfigError('CONFIG_INVALID', `createNetwork requires an object with organizations, not ${typeof options}`)

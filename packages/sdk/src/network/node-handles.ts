@@ -19,7 +19,7 @@ import type { JoinBySnapshotOptions, LedgerSnapshot } from '@heddle/core/interna
 import type { MspChange } from '@heddle/core/internal/node/status/channel-status'
 import type { OrdererSupervisor } from '../nodes/orderer-supervisor.ts'
 import type { PeerSupervisor } from '../nodes/peer-supervisor.ts'
-import type { NetworkComponents } from './open-network.ts'
+import type { NetworkComponents } from './components.ts'
 import { type PeerHostDeps, peerHost } from './peer-host.ts'
 
 export type PeerHandleDeps = Pick<NetworkComponents, 'disks' | keyof PeerHostDeps>

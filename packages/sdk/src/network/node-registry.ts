@@ -3,7 +3,7 @@ import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Clock } from '@heddle/api/utilities'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import type { BroadcastEndpoint } from '@heddle/core/internal/client/orderers/broadcast-endpoint'
-import type { EndorserEndpoint, KnownPeer } from '@heddle/core/internal/node/directory'
+import type { DirectoryPeer, EndorserEndpoint } from '@heddle/core/internal/node/directory'
 import type { PeerChannel } from '@heddle/core/internal/node/peer/peer-channel'
 import type { OrdererSupervisor } from '../nodes/orderer-supervisor.ts'
 import type { PeerSupervisor } from '../nodes/peer-supervisor.ts'
@@ -24,7 +24,7 @@ export class NodeRegistry {
   }
 
   /** Returns the peers among `joined` that belong to this process but do not serve the channel now. */
-  stoppedPeers(channel: string, joined: Iterable<string>): readonly KnownPeer[] {
+  stoppedPeers(channel: string, joined: Iterable<string>): readonly DirectoryPeer[] {
     return [...joined].flatMap((node) => {
       const peer = this.peers.get(node)
       if (peer === undefined || peer.node?.channel(channel) !== undefined) return []

@@ -15,8 +15,8 @@ import type { Member, OrganizationIdentities } from '../pki/identities.ts'
 import { hasTlsAuthority, openTlsAuthority, type TlsAuthority } from '../pki/tls-authority.ts'
 import { type AuthorityDeps, authorityService } from './authority-services.ts'
 import { clientAuthoritiesOf } from './client-authorities.ts'
+import type { NetworkComponents } from './components.ts'
 import type { NetworkCertificates, RenewableCertificate } from './network-certificates.ts'
-import type { NetworkComponents } from './open-network.ts'
 
 export type NodeRenewalsDeps = Pick<NetworkComponents, 'nodes' | 'directory'> & AuthorityDeps
 

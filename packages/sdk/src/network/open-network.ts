@@ -1,44 +1,17 @@
 import { keepAlive } from '@heddle/api/internal/concurrency/keep-alive'
 import { ConfigError } from '@heddle/api/internal/config/errors'
-import { DataFolder } from '@heddle/api/internal/files/data-folder'
-import { refuseOldFolder } from '@heddle/api/internal/files/old-folder'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Overrides } from '@heddle/core'
-import { Tokens } from '@heddle/core'
 import { Context } from '@heddle/core/internal/compose/context'
 import { Scope } from '@heddle/core/internal/compose/scope'
-import type { ChaincodeConfig, NetworkConfig } from '@heddle/core/internal/config/definition'
-import { logChanges } from '../admin/chaincode/deploy-chaincode.ts'
-import { NETWORK_PROVIDERS, NetworkEnvironmentToken } from '../compose/network.ts'
+import type { NetworkConfig } from '@heddle/core/internal/config/definition'
+import { NETWORK_PROVIDERS } from '../compose/network.ts'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
-import { OrderingSetups } from '../compose/plugins/ordering-setups.ts'
-import { ProcessContext } from '../compose/process-context.ts'
 import { joinedChannelNames } from '../config/consortium.ts'
-import { consenterLookup } from '../directory/consenter-nodes.ts'
-import { localNodes } from '../nodes/local-nodes.ts'
-import { NodeDisks } from '../nodes/node-disks.ts'
-import type { PeerDeps } from '../nodes/peer-supervisor.ts'
 import { hasKey } from '../pki/identities.ts'
-import { LocalDirectory } from '../rpc/local-directory.ts'
-import { ChannelRegistry } from './channel-registry.ts'
-import { localConnection } from './connections/local-connection.ts'
-import type { NetworkConnection } from './connections/network-connection.ts'
-import { transportConnection } from './connections/transport-connection.ts'
-import { keepLocalSettings, recordedSettings } from './deployment/local-settings.ts'
-import { NetworkChaincodes } from './deployment/network-chaincodes.ts'
-import { Generation } from './generation.ts'
-import { NetworkGateways } from './network-gateways.ts'
-import { NodeLauncher } from './node-launcher.ts'
-import { NodeRegistry } from './node-registry.ts'
-import { OrganizationRegistry } from './organization-registry.ts'
-import { peerHost } from './peer-host.ts'
+import { assemble, type NetworkComponents } from './components.ts'
 import { publishIdentities } from './publish-identities.ts'
-import { Snapshots } from './snapshots.ts'
 import { stopAll } from './start-nodes.ts'
-import { Topology } from './topology.ts'
-
-/** The components of a network in this process. Only the `Network` handle holds all of them; the others declare what they use. */
-export type NetworkComponents = Awaited<ReturnType<typeof assemble>>
 
 /**
  * Opens the network scope, reads or creates identities and genesis blocks, and then runs `start`. If any step fails, everything that
@@ -63,92 +36,6 @@ export async function openNetwork<T>(
     await scope.stop().catch(() => {})
     throw error
   }
-}
-
-async function assemble(scope: Scope, overrides: Overrides, selected: readonly string[] | undefined) {
-  const configured = scope.get(Context.Config)
-  const plugins = scope.get(Context.Plugins)
-  const setups = await OrderingSetups.open(configured, plugins.ordering)
-  const disks = new NodeDisks(configured.folder)
-  const topology = new Topology(setups.withAllOrderers(), selected)
-  await refuseOldNodes(setups.withAllOrderers(), topology)
-  const config = setups.withAllOrderers({ chaincodes: await keptChaincodes(scope, disks, topology) })
-  scope.set(ProcessContext.Setups, setups).set(Context.Config, config)
-  const provider = scope.get(Tokens.IdentityProvider)
-  const environment = scope.get(NetworkEnvironmentToken)
-  const { clock } = environment
-  if (config.folder !== undefined && topology.ownsFolder) {
-    // Two processes would overwrite each other's identities.
-    const { fileDisk } = await import('@heddle/storage/internal/disk/file-disk')
-    const lock = await fileDisk(config.folder).lock('')
-    scope.own('data folder lock', () => lock.release())
-  }
-  // An override may replace the Signer of a node.
-  const externalKeys = provider.signWith !== undefined || overrides.node !== undefined ? provider : undefined
-  const store = await topology.openIdentities({ ...environment, externalKeys })
-  const organizations = new OrganizationRegistry(config, store, provider, environment)
-  const channels = new ChannelRegistry(config, configured, topology, plugins.ordering, organizations, clock, environment.logger)
-  const { directory } = channels
-  const transports = await plugins.transport?.create(scope.get(Context.PluginContext))
-  const wire =
-    transports && new (await import('../rpc/wire.ts')).Wire(transports, config, provider, store.organizations, directory)
-  const nodes = new NodeRegistry()
-  const generation = new Generation()
-  const local = localNodes(
-    () => [...nodes.orderers.keys(), ...nodes.peers.keys()],
-    () => disks.common(),
-  )
-  scope.set(ProcessContext.Resources, { disks, wire }).set(Context.LocalNodes, local)
-
-  const shared = { config, setups, topology, scope, environment, clock, organizations, channels, directory, nodes, generation }
-  const consentersOf = consenterLookup(directory)
-  const gateways = new NetworkGateways({ ...shared, wire, consentersOf, override: overrides.gateway })
-  const connect = (channel: string): NetworkConnection =>
-    topology.isClient
-      ? transportConnection({ ...shared, gateways }, channel)
-      : localConnection({ ...shared, gateways }, channel, topology.hasAllNodes)
-  const chaincodes = new NetworkChaincodes({ ...shared, disks, connect })
-  const nodeDeps: PeerDeps = {
-    scope,
-    overrides,
-    organizations: organizations.byName,
-    channels: channels.records,
-    directory,
-    isLocal: (node) => topology.isLocal(node),
-    tlsKeyOf: (node) => nodes.orderers.get(node)?.member.tlsKey,
-    fabricOf: (channel) => channels.fabricOf(channel),
-    listeners: new LocalDirectory(),
-    localOrderers: (channel) => nodes.deliverers(channel),
-    consentersOf,
-    remoteNodes: (via) => gateways.remoteNodes(via),
-    hostOf: (peer) => peerHost({ ...shared, gateways }, peer),
-  }
-  const launcher = new NodeLauncher({ ...shared, nodeDeps, chaincodes })
-  const snapshots = new Snapshots({ ...shared, disks, chaincodes, gateways })
-  return { ...shared, wire, plugins, disks, gateways, connect, chaincodes, launcher, snapshots }
-}
-
-/** Each node checks its folder when it starts, but by then the network has written to the data folder. */
-async function refuseOldNodes(config: NetworkConfig, topology: Topology): Promise<void> {
-  if (config.folder === undefined) return
-  const { fileDisk } = await import('@heddle/storage/internal/disk/file-disk')
-  for (const node of [...ordererNames(config), ...config.organizations.flatMap(({ peers }) => peers)])
-    if (topology.runs(node)) await refuseOldFolder(fileDisk(new DataFolder(config.folder).node(node)))
-}
-
-/** Returns the configured chaincodes, with the local settings that they do not name as the peers of this process last had them. */
-async function keptChaincodes(scope: Scope, disks: NodeDisks, topology: Topology): Promise<ChaincodeConfig[]> {
-  const config = scope.get(Context.Config)
-  if (config.folder === undefined || config.chaincodes.length === 0) return [...config.chaincodes]
-  const peers = config.organizations.flatMap(({ peers }) => peers).filter((peer) => topology.runs(peer))
-  const recorded = await recordedSettings(disks, peers)
-  return Promise.all(
-    config.chaincodes.map(async (named) => {
-      const { chaincode, changes } = await keepLocalSettings(named, recorded.get(named.name), config)
-      logChanges(scope.get(NetworkEnvironmentToken).logger, { chaincode: named.name }, changes)
-      return chaincode
-    }),
-  )
 }
 
 /** Stores identities and genesis blocks, and with a data folder also what the processes of single nodes need. */

@@ -1,6 +1,6 @@
 import { noMetrics, silentLogger, systemClock } from '@heddle/api/utilities'
 import { expect, it, onTestFinished } from 'vitest'
-import type { Problem } from './health/problems.ts'
+import type { HealthProblem } from './health/problems.ts'
 import { serveOperations } from './operations-server.ts'
 
 it.each([
@@ -18,7 +18,9 @@ it.each([
   ['/healthz?exclude=halted', ['halted a'], 200],
 ])('%s of a node on the channels a and b, with %j, is %i', async (path, problems, status) => {
   const check = () =>
-    problems.map((each) => each.split(' ')).map(([kind, channel]) => ({ kind, channel, node: 'peer', reason: '' }) as Problem)
+    problems
+      .map((each) => each.split(' '))
+      .map(([kind, channel]) => ({ kind, channel, node: 'peer', reason: '' }) as HealthProblem)
   const deps = { clock: systemClock, logger: silentLogger, metrics: noMetrics, check, channels: () => ['a', 'b'] }
   const server = await serveOperations({ host: '127.0.0.1', port: 0 }, deps)
   onTestFinished(() => server.close())

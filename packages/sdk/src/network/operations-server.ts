@@ -5,7 +5,7 @@ import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Clock, Logger, Metrics } from '@heddle/api/utilities'
 import { ConnectionLimit } from '@heddle/api/utilities'
 import type { LogLevels } from '../observability/log-levels.ts'
-import type { Problem, ProblemKind } from './health/problems.ts'
+import type { HealthProblem, ProblemKind } from './health/problems.ts'
 import {
   OPERATIONS_MAX_BODY_CHARS,
   OPERATIONS_MAX_CONNECTIONS,
@@ -41,7 +41,7 @@ export interface OperationsDeps {
   readonly logger: Logger
   readonly clock: Clock
   /** Returns the current problems and updates their metric. */
-  check(): readonly Problem[]
+  check(): readonly HealthProblem[]
   /** Returns the channels of the process's nodes. */
   channels(): readonly string[]
 }
@@ -196,7 +196,7 @@ function listen(server: Server, port: number, host: string): Promise<void> {
 }
 
 /** Returns a problem in the format of Fabric's health checks. */
-function failedCheck({ node, channel, reason }: Problem): { readonly component: string; readonly reason: string } {
+function failedCheck({ node, channel, reason }: HealthProblem): { readonly component: string; readonly reason: string } {
   return { component: channel === undefined ? node : `${node}/${channel}`, reason }
 }
 

@@ -4,8 +4,8 @@ import type { Gateway } from '@heddle/core/internal/client/gateway'
 import type { GatewayOptions, UserIdentity } from '@heddle/core/internal/client/options'
 import type { CertificateAuthority } from '@heddle/identity-x509'
 import type { Member, MemberOptions, OrganizationIdentities } from '../pki/identities.ts'
+import type { NetworkComponents } from './components.ts'
 import type { AddPeerOptions } from './node-launcher.ts'
-import type { NetworkComponents } from './open-network.ts'
 
 export type OrganizationDeps = Pick<NetworkComponents, 'nodes' | 'organizations' | 'gateways' | 'launcher'>
 

@@ -19,7 +19,7 @@ import {
   type ReplaySetup,
   replayTransaction,
 } from '../inspect/replay/replay-transaction.ts'
-import type { NetworkComponents } from './open-network.ts'
+import type { NetworkComponents } from './components.ts'
 import { unknownName } from './unknown-name.ts'
 
 /** The options of `channel.replay`. */

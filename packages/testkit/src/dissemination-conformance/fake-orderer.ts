@@ -2,7 +2,7 @@ import type { DeliverEndpoint } from '@heddle/api/dissemination'
 import type { Block } from '@heddle/api/model'
 
 /** How an orderer handles one deliver request. */
-export type Behavior =
+export type OrdererBehavior =
   /** Delivers its blocks and then follows the chain. */
   | { readonly kind: 'good' }
   /** Delivers that many blocks and then throws. */
@@ -21,7 +21,7 @@ export type Behavior =
 export class FakeOrderer implements DeliverEndpoint {
   readonly name: string
   readonly chain: Block[]
-  readonly behaviors: Behavior[]
+  readonly behaviors: OrdererBehavior[]
   /** The start block of each request. */
   readonly requests: number[] = []
   /** The number of open requests. */
@@ -30,7 +30,7 @@ export class FakeOrderer implements DeliverEndpoint {
   given = 0
   private readonly waiting = new Set<() => void>()
 
-  constructor(name: string, chain: readonly Block[], behaviors: readonly Behavior[] = []) {
+  constructor(name: string, chain: readonly Block[], behaviors: readonly OrdererBehavior[] = []) {
     this.name = name
     this.chain = [...chain]
     this.behaviors = [...behaviors]

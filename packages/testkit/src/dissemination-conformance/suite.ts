@@ -5,7 +5,7 @@ import type { Environment } from '@heddle/api/utilities'
 import { longChain } from '../block-store-conformance/chain.ts'
 import { registerSuite, ruleTimeout, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { turn, until, within } from '../wait.ts'
-import { type Behavior, FakeOrderer } from './fake-orderer.ts'
+import { FakeOrderer, type OrdererBehavior } from './fake-orderer.ts'
 import { FakePeer } from './fake-peer.ts'
 import { type InstantClock, instantEnvironment, type LogLine } from './instant-environment.ts'
 
@@ -38,7 +38,7 @@ interface Harness {
 }
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i)
-const fails = (after: number): Behavior => ({ kind: 'fails', after })
+const fails = (after: number): OrdererBehavior => ({ kind: 'fails', after })
 
 /** Starts the plugin and joins a new peer to it. */
 async function joined(harness: Harness, orderers: FakeOrderer[], height = 0, chain: readonly Block[] = []): Promise<FakePeer> {
@@ -107,7 +107,7 @@ const tests: Record<string, (harness: Harness) => Promise<void>> = {
 
   'fails over when an orderer closes the stream without an error': async (harness) => {
     const chain = longChain(10)
-    const silent = Array.from({ length: 100_000 }, (): Behavior => ({ kind: 'ends', after: 0 }))
+    const silent = Array.from({ length: 100_000 }, (): OrdererBehavior => ({ kind: 'ends', after: 0 }))
     const peer = await joined(harness, [new FakeOrderer('orderer0', chain, silent), new FakeOrderer('orderer1', chain)])
     await harness.until(() => peer.height === 10, 'the whole chain')
     assert.deepEqual(peer.received, range(0, 10))
@@ -168,7 +168,7 @@ const tests: Record<string, (harness: Harness) => Promise<void>> = {
 
   'logs a block that the peer rejects and fails over to another orderer': async (harness) => {
     const chain = longChain(10)
-    const lies: Behavior = { kind: 'forges', blocks: forged(chain, 4) }
+    const lies: OrdererBehavior = { kind: 'forges', blocks: forged(chain, 4) }
     const liar = new FakeOrderer(
       'liar',
       chain,

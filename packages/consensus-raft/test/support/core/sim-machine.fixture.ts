@@ -1,5 +1,14 @@
 import { RaftCore } from '../../../src/core/raft-core.ts'
-import type { Entry, HardState, MemberId, Membership, Persist, RaftOptions, Restored, Snapshot } from '../../../src/core/types.ts'
+import type {
+  Entry,
+  HardState,
+  MemberId,
+  Membership,
+  Persist,
+  RaftCoreOptions,
+  Restored,
+  Snapshot,
+} from '../../../src/core/types.ts'
 
 /** A block in the simulated block store, created from an entry with a payload. */
 export interface Block {
@@ -77,7 +86,7 @@ export class Machine {
     this.disk = disk
   }
 
-  boot(options: Partial<RaftOptions>, random: () => number, now: number): RaftCore {
+  boot(options: Partial<RaftCoreOptions>, random: () => number, now: number): RaftCore {
     const { disk } = this
     const restored: Restored = {
       ...(disk.hardState === undefined ? {} : { hardState: disk.hardState }),

@@ -1,5 +1,5 @@
 import { allMembers, isJoint, nonJointMembership } from '../../../src/core/membership.ts'
-import type { MemberId, Membership, RaftOptions } from '../../../src/core/types.ts'
+import type { MemberId, Membership, RaftCoreOptions } from '../../../src/core/types.ts'
 import { copyOf, type Disk, diskHas, type Machine } from './sim-machine.fixture.ts'
 import { type Coverage, type Faults, idOf, World } from './sim-world.fixture.ts'
 
@@ -9,7 +9,7 @@ export interface Draw {
   readonly initialMembers: number
   readonly spares: number
   readonly bootstrap: 'trust' | 'probe'
-  readonly options: Partial<RaftOptions>
+  readonly options: Partial<RaftCoreOptions>
   readonly faults: Faults
   readonly weights: readonly number[]
 }

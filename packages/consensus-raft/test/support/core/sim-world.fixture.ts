@@ -1,6 +1,6 @@
 import { allMembers, isJoint, NO_MEMBERS } from '../../../src/core/membership.ts'
 import { majority } from '../../../src/core/quorum.ts'
-import type { MemberId, Membership, Message, Persist, RaftOptions, Snapshot } from '../../../src/core/types.ts'
+import type { MemberId, Membership, Message, Persist, RaftCoreOptions, Snapshot } from '../../../src/core/types.ts'
 import { Checkers } from './sim-checkers.fixture.ts'
 import { type Block, copyOf, type Disk, diskHas, emptyDisk, Machine, writeBatch } from './sim-machine.fixture.ts'
 
@@ -87,9 +87,9 @@ export class World {
   private order = 0
   private stuck = 0
   private readonly cutLinks = new Set<string>()
-  private readonly options: Partial<RaftOptions>
+  private readonly options: Partial<RaftCoreOptions>
   private proposals = 0
-  constructor(seed: number, options: Partial<RaftOptions>, faults: Faults, coverage: Coverage) {
+  constructor(seed: number, options: Partial<RaftCoreOptions>, faults: Faults, coverage: Coverage) {
     this.random = seeded(seed)
     this.options = options
     this.faults = faults

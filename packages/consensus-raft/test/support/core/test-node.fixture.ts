@@ -12,7 +12,7 @@ import type {
   Message,
   MessageType,
   Persist,
-  RaftOptions,
+  RaftCoreOptions,
   Restored,
   Snapshot,
 } from '../../../src/core/types.ts'
@@ -63,7 +63,7 @@ interface Setup {
   readonly voters?: readonly MemberId[]
   readonly learners?: readonly MemberId[]
   readonly restored?: Restored
-  readonly options?: Partial<RaftOptions>
+  readonly options?: Partial<RaftCoreOptions>
   /** Election timeouts are T × (1 + this). */
   readonly random?: number | (() => number)
 }

@@ -2,13 +2,13 @@ import { setConsensusMetadata } from '@heddle/api/internal/channel/consensus-met
 import { describe, expect, it } from 'vitest'
 import { plainChannel, plainDefinition } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'
-import type { ChannelDefinition } from '../genesis/definition.ts'
+import type { GenesisDefinition } from '../genesis/definition.ts'
 import { revokeCertificates, setAnchorPeers } from '../update/edit-config.ts'
 import { compareConfig } from './compare-config.ts'
 import { channelConfigFrom } from './load-config.ts'
 
 const ledger = plainChannel()
-const differences = (changes: Partial<ChannelDefinition>) => compareConfig(plainDefinition(changes), ledger)
+const differences = (changes: Partial<GenesisDefinition>) => compareConfig(plainDefinition(changes), ledger)
 const ordering = plainDefinition().ordering
 
 describe('a definition compared with the ledger', () => {
@@ -22,7 +22,7 @@ describe('a definition compared with the ledger', () => {
     ).toEqual([])
   })
 
-  it.each<[string, Partial<ChannelDefinition>, object[]]>([
+  it.each<[string, Partial<GenesisDefinition>, object[]]>([
     [
       'the ordering type',
       { ordering: { ...ordering, type: 'kafka' } },

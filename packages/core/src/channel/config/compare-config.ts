@@ -3,7 +3,7 @@ import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
 import { fabricMspOf } from '@heddle/api/internal/channel/fabric-msp'
 import type { ACLs, ConfigGroup } from '@heddle/api/model'
 import { compareUtf8, type Policy as PolicyMessage, PolicyType } from '@heddle/api/model'
-import type { ChannelDefinition, OrganizationDefinition, PolicyDefinitions } from '../genesis/definition.ts'
+import type { GenesisDefinition, GenesisOrganization, PolicyDefinitions } from '../genesis/definition.ts'
 import { policyMessage } from '../genesis/group-builder.ts'
 import { mspIdOf } from '../genesis/organization-group.ts'
 import { decodeImplicitMetaPolicy, implicitMetaPolicyToString } from '../policy/implicit-meta.ts'
@@ -27,7 +27,7 @@ const ABSENT = '(none)'
  * Returns the differences between a definition and the ledger in ordering type, batch limits, organizations, MSP roots, policies
  * and ACLs. It ignores what the definition omits and what routine updates change: revocation lists, anchor peers and metadata.
  */
-export function compareConfig(definition: ChannelDefinition, ledger: ChannelConfig): ConfigDifference[] {
+export function compareConfig(definition: GenesisDefinition, ledger: ChannelConfig): ConfigDifference[] {
   const differences: ConfigDifference[] = []
   const compare = (path: string, configured: string | number | undefined, actual: string | number): void => {
     if (configured !== undefined && configured !== actual)
@@ -62,7 +62,7 @@ export function compareConfig(definition: ChannelDefinition, ledger: ChannelConf
 
 function organizationDifferences(
   path: string,
-  configured: readonly OrganizationDefinition[],
+  configured: readonly GenesisOrganization[],
   group: ConfigGroup | undefined,
 ): ConfigDifference[] {
   const differences: ConfigDifference[] = []
@@ -91,7 +91,7 @@ function aclsOf(references: Readonly<Record<string, string>> = {}): ACLs {
 }
 
 /** Returns an MSP's id and trust anchors, which the network config determines. Config updates may change the rest. */
-function mspSummary(organization: OrganizationDefinition): readonly string[] {
+function mspSummary(organization: GenesisOrganization): readonly string[] {
   const msp = fabricMspOf(organization.mspConfig, organization.name)
   if (msp === undefined) return [`${mspIdOf(organization)} ${fingerprint(organization.mspConfig)}`]
   return [msp.name, ...msp.rootCerts.map(trustAnchorOf)]

@@ -6,7 +6,7 @@ export type PolicyDefinition = string | SignaturePolicyEnvelope
 
 export type PolicyDefinitions = Readonly<Record<string, PolicyDefinition>>
 
-export interface OrganizationDefinition {
+export interface GenesisOrganization {
   /** Name of the organization in the configuration: letters, digits, dots, dashes. */
   readonly name: string
   /** A serialized msp.MSPConfig without a signing identity. */
@@ -18,7 +18,7 @@ export interface OrganizationDefinition {
 }
 
 /** The definition of a peer organization in a channel. */
-export interface ApplicationOrganizationDefinition extends OrganizationDefinition {
+export interface ApplicationOrganizationDefinition extends GenesisOrganization {
   /** Its peers, which the nodes of other organizations connect to. */
   readonly nodes?: readonly ListedNode[]
   /** Default: the first of `nodes`. */
@@ -26,14 +26,14 @@ export interface ApplicationOrganizationDefinition extends OrganizationDefinitio
 }
 
 /** The definition of an orderer organization in a channel. */
-export interface OrdererOrganizationDefinition extends OrganizationDefinition {
+export interface OrdererOrganizationDefinition extends GenesisOrganization {
   /** Its orderers, which the nodes of other organizations connect to. */
   readonly nodes?: readonly ListedNode[]
   /** `host:port` of its ordering nodes. Default: those of `nodes`. */
   readonly endpoints?: readonly string[]
 }
 
-export interface OrderingDefinition {
+export interface GenesisOrdering {
   /** The consensus type that the ordering plugin writes to the ledger, such as `solo`, `kafka` or `etcdraft`. */
   readonly type: string
   /** Consensus metadata in the plugin's own format; see `etcdraftMetadata`. Default: empty. */
@@ -71,7 +71,7 @@ export interface ApplicationDefinition {
 }
 
 /** A channel to be created. */
-export interface ChannelDefinition {
+export interface GenesisDefinition {
   /** Lowercase letters, digits, dots and dashes, starting with a letter. */
   readonly channel: string
   /** The name of the consortium, which is stored on the ledger. */
@@ -82,7 +82,7 @@ export interface ChannelDefinition {
     readonly orderer?: readonly string[]
     readonly application?: readonly string[]
   }
-  readonly ordering: OrderingDefinition
+  readonly ordering: GenesisOrdering
   readonly application: ApplicationDefinition
   /** Global addresses of ordering nodes; capability V3_0 forbids them in favor of `endpoints`. */
   readonly ordererAddresses?: readonly string[]
@@ -104,6 +104,6 @@ export const DEFAULT_CAPABILITIES = Object.freeze({
 
 /** The part of a channel's definition that a migration replaces. */
 export type ConsensusDefinition = Pick<
-  ChannelDefinition['ordering'],
+  GenesisDefinition['ordering'],
   'type' | 'metadata' | 'consenters' | 'orderers' | 'organizations'
 >

@@ -6,11 +6,11 @@ import { plainIdentity, plainMsp, plainProvider } from '../../../test/support/ch
 import { policyToString } from '../config/compare-config.ts'
 import { channelConfigFromBlock } from '../config/load-config.ts'
 import { anyOf, signaturePolicy, signedBy } from '../policy/policy-expression.ts'
-import type { ChannelDefinition } from './definition.ts'
+import type { GenesisDefinition } from './definition.ts'
 import { genesisBlock, genesisConfig } from './genesis-block.ts'
 
-const root = (definition: ChannelDefinition) => genesisConfig(definition).channelGroup!
-const policies = (definition: ChannelDefinition, ...path: string[]) => {
+const root = (definition: GenesisDefinition) => genesisConfig(definition).channelGroup!
+const policies = (definition: GenesisDefinition, ...path: string[]) => {
   let group = root(definition)
   for (const name of path) group = group.groups.get(name)!
   return Object.fromEntries([...group.policies].map(([name, { policy }]) => [name, policyToString(policy!)]))
@@ -122,7 +122,7 @@ describe('a genesis block', () => {
     ).toEqual(['k1:9092'])
   })
 
-  it.each<[string, Partial<ChannelDefinition>]>([
+  it.each<[string, Partial<GenesisDefinition>]>([
     ['CHANNEL_BAD_NAME', { channel: 'Trade' }],
     ['CHANNEL_BAD_NAME', { application: { organizations: [{ name: 'Org_1', mspConfig: plainMsp('A') }] } }],
     ['CHANNEL_BAD_NAME', { policies: { 'a/b': 'ANY Readers' } }],

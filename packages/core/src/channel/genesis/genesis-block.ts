@@ -35,11 +35,11 @@ import { setConsenterMapping } from '../update/edit-consenters.ts'
 import { APPLICATION_POLICIES, CHANNEL_POLICIES } from './default-policies.ts'
 import {
   type ApplicationDefinition,
-  type ChannelDefinition,
   DEFAULT_BATCH_SIZE,
   DEFAULT_BATCH_TIMEOUT_MS,
   DEFAULT_CAPABILITIES,
-  type OrderingDefinition,
+  type GenesisDefinition,
+  type GenesisOrdering,
 } from './definition.ts'
 import { addGroup, addPolicies, addValue, newGroup, ORDERER_ADMINS } from './group-builder.ts'
 import { applicationOrganizationGroup, ordererOrganizationGroup, orderersOf } from './organization-group.ts'
@@ -63,7 +63,7 @@ export interface GenesisOptions {
  *
  * @throws ChannelError CHANNEL_BAD_NAME, CHANNEL_BAD_POLICY, CHANNEL_BAD_DEFINITION
  */
-export function genesisBlock(definition: ChannelDefinition, { timestamp = 0, nonce }: GenesisOptions = {}): Block {
+export function genesisBlock(definition: GenesisDefinition, { timestamp = 0, nonce }: GenesisOptions = {}): Block {
   const config = genesisConfig(definition)
   const unique = nonce ?? sha256(Config.encode(config)).subarray(0, NONCE_BYTES)
   const payload = Payload.encode({
@@ -86,7 +86,7 @@ export function genesisBlock(definition: ChannelDefinition, { timestamp = 0, non
 }
 
 /** Creates the config tree of a new channel. Throws the same errors as {@link genesisBlock}. */
-export function genesisConfig(definition: ChannelDefinition): Config {
+export function genesisConfig(definition: GenesisDefinition): Config {
   checkChannelName(definition.channel)
   const { capabilities = {}, ordererAddresses = [], consortium = '' } = definition
   const levels = { ...DEFAULT_CAPABILITIES, ...capabilities }
@@ -107,7 +107,7 @@ export function genesisConfig(definition: ChannelDefinition): Config {
   return policies?.BlockValidation === undefined ? setBlockSigners(config, orderers) : config
 }
 
-function ordererGroup(ordering: OrderingDefinition, capabilities: readonly string[]): ConfigGroup {
+function ordererGroup(ordering: GenesisOrdering, capabilities: readonly string[]): ConfigGroup {
   const path = '/Channel/Orderer'
   const { organizations, type, metadata = NONE, kafkaBrokers = [] } = ordering
   if (organizations.length === 0) throw new ChannelError('CHANNEL_BAD_DEFINITION', 'the ordering service has no organization')

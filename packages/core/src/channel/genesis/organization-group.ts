@@ -7,8 +7,8 @@ import { anchorPeersOf, endpointsOf, nodeEntries } from '../config/listed-nodes.
 import { applicationOrganizationPolicies, ordererOrganizationPolicies } from './default-policies.ts'
 import type {
   ApplicationOrganizationDefinition,
+  GenesisOrganization,
   OrdererOrganizationDefinition,
-  OrganizationDefinition,
   PolicyDefinitions,
 } from './definition.ts'
 import { addPolicies, addValue, newGroup } from './group-builder.ts'
@@ -30,11 +30,7 @@ export function ordererOrganizationGroup(path: string, organization: OrdererOrga
   return group
 }
 
-function organizationGroup(
-  path: string,
-  { mspConfig, policies }: OrganizationDefinition,
-  defaults: PolicyDefinitions,
-): ConfigGroup {
+function organizationGroup(path: string, { mspConfig, policies }: GenesisOrganization, defaults: PolicyDefinitions): ConfigGroup {
   const group = newGroup()
   addPolicies(path, group, { ...defaults, ...policies })
   addValue(group, 'MSP', MSPConfig, MSPConfig.decode(mspConfig))
@@ -49,6 +45,6 @@ export function orderersOf(organization: OrdererOrganizationDefinition): readonl
 }
 
 /** Returns the organization's MSP id. */
-export function mspIdOf({ name, mspConfig, mspId }: OrganizationDefinition): string {
+export function mspIdOf({ name, mspConfig, mspId }: GenesisOrganization): string {
   return mspId ?? fabricMspOf(mspConfig, name)?.name ?? name
 }

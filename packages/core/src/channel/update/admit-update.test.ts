@@ -17,7 +17,7 @@ import { bftDefinition } from '../../../test/support/order/bft.fixture.ts'
 import { settled, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { channelConfigFrom } from '../config/load-config.ts'
-import type { ChannelDefinition } from '../genesis/definition.ts'
+import type { GenesisDefinition } from '../genesis/definition.ts'
 import { anyOf, outOf, signaturePolicy, signedBy } from '../policy/policy-expression.ts'
 import { admitConfigUpdate } from './admit-update.ts'
 import { checkLockOut, estimateUpdateBytes } from './check-lock-out.ts'
@@ -195,7 +195,7 @@ describe('the quota of an organization', () => {
 
 describe('a channel that one member has filled before quotas applied', () => {
   const absoluteMaxBytes = 1_000_000
-  const filled = ({ ordering }: Pick<ChannelDefinition, 'ordering'>): Partial<ChannelDefinition> => ({
+  const filled = ({ ordering }: Pick<GenesisDefinition, 'ordering'>): Partial<GenesisDefinition> => ({
     ordering: { ...ordering, batchSize: { absoluteMaxBytes, preferredMaxBytes: 1000 } },
     application: {
       organizations: [

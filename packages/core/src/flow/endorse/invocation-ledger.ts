@@ -6,7 +6,7 @@ import type { SimulationLimits } from '@heddle/api/internal/endorsement/limits'
 import { invocationEnded } from '@heddle/api/internal/ports/chaincode-errors'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { CollectionAccess, CollectionUse } from './collection-access.ts'
-import type { Batch, Scan } from './range-scan.ts'
+import type { Scan, ScanBatch } from './range-scan.ts'
 import type { Page, TransactionSimulator } from './simulator.ts'
 
 /** Each change in a history is a read from disk, and many chaincodes want only the last. The pages therefore start small, and grow. */
@@ -185,7 +185,7 @@ export class InvocationLedger implements LedgerAccess {
   }
 
   private queryPage(scan: Scan, id: string): Awaitable<QueryPage> {
-    return andThen(scan.next(), ({ results, more, bookmark }: Batch): QueryPage => {
+    return andThen(scan.next(), ({ results, more, bookmark }: ScanBatch): QueryPage => {
       if (!more) this.cursors?.delete(id)
       const page = results.map(({ key, value }) => ({ key, value }))
       return {

@@ -7,7 +7,7 @@ import { RangeMerkle } from '../range-query/merkle.ts'
 import type { ReadBudget } from './read-budget.ts'
 import { kvRead } from './read-write-set.ts'
 
-export interface Batch {
+export interface ScanBatch {
   readonly results: readonly KeyedValue[]
   readonly more: boolean
   /** For a paged query, the start of the next page; empty at the end of a range. */
@@ -16,7 +16,7 @@ export interface Batch {
 
 /** An open query of a simulation. */
 export interface Scan {
-  next(): Awaitable<Batch>
+  next(): Awaitable<ScanBatch>
   close(): void
 }
 
@@ -55,7 +55,7 @@ class BatchedScan implements Scan {
     this.observe = observe
   }
 
-  next(): Awaitable<Batch> {
+  next(): Awaitable<ScanBatch> {
     // Like Fabric's peer, read one result ahead to know whether there are more. That result also counts as read.
     const wanted = QUERY_BATCH_RESULTS + 1 - this.pending.length
     return andThen(this.take(wanted, this.observe), (fetched) => {
@@ -90,7 +90,7 @@ class PagedScan implements Scan {
     this.bookmark = iterator.bookmark?.bind(iterator)
   }
 
-  next(): Awaitable<Batch> {
+  next(): Awaitable<ScanBatch> {
     return andThen(this.take(this.size, this.observe), (results) => {
       if (results.length < this.size) this.observe(undefined)
       if (this.bookmark !== undefined) return andThen(this.bookmark(), (bookmark) => ({ results, more: false, bookmark }))

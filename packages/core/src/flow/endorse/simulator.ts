@@ -19,7 +19,7 @@ import type { Awaitable } from '@heddle/api/utilities'
 import { approvedPackage } from './approved-package.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import { interestOf } from './interest.ts'
-import { type Batch, openScan, RangeRecord, type Scan } from './range-scan.ts'
+import { openScan, RangeRecord, type Scan, type ScanBatch } from './range-scan.ts'
 import { ReadBudget } from './read-budget.ts'
 import { ReadWriteSetBuilder } from './read-write-set.ts'
 
@@ -345,7 +345,7 @@ export class TransactionSimulator {
       this.closeScan(tracked)
       return this.fail(error)
     }
-    const finish = (batch: Batch): Batch => {
+    const finish = (batch: ScanBatch): ScanBatch => {
       if (!batch.more) this.closeScan(tracked)
       return batch
     }

@@ -24,7 +24,7 @@ export function collectionsKey(chaincode: string): string {
 }
 
 /** The definition of a chaincode that is committed on a channel. */
-export interface ChaincodeDefinition {
+export interface LedgerDefinition {
   readonly name: string
   /** 1 for the first definition; 0 for a definition of the legacy lifecycle. */
   readonly sequence: number
@@ -53,7 +53,7 @@ const NONE = new Uint8Array(0)
 export async function readDefinition(
   reader: Pick<StateReader, 'getMany'>,
   chaincode: string,
-): Promise<ChaincodeDefinition | undefined> {
+): Promise<LedgerDefinition | undefined> {
   const keys = [
     metadataKey(NAMESPACES, chaincode),
     fieldKey(NAMESPACES, chaincode, 'Sequence'),
@@ -86,7 +86,7 @@ export async function readDefinition(
 async function readLegacyDefinition(
   reader: Pick<StateReader, 'getMany'>,
   chaincode: string,
-): Promise<ChaincodeDefinition | undefined> {
+): Promise<LedgerDefinition | undefined> {
   const [data, collections] = await reader.getMany(LEGACY_LIFECYCLE_NAMESPACE, [chaincode, collectionsKey(chaincode)])
   if (data === undefined) return undefined
   return decoding(chaincode, () => {

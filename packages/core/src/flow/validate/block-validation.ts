@@ -14,7 +14,7 @@ import { messageOf } from '@heddle/api/utilities'
 import { isCurrent } from '../../channel/config/capabilities.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { isSystemChaincode } from '../lifecycle/definition-rules.ts'
-import { type ChaincodeDefinition, LEGACY_LIFECYCLE_NAMESPACE } from '../lifecycle/definitions.ts'
+import { LEGACY_LIFECYCLE_NAMESPACE, type LedgerDefinition } from '../lifecycle/definitions.ts'
 import { BlockState, isSimple } from './block-state.ts'
 import { type ChaincodePolicies, EndorsementPolicies, isLifecycle } from './chaincode-policies.ts'
 import { writeChannelConfig } from './config-state.ts'
@@ -24,7 +24,7 @@ import { ValidationHalted } from './errors.ts'
 import { LargeValueCache } from './large-value-cache.ts'
 import { instantiationPolicies } from './legacy-deployment.ts'
 import { forbiddenCall, LegacyLifecycleValidator } from './legacy-lifecycle.ts'
-import { type Conflict, findConflict } from './mvcc.ts'
+import { findConflict, type ReadConflict } from './mvcc.ts'
 import { RangeBudget } from './range-queries.ts'
 import { haltAtLimit, type LimitListener, transactionLimit } from './reached-limits.ts'
 import { SeenSigners, type SignatureSlots, type SignatureVerdicts } from './signature-checks.ts'
@@ -81,7 +81,7 @@ export class BlockValidation {
   private readonly isLegacy: boolean
   private readonly updates = new UpdateBatch()
   private readonly signers = new SeenSigners()
-  private readonly conflicts = new Map<number, Conflict>()
+  private readonly conflicts = new Map<number, ReadConflict>()
   /** Halts at a limit. Undefined unless the channel is shared with Fabric. */
   private readonly onLimit: LimitListener | undefined
 
@@ -205,8 +205,8 @@ export class BlockValidation {
   private async loadDefinitions(
     candidates: readonly Candidate[],
     definitions: DefinitionCache,
-  ): Promise<ReadonlyMap<string, ChaincodeDefinition>> {
-    const found = new Map<string, ChaincodeDefinition>()
+  ): Promise<ReadonlyMap<string, LedgerDefinition>> {
+    const found = new Map<string, LedgerDefinition>()
     const missing = new Set<string>()
     for (const { index, endorsed } of candidates) {
       if (this.flags[index] !== Code.NOT_VALIDATED) continue
@@ -226,7 +226,7 @@ export class BlockValidation {
   private async checkEndorsements(
     candidates: readonly Candidate[],
     state: BlockState,
-    known: ReadonlyMap<string, ChaincodeDefinition>,
+    known: ReadonlyMap<string, LedgerDefinition>,
     deployments: LegacyLifecycleValidator | undefined,
   ): Promise<void> {
     const changes = new PolicyChanges()
@@ -244,7 +244,7 @@ export class BlockValidation {
 
   private *endorsementCode(
     { endorsed, slots }: Candidate,
-    definitions: ReadonlyMap<string, ChaincodeDefinition>,
+    definitions: ReadonlyMap<string, LedgerDefinition>,
     state: BlockState,
     changes: PolicyChanges,
   ): Steps<TxValidationCode> {
@@ -264,7 +264,7 @@ export class BlockValidation {
    */
   private async largeEndorsementCode(
     { endorsed, slots }: Candidate,
-    definitions: ReadonlyMap<string, ChaincodeDefinition>,
+    definitions: ReadonlyMap<string, LedgerDefinition>,
     state: BlockState,
     changes: PolicyChanges,
   ): Promise<TxValidationCode> {
@@ -285,7 +285,7 @@ export class BlockValidation {
     name: string,
     rwset: NsRwSet | undefined,
     endorsers: readonly Identity[],
-    definitions: ReadonlyMap<string, ChaincodeDefinition>,
+    definitions: ReadonlyMap<string, LedgerDefinition>,
     state: BlockState,
     changes: PolicyChanges,
   ): Steps<TxValidationCode> {
@@ -299,7 +299,7 @@ export class BlockValidation {
   /** Like `endorsementCode`, for a channel whose application capability is below V2_0. */
   private *legacyEndorsementCode(
     { index, endorsed, slots }: Candidate,
-    definitions: ReadonlyMap<string, ChaincodeDefinition>,
+    definitions: ReadonlyMap<string, LedgerDefinition>,
     state: BlockState,
     changes: PolicyChanges,
     deployments: LegacyLifecycleValidator,
@@ -340,7 +340,7 @@ export class BlockValidation {
     for (const index of calls) if (this.flags[index] === Code.VALID) this.flags[index] = Code.CHAINCODE_VERSION_CONFLICT
   }
 
-  private policiesOf(name: string, definitions: ReadonlyMap<string, ChaincodeDefinition>): ChaincodePolicies | undefined {
+  private policiesOf(name: string, definitions: ReadonlyMap<string, LedgerDefinition>): ChaincodePolicies | undefined {
     if (isLifecycle(name)) return this.policies.ofLifecycle()
     const definition = definitions.get(name)
     if (definition === undefined || definition.validationPlugin === '' || definition.validationParameter.length === 0)

@@ -8,7 +8,7 @@ import { compileApplicationPolicy } from '../../channel/policy/application-polic
 import { type Policy, RejectPolicy } from '../../channel/policy/policy.ts'
 import { anyOrganization, outOf, signaturePolicy, signedBy } from '../../channel/policy/policy-expression.ts'
 import { compileSignaturePolicy, decodeSignaturePolicy } from '../../channel/policy/signature-policy.ts'
-import type { ChaincodeDefinition } from '../lifecycle/definitions.ts'
+import type { LedgerDefinition } from '../lifecycle/definitions.ts'
 import { limitBehind } from './errors.ts'
 
 const LIFECYCLE_ENDORSEMENT = '/Channel/Application/LifecycleEndorsement'
@@ -26,7 +26,7 @@ export interface ChaincodePolicies {
 /** Compiles and caches endorsement policies for one channel configuration. */
 export class EndorsementPolicies {
   private readonly config: ChannelConfig
-  private readonly byDefinition = new WeakMap<ChaincodeDefinition, ChaincodePolicies>()
+  private readonly byDefinition = new WeakMap<LedgerDefinition, ChaincodePolicies>()
   private readonly byKeyPolicy = new Map<string, Policy>()
   private keyPolicyBytes = 0
   private readonly implicit = new Map<string, Policy>()
@@ -37,7 +37,7 @@ export class EndorsementPolicies {
     this.config = config
   }
 
-  ofChaincode(definition: ChaincodeDefinition): ChaincodePolicies {
+  ofChaincode(definition: LedgerDefinition): ChaincodePolicies {
     let policies = this.byDefinition.get(definition)
     if (policies === undefined) {
       policies = this.compile(definition)
@@ -89,7 +89,7 @@ export class EndorsementPolicies {
     return policy
   }
 
-  private compile(definition: ChaincodeDefinition): ChaincodePolicies {
+  private compile(definition: LedgerDefinition): ChaincodePolicies {
     const chaincode = this.compileApplication(definition.endorsementPolicy, definition.validationParameter)
     if (definition.isLegacy) return { chaincode, collection: () => chaincode }
     const collections = new Map<string, Policy>()

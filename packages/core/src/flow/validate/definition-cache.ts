@@ -2,7 +2,7 @@ import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import type { StateReader } from '@heddle/api/state-db'
 import { BoundedMap } from '@heddle/api/utilities'
 import { DefinitionError } from '../lifecycle/definition-errors.ts'
-import { type ChaincodeDefinition, LEGACY_LIFECYCLE_NAMESPACE, readDefinition } from '../lifecycle/definitions.ts'
+import { LEGACY_LIFECYCLE_NAMESPACE, type LedgerDefinition, readDefinition } from '../lifecycle/definitions.ts'
 import { limitBehind } from './errors.ts'
 import { type LimitListener } from './reached-limits.ts'
 import type { UpdateBatch } from './update-batch.ts'
@@ -12,13 +12,13 @@ const MAX_CACHED_DEFINITIONS = 1_000
 
 /** A cache of the chaincode definitions in the committed state, filled on demand. */
 export class DefinitionCache {
-  private readonly cache = new BoundedMap<string, ChaincodeDefinition>(MAX_CACHED_DEFINITIONS)
+  private readonly cache = new BoundedMap<string, LedgerDefinition>(MAX_CACHED_DEFINITIONS)
 
   /**
    * Returns the definition of a chaincode, or undefined if there is none or it is unreadable. Fabric's peer exits on an
    * unreadable definition; here all peers have the same state and therefore reach the same result.
    */
-  async get(state: StateReader, name: string, onLimit?: LimitListener): Promise<ChaincodeDefinition | undefined> {
+  async get(state: StateReader, name: string, onLimit?: LimitListener): Promise<LedgerDefinition | undefined> {
     return this.cache.get(name) ?? (await this.read(state, name, onLimit))
   }
 
@@ -27,8 +27,8 @@ export class DefinitionCache {
     if (updates.touches(LIFECYCLE_NAMESPACE) || updates.touches(LEGACY_LIFECYCLE_NAMESPACE)) this.cache.clear()
   }
 
-  private async read(state: StateReader, name: string, onLimit?: LimitListener): Promise<ChaincodeDefinition | undefined> {
-    let definition: ChaincodeDefinition | undefined
+  private async read(state: StateReader, name: string, onLimit?: LimitListener): Promise<LedgerDefinition | undefined> {
+    let definition: LedgerDefinition | undefined
     try {
       definition = await readDefinition(state, name)
     } catch (error) {

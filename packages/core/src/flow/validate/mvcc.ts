@@ -9,7 +9,7 @@ import type { UpdateBatch } from './update-batch.ts'
 import { sameVersion } from './versions.ts'
 
 /** The details of a conflict with another transaction, for the client that retries and for logs. */
-export interface Conflict {
+export interface ReadConflict {
   readonly code: typeof TxValidationCode.MVCC_READ_CONFLICT | typeof TxValidationCode.PHANTOM_READ_CONFLICT
   readonly namespace: Namespace
   /** The key that changed. For a phantom read it is the first key that differs, or empty if only hashes differ. */
@@ -36,12 +36,12 @@ export function findConflict(
   state: BlockState,
   updates: UpdateBatch,
   ranges: RangeBudget,
-): Conflict | undefined | Promise<Conflict | undefined> {
+): ReadConflict | undefined | Promise<ReadConflict | undefined> {
   const hasRanges = rwset.namespaces.some(({ kv }) => kv.rangeQueriesInfo.length > 0)
   return hasRanges ? staleReadOrPhantom(rwset, state, updates, ranges) : state.slices.run(staleReads(rwset, state, updates))
 }
 
-function* staleReads({ namespaces }: TxRwSet, state: BlockState, updates: UpdateBatch): Steps<Conflict | undefined> {
+function* staleReads({ namespaces }: TxRwSet, state: BlockState, updates: UpdateBatch): Steps<ReadConflict | undefined> {
   for (const nsRwSet of namespaces) {
     const conflict = (yield* staleRead(nsRwSet, state, updates)) ?? (yield* staleHashedRead(nsRwSet, state, updates))
     if (conflict !== undefined) return conflict
@@ -54,7 +54,7 @@ async function staleReadOrPhantom(
   state: BlockState,
   updates: UpdateBatch,
   ranges: RangeBudget,
-): Promise<Conflict | undefined> {
+): Promise<ReadConflict | undefined> {
   const budget = new RangeBudget(undefined, ranges)
   for (const nsRwSet of rwset.namespaces) {
     const conflict =
@@ -66,7 +66,7 @@ async function staleReadOrPhantom(
   return undefined
 }
 
-function* staleRead({ namespace, kv }: NsRwSet, state: BlockState, updates: UpdateBatch): Steps<Conflict | undefined> {
+function* staleRead({ namespace, kv }: NsRwSet, state: BlockState, updates: UpdateBatch): Steps<ReadConflict | undefined> {
   const visible = isPublicNamespace(namespace)
   for (const { key, version } of kv.reads) {
     // A public namespace never contains U+0000, so such a read finds nothing. It must not see a collection's hashes.
@@ -82,7 +82,7 @@ function* staleHashedRead(
   { namespace, collections }: NsRwSet,
   state: BlockState,
   updates: UpdateBatch,
-): Steps<Conflict | undefined> {
+): Steps<ReadConflict | undefined> {
   for (const { name, hashed } of collections) {
     if (hashed.hashedReads.length === 0) continue
     const inCollection = hashedNamespace(namespace, name)
@@ -101,7 +101,7 @@ function staleKey(
   version: Version | undefined,
   state: BlockState,
   updates: UpdateBatch,
-): Conflict | undefined {
+): ReadConflict | undefined {
   const pending = updates.get(namespace, key)
   if (pending !== undefined) {
     return mvccConflict(namespace, key, version, pending.value === undefined ? undefined : pending.version)
@@ -115,7 +115,7 @@ async function phantom(
   state: BlockState,
   updates: UpdateBatch,
   budget: RangeBudget,
-): Promise<Conflict | undefined> {
+): Promise<ReadConflict | undefined> {
   for (const query of kv.rangeQueriesInfo) {
     const found = await findPhantom(namespace, query, state, updates, budget)
     if (found === undefined) continue
@@ -126,7 +126,7 @@ async function phantom(
   return undefined
 }
 
-function mvccConflict(namespace: Namespace, key: string, read: Version | undefined, current: Height | undefined): Conflict {
+function mvccConflict(namespace: Namespace, key: string, read: Version | undefined, current: Height | undefined): ReadConflict {
   return { code: TxValidationCode.MVCC_READ_CONFLICT, namespace, key, read: heightOf(read), current }
 }
 

@@ -1,7 +1,7 @@
 import type { Block } from '@heddle/api/model'
 import { DecodeError } from '@heddle/api/model'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
-import type { Conflict } from './mvcc.ts'
+import type { ReadConflict } from './mvcc.ts'
 import type { TransactionStructure } from './transaction-structure.ts'
 import type { UpdateBatch } from './update-batch.ts'
 
@@ -15,7 +15,7 @@ export class ValidatedBlock {
   /** The new channel configuration, if the block has a valid config transaction. */
   readonly nextConfig: ChannelConfig | undefined
   /** The details of each read conflict, by transaction number. */
-  readonly conflicts: ReadonlyMap<number, Conflict>
+  readonly conflicts: ReadonlyMap<number, ReadConflict>
   private readonly structures: readonly TransactionStructure[]
 
   constructor(parts: {
@@ -23,7 +23,7 @@ export class ValidatedBlock {
     flags: Uint8Array
     updates: UpdateBatch
     nextConfig: ChannelConfig | undefined
-    conflicts: ReadonlyMap<number, Conflict>
+    conflicts: ReadonlyMap<number, ReadConflict>
     structures: readonly TransactionStructure[]
   }) {
     this.block = parts.block

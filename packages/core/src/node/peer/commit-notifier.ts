@@ -1,5 +1,5 @@
 import { OneShot } from '@heddle/api/internal/concurrency/one-shot'
-import type { Conflict } from '../../flow/validate/mvcc.ts'
+import type { ReadConflict } from '../../flow/validate/mvcc.ts'
 import type { ValidatedBlock } from '../../flow/validate/validated-block.ts'
 import { MAX_EXPECTED_TRANSACTIONS, MAX_UNCLAIMED_OUTCOMES } from '../limits.ts'
 
@@ -9,7 +9,7 @@ export interface CommittedTransaction {
   readonly blockNumber: number
   readonly txNumber: number
   /** The cause of an MVCC conflict. Only the process that validated the transaction knows it. */
-  readonly conflict?: Conflict | undefined
+  readonly conflict?: ReadConflict | undefined
 }
 
 /**

@@ -3,14 +3,14 @@ import type { Config } from '@heddle/api/model'
 import { ConfigUpdate } from '@heddle/api/model'
 import type { ChannelConfig } from '../../../src/channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../../src/channel/config/load-config.ts'
-import type { ChannelDefinition } from '../../../src/channel/genesis/definition.ts'
+import type { GenesisDefinition } from '../../../src/channel/genesis/definition.ts'
 import { genesisConfig } from '../../../src/channel/genesis/genesis-block.ts'
 import { computeConfigUpdate } from '../../../src/channel/update/compute-update.ts'
 import { configUpdateEnvelope, signConfigUpdate } from '../../../src/channel/update/sign-update.ts'
 import { plainMsp, plainProvider, plainSigner } from './plain-identity.fixture.ts'
 
 /** Two peer organizations and one orderer organization, all with test identities. */
-export function plainDefinition(changes: Partial<ChannelDefinition> = {}): ChannelDefinition {
+export function plainDefinition(changes: Partial<GenesisDefinition> = {}): GenesisDefinition {
   return {
     channel: 'trade',
     consortium: 'banks',
@@ -28,7 +28,7 @@ export function plainDefinition(changes: Partial<ChannelDefinition> = {}): Chann
   }
 }
 
-export function plainChannel(changes: Partial<ChannelDefinition> = {}): ChannelConfig {
+export function plainChannel(changes: Partial<GenesisDefinition> = {}): ChannelConfig {
   const definition = plainDefinition(changes)
   return channelConfigFrom(definition.channel, genesisConfig(definition), plainProvider)
 }

@@ -2,7 +2,7 @@ import type { IdentityProvider } from '@heddle/api'
 import { consenterMapping } from '@heddle/api/internal/channel/consenters'
 import type { GenesisNode } from '@heddle/api/internal/ports/plugin'
 import type { Batch, BlockSignature, ChannelHost, Decision } from '@heddle/api/ordering-service'
-import type { ChannelDefinition, OrderingDefinition } from '../../../src/channel/genesis/definition.ts'
+import type { GenesisDefinition, GenesisOrdering } from '../../../src/channel/genesis/definition.ts'
 import { applyConfigUpdate } from '../../../src/channel/update/config-transaction.ts'
 import { configEnvelope } from '../../../src/channel/update/sign-update.ts'
 import { plainMsp, plainProvider, plainSigner } from '../channel/plain-identity.fixture.ts'
@@ -14,7 +14,7 @@ export function bftNode(index: number): GenesisNode {
 }
 
 /** A BFT channel whose consenters 1 to `count` are orderer0, orderer1 and so on. */
-export function bftDefinition(count = 4, changes: Partial<OrderingDefinition> = {}): Partial<ChannelDefinition> {
+export function bftDefinition(count = 4, changes: Partial<GenesisOrdering> = {}): Partial<GenesisDefinition> {
   const consenters = consenterMapping(Array.from({ length: count }, (_, i) => bftNode(i)))
   return {
     ordering: { type: 'BFT', consenters, organizations: [{ name: 'Orderers', mspConfig: plainMsp('OrdererMSP') }], ...changes },
@@ -28,7 +28,7 @@ export class BftOrderers implements AsyncDisposable {
   /** The number of signatures that `first` has verified. */
   verifications = 0
 
-  static async create(changes: Partial<OrderingDefinition> = {}, first: TestOrdererOptions = {}): Promise<BftOrderers> {
+  static async create(changes: Partial<GenesisOrdering> = {}, first: TestOrdererOptions = {}): Promise<BftOrderers> {
     const orderers = new BftOrderers()
     const counting: IdentityProvider = {
       ...plainProvider,

@@ -19,7 +19,7 @@ import type { RemoteNode, Transport } from '@heddle/api/transport'
 import type { Environment } from '@heddle/api/utilities'
 import { noMetrics, seededRandom, silentLogger } from '@heddle/api/utilities'
 import { openOrdererChannel } from '../../../../sdk/src/compose/standalone.ts'
-import type { ChannelDefinition } from '../../../src/channel/genesis/definition.ts'
+import type { GenesisDefinition } from '../../../src/channel/genesis/definition.ts'
 import { genesisBlock } from '../../../src/channel/genesis/genesis-block.ts'
 import type { ChainSupportDeps } from '../../../src/flow/order/chain-support.ts'
 import type { OrderingHost } from '../../../src/flow/order/ordering-host.ts'
@@ -280,7 +280,7 @@ export interface TestOrderer extends AsyncDisposable {
 
 export interface TestOrdererOptions {
   readonly name?: string
-  readonly definition?: Partial<ChannelDefinition>
+  readonly definition?: Partial<GenesisDefinition>
   readonly store?: HeldStore
   readonly wire?: Wire
   readonly provider?: IdentityProvider
@@ -288,7 +288,7 @@ export interface TestOrdererOptions {
   readonly options?: Partial<ChainSupportDeps>
 }
 
-export const testGenesis = (definition: Partial<ChannelDefinition> = {}): Block => genesisBlock(plainDefinition(definition))
+export const testGenesis = (definition: Partial<GenesisDefinition> = {}): Block => genesisBlock(plainDefinition(definition))
 
 export function testEnvironment(transport: Transport, clock: ManualClock = new ManualClock()): Environment {
   const disk = undefined as unknown as Environment['disk']

@@ -4,7 +4,7 @@ import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { loadPlugin } from '../../compose/plugins/builtin-plugins.ts'
 import { loadPlugins } from '../../compose/plugins/load-plugins.ts'
 import { OrderingSetups } from '../../compose/plugins/ordering-setups.ts'
-import type { ConfiguredNode } from '../stopped-node.ts'
+import type { NodeInConfig } from '../stopped-node.ts'
 
 /**
  * Returns the ordering plugins that the channels of a data folder may use, by consensus type. One that cannot be loaded here is left out,
@@ -30,7 +30,7 @@ export async function orderingPlugins(config: NetworkConfig): Promise<ReadonlyMa
  *
  * @throws PluginError
  */
-export async function pluginFolders(config: NetworkConfig, { name, role }: ConfiguredNode): Promise<readonly string[]> {
+export async function pluginFolders(config: NetworkConfig, { name, role }: NodeInConfig): Promise<readonly string[]> {
   const { stateDbOf, identity, chaincodeRuntime, dissemination, blockStore, services } = await loadPlugins(config)
   const own =
     role === 'orderer'

@@ -7,7 +7,7 @@ import type { ChannelObserver } from '../../status/channel-observer.ts'
 import { HEALTH_CHECK_INTERVAL_MS, PROBLEM_REMINDER_MS } from '../limits.ts'
 import type { NetworkServices, NetworkStatus } from '../network.ts'
 import { OrdererProbe } from './orderer-probe.ts'
-import { certificateProblems, observedProblems, type Problem, type ProblemKind, statusProblems } from './problems.ts'
+import { certificateProblems, type HealthProblem, observedProblems, type ProblemKind, statusProblems } from './problems.ts'
 
 /** A channel of a running peer. The object changes when the peer restarts. */
 export interface ProbedChannel {
@@ -43,7 +43,7 @@ const LOGGED: Partial<Record<ProblemKind, { readonly afterMs: number; readonly m
 }
 
 interface OpenProblem {
-  readonly problem: Problem
+  readonly problem: HealthProblem
   /** Monotonic times. */
   readonly since: number
   loggedAt?: number
@@ -90,7 +90,7 @@ export class HealthMonitor {
   }
 
   /** Returns the current problems, and updates the log and the metric. */
-  check(): readonly Problem[] {
+  check(): readonly HealthProblem[] {
     const { status, certificates, clock, metrics } = this.deps
     const network = status()
     for (const { name: node, freeBytes, totalBytes } of [...network.peers, ...network.orderers]) {
@@ -156,7 +156,7 @@ export class HealthMonitor {
   }
 
   /** It ends with `no_orderer`, so that an operator who excludes that problem gets a peer that serves queries. */
-  private notYetCurrent({ peers }: NetworkStatus): Problem[] {
+  private notYetCurrent({ peers }: NetworkStatus): HealthProblem[] {
     return (this.deps.awaitsOrderers ? this.deps.peerChannels() : []).flatMap((each) => {
       const { node, channel } = each
       const { isCutOff, firstHeight = Number.POSITIVE_INFINITY } = this.probes.get(each) ?? {}
@@ -167,7 +167,7 @@ export class HealthMonitor {
     })
   }
 
-  private cutOff(observed: readonly ChannelStatus[]): Problem[] {
+  private cutOff(observed: readonly ChannelStatus[]): HealthProblem[] {
     const reasonOf = (node: string, channel: string): string => {
       const status = observed.find((each) => each.observer === node && each.channel === channel)
       // In maintenance mode the orderers refuse peers, which the probe cannot tell from an outage.
@@ -181,7 +181,7 @@ export class HealthMonitor {
       .map(({ node, channel }) => ({ kind: 'no_orderer', node, channel, reason: reasonOf(node, channel) }))
   }
 
-  private report(key: string, problem: Problem): void {
+  private report(key: string, problem: HealthProblem): void {
     const now = this.deps.clock.monotonic()
     const open = this.open.get(key) ?? { problem, since: now }
     this.open.set(key, open)
@@ -202,7 +202,7 @@ export class HealthMonitor {
     if (loggedAt !== undefined) this.deps.logger.warn({ node, channel, problem: kind }, 'problem has ended')
   }
 
-  private record({ kind, node, channel = '' }: Problem, value: number): void {
+  private record({ kind, node, channel = '' }: HealthProblem, value: number): void {
     const help = '1 while a node has the problem, and 0 after it has ended.'
     this.deps.metrics.gauge('heddle_node_problem', help, { node, channel, problem: kind }).set(value)
   }

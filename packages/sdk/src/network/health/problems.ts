@@ -25,7 +25,7 @@ export const PROBLEM_KINDS = [
 export type ProblemKind = (typeof PROBLEM_KINDS)[number]
 
 /** A condition that keeps a node, or one of its channels, from working properly. */
-export interface Problem {
+export interface HealthProblem {
   readonly kind: ProblemKind
   readonly node: string
   readonly channel?: string
@@ -35,8 +35,8 @@ export interface Problem {
 }
 
 /** Returns the problems that the status of the nodes shows. */
-export function statusProblems({ peers, orderers, authorities }: NetworkStatus): Problem[] {
-  const found: Problem[] = []
+export function statusProblems({ peers, orderers, authorities }: NetworkStatus): HealthProblem[] {
+  const found: HealthProblem[] = []
   for (const { name: node, failed } of authorities)
     if (failed !== undefined) found.push({ kind: 'authority_failed', node, reason: failed.message })
   for (const { name: node, channels } of orderers)
@@ -79,7 +79,7 @@ export function statusProblems({ peers, orderers, authorities }: NetworkStatus):
 }
 
 /** Returns the problems of a node that only its assessment of a channel reveals. */
-export function observedProblems({ channel, observer, ownFindings }: ChannelStatus): Problem[] {
+export function observedProblems({ channel, observer, ownFindings }: ChannelStatus): HealthProblem[] {
   return ownFindings.map(({ kind, problem, remedy }) => ({
     kind,
     node: observer!,
@@ -89,9 +89,9 @@ export function observedProblems({ channel, observer, ownFindings }: ChannelStat
 }
 
 /** Returns a problem for each certificate that is not valid at `now`, in milliseconds since 1970. */
-export function certificateProblems(certificates: readonly CertificateExpiry[], now: number): Problem[] {
+export function certificateProblems(certificates: readonly CertificateExpiry[], now: number): HealthProblem[] {
   return certificates.flatMap(({ node, kind, notBefore, notAfter }) => {
-    const problem = (state: string, time: number): Problem => ({
+    const problem = (state: string, time: number): HealthProblem => ({
       kind: 'certificate_expired',
       node,
       reason: `the ${kind} certificate of ${node} ${state} ${new Date(time).toISOString()}`,

@@ -2,7 +2,7 @@ import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel
 import type { ConsensusDefinition } from '@heddle/core/internal/channel/genesis/definition'
 import type { MigrateOptions } from '../../admin/migration/types.ts'
 import type { OrderingSetup } from '../../compose/plugins/ordering-setup.ts'
-import type { NetworkComponents } from '../open-network.ts'
+import type { NetworkComponents } from '../components.ts'
 
 export type MigrationDeps = Pick<
   NetworkComponents,

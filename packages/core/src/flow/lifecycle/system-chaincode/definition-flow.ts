@@ -19,10 +19,10 @@ import { entriesBelow, organizationState, publicState } from './lifecycle-state.
 import {
   differences,
   type HashedState,
+  type LifecycleRecord,
   type ReadableState,
   readField,
   readMetadata,
-  type StateRecord,
   writeRecord,
 } from './records.ts'
 import { LifecycleRefusal } from './refusal.ts'
@@ -213,7 +213,7 @@ export class DefinitionFlow {
   }
 }
 
-function packageRecord(packageId: string): StateRecord {
+function packageRecord(packageId: string): LifecycleRecord {
   return { type: 'ChaincodeLocalPackage', fields: { PackageID: { string: packageId } } }
 }
 

@@ -1,7 +1,7 @@
 import { ApplicationPolicy, ChaincodeEndorsementInfo, ChaincodeValidationInfo, CollectionConfigPackage } from '@heddle/api/model'
 import { DEFAULT_ENDORSEMENT_POLICY } from '../../../channel/policy/application-policy.ts'
 import type { EndorserChannelConfig } from '../../endorse/endorser-channel.ts'
-import { type ReadableState, readField, type StateRecord } from './records.ts'
+import { type LifecycleRecord, type ReadableState, readField } from './records.ts'
 import { LifecycleRefusal } from './refusal.ts'
 
 const NONE = new Uint8Array(0)
@@ -54,12 +54,12 @@ function defaultPolicy(config: EndorserChannelConfig): Uint8Array {
 }
 
 /** Returns the record of an organization's approval. */
-export function parametersRecord(definition: DefinitionParameters): StateRecord {
+export function parametersRecord(definition: DefinitionParameters): LifecycleRecord {
   return { type: 'ChaincodeParameters', fields: parameterFields(definition) }
 }
 
 /** Returns the record of a committed definition. */
-export function definitionRecord(definition: ProposedDefinition): StateRecord {
+export function definitionRecord(definition: ProposedDefinition): LifecycleRecord {
   return { type: 'ChaincodeDefinition', fields: { Sequence: { int64: definition.sequence }, ...parameterFields(definition) } }
 }
 

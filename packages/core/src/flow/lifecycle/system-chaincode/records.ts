@@ -23,7 +23,7 @@ export interface HashedState {
 export type RecordType = keyof typeof RECORDS
 
 /** A record to be written, with the values of its fields by name. */
-export interface StateRecord {
+export interface LifecycleRecord {
   readonly type: RecordType
   readonly fields: Readonly<Record<string, Input<LifecycleStateData>>>
 }
@@ -48,7 +48,7 @@ export async function readField(state: ReadableState, table: string, name: strin
  * Writes a record as Fabric's lifecycle serializer does (core/chaincode/lifecycle/serializer.go), with one key for each
  * field. It writes only the fields that change, and deletes those that the record no longer has.
  */
-export async function writeRecord(state: WritableState, table: string, name: string, record: StateRecord): Promise<void> {
+export async function writeRecord(state: WritableState, table: string, name: string, record: LifecycleRecord): Promise<void> {
   const fields: readonly string[] = RECORDS[record.type]
   const metadata = recordMetadata(record.type)
   const isOfType = await state.hasValue(metadataKey(table, name), metadata)
@@ -73,7 +73,7 @@ export async function writeRecord(state: WritableState, table: string, name: str
  *
  * @returns the names of the fields that differ, or the type if there is no such record; empty if they are equal
  */
-export async function differences(state: HashedState, table: string, name: string, record: StateRecord): Promise<string[]> {
+export async function differences(state: HashedState, table: string, name: string, record: LifecycleRecord): Promise<string[]> {
   const fields: readonly string[] = RECORDS[record.type]
   const metadata = await state.getHash(metadataKey(table, name))
   const hashes = new Map<string, Uint8Array | undefined>()

@@ -5,7 +5,7 @@ import type { Membership } from '@heddle/api/identity'
 import type { ChaincodeCall } from '@heddle/api/model'
 import { SignaturePolicyEnvelope } from '@heddle/api/model'
 import type { Policy } from '../../../channel/policy/policy.ts'
-import type { ChaincodeDefinition } from '../../../flow/lifecycle/definitions.ts'
+import type { LedgerDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { findCollection, isCollectionMember } from '../../../flow/private-data/collections.ts'
 import type { ChaincodePolicies, EndorsementPolicies } from '../../../flow/validate/chaincode-policies.ts'
 
@@ -24,7 +24,7 @@ export function policiesOfCall(call: ChaincodeCall, own: ChaincodePolicies, comp
 
 /** Returns whether a peer may hold the values of a collection. A collection that does not exist has no members. */
 export function mayHoldCollection(
-  definition: ChaincodeDefinition | undefined,
+  definition: LedgerDefinition | undefined,
   collection: string,
   peer: Identity,
   membership: Membership,

@@ -5,7 +5,7 @@ import { implicitCollectionOwner } from '@heddle/api/model'
 import type { StateReader } from '@heddle/api/state-db'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import type { PolicyShape } from '../../../channel/policy/policy.ts'
-import { type ChaincodeDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
+import { type LedgerDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { EndorsementPolicies } from '../../../flow/validate/chaincode-policies.ts'
 import { NodeError } from '../../errors.ts'
 import type { PeerState } from '../../peer-state.ts'
@@ -35,7 +35,7 @@ export interface EndorserSearch {
 /** One chaincode call of an interest, with the chaincode's definition. `_lifecycle` has no definition. */
 interface ChaincodeUse {
   readonly call: ChaincodeCall
-  readonly definition: ChaincodeDefinition | undefined
+  readonly definition: LedgerDefinition | undefined
 }
 
 /**

@@ -7,7 +7,7 @@ import { encodeTransactionPayload } from '@heddle/api/model'
 import type { PreparedTransaction, ProposalCall } from '../../../client/connection.ts'
 import { EndorseError, EvaluateError } from '../../../client/errors.ts'
 import { type ParsedProposal, parseProposalParts } from '../../../flow/endorse/proposal.ts'
-import type { EndorserEndpoint, KnownPeer } from '../../directory.ts'
+import type { DirectoryPeer, EndorserEndpoint } from '../../directory.ts'
 import { credibleHeight, isFarBehind } from '../../far-behind.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import { CandidateSelector } from './candidate-selector.ts'
@@ -50,7 +50,7 @@ export class EndorsementCoordinator {
   constructor(
     mspId: string,
     endorsers: () => readonly EndorserEndpoint[],
-    stopped: () => readonly KnownPeer[],
+    stopped: () => readonly DirectoryPeer[],
     otherChannels: () => ReadonlyMap<string, readonly EndorserEndpoint[]>,
   ) {
     this.mspId = mspId

@@ -5,7 +5,7 @@ import type { ErrorData } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
 import type { ProposalCall } from '../../../client/connection.ts'
 import { EndorseError, type EndorseStage, type ErrorDetail } from '../../../client/errors.ts'
-import type { EndorserEndpoint, KnownPeer } from '../../directory.ts'
+import type { DirectoryPeer, EndorserEndpoint } from '../../directory.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import type { EndorsementDifference } from './endorsement-difference.ts'
 import type { Candidate } from './endorsement-plan.ts'
@@ -28,7 +28,7 @@ import {
 export function unsatisfiableError(
   call: ProposalCall,
   live: readonly Candidate[],
-  missed: readonly KnownPeer[],
+  missed: readonly DirectoryPeer[],
   collections: readonly string[],
 ): EndorseError {
   const { transactionId, channel, chaincode } = call

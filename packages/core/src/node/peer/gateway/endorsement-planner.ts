@@ -3,7 +3,7 @@ import { BoundedMap } from '@heddle/api/utilities'
 import type { Policy } from '../../../channel/policy/policy.ts'
 import type { ProposalCall } from '../../../client/connection.ts'
 import { EndorseError } from '../../../client/errors.ts'
-import type { EndorserEndpoint, KnownPeer } from '../../directory.ts'
+import type { DirectoryPeer, EndorserEndpoint } from '../../directory.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import type { CandidateSelector } from './candidate-selector.ts'
 import type { Choice, EndorsementCheck, EndorsementCollector } from './endorsement-collector.ts'
@@ -17,7 +17,7 @@ import {
 import { type Candidate, planEndorsers } from './endorsement-plan.ts'
 import { canFailOver, type Endorsed, type Failed, isUndistributed } from './endorser-outcome.ts'
 import { MAX_CACHED_PLANS } from './limits.ts'
-import { type CollectionUse, GatewayPolicies } from './policies.ts'
+import { type CollectionRequirement, GatewayPolicies } from './policies.ts'
 
 /** The endorsements of one round. Their results have not been compared yet. */
 export interface Collected {
@@ -46,7 +46,7 @@ export class EndorsementPlanner {
   private readonly mspId: string
   private readonly selector: CandidateSelector
   private readonly endorsers: () => readonly EndorserEndpoint[]
-  private readonly stopped: () => readonly KnownPeer[]
+  private readonly stopped: () => readonly DirectoryPeer[]
   private policies: GatewayPolicies | undefined
   private plans = new WeakMap<Policy, Map<string, CachedPlan>>()
 
@@ -58,7 +58,7 @@ export class EndorsementPlanner {
     mspId: string,
     selector: CandidateSelector,
     endorsers: () => readonly EndorserEndpoint[],
-    stopped: () => readonly KnownPeer[],
+    stopped: () => readonly DirectoryPeer[],
   ) {
     this.mspId = mspId
     this.selector = selector
@@ -149,7 +149,7 @@ export class EndorsementPlanner {
     call: ProposalCall,
     live: readonly Candidate[],
     policies: readonly Policy[],
-    collections: readonly CollectionUse[],
+    collections: readonly CollectionRequirement[],
   ): EndorseError {
     // A peer may have come back since the candidates were chosen.
     const others = this.endorsers().filter(({ node }) => !live.some(({ endpoint }) => endpoint.node === node))
@@ -282,7 +282,7 @@ function withFirst(first: Candidate, all: readonly Candidate[]): readonly Candid
 }
 
 function membersOf<T extends Pick<Candidate, 'identity'>>(
-  collections: readonly CollectionUse[],
+  collections: readonly CollectionRequirement[],
   peers: readonly T[],
 ): readonly T[] {
   return collections.length === 0 ? peers : peers.filter(({ identity }) => collections.every((each) => each.isMember(identity)))

@@ -6,13 +6,13 @@ import type { Height, StateReader } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import type { Policy } from '../../../channel/policy/policy.ts'
-import { type ChaincodeDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
+import { type LedgerDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { fieldKey, NAMESPACES } from '../../../flow/lifecycle/state-layout.ts'
 import { type ChaincodePolicies, EndorsementPolicies, isLifecycle } from '../../../flow/validate/chaincode-policies.ts'
 import { mayHoldCollection, policiesOfCall } from '../discovery/call-requirements.ts'
 
 /** A collection that a transaction uses. */
-export interface CollectionUse {
+export interface CollectionRequirement {
   readonly name: string
   /** Whether the transaction reads values, and does not only write them or read their hashes. */
   readonly isRead: boolean
@@ -22,13 +22,13 @@ export interface CollectionUse {
 /** What a simulated transaction requires of its endorsers. */
 export interface Requirements {
   readonly policies: readonly Policy[]
-  readonly collections: readonly CollectionUse[]
+  readonly collections: readonly CollectionRequirement[]
 }
 
 interface DefinedChaincode {
   readonly policies: ChaincodePolicies
   /** Undefined for `_lifecycle`. */
-  readonly definition: ChaincodeDefinition | undefined
+  readonly definition: LedgerDefinition | undefined
 }
 
 /** The endorsement policies of the currently committed chaincode definitions, which a gateway uses to choose endorsers. */
@@ -62,7 +62,7 @@ export class GatewayPolicies {
 
   private async ofCalls(state: StateReader, chaincode: string, calls: readonly ChaincodeCall[]): Promise<Requirements> {
     const policies = new Set<Policy>()
-    const collections: CollectionUse[] = []
+    const collections: CollectionRequirement[] = []
     // The policy of the invoked chaincode also applies when the transaction never touches its namespace.
     for (const call of calls.some(({ name }) => name === chaincode) ? calls : [...calls, plainCall(chaincode)]) {
       const defined = await this.defined(state, call.name)

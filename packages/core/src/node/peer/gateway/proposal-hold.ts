@@ -13,7 +13,7 @@ import { findConflict } from '../../../flow/validate/mvcc.ts'
 import { RangeBudget } from '../../../flow/validate/range-queries.ts'
 import { UpdateBatch } from '../../../flow/validate/update-batch.ts'
 import { footprintOf } from '../holds/footprint.ts'
-import type { Claim } from '../holds/hold-table.ts'
+import type { KeyClaim } from '../holds/hold-table.ts'
 import { MAX_FOOTPRINT_KEYS, MAX_SIMULATIONS, MAX_TIMEOUT_MS, WAIT_SHARE } from '../holds/limits.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import type { Endorsed } from './endorser-outcome.ts'
@@ -24,7 +24,7 @@ export class ProposalHold {
   /** When a wait must end, so that the proposal can still be endorsed. */
   private deadline = 0
   private simulations = 1
-  private claim: Claim | undefined
+  private claim: KeyClaim | undefined
 
   constructor(
     private readonly peer: PeerChannel,
@@ -110,7 +110,7 @@ export class ProposalHold {
     this.claim = holds.table.open(this.proposal.txId, client)
   }
 
-  private async wait(claim: Claim, waiting: Promise<void>): Promise<void> {
+  private async wait(claim: KeyClaim, waiting: Promise<void>): Promise<void> {
     const { holds } = this.peer
     const { cancellation } = this.call
     const since = holds.clock.monotonic()

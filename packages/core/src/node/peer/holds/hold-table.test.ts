@@ -2,7 +2,7 @@ import { ManualClock } from '@heddle/api/internal/environment/clock'
 import { seededRandom } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
 import type { Footprint } from './footprint.ts'
-import { type Claim, HoldTable } from './hold-table.ts'
+import { HoldTable, type KeyClaim } from './hold-table.ts'
 import { MAX_CLAIM_BYTES } from './limits.ts'
 
 const LEASE_MS = 1_000
@@ -10,24 +10,24 @@ const PAYLOAD = Uint8Array.of(1)
 const update = (...keys: string[]): Partial<Footprint> => ({ reads: keys, writes: keys })
 const whole = (part: Partial<Footprint>): Footprint => ({ reads: [], writes: [], ranges: [], ...part })
 const EVERYTHING = { ranges: [['', '~']] } as const
-const states = (...claims: Claim[]) => claims.map(({ state }) => state)
+const states = (...claims: KeyClaim[]) => claims.map(({ state }) => state)
 
 function setup(maxWaiters = 1_000) {
   const clock = new ManualClock()
   const contended: string[] = []
   const table = new HoldTable({ clock, maxWaiters, leaseMs: LEASE_MS, onContended: (key) => contended.push(key) })
-  const all: Claim[] = []
+  const all: KeyClaim[] = []
   return {
     table,
     all,
     contended,
-    claim(footprint: Partial<Footprint>, id = 'alice', bytes = 0): Claim {
+    claim(footprint: Partial<Footprint>, id = 'alice', bytes = 0): KeyClaim {
       const claim = table.open(`tx${all.length}`, { mspId: 'Org1MSP', id })!
       all.push(claim)
       void table.acquire(claim, whole(footprint), bytes)
       return claim
     },
-    commit: (...claims: Claim[]) => table.end(claims, 'committed'),
+    commit: (...claims: KeyClaim[]) => table.end(claims, 'committed'),
     /** Gives each holder its transaction while the time passes. */
     pass(milliseconds: number) {
       for (let passed = 0; passed < milliseconds; passed += 10) {
@@ -89,9 +89,9 @@ describe('turns', () => {
     const below = (limit: number): number => Math.floor(random.float() * limit)
     const keys = () => Array.from({ length: below(4) }, () => `${below(10)}`)
     const footprint = () => whole({ reads: keys(), writes: keys(), ranges: below(8) === 0 ? [[`${below(5)}`, '8']] : [] })
-    const invalidates = ({ footprint: a }: Claim, { footprint: b }: Claim) =>
+    const invalidates = ({ footprint: a }: KeyClaim, { footprint: b }: KeyClaim) =>
       a.writes.some((key) => b.reads.includes(key) || b.ranges.some(([start, end]) => start <= key && key < end))
-    const open = new Map<Claim, number>()
+    const open = new Map<KeyClaim, number>()
     for (let step = 0; step < 1_500; step++) {
       while (open.size < 20) open.set(claim(footprint(), `client${below(3)}`), step)
       const holders = [...open.keys()].filter(({ state }) => state === 'endorsing')

@@ -24,7 +24,7 @@ type Stage = 'endorsing' | 'signing' | 'ordering'
 export type ClaimEnd = 'committed' | 'abandoned' | 'withdrawn'
 
 /** One transaction's claim to its keys. Only the table changes it. */
-export interface Claim extends Indexed {
+export interface KeyClaim extends Indexed {
   readonly id: string
   readonly client: Tenant
   readonly quota: DelayQuota
@@ -48,7 +48,7 @@ export interface Claim extends Indexed {
 
 /** A conflict with a claim that goes first. */
 interface Conflict {
-  readonly rival: Claim
+  readonly rival: KeyClaim
   readonly access: Access
   readonly key: string
   readonly since: number
@@ -81,15 +81,15 @@ export interface HoldTableOptions {
  */
 export class HoldTable {
   private readonly options: HoldTableOptions
-  private readonly claims = new InFlightMap<string, Claim>()
-  private readonly index = new FootprintIndex<Claim>()
-  private readonly waits = new Map<Claim, Wait>()
+  private readonly claims = new InFlightMap<string, KeyClaim>()
+  private readonly index = new FootprintIndex<KeyClaim>()
+  private readonly waits = new Map<KeyClaim, Wait>()
   private readonly quotas = new BoundedMap<string, DelayQuota>(MAX_QUOTAS)
   private readonly memory = new FairPool(MAX_CLAIM_BYTES)
   private readonly slots: FairPool
   private readonly leases: Readonly<Record<Stage | 'short', Deadlines>>
   /** The claims whose waiters must look again. */
-  private changed = new Set<Claim>()
+  private changed = new Set<KeyClaim>()
   private sequence = 0
 
   constructor(options: HoldTableOptions) {
@@ -108,16 +108,16 @@ export class HoldTable {
     return this.claims.size
   }
 
-  get(transactionId: string): Claim | undefined {
+  get(transactionId: string): KeyClaim | undefined {
     return this.claims.get(transactionId)
   }
 
   /** Returns a claim, on which `acquire` must be called at once, or undefined if the transaction has one. */
-  open(id: string, client: Tenant): Claim | undefined {
+  open(id: string, client: Tenant): KeyClaim | undefined {
     if (this.claims.has(id)) return undefined
     const quota = this.quotas.get(client.id) ?? new DelayQuota(this.options.leaseMs)
     if (!this.quotas.has(client.id)) this.quotas.set(client.id, quota)
-    const claim: Claim = {
+    const claim: KeyClaim = {
       id,
       client,
       quota,
@@ -145,7 +145,7 @@ export class HoldTable {
    * @param bytes the memory that the transaction takes
    * @returns a promise if that takes a wait. It never rejects.
    */
-  acquire(claim: Claim, footprint: Footprint, bytes: number): Promise<void> | undefined {
+  acquire(claim: KeyClaim, footprint: Footprint, bytes: number): Promise<void> | undefined {
     if (!this.has(claim)) return undefined
     claim.memory?.release()
     claim.memory = this.memory.take(claim.client, CLAIM_BYTES + bytes + footprintBytes(footprint))
@@ -165,14 +165,14 @@ export class HoldTable {
   }
 
   /** Records that the client has been given its transaction. */
-  endorsed(claim: Claim, payload: Uint8Array): void {
+  endorsed(claim: KeyClaim, payload: Uint8Array): void {
     if (claim.state !== 'endorsing') return
     claim.payload = payload
     this.enter(claim, 'signing')
   }
 
   /** Records a submission, and returns its claim. Anyone can name a transaction ID, so the payload must be the endorsed one. */
-  submitted(transactionId: string, payload: Uint8Array): Claim | undefined {
+  submitted(transactionId: string, payload: Uint8Array): KeyClaim | undefined {
     const claim = this.claims.get(transactionId)
     if (claim?.state !== 'signing' || Buffer.compare(claim.payload!, payload) !== 0) return undefined
     claim.payload = undefined
@@ -182,7 +182,7 @@ export class HoldTable {
   }
 
   /** Ends claims, and then gives their keys to waiters. Those that have ended already are ignored. */
-  end(claims: Iterable<Claim | undefined>, reason: ClaimEnd): void {
+  end(claims: Iterable<KeyClaim | undefined>, reason: ClaimEnd): void {
     for (const claim of claims) if (claim !== undefined && this.has(claim)) this.remove(claim, reason)
     this.wake()
   }
@@ -191,11 +191,11 @@ export class HoldTable {
     this.end(this.claims.values(), 'withdrawn')
   }
 
-  private has(claim: Claim): boolean {
+  private has(claim: KeyClaim): boolean {
     return this.claims.get(claim.id) === claim
   }
 
-  private remove(claim: Claim, reason: ClaimEnd): void {
+  private remove(claim: KeyClaim, reason: ClaimEnd): void {
     if (reason === 'committed' && isStage(claim.state)) claim.quota.committed(this.options.clock.monotonic() - claim.grantedAt)
     this.enter(claim, reason)
     if (claim.hasBlocked) this.changed.add(claim)
@@ -207,7 +207,7 @@ export class HoldTable {
   }
 
   /** Ends the claim's wait or lease, and starts the lease of its new state. */
-  private enter(claim: Claim, state: Claim['state']): void {
+  private enter(claim: KeyClaim, state: KeyClaim['state']): void {
     const wait = this.waits.get(claim)
     this.waits.delete(claim)
     wait?.slot.release()
@@ -218,13 +218,13 @@ export class HoldTable {
     if (state === 'endorsing') claim.grantedAt = this.options.clock.monotonic()
   }
 
-  private leasesOf({ state, ownAbandonedHolds }: Claim): Deadlines | undefined {
+  private leasesOf({ state, ownAbandonedHolds }: KeyClaim): Deadlines | undefined {
     if (state === 'signing' && ownAbandonedHolds >= MAX_ABANDONED_HOLDS) return this.leases.short
     return isStage(state) ? this.leases[state] : undefined
   }
 
   /** Charges a claim's client for the longest time that another client has waited for it, beyond what an honest one needs. */
-  private charge(claim: Claim): void {
+  private charge(claim: KeyClaim): void {
     if (!claim.hasBlocked) return
     const { quota, footprint, state } = claim
     const now = this.options.clock.monotonic()
@@ -257,7 +257,7 @@ export class HoldTable {
     }
   }
 
-  private reconsider(claim: Claim, wait: Wait): void {
+  private reconsider(claim: KeyClaim, wait: Wait): void {
     const { rival, access, key } = wait.conflict
     if (rival.state === 'abandoned') claim[rival.quota === claim.quota ? 'ownAbandonedHolds' : 'abandonedHolds']++
     if (rival.state === 'committed') claim.ownAbandonedHolds = 0
@@ -275,7 +275,7 @@ export class HoldTable {
   }
 
   /** Returns what a claim has to wait for, and updates its `isNext`. */
-  private conflictOf(claim: Claim): Conflict | undefined {
+  private conflictOf(claim: KeyClaim): Conflict | undefined {
     const now = this.options.clock.monotonic()
     let found: Conflict | undefined
     claim.isNext = true
@@ -293,12 +293,12 @@ export class HoldTable {
 }
 
 /** Whether a claim would wait for a rival. A submitted write would invalidate it, whoever sent that. */
-function respects(claim: Claim, rival: Claim, access: Access, now: number): boolean {
+function respects(claim: KeyClaim, rival: KeyClaim, access: Access, now: number): boolean {
   if (rival.quota === claim.quota || (access === 'write' && rival.state === 'ordering')) return true
   if (claim.abandonedHolds >= MAX_ABANDONED_HOLDS) return false
   return !rival.quota.caused.isExceeded(access, now) && !claim.quota.suffered.isExceeded(access, now)
 }
 
-function isStage(state: Claim['state']): state is Stage {
+function isStage(state: KeyClaim['state']): state is Stage {
   return state === 'endorsing' || state === 'signing' || state === 'ordering'
 }
