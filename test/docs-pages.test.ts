@@ -7,11 +7,12 @@ import { PROBLEM_KINDS } from '../packages/sdk/src/network/health/problems.ts'
 import { filesBelow, root, sourcesBelow } from './source-tree.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
-const shipped = ['packages/core/src', 'packages/transport-tcp/src', 'packages/fabric/src/bridge']
+const BASE_PACKAGES = ['api', 'core', 'sdk', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node']
+const shipped = [...BASE_PACKAGES.map((name) => `packages/${name}/src`), 'packages/transport-tcp/src', 'packages/fabric/src/bridge']
   .flatMap(sourcesBelow)
   .filter((file) => !file.isTest)
 
-/** Returns the sorted, distinct captures of a pattern in the sources of core, its default transport and its bridge to Fabric. */
+/** Returns the sorted, distinct captures of a pattern in the sources of the base packages, the default transport and the bridge to Fabric. */
 function inSources(pattern: RegExp): string[] {
   return [...new Set(shipped.flatMap(({ path }) => [...read(path).matchAll(pattern)].map(([, found]) => found!)))].sort()
 }
@@ -129,6 +130,18 @@ describe.each(pages)('%s', (page) => {
     const named = [...read(page).matchAll(/npm run ([a-z][a-z:-]*)/g)].map(([, name]) => name!)
     expect(named.filter((name) => !scripts.includes(name))).toEqual([])
   })
+})
+
+it('every entry that a page names exists', () => {
+  const missing = pages
+    // The changelog also names the entries of earlier releases.
+    .filter((page) => page !== 'CHANGELOG.md')
+    .flatMap((page) =>
+      [...read(page).matchAll(/[`']@heddle\/([a-z0-9-]+)(\/[a-z/-]+)[`']/g)]
+        .filter(([, name, entry]) => !(`.${entry}` in JSON.parse(read(`packages/${name}/package.json`)).exports))
+        .map(([specifier]) => `${page}: ${specifier}`),
+    )
+  expect(missing).toEqual([])
 })
 
 it('docs/README.md links to every page', () => {

@@ -23,8 +23,18 @@ const CONTRACT = 'docs/guides/write-a-contract.md'
 const HOT_KEYS = 'docs/guides/handle-hot-keys.md'
 const DEBUG = 'docs/guides/debug-a-transaction.md'
 const FOUNDING = 'docs/reference/founding.md'
-const CORE = 'packages/core/README.md'
 const TESTKIT = 'packages/testkit/README.md'
+
+/** The example in the README of each base package. */
+const PACKAGE_EXAMPLES = Object.entries({
+  api: 'first-block.ts',
+  core: 'wrap.ts',
+  sdk: 'compose.ts',
+  'consensus-kit': 'single.ts',
+  storage: 'query.ts',
+  'identity-x509': 'issue.ts',
+  'chaincode-node': 'inline.ts',
+}).map(([name, file]): [string, string] => [`packages/${name}/README.md`, file])
 
 /** The snippets of each page. */
 const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
@@ -44,7 +54,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [HOT_KEYS]: ['hot-key.ts'],
   [DEBUG]: ['replay.ts'],
   [FOUNDING]: ['found.ts'],
-  [CORE]: ['compose.ts'],
+  ...Object.fromEntries(PACKAGE_EXAMPLES.map(([page, file]) => [page, [file]])),
   [TESTKIT]: ['conformance.test.ts'],
 }
 
@@ -99,7 +109,7 @@ describe('snippets', () => {
 
   it.each([
     [README, 'compose.ts'],
-    [CORE, 'compose.ts'],
+    ...PACKAGE_EXAMPLES,
     [GETTING_STARTED, 'compose.ts'],
     [GETTING_STARTED, 'events.ts'],
     [DEPLOY, 'run-contract.ts'],

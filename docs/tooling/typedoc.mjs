@@ -1,6 +1,6 @@
 // Writes the API pages from the docstrings, or with `--check` only says what is missing: a part of the public API without a docstring is an
 // error, and so is a type that it takes or gives and nobody can import. `npm run docs` calls it.
-import { readdirSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Application } from 'typedoc'
@@ -8,21 +8,28 @@ import { unpublishedTypes } from './published-types.mjs'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '../..')
 const isCheck = process.argv.includes('--check')
+const tsconfig = resolve(root, 'docs/tooling/tsconfig.json')
 const packageFile = (path) => resolve(root, 'packages', path)
-const pluginEntries = readdirSync(packageFile('core/src/plugin')).map((name) => `core/src/plugin/${name}`)
+
+/** Returns the source files of a package's public entries. */
+function entriesOf(name) {
+  const folder = packageFile(`${name}/src/entries`)
+  const others = existsSync(folder) ? readdirSync(folder).map((file) => resolve(folder, file)) : []
+  return [packageFile(`${name}/src/index.ts`), ...others]
+}
+
+const PACKAGES = ['sdk', 'api', 'core', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node', 'testkit']
+const entries = PACKAGES.flatMap(entriesOf)
+const entriesExcept = (...paths) => entries.filter((entry) => !paths.map(packageFile).includes(entry))
+// The model is Fabric's own messages, which their .proto files document: pages for it, but no demand for docstrings.
+const MODEL = 'api/src/entries/model.ts'
+// This entry hands Heddle's internals to the testkit, so it gets no pages.
+const TESTING = 'sdk/src/entries/testing.ts'
 
 const app = await Application.bootstrap({
   name: 'Heddle',
-  // The model is Fabric's own messages, which their .proto files document: pages for it, but no demand for docstrings.
-  entryPoints: [
-    'core/src/index.ts',
-    ...pluginEntries,
-    'core/src/host.ts',
-    'core/src/inspect.ts',
-    'testkit/src/index.ts',
-    ...(isCheck ? [] : ['core/src/model/index.ts']),
-  ].map(packageFile),
-  tsconfig: resolve(root, 'docs/tooling/tsconfig.json'),
+  entryPoints: isCheck ? entriesExcept(TESTING, MODEL) : entriesExcept(TESTING),
+  tsconfig,
   // The build and the tests check types; this TypeScript is another one.
   skipErrorChecking: true,
   excludePrivate: true,
@@ -49,10 +56,8 @@ if (isCheck) {
   for (const { name, sources } of undocumented) {
     console.error(`${name} has no docstring (${sources?.[0]?.fileName ?? 'unknown file'})`)
   }
-  const checked = ['core/src/index.ts', ...pluginEntries, 'core/src/host.ts', 'testkit/src/index.ts'].map(packageFile)
-  const tsconfig = resolve(root, 'docs/tooling/tsconfig.json')
-  const entryPoints = [...checked, packageFile('core/src/model/index.ts')]
-  const unpublished = unpublishedTypes({ root, tsconfig, entryPoints, checked })
+  const checked = entriesExcept(TESTING, MODEL, 'sdk/src/entries/inspect.ts')
+  const unpublished = unpublishedTypes({ root, tsconfig, entryPoints: entriesExcept(TESTING), checked })
   for (const line of unpublished) console.error(line)
   process.exitCode = undocumented.length + unpublished.length === 0 ? 0 : 1
 } else {
