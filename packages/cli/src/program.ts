@@ -37,6 +37,8 @@ export function commandLine(output: Output): Command {
     .exitOverride()
     .configureOutput({ writeOut: (text) => output.print(text), writeErr: (text) => output.log(text.trimEnd()) })
     .addHelpText('after', '\nRun `heddle help exit-codes` for the meaning of exit statuses.')
+    // An action could fail to link against packages of mixed versions, before the SDK gets to run this check.
+    .hook('preAction', async () => void (await import('@heddle/sdk/version-check')))
   initCommand(program, output)
   devCommand(program, output)
   upCommands(program, output)
@@ -121,7 +123,7 @@ function failure(error: unknown, json: boolean, output: Output): number {
   return statusOf(error)
 }
 
-/** Recognizes a Heddle error by its shape. This works for any copy of core and avoids loading core just to print help. */
+/** Recognizes a Heddle error by its shape. This works for any copy of `@heddle/api` and avoids loading it just to print help. */
 function isHeddleError(error: unknown): error is ErrorLike {
   const candidate = error as Partial<ErrorLike> | null | undefined
   return typeof candidate?.code === 'string' && typeof candidate.duty === 'string' && typeof candidate.toJSON === 'function'

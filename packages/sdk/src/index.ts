@@ -3,6 +3,8 @@
 
 // `@heddle/sdk`: what applications use to compose a network, write chaincode and act as a client.
 
+import './entries/version-check.ts'
+
 export { definePlugin, HeddleError, type Plugin } from '@heddle/api'
 export { PrunedError } from '@heddle/api/block-store'
 export { ChaincodeError } from '@heddle/api/chaincode-runtime'

@@ -3,6 +3,8 @@
 
 // `@heddle/sdk/host`: what programs that host nodes use, such as the CLI and Fabric's gRPC services. Applications do not need it.
 
+import './version-check.ts'
+
 export { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 export { type Deadline, Deadlines, type Expiring, within } from '@heddle/api/internal/concurrency/deadlines'
 export { DataFolder } from '@heddle/api/internal/files/data-folder'
