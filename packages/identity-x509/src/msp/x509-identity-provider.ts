@@ -13,6 +13,7 @@ import { withoutTrailingBytes } from './lax-signature.ts'
 import { MspCache } from './msp-cache.ts'
 import { checkMspCost } from './msp-cost.ts'
 import { NonP256Key } from './non-p256-key.ts'
+import { DEFAULT_CACHE_SIZE } from './standalone-memberships.ts'
 import { decodeSerializedIdentity, X509Membership } from './x509-membership.ts'
 import { memberKeyOf } from './x509-msp.ts'
 
@@ -23,8 +24,6 @@ export interface X509IdentityOptions {
   /** The number of identities whose keys and validation results are cached per channel config. Default: 4,096, about 8 MB. */
   readonly cacheSize?: number
 }
-
-const DEFAULT_CACHE_SIZE = 4096
 
 /** The number of concurrent verifications of non-P-256 signatures. They share Node's four libuv threads with disk I/O. */
 const MAX_CONCURRENT_NON_P256 = 2

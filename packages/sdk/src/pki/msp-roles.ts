@@ -4,8 +4,7 @@ import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal
 import { MSPRoleType } from '@heddle/api/model'
 import type { EnrollmentRole } from '@heddle/identity-x509/internal/ca/certification'
 import { type MspDefinition, mspConfig } from '@heddle/identity-x509/internal/ca/msp-definition'
-import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
-import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
+import { standaloneMemberships } from '@heddle/identity-x509/internal/msp/standalone-memberships'
 
 const ROLES = { admin: MSPRoleType.ADMIN, client: MSPRoleType.CLIENT, peer: MSPRoleType.PEER, orderer: MSPRoleType.ORDERER }
 
@@ -17,7 +16,7 @@ const ROLES = { admin: MSPRoleType.ADMIN, client: MSPRoleType.CLIENT, peer: MSPR
  */
 export function roleChecker(msp: MspDefinition): (certificate: string, role: EnrollmentRole) => string | undefined {
   const { mspId, nodeOus } = msp
-  const membership = new X509IdentityProvider(new InlineSignaturePool()).createMembership([mspConfig(msp)])
+  const membership = standaloneMemberships().createMembership([mspConfig(msp)])
   return (certificate, role) => {
     try {
       const identity = membership.identity(serializeIdentity(mspId, certificate))

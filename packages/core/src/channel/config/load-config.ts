@@ -35,7 +35,11 @@ const GROUPS: ReadonlySet<string> = new Set(['Orderer', 'Application'])
  *
  * @throws ChannelError
  */
-export function channelConfigFrom(channel: string, config: Config, provider: IdentityProvider): ChannelConfig {
+export function channelConfigFrom(
+  channel: string,
+  config: Config,
+  provider: Pick<IdentityProvider, 'createMembership'>,
+): ChannelConfig {
   checkChannelName(channel)
   const root = channelGroupOf(config)
   // Rejects illegal names anywhere in the tree.
@@ -86,7 +90,7 @@ export function channelConfigFrom(channel: string, config: Config, provider: Ide
  *
  * @throws ChannelError CHANNEL_NOT_A_CONFIG_BLOCK, or as `channelConfigFrom`
  */
-export function channelConfigFromBlock(block: Block, provider: IdentityProvider): ChannelConfig {
+export function channelConfigFromBlock(block: Block, provider: Pick<IdentityProvider, 'createMembership'>): ChannelConfig {
   const { channel, config } = readConfigBlock(block)
   return channelConfigFrom(channel, config, provider)
 }

@@ -14,11 +14,11 @@ const FABRIC_MSP_TYPES: ReadonlySet<number> = new Set([0, 1])
 
 /** A channel's MSP definitions by id. An organization that appears in both sections is stored once. */
 export class MspDefinitions {
-  private readonly provider: IdentityProvider
+  private readonly provider: Pick<IdentityProvider, 'createMembership'>
   readonly rules: MembershipRules
   readonly byId = new Map<string, Uint8Array>()
 
-  constructor(provider: IdentityProvider, rules: MembershipRules) {
+  constructor(provider: Pick<IdentityProvider, 'createMembership'>, rules: MembershipRules) {
     this.provider = provider
     this.rules = rules
   }

@@ -1,9 +1,8 @@
-import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
 import { ThreadedSignaturePool } from '@heddle/identity-x509/internal/signature-pool/threaded-signature-pool'
 import { openLedgerWithBase, stateFolderIn } from '../offline/ledger-folder.ts'
 import type { VerifyReport } from './report.ts'
 import { openStateCopy } from './stored-state.ts'
-import { type LedgerVerifier, type VerifyOptions, verifyLedger } from './verify-ledger.ts'
+import type { LedgerVerifier, VerifyOptions } from './verify-ledger.ts'
 
 /** Options for `verifyFolder`. */
 export interface VerifyFolderOptions extends Pick<VerifyOptions, 'progress'> {
@@ -34,6 +33,9 @@ export async function replayFolder(
   folder: string,
   options: VerifyFolderOptions & Pick<VerifyOptions, 'state' | 'until'>,
 ): Promise<LedgerVerifier> {
+  // These load the default state database and identity provider, which the SDK's main entry must not.
+  const { verifyLedger } = await import('./verify-ledger.ts')
+  const { X509IdentityProvider } = await import('@heddle/identity-x509')
   const { base, blocks } = await openLedgerWithBase(folder, options.snapshot)
   const signatures = new ThreadedSignaturePool()
   try {

@@ -8,8 +8,7 @@ import type { Block, ConfigGroup, FabricMSPConfig } from '@heddle/api/model'
 import type { ChannelConfig, ListedNode } from '@heddle/core/internal/channel/config/channel-config'
 import { policyToString } from '@heddle/core/internal/channel/config/compare-config'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
-import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
-import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
+import { standaloneMemberships } from '@heddle/identity-x509/internal/msp/standalone-memberships'
 import type { BundleNode } from '../../pki/bundle.ts'
 
 /** A certificate, as people compare it. */
@@ -61,7 +60,7 @@ export function validateConfigBlock(block: Block): ChannelConfig {
     throw new NetworkError('NETWORK_BAD_ARGUMENT', 'expected a Block; decode bytes with Block.decode from @heddle/api/model')
   if (!block.hasDataHash())
     throw new ChannelError('CHANNEL_NOT_A_CONFIG_BLOCK', 'the block is damaged: its data does not match its header')
-  return channelConfigFromBlock(block, new X509IdentityProvider(new InlineSignaturePool()))
+  return channelConfigFromBlock(block, standaloneMemberships())
 }
 
 /** An organization's group in one section of a channel config. */

@@ -10,7 +10,6 @@ import { readConfigBlock } from '@heddle/core/internal/channel/config/load-confi
 import { groupNameOf } from '@heddle/core/internal/channel/config/msp-ids'
 import { setAnchorPeers, setEndpoints, setNodes } from '@heddle/core/internal/channel/update/edit-config'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import { readChannelConfig } from '../../admin/check-config-edit.ts'
 import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import { fabricSettings } from '../../rpc/shared-channel.ts'
@@ -41,6 +40,8 @@ export async function nodeListEdit(
   const genesis = folder === undefined ? undefined : await findGenesis(folder, channel)
   // Imported nodes keep their separate folders after the last of Fabric's has gone.
   const isShared = [network, { ...network, fabric: {} }].some((each) => fabricSettings(each, channel, genesis) !== undefined)
+  // It loads the default identity provider, which the SDK's main entry must not.
+  const { readChannelConfig } = await import('../../admin/check-config-edit.ts')
   return (config, current) => {
     const [ofPeers, ofOrderers] = (['Application', 'Orderer'] as const).map((section) =>
       groupNameOf(config, section, { mspId, group }),
