@@ -1,0 +1,45 @@
+import { execFile } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import process from 'node:process'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { describe, expect, it, onTestFinished } from 'vitest'
+
+const CHILD = fileURLToPath(new URL('./loaded-modules.fixture.ts', import.meta.url))
+
+/** The module that implements each default, by the entry of its plugin. */
+const IMPLEMENTATIONS = {
+  '@heddle/consensus-solo': '/consensus-solo/dist/index.js',
+  '@heddle/storage/memory': '/memory-state-db.js',
+  '@heddle/storage/level': '/level-state-db.js',
+  '@heddle/identity-x509': '/x509-identity-provider.js',
+  '@heddle/chaincode-node/inline': '/inline-runtime.js',
+  '@heddle/chaincode-node/worker': '/worker-runtime.js',
+}
+
+/** Runs a network in a child process, and returns the defaults that it has loaded. */
+async function defaultsLoaded(from: string, replaced: object): Promise<string[]> {
+  const folder = mkdtempSync(join(tmpdir(), 'heddle-defaults-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const file = from === 'code' ? from : join(folder, 'network.yaml')
+  const { stdout } = await promisify(execFile)(process.execPath, [CHILD, file, JSON.stringify(replaced)])
+  const urls: string[] = JSON.parse(stdout.trim().split('\n').at(-1)!)
+  return Object.entries(IMPLEMENTATIONS).flatMap(([name, module]) => (urls.some((url) => url.endsWith(module)) ? name : []))
+}
+
+describe.each([
+  ['code', '@heddle/storage/memory', '@heddle/chaincode-node/inline'],
+  ['a file', '@heddle/storage/level', '@heddle/chaincode-node/worker'],
+])('a network from %s', (from, stateDb, chaincodeRuntime) => {
+  const defaults = { ordering: '@heddle/consensus-solo', stateDb, identity: '@heddle/identity-x509', chaincodeRuntime }
+
+  it('loads its four defaults if it chooses nothing', async () => {
+    expect(await defaultsLoaded(from, {})).toEqual(Object.values(defaults))
+  })
+
+  it('loads no default if it replaces all four', async () => {
+    expect(await defaultsLoaded(from, defaults)).toEqual([])
+  })
+})
