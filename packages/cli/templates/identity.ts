@@ -1,13 +1,13 @@
 import { definePlugin, type IdentityProvider } from '@heddle/api/identity'
 import { wrapPort } from '@heddle/api/utilities'
-import { loadPlugin } from '@heddle/sdk'
+import { x509Identity } from '@heddle/identity-x509'
 
 export default definePlugin({
   name: 'PLUGIN_NAME',
   provides: 'identity',
   capabilities: { verifies: true },
   async create(context): Promise<IdentityProvider> {
-    const x509 = await (await loadPlugin('identity', { use: 'x509', options: {} })).create(context)
+    const x509 = await x509Identity.create(context, {})
     // The other members decide which transactions are valid, so they must give the same results on every peer.
     return wrapPort(x509, {
       signer(serialized, privateKey) {

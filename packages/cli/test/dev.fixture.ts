@@ -59,7 +59,7 @@ export class DevFolder implements AsyncDisposable {
     // The project's own compiler, in a version that has an API.
     await symlink(packageOf('typescript', 'docs/tooling'), join(modules, 'typescript'))
     for (const name of ['fabric-contract-api', 'fabric-shim'])
-      await symlink(packageOf(name, 'packages/core'), join(modules, name))
+      await symlink(packageOf(name, 'packages/chaincode-node'), join(modules, name))
     return path
   }
 

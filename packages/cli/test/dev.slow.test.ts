@@ -233,7 +233,7 @@ module.exports.contracts = [Words]
 `,
     })
     const [port] = await freePorts(1)
-    const shim = createRequire(join(root, 'packages/core/package.json')).resolve('fabric-shim/cli.js')
+    const shim = createRequire(join(root, 'packages/chaincode-node/package.json')).resolve('fabric-shim/cli.js')
     const server = spawn(
       process.execPath,
       [shim, 'server', '--chaincode-address', `127.0.0.1:${port}`, '--chaincode-id', 'words'],

@@ -26,7 +26,7 @@ describe('heddle plugin create', () => {
   it('names the plugin after the package, links to this clone, and never overwrites a folder', async () => {
     expect(await plugin('create', '@acme/store', '--kind', 'stateDb')).toMatchObject({ status: 0 })
     const read = (path: string): string => readFileSync(join(folder, 'store', path), 'utf8')
-    expect(JSON.parse(read('package.json')).devDependencies['@heddle/core']).toBe(`file:${join(packages, 'core')}`)
+    expect(JSON.parse(read('package.json')).devDependencies['@heddle/api']).toBe(`file:${join(packages, 'api')}`)
     const source = read('src/index.ts')
     expect(source).toContain("name: '@acme/store'")
     const again = await plugin('create', 'store', '--kind', 'ordering')

@@ -8,6 +8,7 @@ import { Workspace } from './workspace.ts'
 
 const workspace = new Workspace()
 beforeAll(() => workspace.open())
+beforeAll(() => workspace.pack())
 afterAll(() => workspace.close())
 
 describe('the packed packages', { concurrent: true }, () => {

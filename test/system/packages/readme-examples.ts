@@ -32,12 +32,25 @@ export function firstExample(folder: string): Example {
   return { script, files, prints }
 }
 
+/** Returns the archives of a package, of those that its example names, and of their dependencies. */
+function archivesFor(name: string, files: Example['files']): string {
+  const needed = new Set([
+    name,
+    ...(Object.values(files)
+      .join()
+      .match(/@heddle\/[a-z0-9-]+/g) ?? []),
+  ])
+  for (const each of needed) for (const other of PACKAGES.find(({ name }) => name === each)!.needs) needed.add(other)
+  return PACKAGES.flatMap(({ name, archive }) => (needed.has(name) ? `CLONE/${archive}` : [])).join(' ')
+}
+
 /** The example of the CLI installs every package. */
 const CLI = '@heddle/cli'
 
 /**
- * Runs the first example of each package in an empty folder. In the long form each has its own installation, so a missing dependency
- * shows. In the short form core has its own, and those that install only our packages link to that of the CLI.
+ * Runs the first example of each package in an empty folder. In the long form each installs only the packages that it names and their
+ * dependencies, so a missing dependency shows. In the short form the SDK does, and those that install only our packages link to the
+ * installation of the CLI.
  */
 export function readmeTests(workspace: Workspace): Installed {
   async function run({ name, folder }: Package): Promise<string> {
@@ -50,10 +63,10 @@ export function readmeTests(workspace: Workspace): Installed {
       basename(folder),
       Object.fromEntries(Object.entries(files).map(([name, code]) => [name, local(code)])),
     )
-    const isLinked = !isFull && name !== CLI && name !== '@heddle/core'
+    const isLinked = !isFull && name !== CLI && name !== '@heddle/sdk'
     const commands = isLinked
       ? script.replace(/^npm install( CLONE\S+)+$/m, `ln -s '${await runs.get(CLI)!()}/node_modules'`)
-      : script
+      : script.replace('CLONE/heddle-*.tgz', (all) => (name === CLI ? all : archivesFor(name, files)))
     const output = await shell(cwd, local(commands))
     assert.ok(output.split('\n').includes(prints), `expected the line "${prints}" in:\n${output}`)
     return cwd

@@ -17,14 +17,18 @@ export interface Package {
   readonly folder: string
   /** The name of the archive's file. */
   readonly archive: string
-  /** The specifiers that a program can import, such as `@heddle/core/plugin`. */
+  /** The specifiers that a program can import, such as `@heddle/api/state-db`. */
   readonly entries: readonly string[]
+  /** Our other packages that it depends on, or has as peers. */
+  readonly needs: readonly string[]
 }
 
 export const PACKAGES: readonly Package[] = readdirSync(join(root, 'packages')).map((short) => {
-  const { name, version, exports } = JSON.parse(readFileSync(join(root, 'packages', short, 'package.json'), 'utf8'))
-  const entries = Object.keys(exports).flatMap((entry) => (entry.endsWith('.json') ? [] : name + entry.slice(1)))
-  return { name, folder: `packages/${short}`, archive: `heddle-${short}-${version}.tgz`, entries }
+  const manifest = JSON.parse(readFileSync(join(root, 'packages', short, 'package.json'), 'utf8'))
+  const { name, version, exports, dependencies, peerDependencies } = manifest
+  const needs = Object.keys({ ...dependencies, ...peerDependencies }).filter((each) => each.startsWith('@heddle/'))
+  const entries = Object.keys(exports).flatMap((entry) => (/\.json$|\*/.test(entry) ? [] : name + entry.slice(1)))
+  return { name, folder: `packages/${short}`, archive: `heddle-${short}-${version}.tgz`, entries, needs }
 })
 
 /** A temporary folder with the packed packages, and the projects that use them. */
@@ -36,11 +40,14 @@ export class Workspace {
     return join(this.folder!, 'archives')
   }
 
-  /** Packs every package. */
-  async open(): Promise<void> {
+  open(): void {
     this.folder = realpathSync(mkdtempSync(join(tmpdir(), 'heddle-packages-')))
     if (keepsFolders) console.log(`the projects are in ${this.folder}`)
     atExit(() => this.close())
+  }
+
+  /** Packs every package. */
+  async pack(): Promise<void> {
     await shell(root, `npm pack -w packages --pack-destination '${this.project('archives')}'`)
   }
 

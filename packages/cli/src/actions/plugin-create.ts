@@ -22,7 +22,7 @@ export function createPlugin(name: string, { kind, folder: given, json }: Create
   const folder = given ?? unscoped
   if (existsSync(folder) && readdirSync(folder).length > 0)
     throw new CommandError('COMMAND_FILE_EXISTS', `${folder} is not empty; choose another folder with --folder`, { folder })
-  const files = packageFiles(name, kind)
+  const files = packageFiles(name, kind, folder)
   writeFiles(folder, files)
   if (json) output.json({ name, kind, folder: resolve(folder), files: Object.keys(files) })
   else output.print(`Created ${name} in ${folder}. Next:\n  cd ${folder}\n  npm install\n  npm test\n`)

@@ -5,7 +5,7 @@ import { resolveModule } from '@heddle/sdk/host'
 import type * as Simulator from '@heddle/testkit/simulator'
 import { CommandError } from '../errors.ts'
 import { quoted } from '../output.ts'
-import { specifierOf } from '../plugin/heddle-packages.ts'
+import { heddlePackages } from '../plugin/heddle-packages.ts'
 
 export interface SimulateOptions {
   readonly seeds: string
@@ -65,10 +65,11 @@ async function findModule(specifier: string): Promise<string> {
   }
 }
 
-/** Loads the testkit of the plugin's project, so that the simulator and the plugin share one copy of core. */
+/** Loads the testkit of the plugin's project, so that the simulator and the plugin share one copy of Heddle's packages. */
 async function loadSimulator(module: string): Promise<typeof Simulator> {
   const url = await resolveModule('@heddle/testkit/simulator', module).catch((cause: unknown) => {
-    const install = `npm install --save-dev ${quoted(`@heddle/testkit@${specifierOf('@heddle/testkit')}`)}`
+    const packages = Object.entries(heddlePackages(['@heddle/sdk', '@heddle/testkit'], '.'))
+    const install = `npm install --save-dev ${packages.map((each) => quoted(each.join('@'))).join(' ')}`
     throw new CommandError('COMMAND_NO_TESTKIT', `the simulator is in @heddle/testkit; run: ${install}`, {}, { cause })
   })
   return import(url)

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { CommandError } from '../errors.ts'
 import type { Output } from '../output.ts'
-import { CLI_FOLDER, CLI_MANIFEST, specifierOf } from '../plugin/heddle-packages.ts'
+import { CLI_FOLDER, CLI_MANIFEST, heddlePackages, type Specifiers } from '../plugin/heddle-packages.ts'
 import { COMPILER_PACKAGES, jsonText, TSCONFIG, writeFiles } from '../plugin/package-files.ts'
 
 const SOURCES = ['src/contract.ts', 'src/client.ts', 'test/contract.ts']
@@ -12,7 +12,7 @@ const README = `# assets
 \`\`\`sh
 npm install
 npm test       # checks the types, and runs test/contract.ts on a network in memory
-heddle dev     # serves src/contract.ts, and deploys it again when it changes
+npx heddle dev # serves src/contract.ts, and deploys it again when it changes
 npm run client # runs src/client.ts against heddle dev, in another terminal
 \`\`\`
 
@@ -20,14 +20,13 @@ The chaincode has the name of this package. If you rename it, also change the na
 `
 
 /**
- * Writes a project with a typed contract, a test and a client.
+ * Returns the files of a project with a typed contract, a test and a client, by path.
  *
- * @throws CommandError COMMAND_FILE_EXISTS, before it writes anything
+ * @param packages the packages of Heddle that it installs
  */
-export function writeStarter(folder: string, json: boolean, output: Output): void {
-  const heddle = (...names: string[]) => Object.fromEntries(names.map((name) => [name, specifierOf(name)]))
+export function starterFiles({ '@heddle/contract': contract, ...tools }: Specifiers): Record<string, string> {
   const { declaration, rootDir, outDir, ...compilerOptions } = TSCONFIG.compilerOptions
-  const files: Record<string, string> = {
+  return {
     'package.json': jsonText({
       name: 'assets',
       version: '0.1.0',
@@ -36,14 +35,23 @@ export function writeStarter(folder: string, json: boolean, output: Output): voi
       main: 'src/contract.ts',
       engines: CLI_MANIFEST.engines,
       scripts: { test: 'tsc && node --test', client: 'node src/client.ts' },
-      dependencies: { ...heddle('@heddle/contract'), zod: '^4.2.0' },
-      devDependencies: { ...heddle('@heddle/consensus-solo', '@heddle/core', '@heddle/fabric'), ...COMPILER_PACKAGES },
+      dependencies: { '@heddle/contract': contract, zod: '^4.2.0' },
+      devDependencies: { ...tools, ...COMPILER_PACKAGES },
     }),
     'tsconfig.json': jsonText({ compilerOptions: { ...compilerOptions, noEmit: true }, include: ['src', 'test'] }),
     '.gitignore': 'node_modules\n.heddle\n',
     'README.md': README,
     ...Object.fromEntries(SOURCES.map((path) => [path, readFileSync(join(CLI_FOLDER, 'templates/starter', path), 'utf8')])),
   }
+}
+
+/**
+ * Writes the starter project.
+ *
+ * @throws CommandError COMMAND_FILE_EXISTS, before it writes anything
+ */
+export function writeStarter(folder: string, json: boolean, output: Output): void {
+  const files = starterFiles(heddlePackages(['@heddle/cli', '@heddle/contract', '@heddle/fabric', '@heddle/sdk'], folder))
   const path = Object.keys(files).find((each) => existsSync(join(folder, each)))
   if (path !== undefined)
     throw new CommandError('COMMAND_FILE_EXISTS', `${join(folder, path)} already exists; name a new folder`, { path })

@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { PluginKind } from '@heddle/api/utilities'
-import { CLI_FOLDER, CLI_MANIFEST, specifierOf } from './heddle-packages.ts'
+import { CLI_FOLDER, CLI_MANIFEST, heddlePackages } from './heddle-packages.ts'
 import { TEMPLATES } from './templates.ts'
 
 /** Node runs the tests as TypeScript, so the sources use only syntax that it can strip. */
@@ -41,10 +41,10 @@ export function writeFiles(folder: string, files: Readonly<Record<string, string
   }
 }
 
-/** Returns the files of a new plugin package, by path. */
-export function packageFiles(name: string, kind: PluginKind): Record<string, string> {
+/** Returns the files of a new plugin package, by their paths below its folder. */
+export function packageFiles(name: string, kind: PluginKind, folder: string): Record<string, string> {
   return {
-    'package.json': jsonText(manifest(name, kind)),
+    'package.json': jsonText(manifest(name, kind, folder)),
     'tsconfig.json': jsonText(TSCONFIG),
     '.gitignore': 'node_modules\ndist\n',
     'README.md': readme(name, kind),
@@ -53,9 +53,8 @@ export function packageFiles(name: string, kind: PluginKind): Record<string, str
   }
 }
 
-function manifest(name: string, kind: PluginKind): object {
-  const peers = ['@heddle/core', ...(TEMPLATES[kind].imports ?? [])]
-  const heddle = [...peers, '@heddle/testkit'].sort()
+function manifest(name: string, kind: PluginKind, folder: string): object {
+  const peers = ['@heddle/api', ...(TEMPLATES[kind].imports ?? [])]
   return {
     name,
     version: '0.1.0',
@@ -69,7 +68,7 @@ function manifest(name: string, kind: PluginKind): object {
     scripts: { build: 'tsc', prepack: 'tsc', test: 'tsc && node --test' },
     peerDependencies: Object.fromEntries(peers.map((each) => [each, `^${CLI_MANIFEST.version}`])),
     devDependencies: {
-      ...Object.fromEntries(heddle.map((each) => [each, specifierOf(each)])),
+      ...heddlePackages([...peers, '@heddle/sdk', '@heddle/testkit'], folder),
       ...COMPILER_PACKAGES,
     },
   }
@@ -89,7 +88,7 @@ npm install
 npm test # builds the plugin and runs the conformance suite
 ${simulate}\`\`\`
 
-To use it, install it next to \`@heddle/core\` and select it in network.yaml:
+To use it, install it next to \`@heddle/sdk\` and select it in network.yaml:
 
 \`\`\`yaml
 ${requires === undefined ? '' : `${requires}\n`}${selection}

@@ -6,7 +6,7 @@ export interface Template {
   readonly file: string
   /** What the plugin does as generated. */
   readonly does: string
-  /** The packages of Heddle that it imports, other than core. */
+  /** The packages of Heddle that it imports, other than `@heddle/api`. */
   readonly imports?: readonly string[]
   /** A line that network.yaml must have for the generated plugin to be used. */
   readonly requires?: string
@@ -14,15 +14,27 @@ export interface Template {
 
 /** The template of each kind. */
 export const TEMPLATES: Readonly<Record<PluginKind, Template>> = {
-  ordering: { file: 'ordering.ts', does: "orders transactions through a log file on the node's disk" },
+  ordering: {
+    file: 'ordering.ts',
+    does: "orders transactions through a log file on the node's disk",
+    imports: ['@heddle/consensus-kit'],
+  },
   stateDb: { file: 'state-db.ts', does: 'stores the world state in memory' },
   blockStore: {
     file: 'block-store.ts',
     does: 'stores blocks in memory',
     requires: 'storage: memory # until the store is durable',
   },
-  identity: { file: 'identity.ts', does: 'extends the built-in X.509 provider and logs each use of a private key' },
-  chaincodeRuntime: { file: 'chaincode-runtime.ts', does: "runs chaincode on the peer's thread and logs slow invocations" },
+  identity: {
+    file: 'identity.ts',
+    does: 'extends the built-in X.509 provider and logs each use of a private key',
+    imports: ['@heddle/identity-x509'],
+  },
+  chaincodeRuntime: {
+    file: 'chaincode-runtime.ts',
+    does: "runs chaincode on the peer's thread and logs slow invocations",
+    imports: ['@heddle/chaincode-node'],
+  },
   dissemination: { file: 'dissemination.ts', does: 'pulls blocks from the orderers' },
   service: { file: 'service.ts', does: 'counts the valid and invalid transactions of each channel' },
   transport: {
