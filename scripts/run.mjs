@@ -2,7 +2,7 @@
 // the task. It needs only Node 20 and npm. Each step logs one line to standard error; standard output belongs to the task.
 import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { basename, delimiter, dirname, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -33,9 +33,28 @@ function supportedOptions(options) {
   return options.filter((option) => !RECENT_OPTIONS.includes(option) || stdout.includes(option.split('=')[0]))
 }
 
-/** The tasks. Each lists the programs that it runs in order, as [file, arguments, options], and whether it needs the build. */
+const CREATE_USAGE = `Usage: npm run create -- FOLDER
+
+Writes a starter project with a typed contract, a test and a client into FOLDER, which must be new or empty, and installs it.
+The project gets its own copy of every Heddle package and the heddle command, so it does not need this clone afterward.
+`
+
+/**
+ * The tasks. Each lists the programs that it runs in order, as [file, arguments, options], and whether it needs the build, or only
+ * that of the packages. `check` examines the arguments before anything is installed.
+ */
 const tasks = {
   build: { about: 'compile every package', steps: () => [] },
+  create: {
+    about: 'write a starter project that does not need this clone: npm run create -- FOLDER',
+    check: checkNewProject,
+    build: 'packages',
+    steps() {
+      // Once the clone is installed, npm runs this script with the lockfile's Node, which is not the user's.
+      const options = isSupportedNode(process.env.npm_node_execpath ?? process.execPath) ? [] : ['--with-node']
+      return [['scripts/create.ts', [resolve(userFolder, args[0]), ...options]]]
+    },
+  },
   start: {
     about: 'run the letter of credit',
     steps: () => [['examples/letter-of-credit/dist/main.js', args, { nodeArgs: LOAD_OPTIONS }]],
@@ -142,9 +161,10 @@ if (task === undefined || !(task in tasks)) {
       .join('\n')}`,
   )
 }
+tasks[task].check?.()
 await install()
 const node = chooseNode()
-if (tasks[task].build !== false) build()
+if (tasks[task].build !== false) build(tasks[task].build)
 await runSteps(tasks[task].steps())
 
 /** Vitest rejects options that it does not know, so `--full` reaches the tests as a variable. */
@@ -155,6 +175,22 @@ function vitest(...options) {
 
 function or(list, ...otherwise) {
   return list.length > 0 ? list : otherwise
+}
+
+/** Exits unless the only argument is a folder that can become a project. */
+function checkNewProject() {
+  if (args.includes('--help') || args.includes('-h')) {
+    process.stdout.write(CREATE_USAGE)
+    process.exit(0)
+  }
+  if (args.length !== 1 || /^(-|$)/.test(args[0]))
+    fail(`create takes one folder and no options; put a name with spaces in quotes\n${CREATE_USAGE.trimEnd()}`)
+  const folder = resolve(userFolder, args[0])
+  if (['packages', 'examples'].some((parent) => dirname(folder) === join(root, parent)))
+    fail(`npm would treat ${folder} as a workspace of this clone; name a folder elsewhere`)
+  if (!existsSync(folder)) return
+  if (!statSync(folder).isDirectory()) fail(`${folder} is a file; name a new or empty folder`)
+  if (readdirSync(folder).some((name) => name !== '.git')) fail(`${folder} is not empty; name a new or empty folder`)
 }
 
 /** Runs `npm ci`, unless this lockfile is already installed and the development dependencies have not been pruned. */
@@ -193,21 +229,30 @@ function chooseNode() {
     const path = join(root, 'node_modules', file, 'bin', binary)
     if (existsSync(path) && spawnSync(path, ['--version']).status === 0) return path
   }
-  const [major, minor] = process.versions.node.split('.').map(Number)
-  if ((major === 22 && minor >= 22) || (major === 24 && minor >= 6) || major > 24) return process.execPath
+  if (isSupportedNode(process.execPath)) return process.execPath
   return fail(
     `this machine has Node ${process.versions.node}, and the lockfile has no Node 24 for ${process.platform}-${process.arch}: install Node 24.6 or later`,
   )
 }
 
-function build() {
+/** Whether `engines` allows this Node program. */
+function isSupportedNode(path) {
+  const [major, minor] = spawnSync(path, ['--version'], { encoding: 'utf8' }).stdout.match(/\d+/g).map(Number)
+  return (major === 22 && minor >= 22) || (major === 24 && minor >= 6) || major > 24
+}
+
+/** Builds the workspaces in the folder `only`, or all of them. */
+function build(only) {
+  if (only !== undefined) log(`building the ${only}`)
   const started = Date.now()
   const run = (file, ...options) => {
     const { status, stdout, stderr } = spawnSync(node, [join(root, file), ...options], { cwd: root, encoding: 'utf8' })
     if (status !== 0) fail(`the build failed\n${stdout}${stderr}`)
   }
-  run('node_modules/typescript/bin/tsc', '-b', root)
-  for (const folder of pageFolders()) {
+  const { references } = JSON.parse(readFileSync(join(root, 'tsconfig.json'), 'utf8'))
+  const projects = only === undefined ? [root] : references.map(({ path }) => path).filter((path) => dirname(path) === only)
+  run('node_modules/typescript/bin/tsc', '-b', ...projects)
+  for (const folder of pageFolders(only)) {
     // Vite has no incremental build, so it runs only if a source or a library has changed.
     const sources = [folder, join(folder, '../src')]
       .flatMap((each) => readdirSync(each, { recursive: true, withFileTypes: true }))
@@ -223,8 +268,8 @@ function build() {
 }
 
 /** Returns the `ui/` folders of packages and examples, which hold web pages. */
-function pageFolders() {
-  return ['packages', 'examples']
+function pageFolders(only) {
+  return (only === undefined ? ['packages', 'examples'] : [only])
     .flatMap((parent) => readdirSync(join(root, parent)).map((name) => join(root, parent, name, 'ui')))
     .filter((folder) => existsSync(join(folder, 'index.html')))
 }

@@ -1,0 +1,84 @@
+// `npm run create -- FOLDER`: writes the starter project with an archive of every package, and installs it. run.mjs has checked the
+// folder and built the packages. It adds `--with-node` if the user's own Node is too old for the project.
+import { execFile } from 'node:child_process'
+import { mkdirSync, readFileSync, rmSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import process from 'node:process'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { starterFiles } from '../packages/cli/src/init/starter.ts'
+import { quoted } from '../packages/cli/src/output.ts'
+import { jsonText, writeFiles } from '../packages/cli/src/plugin/package-files.ts'
+
+const root = fileURLToPath(new URL('..', import.meta.url))
+const folder = process.argv[2]!
+const withNode = process.argv.includes('--with-node')
+const ARCHIVES = 'vendor'
+
+// npm asks the registry in advance even for a package that an archive will provide. It would retry any valid URL for minutes.
+const NPMRC = `# Heddle's packages come from ${ARCHIVES}/. This is not a URL, so npm never asks a registry for one of the same name.
+@heddle:registry=none-use-${ARCHIVES}
+`
+
+const ABOUT_ARCHIVES = `
+Every package of Heddle is installed from its archive in \`${ARCHIVES}/\`, so commit that folder. The plugins are among them: to use Raft,
+import \`@heddle/consensus-raft\` or name it in network.yaml. There is nothing more to install.
+`
+
+const log = (line: string) => process.stderr.write(`heddle: ${line}\n`)
+
+function fail(line: string): never {
+  log(line)
+  process.exit(1)
+}
+
+/** Runs npm as one step with progress lines, and returns its standard output. */
+async function npm(step: string, cwd: string, ...args: string[]): Promise<string> {
+  log(step)
+  const started = Date.now()
+  const timer = setInterval(() => log(`still ${step} (${Math.round((Date.now() - started) / 1000)} s)`), 20_000)
+  const script = process.env.npm_execpath
+  const [program, ...first] = script === undefined ? ['npm'] : [process.execPath, script]
+  try {
+    // The list of packed files is larger than the default buffer.
+    return (await promisify(execFile)(program!, [...first, ...args, '--loglevel=error'], { cwd, maxBuffer: 2 ** 28 })).stdout
+  } finally {
+    clearInterval(timer)
+  }
+}
+
+/** Packs every package into the project, and returns the specifiers that install them. If that fails, it leaves nothing behind. */
+async function pack(): Promise<Record<string, string>> {
+  const destination = join(folder, ARCHIVES)
+  let created: string | undefined
+  try {
+    created = mkdirSync(destination, { recursive: true })
+    const report = await npm('packing the packages', root, 'pack', '-w', 'packages', '--json', '--pack-destination', destination)
+    const archives = Object.values(JSON.parse(report)) as { name: string; filename: string }[]
+    return Object.fromEntries(archives.map(({ name, filename }) => [name, `file:${ARCHIVES}/${filename}`]))
+  } catch (error) {
+    if (created !== undefined) rmSync(created, { recursive: true })
+    return fail(
+      `${(error as Error).message}\ncannot write the packages to ${destination}; remove the cause or name another folder`,
+    )
+  }
+}
+
+const files = starterFiles(await pack())
+files['.npmrc'] = NPMRC
+files['README.md'] += ABOUT_ARCHIVES
+if (withNode) {
+  // npm puts the Node of these packages first on the path of a script, and the heddle command finds it by itself.
+  const { optionalDependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+  files['package.json'] = jsonText({ ...JSON.parse(files['package.json']!), optionalDependencies })
+  log(`your Node is too old for Heddle, so the project installs Node ${process.versions.node} for its scripts`)
+}
+writeFiles(folder, files)
+// NODE_ENV=production or the user's npm settings may omit the tools and the native parts of libraries.
+await npm('installing the project', folder, 'install', '--include=dev', '--include=optional', '--no-audit', '--no-fund').catch(
+  (error: Error) =>
+    fail(`${error.message}\nthe project is written but not installed; remove the cause and run npm install in ${folder}`),
+)
+const path = relative(process.cwd(), folder)
+const enter = path === '' ? '' : `  cd ${quoted(path.startsWith('..') ? folder : path)}\n`
+process.stdout.write(`Created a contract, a test and a client in ${folder}. Next:\n${enter}  npm test\n  npx heddle dev\n`)
