@@ -8,7 +8,11 @@ import { filesBelow, root, sourcesBelow } from './source-tree.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
 const BASE_PACKAGES = ['api', 'core', 'sdk', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node']
-const shipped = [...BASE_PACKAGES.map((name) => `packages/${name}/src`), 'packages/transport-tcp/src', 'packages/fabric/src/bridge']
+const shipped = [
+  ...BASE_PACKAGES.map((name) => `packages/${name}/src`),
+  'packages/transport-tcp/src',
+  'packages/fabric/src/bridge',
+]
   .flatMap(sourcesBelow)
   .filter((file) => !file.isTest)
 
