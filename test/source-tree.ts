@@ -26,7 +26,11 @@ export function filesBelow(folder: string): string[] {
   const found: string[] = []
   const walk = (path: string): void => {
     for (const name of readdirSync(path)) {
-      if (['node_modules', 'dist', '.git', 'vectors', '.heddle', '.cache', 'coverage', 'api'].includes(name)) continue
+      if (
+        ['node_modules', 'dist', '.git', 'vectors', '.heddle', '.cache', 'coverage'].includes(name) ||
+        relative(root, join(path, name)) === join('docs', 'api')
+      )
+        continue
       const full = join(path, name)
       if (statSync(full).isDirectory()) walk(full)
       else found.push(relative(root, full).replaceAll('\\', '/'))

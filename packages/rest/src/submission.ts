@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { CommitStatusRequest, SignedCommitStatusRequest, transactionId } from '@heddle/api/model'
 import { KeyedMutex } from '@heddle/api/utilities'
-import { type CallOptions, EndorseError, type Gateway, type LedgerReader, TxValidationCode } from '@heddle/sdk'
+import { type CallOptions, EndorseError, type Gateway, type LedgerReader, SubmitError, TxValidationCode } from '@heddle/sdk'
 import { actionOf, commitError, invocationOf } from '@heddle/sdk/inspect'
 import { RestError } from './errors.ts'
 import { MAX_KEY_ATTEMPTS } from './limits.ts'

@@ -2,6 +2,7 @@
 // chain, so it must learn of the recovery first: from any survivor that it contacts, or from the newest block of a peer.
 
 import { sleep } from '@heddle/api/utilities'
+import type { Tip } from '@heddle/consensus-kit'
 import { type ChannelHost, OrderError } from '@heddle/consensus-kit'
 import type { StoredLog } from '../log/write-ahead-log.ts'
 import { type ConsenterSet, EXCLUDED, initialConsenterIds, readBlockMetadata } from '../membership/consenters.ts'

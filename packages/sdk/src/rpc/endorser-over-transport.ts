@@ -10,7 +10,7 @@ import { NodeError } from '@heddle/core/internal/node/errors'
 import { isFarBehind } from '@heddle/core/internal/node/far-behind'
 import { decodePeerState, encodePeerState, type PeerState } from '@heddle/core/internal/node/peer-state'
 import type { NetworkDirectory } from '../directory/network-directory.ts'
-import { MAX_PEER_STATE_BYTES, PEER_STATE_TIMEOUT_MS } from './limits.ts'
+import { MAX_PEER_STATE_BYTES, MAX_REPORT_BYTES, PEER_STATE_TIMEOUT_MS } from './limits.ts'
 import { Reachability } from './reachability.ts'
 
 const ENDORSE = 'endorse'

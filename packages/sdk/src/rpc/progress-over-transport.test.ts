@@ -53,7 +53,7 @@ it('does not decode a huge answer', async () => {
   // The field of the height, repeated, is a valid message.
   server!.onRequest('orderer-progress', 'main', async () => Buffer.alloc(1e6, Uint8Array.of(8, 15)))
   const codes: string[] = []
-  await progressAsker(client!, 'main')({ name: 'a', role: 'peer' }, new AbortController().signal, ({ code }) => codes.push(code))
+  await progressAsker(client!, 'main')({ name: 'a' }, new AbortController().signal, ({ code }) => codes.push(code))
   expect(codes).toEqual(['TRANSPORT_TOO_LARGE'])
 })
 
@@ -67,6 +67,6 @@ it.each([500, 5000])('fits the answer of an honest node that knows very many nam
   const details = { time: 1, reason: names.join(), unreachable: names, missingPrivateData: names, recovery }
   const identity = new Uint8Array(100_000)
   serveProgress(server!, { channel: 'main', progress: async () => ({ ...PROGRESS, identity, problem: '', details }) })
-  const progress = await progressAsker(client!, 'main')({ name: 'a', role: 'orderer' }, new AbortController().signal)
+  const progress = await progressAsker(client!, 'main')({ name: 'a' }, new AbortController().signal)
   expect(progress?.details?.recovery?.waitingFor).toHaveLength(64)
 })

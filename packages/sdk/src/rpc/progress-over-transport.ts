@@ -1,6 +1,7 @@
 import { HeddleError } from '@heddle/api'
 import { bool, bytes, decoded, embed, type Infer, message, repeated, SerializedIdentity, string, uint64 } from '@heddle/api/model'
 import type { RemoteNode, Transport } from '@heddle/api/transport'
+import { MAX_REASON_CHARS, MAX_REPORTED_NAMES } from '@heddle/core/internal/node/limits'
 import type { PeerState } from '@heddle/core/internal/node/peer-state'
 import { knownProblem, type NodeProgress } from '@heddle/core/internal/node/status/node-progress'
 import type { DirectoryNode } from '../directory/network-directory.ts'
@@ -90,7 +91,9 @@ export function progressAsker(transport: Transport, channel: string) {
     onFailure?: (error: HeddleError) => void,
   ): Promise<NodeProgress | undefined> => {
     try {
-      const progress = Progress.decode(await transport.request({ to, service: SERVICE, channel, maxResponseBytes: MAX_REPORT_BYTES }, NONE, signal))
+      const progress = Progress.decode(
+        await transport.request({ to, service: SERVICE, channel, maxResponseBytes: MAX_REPORT_BYTES }, NONE, signal),
+      )
       const { height, problem, details } = progress
       return { ...progress, height: safe(height), problem: knownProblem(problem), details: details && detailsOf(details) }
     } catch (error) {

@@ -13,7 +13,15 @@ import type {
   ForecastPeer,
   StatusCaller,
 } from '@heddle/core/internal/node/status/channel-status'
-import { differenceOf, isSilent, namesOf, orders, selfOf } from '@heddle/core/internal/node/status/channel-status'
+import {
+  credible,
+  differenceOf,
+  isSilent,
+  isWitnessed,
+  namesOf,
+  orders,
+  selfOf,
+} from '@heddle/core/internal/node/status/channel-status'
 import { REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
 import { describeAdvice } from '@heddle/core/internal/node/status/remedy-steps'
 import { chaincodeStatuses, endorsementFindings } from './assess-endorsement.ts'

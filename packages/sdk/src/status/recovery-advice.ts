@@ -1,10 +1,19 @@
 // The advice for orderers that have lost data or are recovering. A recovery is advised only on evidence of a loss. Silence is none: the
 // silent nodes may be ordering on the other side of a partition, and a recovery that only some orderers start keeps the channel down.
 
+import { MAX_REPORTED_NAMES } from '@heddle/core/internal/node/limits'
 import type { Advice, ChannelNode, ChannelObservation } from '@heddle/core/internal/node/status/channel-status'
-import { cutOffFrom, differenceOf, isSilent, namesOf, orders, selfOf } from '@heddle/core/internal/node/status/channel-status'
+import {
+  credible,
+  cutOffFrom,
+  differenceOf,
+  isSilent,
+  namesOf,
+  orders,
+  selfOf,
+} from '@heddle/core/internal/node/status/channel-status'
 import { REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
-import { commandStep, type RemedyStep, whileStopped } from '@heddle/core/internal/node/status/remedy-steps'
+import { commandStep, isPlainWord, type RemedyStep, whileStopped } from '@heddle/core/internal/node/status/remedy-steps'
 
 const LATER_MEMBER =
   'if a member was admitted in a block that these nodes lack, they cannot hear its peers; see "How an orderer finds the longest chain" in the guide "Back up and recover"'

@@ -1,8 +1,17 @@
 import type { Advice, ChannelNode, ChannelObservation, FindingKind } from '@heddle/core/internal/node/status/channel-status'
-import { cutOffFrom, differenceOf, isSilent, namesOf, orders, selfOf } from '@heddle/core/internal/node/status/channel-status'
+import {
+  credible,
+  cutOffFrom,
+  differenceOf,
+  isSilent,
+  isWitnessed,
+  namesOf,
+  orders,
+  selfOf,
+} from '@heddle/core/internal/node/status/channel-status'
 import { REFUSALS, REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
 import { commandStep, describeAdvice, type RemedyStep, whileStopped } from '@heddle/core/internal/node/status/remedy-steps'
-import { consenterStep, lossSteps, recoverSteps, recoveryAdvice } from './recovery-advice.ts'
+import { consenterStep, lossSteps, lostQuorumAdvice, recoverSteps, recoveryAdvice } from './recovery-advice.ts'
 
 const GUIDE = 'see "Repair a diverged orderer" in the guide "Back up and recover"'
 const WRONG_SNAPSHOT = 'a peer that joined by a snapshot of an abandoned chain must join again by another'

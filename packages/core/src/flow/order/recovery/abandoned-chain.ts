@@ -1,12 +1,11 @@
+import { BlockRefused } from '@heddle/api/dissemination'
+import { RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '@heddle/api/internal/ordering/limits'
+import { Block } from '@heddle/api/model'
+import type { Consenter } from '@heddle/api/ordering-service'
+import { OrderError } from '@heddle/api/ordering-service'
+import { backoffDelay, sleep } from '@heddle/api/utilities'
 import { checkBlockSignatures } from '../../../channel/block/block-acceptance.ts'
-import { BlockRefused } from '../../../channel/block/errors.ts'
-import { backoffDelay } from '../../../concurrency/backoff.ts'
-import { sleep } from '../../../concurrency/sleep.ts'
-import type { Block } from '../../../model/block.ts'
-import type { Consenter } from '../../../ports/ordering-service.ts'
 import { tipOf } from '../block-assembly.ts'
-import { OrderError } from '../errors.ts'
-import { RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '../limits.ts'
 import { intactNodes, type LongestChainDeps, probeAll } from './longest-chain.ts'
 
 export interface AbandonedChainDeps extends LongestChainDeps {

@@ -10,6 +10,7 @@ import type { OrderingCapabilities } from '@heddle/api/internal/ports/ordering-s
 import type { Consenter, Recovery } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import { sleep } from '@heddle/api/utilities'
+import { haltIfAbandoned } from './abandoned-chain.ts'
 import { type LongestChainDeps, LongestChainSearch, lookBeyondTip, type SearchRules } from './longest-chain.ts'
 
 /** The durable record that an orderer may lack blocks that it once had. It lasts until the orderer's plugin has made up for that. */

@@ -1,9 +1,14 @@
+import { once } from 'node:events'
 import { PrunedError } from '@heddle/api/block-store'
+import { ManualClock } from '@heddle/api/internal/environment/clock'
+import { CATCH_UP_SOURCE_TIMEOUT_MS, CATCH_UP_TIMEOUTS_PER_ORGANIZATION } from '@heddle/api/internal/ordering/limits'
 import { InProcessHub } from '@heddle/api/internal/transport/in-process-transport'
 import { Block, SeekContentType, SeekInfo } from '@heddle/api/model'
+import type { Consenter } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
+import type { Clock } from '@heddle/api/utilities'
 import { systemClock } from '@heddle/api/utilities'
-import { beforeAll, expect, it } from 'vitest'
+import { beforeAll, describe, expect, it } from 'vitest'
 import { plainSigner } from '../../../../test/support/channel/plain-identity.fixture.ts'
 import {
   envelope,
