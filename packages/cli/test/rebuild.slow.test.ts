@@ -56,7 +56,7 @@ afterAll(() => remove(folder))
 it('replaces a damaged state, with its private data, and discards what an interrupted rebuild left', async () => {
   await cp(ledger('state'), ledger('state.new'), { recursive: true })
   await writeFile(ledger('state/CURRENT'), 'damaged')
-  expect(await run()).toMatchObject({ stateDb: '@heddle/core/level-state', channels: [{ channel: 'main', height: 5 }] })
+  expect(await run()).toMatchObject({ stateDb: '@heddle/storage/level', channels: [{ channel: 'main', height: 5 }] })
   expect((await readdir(ledger())).filter((name) => name.startsWith('state'))).toEqual(['state'])
   expect(await read()).toBe('new, private new')
 })

@@ -48,13 +48,13 @@ export const REFERENCES: Readonly<Record<string, Reference>> = {
     importers: ['packages/identity-x509/src/msp/x509-identity-provider.ts'],
     sample: 24,
     suites: PORT_ONLY,
-    register: plugin('packages/core/dist/adapters/identity/x509-identity-provider.js', {}, 'x509Identity'),
+    register: plugin('packages/identity-x509/dist/msp/x509-identity-provider.js', {}, 'x509Identity'),
   },
   transport: {
     files: ['packages/api/src/transport/in-process-transport.ts'],
     sample: 24,
     async register(api) {
-      const { InProcessHub } = await import(urlOf('packages/core/dist/adapters/environment/in-process-transport.js').href)
+      const { InProcessHub } = await import(urlOf('packages/api/dist/transport/in-process-transport.js').href)
       const maxMessageBytes = 64 << 10
       const create = async () => {
         const hub = new InProcessHub({ maxMessageBytes })

@@ -19,7 +19,7 @@ export class PluginError extends errorFamily('PluginError', {
   PLUGIN_WRONG_API: {
     duty: 'fix-config',
     meaning:
-      'The plugin was built for a different version of the plugin API. Install matching versions of the plugin and @heddle/core.',
+      'The plugin was built for a different version of the plugin API. Install matching versions of the plugin and @heddle/api.',
   },
   PLUGIN_BAD_OPTIONS: {
     duty: 'fix-config',

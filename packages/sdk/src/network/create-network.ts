@@ -81,7 +81,7 @@ export interface NamedNetworkOptions<
   Orderer extends string,
   Channel extends string,
   Chaincode extends string,
-> extends Omit<NetworkOptions, 'organizations' | 'orderers' | 'channels' | 'chaincodes'> {
+> extends Omit<NetworkOptions, 'organizations' | 'orderers' | 'channels' | 'chaincodes' | keyof PluginKeys> {
   readonly organizations: readonly (Organization | (OrganizationDefinition & { readonly name: Organization }))[]
   readonly orderers?:
     | number

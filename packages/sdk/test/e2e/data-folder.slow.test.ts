@@ -318,8 +318,8 @@ describe('nodes with a data folder', () => {
       chaincodes: { asset: { chaincode: asset, endorsement: BOTH } },
     })
     expect([onDisk.status().stateDb, inMemory.status().stateDb]).toEqual([
-      '@heddle/core/level-state',
-      '@heddle/core/memory-state',
+      '@heddle/storage/level',
+      '@heddle/storage/memory',
     ])
     const hashes = [...(await work(onDisk)), ...(await work(inMemory))]
     expect(new Set(hashes).size).toBe(1)

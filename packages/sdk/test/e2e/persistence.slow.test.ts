@@ -117,7 +117,7 @@ describe('a persistent network', () => {
 
   it("lays out identities like Fabric's test network", async () => {
     await using network = await open()
-    expect(network.status().stateDb).toBe('@heddle/core/level-state')
+    expect(network.status().stateDb).toBe('@heddle/storage/level')
     const organization = join(folder, 'organizations/peerOrganizations/org1')
     expect(await readdir(organization)).toEqual(['ca', 'members.json', 'msp', 'peers', 'users'])
     expect(await readdir(join(organization, 'users/Client@org1/msp'))).toEqual([

@@ -4,7 +4,7 @@ import type { BlockFilesOptions } from './block-file-store.ts'
 
 /** The default block store: indexed append-only files on the node's disk. */
 export const fileBlockStore: Plugin<'blockStore', BlockFilesOptions> = {
-  name: '@heddle/core/block-files',
+  name: '@heddle/storage/files',
   provides: 'blockStore',
   api: 1,
   capabilities: { durable: true, checksums: true },

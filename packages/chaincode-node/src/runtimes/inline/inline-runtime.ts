@@ -71,7 +71,7 @@ class InlineChaincode implements ChaincodeInstance {
 
 /** The plugin for the inline runtime. */
 export const inlineRuntime: Plugin<'chaincodeRuntime', Record<never, never>> = {
-  name: '@heddle/core/inline',
+  name: '@heddle/chaincode-node/inline',
   provides: 'chaincodeRuntime',
   api: PLUGIN_API,
   capabilities: { isolated: false },

@@ -196,7 +196,7 @@ class WorkerPool implements ChaincodeInstance {
 
 /** The plugin for the worker runtime. */
 export const workerRuntime: Plugin<'chaincodeRuntime', WorkerRuntimeOptions> = {
-  name: '@heddle/core/worker',
+  name: '@heddle/chaincode-node/worker',
   provides: 'chaincodeRuntime',
   api: PLUGIN_API,
   capabilities: { isolated: true },

@@ -7,7 +7,7 @@ const bytes = (fallback: number, description: string): object => ({ type: 'integ
 
 /** World state in LevelDB, in the node's data folder. */
 export const levelStateDb: Plugin<'stateDb', LevelStateOptions> = {
-  name: '@heddle/core/level-state',
+  name: '@heddle/storage/level',
   provides: 'stateDb',
   api: 1,
   capabilities: { durable: true, snapshot: true, richQuery: true, checksums: true },

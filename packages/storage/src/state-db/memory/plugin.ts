@@ -3,7 +3,7 @@ import { MemoryStateDB } from './memory-state-db.ts'
 
 /** In-memory world state. It is rebuilt from the blocks at each start. */
 export const memoryStateDb: Plugin<'stateDb', Record<string, never>> = {
-  name: '@heddle/core/memory-state',
+  name: '@heddle/storage/memory',
   provides: 'stateDb',
   api: 1,
   capabilities: { durable: false, snapshot: true, richQuery: true },
