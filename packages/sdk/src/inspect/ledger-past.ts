@@ -19,7 +19,7 @@ import {
 import type { WorkBudget } from './work-budget.ts'
 
 /** A change of a key, public or private. */
-export interface KeyChange {
+export interface ChangedKey {
   readonly chaincode: string
   readonly collection: string | undefined
   /** The namespace in the state. For a collection, it is that of the hashes. */
@@ -31,7 +31,7 @@ export interface KeyChange {
 }
 
 /** A change that a valid transaction made. */
-export interface PastChange extends KeyChange {
+export interface PastChange extends ChangedKey {
   readonly at: Height
   readonly transactionId: string
 }
@@ -108,7 +108,11 @@ export class LedgerPast {
    * Returns the metadata that some keys had before a transaction. If a change is too far back to find, it assumes the current metadata.
    * The list ends early if the budget does not cover reading all keys.
    */
-  async metadataBefore(keys: readonly KeyChange[], at: Height, budget: WorkBudget): Promise<readonly (Uint8Array | undefined)[]> {
+  async metadataBefore(
+    keys: readonly ChangedKey[],
+    at: Height,
+    budget: WorkBudget,
+  ): Promise<readonly (Uint8Array | undefined)[]> {
     const found: (Uint8Array | undefined)[] = []
     const pending = new Set<number>()
     for (const [i, { namespace, key }] of keys.entries()) {
@@ -177,9 +181,9 @@ export class LedgerPast {
 }
 
 /** Yields the changes in a read-write set, in the order in which validation checks their policies. */
-export function* changesOf(rwset: TxRwSet): Generator<KeyChange> {
+export function* changesOf(rwset: TxRwSet): Generator<ChangedKey> {
   for (const { namespace: chaincode, kv, collections } of rwset.namespaces) {
-    const change = (collection: string | undefined, key: string, isDelete: boolean, entries?: KVMetadataEntry[]): KeyChange => {
+    const change = (collection: string | undefined, key: string, isDelete: boolean, entries?: KVMetadataEntry[]): ChangedKey => {
       const namespace = collection === undefined ? chaincode : hashedNamespace(chaincode, collection)
       return { chaincode, collection, namespace, key, isDelete, metadata: entries && KVMetadataWrite.encode({ entries }) }
     }
@@ -192,6 +196,6 @@ export function* changesOf(rwset: TxRwSet): Generator<KeyChange> {
   }
 }
 
-function stepsOf({ namespace, key }: KeyChange): number {
+function stepsOf({ namespace, key }: ChangedKey): number {
   return CHANGE_STEPS + namespace.length + key.length
 }

@@ -40,7 +40,7 @@ interface PublicNode {
 }
 
 /** The public data of a network: the MSP definitions of its organizations and the certificates of its nodes. */
-export interface PublicMembers {
+export interface PublishedMembers {
   readonly version: number
   readonly network: string
   readonly organizations: readonly PublicOrganization[]
@@ -93,7 +93,7 @@ export async function writePrepared(
   }
   await writeTls(folder, config, environment)
   for (const { name, genesis } of channels) await writeFileAtomic(new DataFolder(folder).publicGenesis(name), genesis.encode())
-  const members: PublicMembers = {
+  const members: PublishedMembers = {
     version: FORMAT,
     network: config.name,
     organizations: all.map((identities) => ({
@@ -182,16 +182,16 @@ export async function persistNodeMember(folder: string, member: Member): Promise
 }
 
 /** Like `readPublic`, but returns undefined if the folder was never prepared. */
-export function findPublic(folder: string): Promise<PublicMembers | undefined> {
+export function findPublic(folder: string): Promise<PublishedMembers | undefined> {
   return readPublic(folder).catch((error: unknown) =>
     error instanceof NetworkError && error.code === 'NETWORK_NOT_PREPARED' ? undefined : Promise.reject(error),
   )
 }
 
 /** @throws NetworkError NETWORK_NOT_PREPARED, NETWORK_DATA_CORRUPT */
-export async function readPublic(folder: string): Promise<PublicMembers> {
+export async function readPublic(folder: string): Promise<PublishedMembers> {
   const path = new DataFolder(folder).members
-  const members = await readJson<PublicMembers>(path)
+  const members = await readJson<PublishedMembers>(path)
   if (members === undefined)
     throw new NetworkError('NETWORK_NOT_PREPARED', `${path} is missing: prepare the network, or copy its folder 'public' here`, {
       path,
