@@ -1,30 +1,46 @@
-import { readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
-import { root, withoutComments } from './source-tree.ts'
+import { BASE, exportsOf, packages } from './package-tree.ts'
+import { filesBelow } from './source-tree.ts'
 
-/** Returns the names that a module exports, types included. */
-function exportsOf(file: string): string[] {
-  const text = withoutComments(readFileSync(file, 'utf8'))
-  const all = (pattern: RegExp): string[] => [...text.matchAll(pattern)].map((match) => match[1]!)
-  const listed = all(/^export (?:type )?\{([^}]*)\}/gm).flatMap((list) => list.match(/\w+(?=\s*(?:,|$))/g) ?? [])
-  const declared = all(/^export (?:\* as|interface|type|const|(?:abstract )?class|(?:async )?function\*?) (\w+)/gm)
-  const forwarded = all(/^export (?:type )?\* from '([^']+)'/gm).flatMap((path) => exportsOf(join(dirname(file), path)))
-  return [...new Set([...listed, ...declared, ...forwarded])].sort()
-}
-
-const entryFile = (entry: string): string => join(root, `packages/core/src/${entry}.ts`)
-const pluginEntries = readdirSync(join(root, 'packages/core/src/plugin')).map((name) => `plugin/${name.replace('.ts', '')}`)
+const entries = packages
+  .filter(({ name }) => BASE.includes(name))
+  .flatMap(({ name, entries }) =>
+    [...entries].map(([key, file]) => ({
+      specifier: `@heddle/${name}${key.slice(1)}`,
+      list: `exports/${name}/${key.slice(2) || 'index'}.txt`,
+      names: [...exportsOf(file).keys()].sort(),
+    })),
+  )
 
 // A change to these lists changes the public API. After reviewing it, update them with `npx vitest run test/exports -u`.
-it.each(['index', 'plugin', ...pluginEntries, 'host', 'chaincode'])(
-  'the exports of core/src/%s.ts are those in test/exports',
-  async (entry) => {
-    await expect(`${exportsOf(entryFile(entry)).join('\n')}\n`).toMatchFileSnapshot(`exports/${entry}.txt`)
-  },
-)
+it.each(entries)('the exports of $specifier are those in test/exports', async ({ names, list }) => {
+  await expect(`${names.join('\n')}\n`).toMatchFileSnapshot(list)
+})
+
+it('test/exports has no list of an entry that is gone', () => {
+  expect(filesBelow('test/exports').filter((path) => !entries.some(({ list }) => path === `test/${list}`))).toEqual([])
+})
+
+it('the entry for applications has at most 120 names', () => {
+  expect(entries.find(({ specifier }) => specifier === '@heddle/sdk')!.names.length).toBeLessThanOrEqual(120)
+})
 
 it('the entry of each kind of plugin has at most 30 names', () => {
-  const kinds = pluginEntries.filter((entry) => !/(tools|utilities|pipeline)$/.test(entry))
-  expect(kinds.filter((entry) => exportsOf(entryFile(entry)).length > 30)).toEqual([])
+  const kinds = entries.filter(({ specifier }) => /^@heddle\/api\/(?!model$|utilities$)/.test(specifier))
+  expect(kinds.length).toBeGreaterThan(0)
+  expect(kinds.filter(({ names }) => names.length > 30).map(({ specifier, names }) => `${specifier}: ${names.length}`)).toEqual(
+    [],
+  )
+})
+
+// This covers what any module of the package exports, and what its entries pass on from other packages.
+it.each(packages)("no exported type name has two meanings in $name, apart from Fabric's messages", ({ product }) => {
+  const meanings = new Map<string, Set<string>>()
+  for (const [name, { file, name: declared }] of product.flatMap((module) => [...exportsOf(module)])) {
+    const isType = new RegExp(`^(?:export )?(?:abstract )?(?:interface|type|class|enum) ${declared}\\b`, 'm').test(file.code)
+    if (name === 'default' || !isType || file.path.startsWith('packages/api/src/model/messages/')) continue
+    meanings.set(name, (meanings.get(name) ?? new Set<string>()).add(`${declared} in ${file.path}`))
+  }
+  const collisions = [...meanings].filter(([, each]) => each.size > 1)
+  expect(collisions.map(([name, each]) => `${name} means ${[...each].join(' and ')}. Rename or merge them.`)).toEqual([])
 })

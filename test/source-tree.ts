@@ -1,23 +1,29 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
+import { type EcmaScriptModule, parseSync } from 'oxc-parser'
 
 /** The root of the repository. */
 export const root: string = resolve(import.meta.dirname, '..')
 
 /** One import of a source file. */
-export interface Import {
+interface Import {
   /** The specifier as written in the source. */
   readonly specifier: string
   /** For a relative import, the path of the imported file relative to the root. */
   readonly target: string | undefined
-  readonly typeOnly: boolean
+  /** The names that it takes. `import * as`, `export *` and `import()` list none, and have undefined here. */
+  readonly names: readonly string[] | undefined
 }
 
 export interface SourceFile {
   /** The path relative to the root, with `/` as the separator. */
   readonly path: string
   readonly text: string
+  /** The text with its comments blanked out, so that line numbers stay. */
+  readonly code: string
+  /** Imports of any kind, including those of types, re-exports and `import()`. */
   readonly imports: readonly Import[]
+  readonly exports: EcmaScriptModule['staticExports'][number]['entries']
   readonly isTest: boolean
 }
 
@@ -40,28 +46,45 @@ export function filesBelow(folder: string): string[] {
   return found.sort()
 }
 
-const STATEMENT =
-  /^(?:import|export)\s+(type\s+)?(?:[\w*{][^'"]*?\sfrom\s+)?['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]\s*\)/gm
-
-/** Reads every TypeScript source file under a folder. */
+/** Reads every TypeScript and JavaScript source file under a folder. */
 export function sourcesBelow(folder: string): SourceFile[] {
   return filesBelow(folder)
-    .filter((path) => /\.(ts|mts|mjs)$/.test(path) && !path.endsWith('.d.ts'))
-    .map((path) => {
-      const text = readFileSync(join(root, path), 'utf8')
-      const imports: Import[] = []
-      for (const [, type, fixed, dynamic] of withoutComments(text).matchAll(STATEMENT)) {
-        const specifier = fixed ?? dynamic ?? ''
-        const target = specifier.startsWith('.')
-          ? relative(root, resolve(root, dirname(path), specifier)).replaceAll('\\', '/')
-          : undefined
-        imports.push({ specifier, target, typeOnly: type !== undefined })
-      }
-      return { path, text, imports, isTest: /\.(test|fixture)\.ts$|\/test\//.test(path) }
-    })
+    .filter((path) => /\.([cm]?[jt]s|tsx)$/.test(path) && !path.endsWith('.d.ts'))
+    .map(readSource)
 }
 
-/** Blanks out comments and preserves line numbers. This is approximate, but sufficient to find imports and banned calls. */
-export function withoutComments(text: string): string {
-  return text.replace(/\/\*[\s\S]*?\*\//g, (comment) => comment.replace(/[^\n]/g, ' ')).replace(/(^|[\s;{}(,])\/\/[^\n]*/g, '$1')
+function readSource(path: string): SourceFile {
+  const text = readFileSync(join(root, path), 'utf8')
+  const { module, comments } = parseSync(path, text)
+  let code = ''
+  for (const { start, end } of comments) code += text.slice(code.length, start) + text.slice(start, end).replace(/[^\n]/g, ' ')
+  code += text.slice(code.length)
+
+  const importOf = (specifier: string, taken?: readonly { kind: string; name: string | null }[]): Import => ({
+    specifier,
+    target: specifier.startsWith('.') ? relative(root, resolve(root, dirname(path), specifier)).replaceAll('\\', '/') : undefined,
+    names: taken?.every(({ kind }) => kind === 'Name' || kind === 'Default')
+      ? taken.map(({ name }) => name ?? 'default')
+      : undefined,
+  })
+  const exports = module.staticExports.flatMap(({ entries }) => entries)
+  const imports = [
+    ...module.staticImports.map(({ moduleRequest, entries }) =>
+      importOf(
+        moduleRequest.value,
+        entries.map((each) => each.importName),
+      ),
+    ),
+    ...exports.flatMap(({ moduleRequest, importName }) =>
+      moduleRequest === null ? [] : importOf(moduleRequest.value, [importName]),
+    ),
+    // The parser does not list `import()` in a type.
+    ...[...code.matchAll(/\bimport\(\s*['"]([^'"]+)['"]\s*\)/g)].map((match) => importOf(match[1]!)),
+  ]
+  return { path, text, code, imports, exports, isTest: /\.(test|fixture)\.[a-z]+$|\/test\//.test(path) }
+}
+
+/** Applies a check to each file, and returns its findings with the file's path. */
+export function offenses(files: readonly SourceFile[], find: (file: SourceFile) => readonly string[]): string[] {
+  return [...new Set(files.flatMap((file) => find(file).map((offense) => `${file.path}: ${offense}`)))]
 }

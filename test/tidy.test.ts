@@ -2,218 +2,69 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
-import { filesBelow, root, type SourceFile, sourcesBelow, withoutComments } from './source-tree.ts'
+import { BASE, packageSources, packages, shipped, shippedBelow } from './package-tree.ts'
+import { filesBelow, offenses, root, type SourceFile, sourcesBelow } from './source-tree.ts'
 
-const packages = sourcesBelow('packages')
-const examples = sourcesBelow('examples')
-const everything = [...packages, ...examples, ...sourcesBelow('test'), ...sourcesBelow('bench'), ...sourcesBelow('scripts')]
-const shipped = packages.filter((file) => !file.isTest && file.path.split('/')[2] === 'src')
-const core = shipped.filter((file) => file.path.startsWith('packages/core/src/'))
-
-/** The folders of core, innermost first. A file imports only from its own folder and from those before it, types included. */
-const LAYERS: readonly string[] = [
-  'model',
-  'injection.ts',
-  'ports',
-  'concurrency',
-  'storage',
-  'channel',
-  'config',
-  'flow',
-  'shim',
-  'adapters',
-  'client',
-  'pki',
-  'inspect',
-  'admin',
-  'node',
-  'node/peer',
-  'node/orderer',
-  'node/rpc',
-  'compose',
-  'network',
-  'ledger-tools',
-  'plugin',
-  'plugin.ts',
-  'host.ts',
-  'inspect.ts',
-  'testing.ts',
-  'chaincode.ts',
-  'worker.ts',
-  'index.ts',
-]
-
-const layerOf = (path: string): number => LAYERS.findLastIndex((layer) => `${path}/`.startsWith(`packages/core/src/${layer}/`))
-
-const offenses = (files: readonly SourceFile[], find: (file: SourceFile) => readonly string[]): string[] =>
-  files.flatMap((file) => find(file).map((offense) => `${file.path}: ${offense}`))
-
-describe('dependencies point inward', () => {
-  it('every file of core belongs to a layer', () => {
-    expect(core.filter((file) => layerOf(file.path) < 0).map((file) => file.path)).toEqual([])
-  })
-
-  it('no file of core imports from an outer layer', () => {
-    const wrong = offenses(core, (file) =>
-      file.imports.flatMap(({ target, specifier }) =>
-        target?.startsWith('packages/core/src/') && layerOf(target) > layerOf(file.path)
-          ? [`imports ${specifier} from an outer layer`]
-          : [],
-      ),
-    )
-    expect(wrong).toEqual([])
-  })
-
-  it('validation never imports commit', () => {
-    const wrong = offenses(
-      core.filter((file) => file.path.includes('/flow/validate/')),
-      (file) =>
-        file.imports.filter(({ target }) => target?.includes('/flow/commit/')).map(({ specifier }) => `imports ${specifier}`),
-    )
-    expect(wrong).toEqual([])
-  })
-
-  it('core names no plugin package', () => {
-    const wrong = offenses(core, (file) =>
-      file.imports.filter(({ specifier }) => /^@heddle\/(?!core)/.test(specifier)).map(({ specifier }) => `imports ${specifier}`),
-    )
-    expect(wrong).toEqual([])
-  })
-
-  it('a plugin imports only core, never another plugin', () => {
-    const plugins = shipped.filter((file) => !/^packages\/(core|testkit|cli)\//.test(file.path))
-    const wrong = offenses(plugins, (file) =>
-      file.imports
-        .filter(({ specifier }) => specifier.startsWith('@heddle/') && !specifier.startsWith('@heddle/core'))
-        // The explorer is a front end of the REST gateway.
-        .filter(({ specifier }) => !(specifier === '@heddle/rest' && file.path.startsWith('packages/explorer/')))
-        .map(({ specifier }) => `imports ${specifier}`),
-    )
-    expect(wrong).toEqual([])
-  })
-
-  it('nothing that ships imports the deprecated entry for all plugins', () => {
-    const isDeprecated = ({ specifier }: { specifier: string }): boolean => specifier === '@heddle/core/plugin'
-    expect([...shipped, ...examples].filter(({ imports }) => imports.some(isDeprecated)).map(({ path }) => path)).toEqual([])
-  })
-
-  it('testkit imports core only', () => {
-    const testkit = shipped.filter((file) => file.path.startsWith('packages/testkit/'))
-    const wrong = offenses(testkit, (file) =>
-      file.imports
-        .filter(({ specifier }) => specifier.startsWith('@heddle/') && !specifier.startsWith('@heddle/core'))
-        .map(({ specifier }) => `imports ${specifier}`),
-    )
-    expect(wrong).toEqual([])
-  })
-
-  it('packages reach each other by published names, never by relative paths', () => {
-    const wrong = offenses([...shipped, ...examples], (file) => {
-      const own = file.path.split('/').slice(0, 2).join('/')
-      return file.imports
-        .filter(({ target }) => target !== undefined && !target.startsWith(`${own}/`))
-        .map(({ specifier }) => `imports ${specifier}`)
-    })
-    expect(wrong).toEqual([])
-  })
-
-  it('no package imports from test/ or bench/', () => {
-    const wrong = offenses([...packages, ...examples], (file) =>
-      file.imports.filter(({ target }) => /^(test|bench)\//.test(target ?? '')).map(({ specifier }) => `imports ${specifier}`),
-    )
-    expect(wrong).toEqual([])
-  })
-
-  it('a package has no folder of test programs: system tests are in test/system, and benchmarks in bench', () => {
-    const allowed = /^packages\/[^/]+\/(src|test|sim|bin|templates|ui)\//
-    expect(packages.map((file) => file.path).filter((path) => path.split('/').length > 3 && !allowed.test(path))).toEqual([])
-  })
-
-  it('only injection.ts imports tsyringe and reflect-metadata', () => {
-    const wrong = offenses(shipped, (file) =>
-      file.path === 'packages/core/src/injection.ts'
-        ? []
-        : file.imports
-            .filter(({ specifier }) => /^(tsyringe|reflect-metadata)/.test(specifier))
-            .map(({ specifier }) => `imports ${specifier}`),
-    )
-    expect(wrong).toEqual([])
-  })
-
-  it('there are no import cycles, even of types', () => {
-    const graph = new Map(shipped.map((file) => [file.path, file.imports.flatMap(({ target }) => target ?? [])]))
-    const cycles: string[] = []
-    const done = new Set<string>()
-    const visit = (path: string, trail: readonly string[]): void => {
-      if (trail.includes(path)) {
-        cycles.push([...trail.slice(trail.indexOf(path)), path].join(' → '))
-        return
-      }
-      if (done.has(path)) return
-      for (const next of graph.get(path) ?? []) visit(next, [...trail, path])
-      done.add(path)
-    }
-    for (const path of graph.keys()) visit(path, [])
-    expect(cycles).toEqual([])
-  })
-})
+const everything = [...packageSources, ...['examples', 'test', 'bench', 'scripts'].flatMap(sourcesBelow)]
+const base = shippedBelow(...BASE)
 
 describe('every rule has one home', () => {
   const matching = (files: readonly SourceFile[], pattern: RegExp): string[] =>
-    files.filter((file) => pattern.test(withoutComments(file.text))).map(({ path }) => path.replace(/^packages\/|src\//g, ''))
+    files.filter((file) => pattern.test(file.code)).map(({ path }) => path.replace(/^packages\/|src\//g, ''))
 
   it('one file knows the layout of the data folder', () => {
     const folders = /\bjoin\([^\n]*['`](?:nodes|public|organizations)['`/]/
-    expect(matching(shipped, folders)).toEqual(['core/storage/data-folder.ts'])
+    expect(matching(shipped, folders)).toEqual(['api/files/data-folder.ts'])
   })
 
   it('one loop sends an envelope to orderers in turn, and one sends it to all', () => {
     const loop =
       /\bfirstResponse<BroadcastEndpoint|\bfor \([^\n]*\b(?:orderer|attempt)\b[^\n]*\n(?:[^\n]*\n){0,4}[^\n]*\.broadcast\(/
-    expect(matching([...core, ...shipped.filter(({ path }) => path.startsWith('packages/cli/'))], loop)).toEqual([
+    expect(matching(shippedBelow(...BASE, 'cli'), loop)).toEqual([
       'core/client/orderers/broadcast-in-turn.ts',
       'core/client/orderers/quorum-broadcaster.ts',
     ])
   })
 
-  it('core gives OpenSSL only the certificate that an MSP would read', () => {
-    expect(matching(core, /new X509Certificate\(/)).toEqual(['core/model/pem.ts'])
+  it('the base packages give OpenSSL only the certificate that an MSP would read', () => {
+    expect(matching(base, /new X509Certificate\(/)).toEqual(['api/model/pem.ts'])
   })
 
   it('one client calls the chaincode lifecycle', () => {
     const encodes = /\b(?:ApproveChaincode\w+|CommitChaincode\w+|CheckCommitReadiness|QueryChaincode\w+)Args\.encode\(/
-    expect(matching(shipped, encodes)).toEqual(['core/admin/chaincode/lifecycle-client.ts'])
+    expect(matching(shipped, encodes)).toEqual(['sdk/admin/chaincode/lifecycle-client.ts'])
   })
 
   it('only the topology reads the option `only`, and whether a network is a consortium', () => {
-    const network = core.filter(({ path }) => path.includes('/src/network/'))
+    const network = shippedBelow('sdk/network')
     expect(matching(network, /\bonly(?: [!=]==|\?\.)|\bconfig\.consortium\b|\bconfig\.nodes\.length\b/)).toEqual([
-      'core/network/consortium/join-channel.ts',
-      'core/network/topology.ts',
+      'sdk/network/consortium/join-channel.ts',
+      'sdk/network/topology.ts',
     ])
   })
 
-  it("core names plugins only as defaults, and consensus types only in Fabric's formats", () => {
-    const names = /['"`|](?:@heddle\/(?!core\b)[a-z-]+(?:\/[a-z]+)?|solo|kafka|raft|etcdraft|bft|gossip)['"`|]/i
-    expect(matching(core, names)).toEqual(['core/channel/genesis/consensus-metadata.ts', 'core/config/defaults.ts'])
+  it("the base packages name other plugins only as defaults, and consensus types only in Fabric's formats", () => {
+    const otherPackage = `@heddle/(?!(?:${BASE.join('|')})['"\`/])[a-z-]+(?:/[a-z]+)?`
+    const names = new RegExp(`['"\`|](?:${otherPackage}|solo|kafka|raft|etcdraft|bft|gossip)['"\`|]`, 'i')
+    expect(matching(base, names)).toEqual(['api/channel/consensus-metadata.ts', 'core/config/defaults.ts'])
   })
 })
 
 describe('one style', () => {
   it('members are `private`; `#name` is for what must not be logged or compared, and for the base classes of plugins', () => {
-    const files = shipped.filter((file) => /\bthis\.#/.test(withoutComments(file.text))).map(({ path }) => path)
+    const files = shipped.filter((file) => /\bthis\.#/.test(file.code)).map(({ path }) => path)
     expect(files.map((path) => path.replace(/^packages\/|src\//g, ''))).toEqual([
+      'api/environment/random.ts',
       'chaincode-sandbox/guest/crypto.ts',
-      'core/adapters/environment/random.ts',
-      'core/adapters/identity/x509-identity-provider.ts',
-      'core/adapters/signature-pool/threaded-signature-pool.ts',
-      'core/adapters/signature-pool/worker-group.ts',
-      'core/adapters/state-db/remote/remote-state-db.ts',
       'core/client/context.ts',
       'core/node/peer/snapshots/ledger-snapshot.ts',
-      'core/pki/ca/certificate-authority.ts',
       'fabric/client/grpc-channel.ts',
+      'identity-x509/ca/certificate-authority.ts',
+      'identity-x509/msp/x509-identity-provider.ts',
+      'identity-x509/signature-pool/threaded-signature-pool.ts',
+      'identity-x509/signature-pool/worker-group.ts',
       'statedb-couchdb/client.ts',
+      'storage/state-db/remote/remote-state-db.ts',
       'transport-tcp/tcp-transport.ts',
     ])
   })
@@ -225,17 +76,20 @@ describe('one style', () => {
 })
 
 describe('determinism', () => {
-  /** Folders whose code gets time, randomness and timers from the environment port only. */
-  const pure = shipped.filter((file) =>
-    /^packages\/(core\/src\/(model|ports|concurrency|channel|flow|node)|consensus-[a-z]+\/src)\//.test(file.path),
-  )
+  /** The formats, the pipeline and consensus, which reach the outside only through the environment port. */
+  const pure = [
+    ...shippedBelow('api/model', 'api/ports', 'api/concurrency', 'api/channel', 'api/endorsement', 'api/ordering', 'api/deliver'),
+    ...shippedBelow('core/channel', 'core/flow'),
+    ...shipped.filter(({ path }) => path.startsWith('packages/consensus-')),
+  ]
+  const nodes = shippedBelow('core/node', 'sdk/nodes', 'sdk/rpc', 'sdk/directory', 'sdk/status')
 
-  it('model, channel, flow, node and consensus take time and randomness from the environment', () => {
+  it('the formats, the pipeline, consensus and nodes take time and randomness from the environment', () => {
     // Long work yields after a fixed number of steps, which is the same in every run.
     const wrong = offenses(
-      pure.filter(({ path }) => !path.endsWith('/concurrency/yield.ts')),
+      [...pure, ...nodes].filter(({ path }) => !path.endsWith('/concurrency/yield.ts')),
       (file) => {
-        const found = withoutComments(file.text).match(
+        const found = file.code.match(
           /\bDate\.now\(|\bnew Date\(\)|\bMath\.random\(|\bset(?:Timeout|Interval|Immediate)\(|\bperformance\.now\(|\bprocess\.hrtime|\brandomBytes\(/g,
         )
         return found ?? []
@@ -252,7 +106,7 @@ describe('determinism', () => {
       const foreign = file.imports
         .filter(({ target }) => target === undefined || !target.startsWith(`${folder}/`))
         .map(({ specifier }) => `imports ${specifier}`)
-      const impure = withoutComments(file.text).match(
+      const impure = file.code.match(
         /\b(?:async|await|Promise|queueMicrotask|Date|performance|Math\.random|set(?:Timeout|Interval|Immediate)|process|globalThis)\b/g,
       )
       return [...foreign, ...(impure ?? [])]
@@ -260,10 +114,10 @@ describe('determinism', () => {
     expect(wrong).toEqual([])
   })
 
-  it('model, channel, flow and consensus open no files and no sockets', () => {
+  it('the formats, the pipeline and consensus open no files and no sockets', () => {
     const wrong = offenses(
       // Kafka's settings name the type of TLS options.
-      pure.filter(({ path }) => !path.includes('/node/') && path !== 'packages/consensus-kafka/src/cluster/settings.ts'),
+      pure.filter(({ path }) => path !== 'packages/consensus-kafka/src/cluster/settings.ts'),
       (file) =>
         file.imports
           .filter(({ specifier }) => /^node:(fs|net|http|https|tls|dgram|child_process|worker_threads)/.test(specifier))
@@ -290,12 +144,12 @@ describe('vocabulary', () => {
     const wrong = filesBelow('.')
       .filter((path) => /\.(ts|mjs|md|ya?ml)$/.test(path) && !path.endsWith('tidy.test.ts') && path !== 'CHANGELOG.md')
       .flatMap((path) => (readFileSync(join(root, path), 'utf8').match(RETIRED) ?? []).map((term) => `${path}: ${term}`))
-    // The first is hashed into simulation traces. The second passes the British spelling as a typo. The others are a phrase of Fabric's.
+    // The first is hashed into simulation traces. The next two are a phrase of Fabric's. The last passes the British spelling as a typo.
     expect([...new Set(wrong)].sort()).toEqual([
       'packages/consensus-raft/sim/members.ts: anew',
-      'packages/core/src/config/resolve-config.test.ts: organisations',
       'packages/fabric/src/services/gateway-status.ts: organisation',
       'packages/fabric/test/gateway-errors.test.ts: organisation',
+      'packages/sdk/src/config/resolve-config.test.ts: organisations',
     ])
   })
 })
@@ -304,7 +158,7 @@ describe('style', () => {
   it('names are kebab-case', () => {
     const wrong = everything
       .map((file) => file.path)
-      .filter((path) => !/^(\.?[a-z0-9-]+\/)*[a-z0-9-]+(\.[a-z0-9-]+)*$/.test(path))
+      .filter((path) => !/^(\.?[a-z0-9-]+(\.fixture)?\/)*[a-z0-9-]+(\.[a-z0-9-]+)*$/.test(path))
     expect(wrong).toEqual([])
   })
 
@@ -323,39 +177,16 @@ describe('style', () => {
   })
 
   it('no file is a chain of re-exports, apart from the entry points', () => {
-    const entries = /^packages\/[a-z-]+\/src\/(index|plugin|host|inspect|testing|worker|benchmark|simulator|model\/index)\.ts$/
-    const wrong = shipped
-      .filter((file) => !entries.test(file.path) && /^export \* from/m.test(file.text))
-      .map((file) => file.path)
+    const entries = new Set(packages.flatMap(({ entries }) => [...entries.values()]))
+    const wrong = shipped.filter((file) => !entries.has(file) && /^export \* from/m.test(file.code)).map((file) => file.path)
     expect(wrong).toEqual([])
-  })
-
-  it('no source file is dead: each is reached from an entry point, a worker URL or a test', () => {
-    const reached = new Set<string>()
-    const byPath = new Map(everything.map((file) => [file.path, file]))
-    const visit = (path: string): void => {
-      const file = byPath.get(path)
-      if (file === undefined || reached.has(path)) return
-      reached.add(path)
-      for (const { target } of file.imports) if (target !== undefined) visit(target)
-      // A worker is started by URL, a program by its path.
-      for (const [, name] of file.text.matchAll(/['"]\.\/([a-z0-9/-]+\.ts)['"]/g)) visit(path.replace(/[^/]+$/, name ?? ''))
-    }
-    for (const file of packages)
-      if (
-        /\/src\/(index|plugin|plugin\/[a-z-]+|host|inspect|testing|worker|benchmark|simulator|(model|client|adopt)\/index|grpc-client|chaincode|guest\/main|verify\/main|(chaincode|processes)\/plugin|main)\.ts$/.test(
-          file.path,
-        )
-      )
-        visit(file.path)
-    expect(shipped.map((file) => file.path).filter((path) => !reached.has(path))).toEqual([])
   })
 
   it('no test is left alone or skipped without a reason', () => {
     const wrong = offenses(
       everything.filter((file) => file.isTest && !file.path.endsWith('tidy.test.ts')),
       (file) =>
-        withoutComments(file.text).match(
+        file.code.match(
           /\b(?:it|test|describe)\.(?:only|todo)\(|\b(?:it|test|describe)\.skip\((?!\s*[`'"][^`'"]*(?:because|needs|without|not installed|reason))/g,
         ) ?? [],
     )

@@ -1,0 +1,94 @@
+// Configures knip, which finds unused files, exports and dependencies. test/unused.test.ts runs it, and so does `npx knip`.
+// It finds tests and the entries of each package.json by itself. `entry` adds the files that no import reaches: workers and programs, which
+// are started by path, and chaincode, which a configuration names. A line here that is no longer needed fails the test too.
+import type { KnipConfig } from 'knip'
+
+/** Without this, the export `./internal/*` would make every file of a base package an entry, and nothing in it could be unused. */
+const internal = { includeSubpathExports: true }
+const page = ['ui/main.tsx', 'ui/vite.config.ts']
+
+export default {
+  treatConfigHintsAsErrors: true,
+  // A plugin is exported both by name and as the default, on purpose.
+  exclude: ['duplicates'],
+  // Knip would load docs/tooling/typedoc.mjs as a configuration, and that program writes the API pages.
+  typedoc: false,
+  // Tests run these programs of the operating system.
+  ignoreBinaries: ['apt-get', 'docker-compose', 'java', 'keytool', 'mount', 'mvn', 'openssl', 'softhsm2-util'],
+  workspaces: {
+    '.': {
+      entry: [
+        'bench/*/*.bench.ts',
+        'bench/*/ordering.ts',
+        'bench/chaincode/transfer/*.{cjs,mjs}',
+        'bench/gateway/smallbank/start.mjs',
+        'charts/heddle/files/rollout.mjs',
+        'scripts/{create,*-docs}.ts',
+        'scripts/image/main.ts',
+        'test/system/{histories,support/killing}/chaincode.ts',
+        'test/system/fabric/chaincode-server.ts',
+        'test/system/kubernetes/load-process.ts',
+        'test/types.ts',
+      ],
+      // scripts/run.mjs starts the linters by path, and oxlint starts the third.
+      ignoreDependencies: ['@biomejs/biome', 'oxlint', 'oxlint-tsgolint'],
+    },
+    'docs/tooling': { entry: ['typedoc.mjs'] },
+
+    'packages/api': {
+      ...internal,
+      entry: ['src/entries/*.ts'],
+      // This pins the version that @hyperledger/fabric-protos loads.
+      ignoreDependencies: ['google-protobuf'],
+    },
+    'packages/chaincode-node': {
+      ...internal,
+      entry: ['src/entries/*.ts', 'src/runtimes/worker/worker.ts', 'test/support/shim/**/*.fixture.cjs'],
+      // These are files of fabric-shim, which are required relative to the chaincode's copy of it.
+      ignoreUnresolved: ['./lib/logger.js', './lib/server.js'],
+    },
+    'packages/consensus-kit': internal,
+    'packages/core': internal,
+    'packages/identity-x509': { ...internal, entry: ['src/signature-pool/worker.ts'] },
+    'packages/sdk': {
+      entry: ['test/fuzz/{main,cost/main,cost/dense-blocks}.ts', 'test/support/network/{slow-start,wait-for-block}.fixture.ts'],
+    },
+    'packages/storage': { ...internal, entry: ['src/entries/*.ts'] },
+
+    'packages/chaincode-sandbox': {
+      entry: ['src/thread/worker.ts', 'src/guest/{main,crypto}.ts', 'test/support/contract/*.cjs'],
+      // Knip takes this for the module of Node with the same name.
+      ignoreDependencies: ['buffer'],
+    },
+    'packages/cli': { entry: ['templates/**/*.ts'] },
+    'packages/consensus-kafka': { entry: ['sim/subject.ts'] },
+    'packages/contract': { entry: ['test/mistakes.ts', 'test/on-shim.fixture.ts'] },
+    'packages/explorer': { entry: page },
+    'packages/gossip': { entry: ['sim/{subject,case-process}.ts'] },
+    'packages/testkit': {
+      entry: [
+        'src/chaincode-runtime-conformance/specimen.ts',
+        'src/conformance/records-chaincode.ts',
+        'src/simulator/runner/child.ts',
+      ],
+    },
+
+    // Heddle loads fabric-shim for a chaincode that has contracts.
+    'examples/contract-api': { entry: ['chaincode/index.js', 'test/forms/*.mjs'], ignoreDependencies: ['fabric-shim'] },
+    'examples/fabric-client': { entry: ['chaincode/index.js'], ignoreDependencies: ['fabric-shim'] },
+    'examples/in-your-tests': { ignoreDependencies: ['fabric-shim'] },
+    // Heddle loads @heddle/fabric for a chaincode that runs as a server.
+    'examples/external-chaincode': { entry: ['chaincode/index.js'], ignoreDependencies: ['@heddle/fabric'] },
+    'examples/letter-of-credit': {
+      entry: ['src/main.ts', ...page],
+      // The example's options select these plugins by name.
+      ignoreDependencies: [
+        '@heddle/chaincode-sandbox',
+        '@heddle/consensus-bft',
+        '@heddle/consensus-kafka',
+        '@heddle/consensus-raft',
+      ],
+    },
+    'examples/replicated-ordering': { entry: ['src/first-attempt.ts'] },
+  },
+} satisfies KnipConfig
