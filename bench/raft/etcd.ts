@@ -35,7 +35,7 @@ export const putRequest = (key: string, value: Uint8Array): Uint8Array =>
   Buffer.concat([field(1, Buffer.from(key)), field(2, value)])
 
 /** Encodes an etcdserverpb.TxnRequest whose `success` field holds one RequestOp (field 2, a put) per put. */
-export const txnRequest = (puts: readonly Uint8Array[]): Uint8Array => Buffer.concat(puts.map((put) => field(2, field(2, put))))
+const txnRequest = (puts: readonly Uint8Array[]): Uint8Array => Buffer.concat(puts.map((put) => field(2, field(2, put))))
 
 export class EtcdCluster {
   private readonly children: Child[]

@@ -1,7 +1,7 @@
 import { type ClientHttp2Session, connect, constants } from 'node:http2'
 
 /** A gRPC response with an error status. */
-export class GrpcFailure extends Error {
+class GrpcFailure extends Error {
   readonly status: number
   constructor(status: number, message: string) {
     super(`gRPC status ${status}: ${message}`)

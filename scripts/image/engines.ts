@@ -15,7 +15,7 @@ export interface Engine {
   run(image: string, script: string, user?: string): string
 }
 
-export interface ImageConfig {
+interface ImageConfig {
   readonly Entrypoint: readonly string[]
   readonly Cmd: readonly string[]
   readonly Healthcheck: { readonly Test: readonly string[] }

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 
 /** One letter of the data file: its terms, and what happens to it. */
-export interface LetterPlan {
+interface LetterPlan {
   readonly id: string
   readonly applicant: string
   readonly beneficiary: string

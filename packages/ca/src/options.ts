@@ -31,7 +31,7 @@ export interface Options {
 }
 
 /** An identity that is registered at startup, like those under `registry.identities` in Fabric CA's server. */
-export interface BootstrapIdentity {
+interface BootstrapIdentity {
   readonly name: string
   readonly secret: string
   /** Default: `client`. */
@@ -62,7 +62,7 @@ export interface Limits {
   readonly certificatesPerIdentity: number
 }
 
-export const DEFAULT_LIMITS: Limits = {
+const DEFAULT_LIMITS: Limits = {
   connections: 1000,
   requests: 250,
   bodyBytes: 128 * 1024,

@@ -52,7 +52,7 @@ export const NEXT_CHUNK_BYTES: number = TLS_RECORD_BYTES - HEADER_BYTES
 /** Maximum frame size, excluding the length field. */
 export const MAX_FRAME_BYTES: number = TLS_RECORD_BYTES - 4
 /** Maximum frame size until the handshake is complete. */
-export const MAX_HANDSHAKE_FRAME_BYTES = 1024
+const MAX_HANDSHAKE_FRAME_BYTES = 1024
 
 /** Maximum number of routes that one side may have named at a time. */
 export const MAX_ROUTES = 4096

@@ -17,7 +17,7 @@ const CHAINCODE = `export default {
 }
 `
 
-export const PEERS = ['peer0.org1', 'peer0.org2']
+const PEERS = ['peer0.org1', 'peer0.org2']
 
 /** A folder with a network file of two organizations and a chaincode, in which `heddle` commands run. */
 export class Project {

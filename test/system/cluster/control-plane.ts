@@ -4,7 +4,7 @@ import { kubectl as kubectlPath } from '../support/install.ts'
 import { type Command, command, unset } from './command.ts'
 import { HOST_ADDRESS, type IsolatedHost } from './isolated-host.ts'
 
-export const ISOLATED_CONTEXT = 'heddle-isolated'
+const ISOLATED_CONTEXT = 'heddle-isolated'
 
 const SERVICE_RANGE = '10.96.0.0/16'
 const ETCD_URL = 'http://127.0.0.1:2379'

@@ -12,7 +12,7 @@ import { eventually } from '../support/eventually.ts'
 import { imageOf } from './compose-images.ts'
 
 /** A service as `docker-compose config --format json` prints it. */
-export interface ComposeService {
+interface ComposeService {
   readonly image: string
   readonly command?: readonly string[] | null
   readonly user?: string

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 
 /** A shell command, or the instruction to stop the process that runs a node. */
-export type Action = { readonly command: string } | { readonly stop: string }
+type Action = { readonly command: string } | { readonly stop: string }
 
 /** A file that the guide shows, or what some organizations each do in their own folders. */
 export type Step =

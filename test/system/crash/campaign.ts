@@ -37,7 +37,7 @@ export interface Examination {
   readonly complaints: readonly string[]
 }
 
-export interface Loss {
+interface Loss {
   /** The number of kills before the loss. */
   readonly kill: number
   readonly what: string

@@ -39,7 +39,7 @@ export interface SeenEvent {
 }
 
 /** The alternative sets of MSP IDs that satisfy a policy. All members of one set must endorse. */
-export type Endorsement = readonly (readonly string[])[]
+type Endorsement = readonly (readonly string[])[]
 
 export interface Rules {
   readonly endorsement: ReadonlyMap<string, Endorsement>

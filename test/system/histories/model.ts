@@ -20,7 +20,7 @@ type Seen = readonly [key: string, value: string]
 type Change = readonly [txId: string, value: string, isDelete: boolean]
 
 /** Matches an observation that has more than one correct value. */
-export class Rule {
+class Rule {
   readonly holds: (seen: unknown) => boolean
   readonly what: unknown
 
@@ -473,7 +473,7 @@ function isComposite(type: string, attributes: readonly string[]): boolean {
   return [type, ...attributes].every((part) => part !== '' && part.isWellFormed() && !/[\0\u{10ffff}]/u.test(part))
 }
 
-export function composite(type: string, attributes: readonly string[]): string {
+function composite(type: string, attributes: readonly string[]): string {
   return `\0${type}\0${attributes.map((attribute) => `${attribute}\0`).join('')}`
 }
 

@@ -33,7 +33,7 @@ function setMsp(config: Config, msp: FabricMSPConfig): void {
 }
 
 /** Submits an edit with Mallory's signature, and returns whether it was committed. Counts the outcome under `what`. */
-export async function updateAlone(arena: Arena, what: string, edit: (config: Config) => Config | undefined): Promise<boolean> {
+async function updateAlone(arena: Arena, what: string, edit: (config: Config) => Config | undefined): Promise<boolean> {
   const { admin } = arena.attacker
   let update: Uint8Array
   try {

@@ -9,7 +9,7 @@ const CACHE = fileURLToPath(new URL('../../../.cache/kafka', import.meta.url))
 const STAMP = 'pom.xml'
 
 /** Reports a missing prerequisite for running a broker. Its message is shown to the user. */
-export class KafkaUnavailableError extends Error {}
+class KafkaUnavailableError extends Error {}
 
 /**
  * Returns Apache Kafka's class path, and downloads the jars through Maven unless they are cached.

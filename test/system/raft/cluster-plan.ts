@@ -4,8 +4,8 @@ import { freePorts } from '@heddle/testkit'
 import raft, { type RaftOptions } from '../../../packages/consensus-raft/src/index.ts'
 
 export const CHANNEL = 'main'
-export const ORDERER_MSP = 'OrdererMSP'
-export const CLIENT_MSP = 'ClientMSP'
+const ORDERER_MSP = 'OrdererMSP'
+const CLIENT_MSP = 'ClientMSP'
 
 /** A certificate and its private key, in PEM. */
 export interface Credentials {
@@ -14,7 +14,7 @@ export interface Credentials {
   readonly privateKey: string
 }
 
-export interface OrdererPlan extends Credentials {
+interface OrdererPlan extends Credentials {
   readonly name: string
   readonly port: number
 }

@@ -41,7 +41,7 @@ const issued = authority.issueTls('database', ['127.0.0.1', 'database.example'])
 export const SERVER_TLS = { certificate: issued.certificate, key: issued.privateKey!, ca: authority.chain[0]! }
 
 /** A server on a loopback port, with its data in a temporary folder. It never outlives this process. */
-export class ServerProcess {
+class ServerProcess {
   private readonly launch: (started: (child: Child) => void) => Promise<void>
   private readonly crashSignal: NodeJS.Signals
   private child: Child | undefined

@@ -21,7 +21,7 @@ const LOCK_POLL_INTERVAL_MS = 200
 const CONDA_CLIENTS = ['micromamba', 'mamba', 'conda']
 
 /** Reports that a server can be neither found nor installed. Its message is shown to the user. */
-export class ServerUnavailableError extends Error {}
+class ServerUnavailableError extends Error {}
 
 /** Returns the folder of a CouchDB release, which contains `bin/couchdb` and `etc/default.ini`. */
 export function couchDbRelease(): string {

@@ -12,7 +12,7 @@ export const ROLES = {
 export type Role = keyof typeof ROLES
 
 /** The fields of each action, besides the letter's `id`. Amounts are in cents. */
-export interface ActionFields {
+interface ActionFields {
   apply: { applicant: string; beneficiary: string; goods: string; amount: number; documents: string[] }
   issue: object
   amend: { amount: number }

@@ -103,6 +103,6 @@ export function parseTime(text: string): number | undefined {
   return Number.isNaN(at) ? undefined : at
 }
 
-export function badBody(why: string): Failure {
+function badBody(why: string): Failure {
   return new Failure(400, Code.BAD_BODY, `Invalid request body: ${why}`)
 }

@@ -3,7 +3,7 @@
 // The encoding is that of the WebAssembly Core Specification 2.0, chapter 5.
 
 /** The mutable i32 globals that {@link meter} adds and exports. */
-export const COUNTERS = ['fuel', 'depthLeft', 'pages', 'maxPages', 'operand'] as const
+const COUNTERS = ['fuel', 'depthLeft', 'pages', 'maxPages', 'operand'] as const
 export type Counter = (typeof COUNTERS)[number]
 
 const SECTION = { memory: 5, global: 6, export: 7, code: 10 } as const

@@ -35,7 +35,7 @@ export interface Service {
   healthcheck?: { test?: string[]; interval?: string; timeout?: string; start_period?: string; disable?: true }
 }
 
-export interface Volume {
+interface Volume {
   readonly type: 'bind' | 'volume'
   readonly source: string
   readonly target: string

@@ -52,7 +52,7 @@ export interface DevNetworkOptions {
 }
 
 /** The connection details of a node or CA. */
-export interface DevEndpoint {
+interface DevEndpoint {
   readonly node: string
   readonly role: 'peer' | 'orderer' | 'ca'
   readonly mspId: string

@@ -6,7 +6,7 @@ import { BLOCK_TIMEOUT_MS } from '../limits.ts'
 import type { NetworkClient } from './client.ts'
 
 /** How far a node is on a channel. */
-export interface ChainInfo {
+interface ChainInfo {
   readonly height: number
   /** The hash of the last block, in hex. */
   readonly hash: string

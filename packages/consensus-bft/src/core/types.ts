@@ -78,7 +78,7 @@ export interface Seal {
 }
 
 /** A request to move to `round`. It promises nothing: the sender keeps voting until a quorum has complained. */
-export interface Complaint extends InRound {
+interface Complaint extends InRound {
   readonly type: 'complaint'
 }
 

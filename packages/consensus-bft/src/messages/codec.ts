@@ -5,13 +5,13 @@ import { asBuffer, ByteReader, ByteWriter, MalformedError } from '@heddle/api/ut
 import type { Batch, Certificate, Lock, Message, Proposal, Signed, Value, VoteRecord } from '../core/types.ts'
 
 /** A heartbeat. `height` is the number of blocks that the sender can serve. */
-export interface Heartbeat {
+interface Heartbeat {
   readonly type: 'heartbeat'
   readonly height: number
 }
 
 /** Envelopes that have been waiting at the sender. */
-export interface Forward {
+interface Forward {
   readonly type: 'forward'
   readonly envelopes: Batch
 }

@@ -36,7 +36,7 @@ const NOTHING_APPENDED = new Set<number>([
 ])
 
 /** Returns the name and description of a Kafka error code. */
-export function describeCode(code: number): string {
+function describeCode(code: number): string {
   const known = protocolErrors[protocolErrorsCodesById[code] ?? '']
   return known === undefined ? `error ${code}` : `${known.id}: ${known.message}`
 }

@@ -12,7 +12,7 @@ export interface EmbeddedLogLimits {
   readonly frameBytes: number
 }
 
-export const defaultLimits: EmbeddedLogLimits = { fileBytes: 64 << 20, tailBytes: 16 << 20, frameBytes: 8 << 20 }
+const defaultLimits: EmbeddedLogLimits = { fileBytes: 64 << 20, tailBytes: 16 << 20, frameBytes: 8 << 20 }
 
 interface Append {
   readonly records: readonly Uint8Array[]

@@ -3,7 +3,7 @@ import { isVoter, NO_MEMBERS } from './membership.ts'
 import type { Entry, MemberId, Membership, Snapshot } from './types.ts'
 
 /** Bytes charged per entry in addition to its payload, so that many tiny payloads cannot form a huge message. */
-export const ENTRY_OVERHEAD_BYTES = 32
+const ENTRY_OVERHEAD_BYTES = 32
 
 export const entryBytes = (entry: Entry): number => entry.payload.length + ENTRY_OVERHEAD_BYTES
 

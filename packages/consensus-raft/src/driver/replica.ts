@@ -16,7 +16,7 @@ import type {
 import type { WriteAheadLog } from '../log/write-ahead-log.ts'
 
 /** Callbacks through which a replica reports to its owner. */
-export interface ReplicaEvents {
+interface ReplicaEvents {
   send(message: Message): void
   role(role: RoleState): void
   membership(membership: Membership): void

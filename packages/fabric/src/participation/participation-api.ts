@@ -4,7 +4,7 @@ import type { Orderer } from '@heddle/sdk'
 import { fileOf } from './form.ts'
 import { HttpError, type HttpResponse } from './http-response.ts'
 
-export const CHANNELS = '/participation/v1/channels'
+const CHANNELS = '/participation/v1/channels'
 /** Fabric's rule for channel names (common/configtx/validator.go). */
 const NAME = /^[a-z][a-z0-9.-]{0,248}$/
 const ALLOW_ON_LIST = { Allow: 'GET, POST, PUT' }

@@ -214,7 +214,7 @@ function encodeFilteredResponse(block: Block): Uint8Array {
 }
 
 /** Follows Fabric's core/peer/deliverevents.go. Chaincode events are included without their payload. */
-export function filter(block: Block): FilteredBlock {
+function filter(block: Block): FilteredBlock {
   const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
   let channelId = ''
   const filteredTransactions = block.data.flatMap((_, i) => {

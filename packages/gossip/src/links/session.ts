@@ -9,7 +9,7 @@ import { LinkMessage, type Signed } from '../wire/messages.ts'
 
 export const LINK_PROTOCOL = '/heddle/gossip/1/link'
 
-export interface SessionLimits {
+interface SessionLimits {
   readonly messageBytes: number
   readonly burst: number
   readonly perSecond: number

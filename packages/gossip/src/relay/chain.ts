@@ -19,7 +19,7 @@ export type ChainHost = Pick<BlockReceiver, 'height' | 'verifyBlock' | 'receive'
  */
 export type OfferResult = 'accepted' | 'known' | 'ahead' | 'refused' | 'forked' | 'full' | 'stopped'
 
-export interface ChainLimits {
+interface ChainLimits {
   /** The limits on verified blocks that wait for the peer. */
   readonly blocks: number
   readonly bytes: number

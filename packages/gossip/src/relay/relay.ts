@@ -10,7 +10,7 @@ import { type DirectDelivery, shortPeerId } from './direct-delivery.ts'
 import { LargeFetches } from './large-fetches.ts'
 import { MessageReader, type ReadMessage } from './message-reader.ts'
 
-export interface RelayLimits {
+interface RelayLimits {
   /** The maximum size of a block that is gossiped in full. */
   readonly maxInlineBytes: number
   /** The maximum size of any block. */

@@ -35,18 +35,16 @@ export const ChannelState = message('heddle.gossip.ChannelState', {
 })
 export type ChannelState = Infer<typeof ChannelState>
 
-export const PeerState = message('heddle.gossip.PeerState', {
+const PeerState = message('heddle.gossip.PeerState', {
   channels: repeated(embed(1, ChannelState)),
   /** The list is incomplete: other messages carry the sender's other channels. */
   more: bool(2),
 })
-export type PeerState = Infer<typeof PeerState>
 
 /** Bindings of peers that the sender is connected to. */
-export const PeerList = message('heddle.gossip.PeerList', {
+const PeerList = message('heddle.gossip.PeerList', {
   peers: repeated(embed(1, Signed)),
 })
-export type PeerList = Infer<typeof PeerList>
 
 /** The claim that an organization's leader repeats periodically. */
 export const LeaderClaim = message('heddle.gossip.LeaderClaim', {

@@ -22,7 +22,7 @@ import type { PrivateDataOptions } from '@heddle/core/internal/node/peer/private
 import { LEDGER_SUPPORT, PEER_CHANNEL_DEFAULTS } from './node-defaults.ts'
 
 /** The ports of a channel on either kind of node. The caller opens and closes the stores. */
-export type ChannelPorts = Pick<ChainSupportDeps, 'channel' | 'store' | 'provider' | 'signer' | 'environment'>
+type ChannelPorts = Pick<ChainSupportDeps, 'channel' | 'store' | 'provider' | 'signer' | 'environment'>
 
 /** What a peer's channel needs in addition. */
 export interface PeerChannelPorts extends ChannelPorts {

@@ -61,7 +61,7 @@ function outcome(run: () => unknown): unknown {
 }
 
 /** Compares decoded values deeply, faster than an assertion library does. */
-export function same(a: unknown, b: unknown): boolean {
+function same(a: unknown, b: unknown): boolean {
   if (a === b) return true
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false
   if (a instanceof Uint8Array) return b instanceof Uint8Array && Buffer.compare(a, b) === 0

@@ -85,7 +85,7 @@ async function earlierResults(folder: string, now: number): Promise<{ since: num
 }
 
 /** Returns whether every block of a table matches its checksum. */
-export function isIntact(table: Buffer): boolean {
+function isIntact(table: Buffer): boolean {
   const footer = table.length - FOOTER_BYTES
   if (footer < 0 || MAGIC.compare(table, table.length - MAGIC.length) !== 0) return false
   try {

@@ -34,7 +34,7 @@ export interface ChaincodeRuntimeSubject {
 const text = new TextEncoder()
 
 /** Returns the URL of the specimen chaincode: source or compiled, like this module. */
-export const specimenUrl = (): string =>
+const specimenUrl = (): string =>
   new URL(import.meta.url.endsWith('.ts') ? './specimen.ts' : './specimen.js', import.meta.url).href
 
 let transactions = 0

@@ -17,7 +17,7 @@ export const G: Point = {
   y: 0x4fe342e2fe1a7f9b8ee7eb4a7c0f9e162bce33576b315ececbb6406837bf51f5n,
 }
 
-export const mod = (value: bigint, by: bigint): bigint => ((value % by) + by) % by
+const mod = (value: bigint, by: bigint): bigint => ((value % by) + by) % by
 
 export function invert(value: bigint, by: bigint): bigint {
   let [a, b, x, y] = [mod(value, by), by, 1n, 0n]

@@ -209,7 +209,7 @@ function dataHash(data: readonly Uint8Array[]): Uint8Array {
 }
 
 /** Returns the SHA-256 of a header's DER form. */
-export function headerHash(block: Block): Uint8Array {
+function headerHash(block: Block): Uint8Array {
   return hash('sha256', headerBytes(block), 'buffer')
 }
 

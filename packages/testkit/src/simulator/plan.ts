@@ -199,8 +199,8 @@ const FOCUS_FACTOR = 3
 /** The two values of `absoluteMaxBytes` between which config updates switch. */
 export const SMALL_LIMIT_BYTES = 4_000
 export const LARGE_LIMIT_BYTES = 16_000
-export const DURATION_MS = 600_000
-export const ENVELOPES = 1_000
+const DURATION_MS = 600_000
+const ENVELOPES = 1_000
 
 /** Generates the plan of one seed. Each seed chooses which faults occur and how often (swarm testing, Groce et al. 2012). */
 export function drawPlan(subject: string, seed: number, limits: PlanLimits, rng: Rng, focus: Focus = {}): Plan {

@@ -6,7 +6,7 @@ import { Writer } from './writer.ts'
 
 export type ScalarKind = 'bytes' | 'string' | 'bool' | 'int32' | 'uint32' | 'enum' | 'int64' | 'uint64'
 export type FieldKind = ScalarKind | 'message'
-export type Cardinality = 'single' | 'repeated' | 'map'
+type Cardinality = 'single' | 'repeated' | 'map'
 
 /** The wire encoding of a field. `T` is the type that it decodes to. */
 export interface Field<T> {

@@ -1,7 +1,7 @@
 import type { Entry, MemberId, Membership, Message } from '../../../src/core/types.ts'
 import { type Block, type Disk, diskHas, lastIndexOf, type Machine } from './sim-machine.fixture.ts'
 
-export class Violation extends Error {
+class Violation extends Error {
   override readonly name: string = 'Violation'
 }
 

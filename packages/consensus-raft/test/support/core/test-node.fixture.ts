@@ -39,7 +39,7 @@ export const initialSnapshot = (...voters: MemberId[]): Snapshot => ({
 export const sizeOf = (size: number): MemberId[] => Array.from({ length: size }, (_, i) => i + 1)
 
 /** Formats a message as one transcript line. */
-export const line = (message: Message): string => {
+const line = (message: Message): string => {
   const { type, to, term } = message
   switch (type) {
     case 'append':

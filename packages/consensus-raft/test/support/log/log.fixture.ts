@@ -4,7 +4,7 @@ import { WriteAheadLog, type WriteAheadLogOptions } from '../../../src/log/write
 
 export const GENESIS = Buffer.alloc(32, 7)
 export const FOLDER = 'raft'
-export const OWNER = 'Org1MSP/orderer1'
+const OWNER = 'Org1MSP/orderer1'
 export const membership: Membership = {
   voters: [1, 2, 2 ** 40 + 3],
   outgoing: [],

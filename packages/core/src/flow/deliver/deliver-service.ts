@@ -21,7 +21,7 @@ import type { ChainTail } from './chain-tail.ts'
 import { IdleStreamMonitor } from './idle-stream-monitor.ts'
 
 /** The chain of an orderer or a peer, as the deliver service reads it. */
-export interface ReadableChain {
+interface ReadableChain {
   readonly config: ChannelConfig
   readonly tail: ChainTail
 }

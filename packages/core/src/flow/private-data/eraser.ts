@@ -24,7 +24,7 @@ import type { PrivateState } from './private-state.ts'
 import { decodeWriteSet, encodeWriteSet, setId } from './write-set.ts'
 
 /** The bounds of the delay between a commit that hides private data and the start of its erasure. */
-export const MIN_ERASE_DELAY_MS = 1_000
+const MIN_ERASE_DELAY_MS = 1_000
 const MAX_ERASE_DELAY_MS = 60_000
 /** The delay is this multiple of the last erasure's duration, so that steady expiry costs about 5 % of the time. */
 const DELAY_FACTOR = 20

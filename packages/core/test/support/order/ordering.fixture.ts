@@ -26,7 +26,7 @@ import type { OrderingHost } from '../../../src/flow/order/ordering-host.ts'
 import { plainDefinition } from '../channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../channel/plain-identity.fixture.ts'
 
-export const client: Signer = plainSigner('Org1MSP', 'client')
+const client: Signer = plainSigner('Org1MSP', 'client')
 
 let nonces = 0
 

@@ -51,14 +51,14 @@ export const outsider: Signer = plainSigner('Org9MSP', 'peer')
 type Version = readonly [block: number, transaction: number]
 
 /** The reads and writes of a simulation in one collection, by private key. */
-export interface CollectionPlan {
+interface CollectionPlan {
   readonly reads?: Readonly<Record<string, Version | null>>
   readonly writes?: Readonly<Record<string, string | null>>
   readonly metadata?: Readonly<Record<string, string | null>>
 }
 
 /** The reads and writes of a simulation in one namespace. `null` is an absent key, a deletion or a removed policy. */
-export interface NamespacePlan extends CollectionPlan {
+interface NamespacePlan extends CollectionPlan {
   readonly ranges?: readonly Input<RangeQueryInfo>[]
   readonly collections?: Readonly<Record<string, CollectionPlan>>
   /** A raw KVRWSet that replaces the other fields. */

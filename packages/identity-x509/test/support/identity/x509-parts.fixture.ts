@@ -19,7 +19,7 @@ export const anyElement: fc.Arbitrary<Uint8Array> = fc.letrec<{ node: Uint8Array
 })).node
 
 const oid = (...content: number[]) => element(0x06, Uint8Array.from(content))
-export const anyOid = fc.oneof(
+const anyOid = fc.oneof(
   fc.constantFrom(oid(0x55, 4, 3), oid(0x55, 4, 11), oid(0x2a, 0x86, 0x48, 0xce, 0x3d, 2, 1), oid(0x2b, 0x65, 0x70)),
   bytes(7).map((content) => element(0x06, content)),
   fc.array(fc.nat(127), { minLength: 1, maxLength: 6 }).map((arcs) => oid(...arcs)),

@@ -18,7 +18,7 @@ import type { LifecycleClient } from './lifecycle-client.ts'
 import { describeChange, type SettingChange, settingChanges } from './upgrade.ts'
 
 /** One transaction of a deployment: an approval or the commit. */
-export interface DeploymentStep {
+interface DeploymentStep {
   /** Describes a failure of the step, for errors and the log. */
   readonly failure: string
   run(): Promise<void>

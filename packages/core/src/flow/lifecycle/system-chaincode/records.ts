@@ -20,7 +20,7 @@ export interface HashedState {
   getHash(key: string): Awaitable<Uint8Array | undefined>
 }
 
-export type RecordType = keyof typeof RECORDS
+type RecordType = keyof typeof RECORDS
 
 /** A record to be written, with the values of its fields by name. */
 export interface LifecycleRecord {
