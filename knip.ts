@@ -3,12 +3,17 @@
 // are started by path, and chaincode, which a configuration names. A line here that is no longer needed fails the test too.
 import type { KnipConfig } from 'knip'
 
-/** Without this, the export `./internal/*` would make every file of a base package an entry, and nothing in it could be unused. */
-const internal = { includeSubpathExports: true }
+/**
+ * For a package that exports `./internal/*`. Without the first option, knip takes every file for an entry. With it, knip still takes each
+ * module that another package imports for one, so the second makes it check the exports of entries too. The preprocessor then removes
+ * the public names from the report.
+ */
+const internal = { includeSubpathExports: true, includeEntryExports: true }
 const page = ['ui/main.tsx', 'ui/vite.config.ts']
 
 export default {
   treatConfigHintsAsErrors: true,
+  preprocessor: './test/knip-public-names.ts',
   // A plugin is exported both by name and as the default, on purpose.
   exclude: ['duplicates'],
   // Knip would load docs/tooling/typedoc.mjs as a configuration, and that program writes the API pages.
@@ -44,6 +49,8 @@ export default {
     'packages/chaincode-node': {
       ...internal,
       entry: ['src/entries/*.ts', 'src/runtimes/worker/worker.ts', 'test/support/shim/**/*.fixture.cjs'],
+      // The runtime finds the contracts among the exports of these chaincodes.
+      ignoreIssues: { 'test/support/shim/contract-api/*.cjs': ['exports'] },
       // These are files of fabric-shim, which are required relative to the chaincode's copy of it.
       ignoreUnresolved: ['./lib/logger.js', './lib/server.js'],
     },
