@@ -113,7 +113,7 @@ export function encodeCertificate(certificate: CertificateToSign, sign: SignTbs)
 }
 
 /** An entry of a revocation list. */
-export interface RevokedEntry {
+interface RevokedEntry {
   readonly serialNumber: Uint8Array
   /** Milliseconds since 1970. */
   readonly at: number

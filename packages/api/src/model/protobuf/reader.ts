@@ -6,11 +6,11 @@ import { type DecodeLimits, defaultDecodeLimits } from './limits.ts'
 export type Long = number | bigint
 
 export const WIRE_VARINT = 0
-export const WIRE_FIXED64 = 1
+const WIRE_FIXED64 = 1
 export const WIRE_BYTES = 2
-export const WIRE_START_GROUP = 3
-export const WIRE_END_GROUP = 4
-export const WIRE_FIXED32 = 5
+const WIRE_START_GROUP = 3
+const WIRE_END_GROUP = 4
+const WIRE_FIXED32 = 5
 
 /** Largest field number that a message may use. */
 const MAX_FIELD_NUMBER = 2 ** 29 - 1

@@ -20,7 +20,7 @@ export type ConfigElement = {
 /** All elements of a config tree by key: `value /Channel/Orderer/BatchSize`. */
 export type ConfigMap = ReadonlyMap<string, ConfigElement>
 
-export function elementKey(kind: ConfigElement['kind'], path: readonly string[], name: string): string {
+function elementKey(kind: ConfigElement['kind'], path: readonly string[], name: string): string {
   return `${kind} /${[...path, name].join('/')}`
 }
 

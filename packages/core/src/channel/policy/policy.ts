@@ -63,7 +63,7 @@ export abstract class DistinctPolicy implements Policy {
 }
 
 /** Returns the first occurrence of each identity, in order, or the same array if there are no duplicates. */
-export function distinctIdentities(identities: readonly Identity[]): readonly Identity[] {
+function distinctIdentities(identities: readonly Identity[]): readonly Identity[] {
   if (identities.length < 2) return identities
   if (identities.length === 2) return same(identities[0]!, identities[1]!) ? [identities[0]!] : identities
   const seen = new Set<string>()

@@ -65,6 +65,6 @@ export function lastBlockWrite(hash: Uint8Array, version: Height): StateWrite {
 }
 
 /** Returns the height of a block's last transaction. */
-export function savePointOf(block: Block): Height {
+function savePointOf(block: Block): Height {
   return { blockNumber: block.number, txNumber: Math.max(0, block.data.length - 1) }
 }

@@ -6,7 +6,7 @@ import type { Batch, Tip } from '@heddle/api/ordering-service'
 const EMPTY = new Uint8Array(0)
 
 /** Returns the serialized envelopes of a batch, in order. */
-export function batchData(batch: Batch): Uint8Array[] {
+function batchData(batch: Batch): Uint8Array[] {
   return batch.envelopes.map(envelopeBytes)
 }
 

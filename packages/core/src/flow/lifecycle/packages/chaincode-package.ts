@@ -6,7 +6,7 @@ import { LifecycleRefusal } from '../system-chaincode/refusal.ts'
 import { readTar, type TarEntry } from './tar.ts'
 
 /** The largest package that a peer accepts, equal to Fabric's largest message. */
-export const MAX_PACKAGE_BYTES: number = 100 * 1024 * 1024
+const MAX_PACKAGE_BYTES: number = 100 * 1024 * 1024
 /** The largest unpacked size of a package or its code, which guards against decompression bombs. */
 const MAX_UNPACKED_BYTES = 256 * 1024 * 1024
 /** A new, smaller archive may grow by this factor, or to MIN_UNPACKED_BYTES. Source code grows by a factor of five to ten. */

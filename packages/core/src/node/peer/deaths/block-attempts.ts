@@ -151,6 +151,6 @@ export class BlockAttempts {
 }
 
 /** Returns the command with which an operator lets a peer try a fatal block again. */
-export function retryCommand(node: string, channel: string): string {
+function retryCommand(node: string, channel: string): string {
   return `heddle node retry --node ${node} --channel ${channel}`
 }
