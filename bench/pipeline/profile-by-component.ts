@@ -36,6 +36,6 @@ function componentOf({ functionName, url }: Runtime.CallFrame): string | undefin
   if (functionName === '(garbage collector)') return 'garbage-collection'
   if (url === 'node:internal/crypto/hash' || url === 'node:zlib') return 'sha256-crc32'
   if (url.startsWith(new URL('.', import.meta.url).href)) return 'benchmark'
-  const [, name, folder] = /\/packages\/([\w-]+)\/dist\/((?:flow\/|adapters\/)?[\w-]+)/.exec(url) ?? []
-  return name === 'core' ? folder?.replace('/', '-') : name
+  const [, name, folder] = /\/packages\/([\w-]+)\/dist\/((?:flow\/)?[\w-]+)/.exec(url) ?? []
+  return ['api', 'core', 'storage'].includes(name!) ? folder?.replace('/', '-') : name
 }

@@ -23,7 +23,7 @@ interface Syntax {
   readonly typeArguments?: Syntax
 }
 
-const source = globSync(fileURLToPath(new URL('../../core/src/{ports/*,node/peer/service-plugins/service}.ts', import.meta.url)))
+const source = globSync(fileURLToPath(new URL('../../api/src/ports/*.ts', import.meta.url)))
   .flatMap(
     (path) => readFileSync(path, 'utf8').match(/(^\/\*\*((?!\*\/)[\s\S])*\*\/\n)?^export interface [\s\S]*?(^\}|\{\})$/gm) ?? [],
   )

@@ -163,7 +163,7 @@ async function setLevels(request: IncomingMessage, logger: Logger & WithLogLevel
 }
 
 async function version(): Promise<string> {
-  const { version: found } = JSON.parse(await readFile(new URL('../../../core/package.json', import.meta.url), 'utf8')) as {
+  const { version: found } = JSON.parse(await readFile(new URL('../../package.json', import.meta.url), 'utf8')) as {
     version: string
   }
   return found

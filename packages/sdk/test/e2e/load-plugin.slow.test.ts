@@ -113,9 +113,9 @@ describe('loads a third-party plugin from', () => {
     expect(stopped).toEqual(['stopped'])
   })
 
-  it('a package installed next to core, if the application has none', async () => {
-    const core = new URL('../../../core/dist/index.js', import.meta.url).href
-    const program = `import { loadPlugin } from '${core}'
+  it('a package installed next to the SDK, if the application has none', async () => {
+    const sdk = new URL('../../dist/index.js', import.meta.url).href
+    const program = `import { loadPlugin } from '${sdk}'
       console.log((await loadPlugin('ordering', { use: '@heddle/consensus-solo', options: {} }, '${base()}')).name)`
     const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd: folder })
     expect(stdout).toBe('@heddle/consensus-solo\n')
@@ -149,7 +149,7 @@ describe('rejects an invalid plugin', () => {
       "{ name: 'x', provides: 'dissemination', api: 2, capabilities: {}, create() { throw 1 } }",
       /version 2 of the plugin interface, this is version 1/,
     ],
-    ['PLUGIN_WRONG_API', "{ [Symbol.for('@heddle/core/plugin')]: 7 }", /second copy of @heddle\/core/],
+    ['PLUGIN_WRONG_API', "{ [Symbol.for('@heddle/core/plugin')]: 7 }", /second copy of @heddle\/api/],
     [
       'PLUGIN_WRONG_KIND',
       "{ name: 'x', provides: 'stateDb', api: 1, capabilities: {}, create() { throw 1 } }",

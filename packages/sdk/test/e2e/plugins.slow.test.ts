@@ -19,17 +19,21 @@ const create = (options: Partial<NetworkOptions>): Promise<Network> =>
   createNetwork({ organizations: ['Org1'], base: import.meta.url, chaincodes: { asset: { chaincode: asset } }, ...options })
 const asset1 = (network: Network) => network.gateway('Org1').contract('asset')
 
-describe('a plugin that brings a second copy of @heddle/core', () => {
+describe('a plugin that brings a second copy of the API', () => {
   beforeAll(async () => {
-    const source = fileURLToPath(new URL('../../src', import.meta.url))
-    await cp(source, join(folder, 'second-copy'), { recursive: true, filter: (path) => !/\.(test|fixture)\.ts$/.test(path) })
+    // Below node_modules, Node itself resolves the imports, and not the test runner.
+    const copy = join(folder, 'second-copy/node_modules')
+    for (const name of ['api', 'consensus-kit', 'identity-x509'])
+      for (const part of ['dist', 'package.json'])
+        await cp(new URL(`../../../${name}/${part}`, import.meta.url), join(copy, '@heddle', name, part), { recursive: true })
+    await writeFile(join(copy, 'heddle.mjs'), "export * from '@heddle/consensus-kit'; export { x509Identity } from '@heddle/identity-x509'")
     await symlink(fileURLToPath(new URL('../../../../node_modules', import.meta.url)), join(folder, 'node_modules'), 'dir')
   })
 
   it('works, and its errors are recognized', async () => {
     await writeFile(
       join(folder, 'log-ordering.mjs'),
-      `import { definePlugin, orderingFromLog, OrderError, LogError } from './second-copy/plugin.ts'
+      `import { definePlugin, orderingFromLog, OrderError, LogError } from './second-copy/node_modules/heddle.mjs'
       const logs = new Map()
       const position = (n) => { const p = Buffer.alloc(8); p.writeBigUInt64BE(BigInt(n)); return p }
       const log = () => {
@@ -90,10 +94,9 @@ describe('a plugin that brings a second copy of @heddle/core', () => {
   it.each(['openssl', 'noble'])('can wrap the identity plugin of that copy, with %s keys', async (crypto) => {
     await writeFile(
       join(folder, `same-${crypto}.mjs`),
-      `import { definePlugin, loadPlugin } from './second-copy/index.ts'
-      const x509 = await loadPlugin('identity', { use: 'x509', options: { crypto: '${crypto}' } })
+      `import { definePlugin, x509Identity } from './second-copy/node_modules/heddle.mjs'
       export default definePlugin({
-        name: 'same', provides: 'identity', capabilities: { verifies: true }, create: (context) => x509.create(context),
+        name: 'same', provides: 'identity', capabilities: { verifies: true }, create: (context) => x509Identity.create(context, { crypto: '${crypto}' }),
       })`,
     )
     await using network = await create({ identity: `.//same-${crypto}.mjs`, base })
