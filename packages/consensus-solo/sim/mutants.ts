@@ -64,7 +64,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'host: config block overtakes earlier envelopes',
-    file: `${order}/leader/leader-intake.ts`,
+    file: 'packages/consensus-kit/src/leader/leader-intake.ts',
     find: '    this.flush()\n    this.cut.push',
     replace: '    this.cut.push',
     focus: { faults: ['config-update'] },

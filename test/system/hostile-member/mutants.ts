@@ -12,14 +12,14 @@ const after =
 export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: "identity: a caller's MSP is guessed from the lists of nodes",
-    file: `${core}/adapters/admission/msp-admission.ts`,
+    file: 'packages/identity-x509/src/admission/msp-admission.ts',
     find: 'claim.node === undefined ? claim.mspId : nodes[0]?.mspId',
     replace: 'nodes[0]?.mspId ?? claim.mspId',
     isExposedBy: after('claimIdentities'),
   },
   {
     name: 'blocks: any member of an orderer organization may sign',
-    file: `${core}/channel/update/edit-block-signers.ts`,
+    file: 'packages/api/src/channel/edit-block-signers.ts',
     find: 'return rolePrincipal(mspid, MSPRoleType.ORDERER)',
     replace: 'return rolePrincipal(mspid, MSPRoleType.MEMBER)',
     isExposedBy: (plan) => plan.ordering !== 'bft' && after('forgeBlocks')(plan),
@@ -75,7 +75,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'budgets: rich queries are not charged for their steps',
-    file: `${core}/adapters/state-db/rich-query/step-meter.ts`,
+    file: 'packages/storage/src/state-db/rich-query/step-meter.ts',
     find: 'if (this.current > MAX_STEPS_AT_ONCE)',
     replace: 'if (false)',
     isExposedBy: after('expensiveQueries'),

@@ -48,7 +48,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'recovery: an orderer asks only the peers that its config lists',
-    file: `${core}/node/orderer/unlisted-peers.ts`,
+    file: 'packages/sdk/src/nodes/unlisted-peers.ts',
     find: 'return [...anchors, ...new Map(this.callers.get(mspId)).values()]',
     replace: 'return anchors.slice(0, 0)',
     isExposedBy: (plan) =>
@@ -64,14 +64,14 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'repair: a diverged orderer keeps its blocks',
-    file: `${core}/ledger-tools/backup/recover-channel.ts`,
+    file: 'packages/sdk/src/ledger-tools/backup/recover-channel.ts',
     find: 'await stores.truncate!(channel, from!)',
     replace: 'void stores',
     isExposedBy: settlesAfter(['fork']),
   },
   {
     name: 'status: chains are not compared',
-    file: `${core}/node/status/chain-comparer.ts`,
+    file: 'packages/sdk/src/status/chain-comparer.ts',
     find: 'if (end.blockHash.length === 0 || progress.height === 0) return undefined',
     replace: 'if (progress.height >= 0) return SAME',
     isExposedBy: settlesAfter(['fork']),
@@ -85,28 +85,28 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'status: the verdict ignores the endorsers',
-    file: `${core}/node/status/assess-endorsement.ts`,
+    file: 'packages/sdk/src/status/assess-endorsement.ts',
     find: 'canCommit: canSubmit && own!.canEndorse',
     replace: 'canCommit: canSubmit',
     isExposedBy: startsWith(['stopEndorsers']),
   },
   {
     name: 'status: clocks are not compared',
-    file: `${core}/node/status/assess-channel.ts`,
+    file: 'packages/sdk/src/status/assess-channel.ts',
     find: '!isInTimeWindow(clockOffset, timeWindow) &&',
     replace: 'false &&',
     isExposedBy: settlesAfter(['wrongClock', 'wrongClock']),
   },
   {
     name: 'status: any silent node means that nothing commits',
-    file: `${core}/node/status/assess-channel.ts`,
+    file: 'packages/sdk/src/status/assess-channel.ts',
     find: 'const canSubmit = canOrder &&',
     replace: 'const canSubmit = canOrder && !nodes.some(isSilent) &&',
     isExposedBy: startsWith(['stopEndorsers']),
   },
   {
     name: 'advice: silent orderers count as lost',
-    file: `${core}/node/status/remedies.ts`,
+    file: 'packages/sdk/src/status/remedies.ts',
     find: "case 'no_response': {",
     replace: `case 'no_response': {
       const heard = namesOf(observation.nodes.filter((each) => orders(each) && !isSilent(each)))
@@ -115,14 +115,14 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'advice: a half-started recovery is not shown',
-    file: `${core}/node/status/assess-channel.ts`,
+    file: 'packages/sdk/src/status/assess-channel.ts',
     find: "if (problem === REPORTED_PROBLEMS.cannot_order && recovery !== undefined && node.role === 'orderer')",
     replace: 'if (false)',
     isExposedBy: (plan) => plan.orderers === 4 && plan.ordering === 'raft' && settlesAfter(['recoverSome'])(plan),
   },
   {
     name: 'migration: a run without a target turns back after the handover',
-    file: `${core}/network/migration/migrate-channel.ts`,
+    file: 'packages/sdk/src/network/migration/migrate-channel.ts',
     find: 'isJustHandedOver && maintenance && !namesTarget',
     replace: 'false',
     isExposedBy: (plan) => plan.ordering === 'solo' && settlesAfter(['interruptMigration'], { isAfterHandover: true })(plan),

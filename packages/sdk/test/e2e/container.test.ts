@@ -428,7 +428,7 @@ describe('errors name the token and the path to it', () => {
       'a transport that fails to start',
       { node: (c) => c.wrap(Tokens.Transport, () => ({ start: refuse })) },
       FAILED,
-      'Transport',
+      'Environment -> Transport',
       'refused',
     ],
     [

@@ -4,7 +4,7 @@ const core = 'packages/core/src'
 export const MUTANTS = [
   {
     name: 'orderers accept a transaction of any cost',
-    file: `${core}/model/transaction-cost.ts`,
+    file: 'packages/api/src/model/transaction-cost.ts',
     find: 'if (cost.total <= MAX_TRANSACTION_COST) return undefined',
     replace: 'return undefined',
   },
@@ -16,7 +16,7 @@ export const MUTANTS = [
   },
   {
     name: 'CAs cost nothing, however many there are and whatever their keys',
-    file: `${core}/adapters/identity/check-cost.ts`,
+    file: 'packages/identity-x509/src/msp/check-cost.ts',
     find: 'for (const item of items) total += amountOf(item)',
     replace: 'for (const item of items) total -= amountOf(item) + 100',
   },
