@@ -317,10 +317,7 @@ describe('nodes with a data folder', () => {
       base: import.meta.url,
       chaincodes: { asset: { chaincode: asset, endorsement: BOTH } },
     })
-    expect([onDisk.status().stateDb, inMemory.status().stateDb]).toEqual([
-      '@heddle/storage/level',
-      '@heddle/storage/memory',
-    ])
+    expect([onDisk.status().stateDb, inMemory.status().stateDb]).toEqual(['@heddle/storage/level', '@heddle/storage/memory'])
     const hashes = [...(await work(onDisk)), ...(await work(inMemory))]
     expect(new Set(hashes).size).toBe(1)
   })

@@ -26,7 +26,10 @@ describe('a plugin that brings a second copy of the API', () => {
     for (const name of ['api', 'consensus-kit', 'identity-x509'])
       for (const part of ['dist', 'package.json'])
         await cp(new URL(`../../../${name}/${part}`, import.meta.url), join(copy, '@heddle', name, part), { recursive: true })
-    await writeFile(join(copy, 'heddle.mjs'), "export * from '@heddle/consensus-kit'; export { x509Identity } from '@heddle/identity-x509'")
+    await writeFile(
+      join(copy, 'heddle.mjs'),
+      "export * from '@heddle/consensus-kit'; export { x509Identity } from '@heddle/identity-x509'",
+    )
     await symlink(fileURLToPath(new URL('../../../../node_modules', import.meta.url)), join(folder, 'node_modules'), 'dir')
   })
 
