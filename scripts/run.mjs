@@ -2,7 +2,7 @@
 // the task. It needs only Node 20 and npm. Each step logs one line to standard error; standard output belongs to the task.
 import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { basename, delimiter, dirname, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -250,8 +250,9 @@ function build(only) {
     if (status !== 0) fail(`the build failed\n${stdout}${stderr}`)
   }
   const { references } = JSON.parse(readFileSync(join(root, 'tsconfig.json'), 'utf8'))
-  const projects = only === undefined ? [root] : references.map(({ path }) => path).filter((path) => dirname(path) === only)
-  run('node_modules/typescript/bin/tsc', '-b', ...projects)
+  const projects = references.map(({ path }) => path).filter((path) => only === undefined || dirname(path) === only)
+  run('node_modules/typescript/bin/tsc', '-b', ...(only === undefined ? [root] : projects))
+  for (const project of projects) removeStaleOutput(join(root, project))
   for (const folder of pageFolders(only)) {
     // Vite has no incremental build, so it runs only if a source or a library has changed.
     const sources = [folder, join(folder, '../src')]
@@ -265,6 +266,17 @@ function build(only) {
     writeFileSync(stamp, wanted)
   }
   log(`built (${((Date.now() - started) / 1000).toFixed(1)} s)`)
+}
+
+/** The compiler keeps the output of a source that was moved or deleted, and `npm pack` would publish it. */
+function removeStaleOutput(project) {
+  const output = join(project, 'dist')
+  if (!existsSync(output)) return
+  for (const file of readdirSync(output, { recursive: true }).filter((each) => each.endsWith('.d.ts.map'))) {
+    const stem = file.slice(0, -'.d.ts.map'.length)
+    if (existsSync(join(project, 'src', `${stem}.ts`))) continue
+    for (const suffix of ['.js', '.js.map', '.d.ts', '.d.ts.map']) rmSync(join(output, stem + suffix), { force: true })
+  }
 }
 
 /** Returns the `ui/` folders of packages and examples, which hold web pages. */
