@@ -1,6 +1,7 @@
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, symlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { serveFabric } from '@heddle/fabric'
 import { createNetwork } from '@heddle/sdk'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -50,5 +51,31 @@ describe('a Node.js chaincode package', () => {
     }
     await using network = await createNetwork(definition)
     expect(await read(network)).toBe('v1')
+  })
+
+  it.each([
+    ['@heddle/sdk', 'mjs'],
+    // Packages that were installed under release 0.3 use this name.
+    ['@heddle/core', 'mjs'],
+    ['@heddle/core', 'cjs'],
+  ])("gets defineChaincode as %s from the peer's linked packages, in a .%s file", async (name, extension) => {
+    await symlink(fileURLToPath(new URL('../../../node_modules', import.meta.url)), join(folder, 'node_modules'))
+    const chaincode = "defineChaincode({ hello: () => 'hi' })"
+    const bytes = chaincodePackage('hello_1', 'node', {
+      'src/package.json': JSON.stringify({ main: `./index.${extension}` }),
+      [`src/index.${extension}`]:
+        extension === 'mjs'
+          ? `import { defineChaincode } from '${name}'\nexport default ${chaincode}`
+          : `module.exports = require('${name}').${chaincode}`,
+    })
+    await using network = await createNetwork({ organizations: ['Org1'], storage: { folder: join(folder, 'data') } })
+    await using services = await serveFabric(network)
+    const client = new ProtosClient(services.address('peer0.org1')!)
+    try {
+      await deployInstalled(network, await installPackage(client, memberOf(network, 'Org1', 'admin'), bytes), 'hello', ['Org1'])
+    } finally {
+      client.close()
+    }
+    expect(Buffer.from(await network.gateway('Org1').contract('hello').evaluate('hello')).toString()).toBe('hi')
   })
 })

@@ -9,11 +9,9 @@ import { findDependency, type Manifest } from './manifest.ts'
  * the node_modules folders above them. It may not write files, start processes or threads, or open the inspector.
  */
 export function permissionFlags({ folder, isInstalled, options }: Project, manifest: Manifest): string[] {
-  const require = createRequire(import.meta.url)
-  const heddle = ['fabric', 'chaincode-node', 'api'].map((name) => dirname(require.resolve(`@heddle/${name}/package.json`)))
   // The dependencies of the operator's own project may be linked from elsewhere, as in a workspace.
   const linked = isInstalled ? [] : manifest.dependencies.flatMap((name) => findDependency(folder, name) ?? [])
-  const roots = [folder, realpathSync(folder), ...heddle, ...linked]
+  const roots = [folder, realpathSync(folder), ...heddleFolders(), ...linked]
   const readable = [...new Set([...roots, ...roots.flatMap(modulesAbove)])]
   // Splitting a folder on the package's search path has a price: importing an absent package is denied instead of not found. The operator's
   // own project is spared that. A folder that is itself a link cannot be split, because Node must read that link.
@@ -30,6 +28,15 @@ export function permissionFlags({ folder, isInstalled, options }: Project, manif
     // node-gyp-build, looks for Alpine's release file to choose a C library.
     ...(options.installScripts && options.unconfined ? ['--allow-addons', '--allow-fs-read=/etc/alpine-release'] : []),
   ]
+}
+
+/** Returns the folders of this package, which has the launcher, and of the SDK and its parts, which a chaincode may import. */
+function heddleFolders(): string[] {
+  const require = createRequire(import.meta.url)
+  const sdk = require.resolve('@heddle/sdk/package.json')
+  const parts = Object.keys((require(sdk) as { dependencies: object }).dependencies).filter((name) => name.startsWith('@heddle/'))
+  const manifests = parts.map((name) => createRequire(sdk).resolve(`${name}/package.json`))
+  return [require.resolve('@heddle/fabric/package.json'), sdk, ...manifests].map((path) => dirname(path))
 }
 
 function modulesAbove(folder: string): string[] {
