@@ -23,6 +23,10 @@ const NPMRC = `# Heddle's packages come from ${ARCHIVES}/. This is not a URL, so
 const ABOUT_ARCHIVES = `
 Every package of Heddle is installed from its archive in \`${ARCHIVES}/\`, so commit that folder. The plugins are among them: to use Raft,
 import \`@heddle/consensus-raft\` or name it in network.yaml. There is nothing more to install.
+The contract needs only \`@heddle/contract\`, so the others are development dependencies. Move them to \`dependencies\` if you deploy a client.
+
+To update Heddle, create another project from a newer clone. Copy its \`${ARCHIVES}/\` and the \`@heddle\` lines of its package.json to this one,
+delete node_modules and package-lock.json, and run \`npm install\`. With the old lockfile, npm would install the old code from its cache.
 `
 
 const log = (line: string) => process.stderr.write(`heddle: ${line}\n`)

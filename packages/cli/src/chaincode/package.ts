@@ -23,21 +23,23 @@ export interface ServerConnection {
  * but `META-INF` goes to the top level, as Fabric requires. The same files produce the same bytes, and thus the same package ID,
  * on every machine.
  *
- * @param vendor whether to include node_modules, so that the peer needs no registry
+ * @param vendor whether to include the installed production dependencies, so that the peer needs no registry
  * @throws CommandError COMMAND_NO_CHAINCODE, COMMAND_BAD_ARGUMENT
  */
 export async function packageFolder(folder: string, label: string, vendor = false): Promise<Uint8Array> {
   const type = await typeOfProject(folder)
   if (vendor && (type !== 'node' || !existsSync(join(folder, 'node_modules')))) {
     const remedy = {
-      node: 'run `npm ci --omit=dev`',
+      node: 'run `npm ci`',
       golang: 'omit it and run `go mod vendor`',
       java: 'omit it and package the folder with the built jars',
     }
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--vendor needs a node_modules folder; ${remedy[type]}`, { folder })
   }
   const { root, path: mainPackage } = type === 'golang' ? await goPackageOf(folder) : { root: folder, path: '.' }
+  const tools = vendor ? await developmentTools(folder) : new Set<string>()
   const isExcluded = (segments: readonly string[]): boolean => {
+    if (tools.has(segments.join('/'))) return true
     const name = segments.at(-1)!
     if (segments.includes('node_modules')) return !vendor || name === '.bin' || name === '.cache'
     return (name.startsWith('.') && name !== '.mvn') || (type === 'java' && isJavaOutput(segments))
@@ -57,6 +59,30 @@ export async function packageFolder(folder: string, label: string, vendor = fals
     entries.push({ name, content })
   }
   return packed(label, type, { path: mainPackage }, entries)
+}
+
+/** An entry of npm's record of the installed packages, node_modules/.package-lock.json. */
+interface InstalledPackage {
+  readonly dev?: boolean
+  readonly resolved?: string
+  readonly bin?: Readonly<Record<string, string>>
+}
+
+/**
+ * Returns the relative paths of what npm has installed but a peer does not need: development dependencies, the archives in the project
+ * that they came from, and a copy of Node itself. Other package managers keep no such record, so nothing is left out for them.
+ */
+async function developmentTools(folder: string): Promise<Set<string>> {
+  const record = join(folder, 'node_modules', '.package-lock.json')
+  if (!existsSync(record)) return new Set()
+  const { packages = {} } = JSON.parse(await readFile(record, 'utf8')) as { packages?: Record<string, InstalledPackage> }
+  const paths = new Set<string>()
+  for (const [path, { dev, resolved, bin }] of Object.entries(packages)) {
+    if (dev !== true && bin?.node === undefined) continue
+    paths.add(path)
+    if (resolved?.startsWith('file:')) paths.add(resolved.slice('file:'.length))
+  }
+  return paths
 }
 
 /** Returns the root of the module that contains a Go package, and the package's import path. */

@@ -17,7 +17,7 @@ export function chaincodeCommand(program: Command, output: Output): void {
     .description('create a reproducible Fabric chaincode package from a folder or a chaincode server address')
     .argument('[folder]', 'Node.js, Go or Java chaincode folder (omit with --server)')
     .option('--label <label>', 'package label (default: name_version from package.json, or FOLDER_1.0)')
-    .option('--vendor', 'include node_modules, for peers that cannot reach a registry')
+    .option('--vendor', 'include the installed production dependencies, for peers that cannot reach a registry')
     .option('--server <host:port>', 'package a chaincode server address (type ccaas) instead of a folder')
     .option('--tls-root <file>', 'TLS root certificate of the chaincode server (PEM); without it, TLS is off')
     .option('-o, --output <file>', 'file to write (default: LABEL.tar.gz)')
