@@ -156,7 +156,7 @@ export interface GenesisNode {
   readonly address?: { readonly host: string; readonly port: number }
 }
 
-const PLUGIN_BRAND: unique symbol = Symbol.for('@heddle/core/plugin') as never
+const PLUGIN_BRAND: unique symbol = Symbol.for('@heddle/api/plugin') as never
 
 /** Returns the plugin API version of the copy of this package that defined a plugin, or undefined for a plain object. */
 export function pluginBrand(plugin: unknown): number | undefined {

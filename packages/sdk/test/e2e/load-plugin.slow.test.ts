@@ -89,8 +89,8 @@ describe('loads a third-party plugin from', () => {
     await expect(resolveModule('./parts/empty', base())).rejects.toMatchObject({ code: 'PLUGIN_NOT_FOUND' })
   })
 
-  it('another copy of core with the same interface version', async () => {
-    await write('plugins/branded.mjs', `export default { ...${BODY}, [Symbol.for('@heddle/core/plugin')]: 1 }`)
+  it('another copy of the API with the same interface version', async () => {
+    await write('plugins/branded.mjs', `export default { ...${BODY}, [Symbol.for('@heddle/api/plugin')]: 1 }`)
     await starts('./plugins/branded.mjs')
   })
 
@@ -149,7 +149,13 @@ describe('rejects an invalid plugin', () => {
       "{ name: 'x', provides: 'dissemination', api: 2, capabilities: {}, create() { throw 1 } }",
       /version 2 of the plugin interface, this is version 1/,
     ],
-    ['PLUGIN_WRONG_API', "{ [Symbol.for('@heddle/core/plugin')]: 7 }", /second copy of @heddle\/api/],
+    ['PLUGIN_WRONG_API', "{ [Symbol.for('@heddle/api/plugin')]: 7 }", /second copy of @heddle\/api/],
+    [
+      'PLUGIN_WRONG_API',
+      "{ [Symbol.for('@heddle/core/plugin')]: 1, name: 'x', provides: 'dissemination', api: 1, capabilities: {}, create() { throw 1 } }",
+      /was built with @heddle\/core of Heddle 0\.3; port it/,
+    ],
+    ['PLUGIN_LOAD_FAILED', "await import('@heddle/core/plugin/ordering')", /if it was written for Heddle 0\.3, port it/],
     [
       'PLUGIN_WRONG_KIND',
       "{ name: 'x', provides: 'stateDb', api: 1, capabilities: {}, create() { throw 1 } }",

@@ -3,6 +3,7 @@ import { isAbsolute, resolve as resolvePath } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { PluginKind } from '@heddle/api'
 import { nearest } from '@heddle/api/internal/config/nearest'
+import { portingHint } from '@heddle/api/internal/config/porting-hint'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
 
 /** The plugins that come with the program which assembles the nodes. */
@@ -49,7 +50,7 @@ export async function findPlugin(
   } catch (cause) {
     throw new PluginError(
       'PLUGIN_LOAD_FAILED',
-      `plugin '${use}' failed to load: ${(cause as Error)?.message}`,
+      `plugin '${use}' failed to load: ${(cause as Error)?.message}${portingHint(cause)}`,
       { use, url },
       { cause },
     )
