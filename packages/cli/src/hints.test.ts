@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, verifyFolder } from '@heddle/sdk'
 import { expect, it, onTestFinished } from 'vitest'
-import { VerificationFailed } from './errors.ts'
+import { CommandError, VerificationFailed } from './errors.ts'
 import { hintOf } from './hints.ts'
 
 it("does not advise restoring a healthy orderer whose folder was verified as a peer's", async () => {
@@ -14,4 +14,9 @@ it("does not advise restoring a healthy orderer whose folder was verified as a p
   const hint = (difference: unknown) => hintOf(new VerificationFailed('LEDGER_DIFFERS', '', { firstDifference: difference }))
   expect(hint(firstDifference)).toContain('change nothing')
   expect(hint({ ...firstDifference, block: 3 })).toContain('`heddle restore`')
+})
+
+it('advises upgrading through 0.3 when a peer does not know the status function', () => {
+  const error = new CommandError('COMMAND_REFUSED', 'peer0.a: Requested function GetChannelStatus not found.')
+  expect(hintOf(error)).toContain('upgrade through 0.3')
 })

@@ -14,6 +14,7 @@ const BY_CODE: Readonly<Record<string, string>> = {
   CONFIG_INVALID: '`heddle config check FILE` lists all problems; `heddle config schema` provides a schema for editors',
   CONFIG_DIFFERS_FROM_LEDGER:
     'the ledger takes precedence: change the channel with `heddle channel update`, its consensus with `heddle channel migrate`, a chaincode with the next sequence, or revert the file',
+  INSTALL_MIXED_VERSIONS: '`npm ls @heddle/api @heddle/core @heddle/sdk` shows what asks for each version',
   NETWORK_MIGRATION_NOT_CONFIRMED: 'add --allow-weaker if this is intended',
   NETWORK_MIGRATION_REFUSED: 'remove the cause, then run `heddle channel migrate` again',
   NETWORK_NOT_PREPARED: 'run `heddle node prepare` once on the machine with the CAs, and copy the folders that it lists',
@@ -42,6 +43,8 @@ export function hintOf({ code, duty, message, meaning, data }: HintInput): strin
     return "renew the node's TLS certificate with `heddle node prepare` at its organization, and restart the node"
   if (message?.includes('EADDRNOTAVAIL'))
     return "this machine does not have that address; behind NAT or a load balancer, write { address: HOST:PORT, listen: '0.0.0.0:PORT' }"
+  if (message?.includes('GetChannelStatus not found'))
+    return "this peer is Fabric's, which reports no status, or it runs Heddle 0.2 or older; in that case, upgrade through 0.3"
   if (code === 'CONFIG_DIFFERS_FROM_LEDGER') {
     const aboutMember = memberDiffers(data)
     if (aboutMember !== undefined) return aboutMember

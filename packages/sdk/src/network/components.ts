@@ -1,8 +1,6 @@
 // The components of a network in one process, and how each is made from the others.
 
 import type { IdentityProvider } from '@heddle/api'
-import { DataFolder } from '@heddle/api/internal/files/data-folder'
-import { refuseOldFolder } from '@heddle/api/internal/files/old-folder'
 import { coreToken, type Token } from '@heddle/api/internal/ports/tokens'
 import type { Clock, Environment } from '@heddle/api/utilities'
 import type { Overrides } from '@heddle/core'
@@ -15,7 +13,6 @@ import type { Scope } from '@heddle/core/internal/compose/scope'
 import type { ChaincodeConfig, NetworkConfig } from '@heddle/core/internal/config/definition'
 import { logChanges } from '../admin/chaincode/deploy-chaincode.ts'
 import { NetworkEnvironmentToken } from '../compose/network.ts'
-import { ordererNames } from '../compose/plugins/ordering-setup.ts'
 import { OrderingSetups } from '../compose/plugins/ordering-setups.ts'
 import { ProcessContext } from '../compose/process-context.ts'
 import { consenterLookup } from '../directory/consenter-nodes.ts'
@@ -35,6 +32,7 @@ import { Generation } from './generation.ts'
 import { NetworkGateways } from './network-gateways.ts'
 import { NodeLauncher } from './node-launcher.ts'
 import { NodeRegistry } from './node-registry.ts'
+import { refuseOldNodes } from './old-nodes.ts'
 import { OrganizationRegistry } from './organization-registry.ts'
 import { peerHost } from './peer-host.ts'
 import { Snapshots } from './snapshots.ts'
@@ -106,7 +104,9 @@ const PROVIDERS: readonly Provider[] = [
   useFactory(setups, [configured, plugins], { create: (configured, { ordering }) => OrderingSetups.open(configured, ordering) }),
   useFactory(disks, [configured], { create: ({ folder }) => new NodeDisks(folder) }),
   useFactory(topology, [setups, request], { create: (setups, { only }) => new Topology(setups.withAllOrderers(), only) }),
-  useStep('release check', [setups, topology], (setups, topology) => refuseOldNodes(setups.withAllOrderers(), topology)),
+  useStep('release check', [setups, topology], (setups, topology) =>
+    refuseOldNodes(setups.withAllOrderers(), (node) => topology.runs(node)),
+  ),
   useNamed(config, { configured, setups, disks, topology, environment }, async (deps) =>
     deps.setups.withAllOrderers({ chaincodes: await keptChaincodes(deps) }),
   ),
@@ -264,14 +264,6 @@ function depsOfNodes(
     remoteNodes: (via) => gateways.remoteNodes(via),
     hostOf: (peer) => peerHost({ environment, organizations, gateways }, peer),
   }
-}
-
-/** Each node checks its folder when it starts, but by then the network has written to the data folder. */
-async function refuseOldNodes(config: NetworkConfig, topology: Topology): Promise<void> {
-  if (config.folder === undefined) return
-  const { fileDisk } = await import('@heddle/storage/internal/disk/file-disk')
-  for (const node of [...ordererNames(config), ...config.organizations.flatMap(({ peers }) => peers)])
-    if (topology.runs(node)) await refuseOldFolder(fileDisk(new DataFolder(config.folder).node(node)))
 }
 
 /** Returns the configured chaincodes, with the local settings that they do not name as the peers of this process last had them. */

@@ -1,7 +1,8 @@
 import { mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { createNetwork } from '@heddle/sdk'
+import { createNetwork, resolveConfig } from '@heddle/sdk'
+import { captureNode, openStoredCas } from '@heddle/sdk/host'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 
 let folder: string
@@ -21,10 +22,16 @@ beforeEach(async () => {
 })
 afterEach(() => rm(folder, { recursive: true }))
 
-it('refuses a folder of release 0.2, which has no owner files and no marks, and changes nothing', async () => {
+const config = () => resolveConfig({ organizations: ['Org1'], storage: { folder } }, {})
+
+it.each<[string, () => Promise<unknown>]>([
+  ['a network', run],
+  ['a backup', () => captureNode(config(), 'peer0.org1')],
+  ['a CA', () => openStoredCas(config())],
+])('%s refuses a folder of release 0.2, which has no owner files and no marks, and changes nothing', async (_, use) => {
   await remove(/^owner$|\.durable$/)
   const before = await changeTimes()
-  await expect(run()).rejects.toMatchObject({
+  await expect(use()).rejects.toMatchObject({
     code: 'NETWORK_DATA_TOO_OLD',
     message: expect.stringContaining('upgrade through 0.3'),
   })

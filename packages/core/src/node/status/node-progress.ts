@@ -106,6 +106,6 @@ export const REFUSALS = {
 /** Returns why a node did not respond. The node may have chosen the error, so its message is not used. */
 export function silenceReason({ code, data: { reason } }: HeddleError): string | undefined {
   if (!Object.hasOwn(REFUSALS, code)) return undefined
-  const cause = typeof reason === 'string' && /^[A-Z_]{1,40}$/.test(reason) ? `: ${reason}` : ''
+  const cause = typeof reason === 'string' && /^[A-Z0-9_]{1,40}$/.test(reason) ? `: ${reason}` : ''
   return REFUSALS[code as keyof typeof REFUSALS] + cause
 }
