@@ -37,7 +37,9 @@ it('the entry of each kind of plugin has at most 30 names', () => {
 it.each(packages)("no exported type name has two meanings in $name, apart from Fabric's messages", ({ product }) => {
   const meanings = new Map<string, Set<string>>()
   for (const [name, { file, name: declared }] of product.flatMap((module) => [...exportsOf(module)])) {
-    const isType = new RegExp(`^(?:export )?(?:abstract )?(?:interface|type|class|enum) ${declared}\\b`, 'm').test(file.code)
+    const isType = new RegExp(`^(?:export )?(?:declare )?(?:abstract )?(?:interface|type|class|enum) ${declared}\\b`, 'm').test(
+      file.code,
+    )
     if (name === 'default' || !isType || file.path.startsWith('packages/api/src/model/messages/')) continue
     meanings.set(name, (meanings.get(name) ?? new Set<string>()).add(`${declared} in ${file.path}`))
   }

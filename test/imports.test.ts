@@ -90,6 +90,9 @@ describe('between packages', () => {
       ...['test', 'bench', 'scripts'].flatMap(sourcesBelow),
     ]
     expect(importsWhere(others, ({ specifier }) => /^@heddle\/[^/]+\/internal\//.test(specifier))).toEqual([])
+    // This also finds `require` and a computed `import()`.
+    const plugins = packages.filter(({ name }) => !BASE.includes(name)).flatMap(({ product }) => product)
+    expect(offenses(plugins, ({ code }) => code.match(/@heddle\/[^/\s]+\/internal\//g) ?? [])).toEqual([])
   })
 
   it('the seven have one version, and depend on exactly that version of each other', () => {

@@ -58,9 +58,10 @@ export const packages: readonly Package[] = filesBelow('packages')
     const manifest = JSON.parse(readFileSync(join(root, path), 'utf8')) as Manifest
     const entries = new Map<string, SourceFile>()
     for (const [key, target] of Object.entries(manifest.exports)) {
-      if (typeof target === 'string' || key === './internal/*') continue
-      const source = byPath.get(target.default.replace(/^\.\/dist\/(.*)\.js$/, `packages/${name}/src/$1.ts`))
-      if (source === undefined) throw new Error(`${path} exports ${target.default}, which has no source file`)
+      if (key === './package.json' || key === './internal/*') continue
+      const compiled = typeof target === 'string' ? target : target.default
+      const source = byPath.get(compiled.replace(/^\.\/dist\/(.*)\.js$/, `packages/${name}/src/$1.ts`))
+      if (source === undefined) throw new Error(`${path} exports ${compiled}, which has no source file`)
       entries.set(key, source)
     }
     return {

@@ -32,12 +32,12 @@ export function filesBelow(folder: string): string[] {
   const found: string[] = []
   const walk = (path: string): void => {
     for (const name of readdirSync(path)) {
-      if (
-        ['node_modules', 'dist', '.git', 'vectors', '.heddle', '.cache', 'coverage'].includes(name) ||
-        relative(root, join(path, name)) === join('docs', 'api')
-      )
-        continue
       const full = join(path, name)
+      const isGenerated =
+        ['node_modules', 'dist', '.git', 'vectors', '.heddle', '.cache', 'coverage'].includes(name) ||
+        relative(root, full) === join('docs', 'api')
+      // A folder among a package's sources is compiled, whatever its name.
+      if (isGenerated && !/^packages[\\/][^\\/]+[\\/]src[\\/]/.test(relative(root, full))) continue
       if (statSync(full).isDirectory()) walk(full)
       else found.push(relative(root, full).replaceAll('\\', '/'))
     }
@@ -78,8 +78,10 @@ function readSource(path: string): SourceFile {
     ...exports.flatMap(({ moduleRequest, importName }) =>
       moduleRequest === null ? [] : importOf(moduleRequest.value, [importName]),
     ),
-    // The parser does not list `import()` in a type.
-    ...[...code.matchAll(/\bimport\(\s*['"]([^'"]+)['"]\s*\)/g)].map((match) => importOf(match[1]!)),
+    // The parser lists neither `import()` in a type nor a re-export of nothing.
+    ...[...code.matchAll(/(?:\bimport\(\s*|^export (?:type )?\{\} from )['"`]([^'"`$]+)['"`]/gm)].map((match) =>
+      importOf(match[1]!),
+    ),
   ]
   return { path, text, code, imports, exports, isTest: /\.(test|fixture)\.[a-z]+$|\/test\//.test(path) }
 }
