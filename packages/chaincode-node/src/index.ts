@@ -7,10 +7,19 @@ export { ChaincodeHandler, type ChaincodeHandlerDeps } from './protocol/chaincod
 export type { ProtocolLimits } from './protocol/limits.ts'
 export type { MessageStream } from './protocol/message-stream.ts'
 export { forEachLine } from './runtimes/worker/console-lines.ts'
-export type { LoadedChaincode } from './shim/chaincode.ts'
+export type { Chaincode, ChaincodeFunction, LoadedChaincode } from './shim/chaincode.ts'
 export { ChaincodeStub } from './shim/chaincode-stub.ts'
 export { type LedgerOperation, type LedgerReply, type PlainError, plainError } from './shim/ledger-messages.ts'
 export { loadChaincode } from './shim/load-module.ts'
+export type {
+  HistoryQueryIterator,
+  KeyChange,
+  KeyValue,
+  PageResult,
+  QueryPromise,
+  StateQueryIterator,
+} from './shim/query-iterator.ts'
 export { RemoteLedger } from './shim/remote-ledger.ts'
 export { thrownResponse, toResponse } from './shim/response.ts'
 export type { SignedProposalView } from './shim/signed-proposal.ts'
+export type { StubContext } from './shim/stub-context.ts'

@@ -4,7 +4,7 @@ import { canonicalJson, NotJsonError, parseJson, textOf } from './json.ts'
 import type { Input, Member, Output } from './schema.ts'
 import { accepts, type Schemas } from './schema.ts'
 
-/** What a gateway gives to a typed client. `ContractHost` of `@heddle/core` implements it, and supplies the exact types. */
+/** What a gateway gives to a typed client. `ContractHost` of `@heddle/sdk/types` implements it, and supplies the exact types. */
 export interface Host {
   readonly raw: {
     evaluate(name: string, options: object): Promise<Uint8Array>

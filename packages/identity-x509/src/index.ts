@@ -4,7 +4,18 @@
 // `@heddle/identity-x509`: the identity plugin for Fabric's X.509 MSPs, and the certificate authority that CA plugins can build on.
 
 export { CertificateAuthority } from './ca/certificate-authority.ts'
-export type { CertificateContent, IssuedCertificate } from './ca/certification.ts'
+export type { SubjectName } from './ca/certificate-encoding.ts'
+export type {
+  AuthorityEnvironment,
+  AuthorityOptions,
+  AuthorityRecord,
+  CertificateContent,
+  Enrollment,
+  EnrollmentOptions,
+  EnrollmentRole,
+  IssuedCertificate,
+  Registration,
+} from './ca/certification.ts'
 export { CaError } from './ca/errors.ts'
 export { type NewKey, newKeyFor, signerOfKey } from './ca/own-key.ts'
 export { isRenewalDue, type PresentedCertificate, presentedCertificate } from './ca/presented-certificate.ts'

@@ -71,6 +71,8 @@ export type { MigrateOptions } from './admin/migration/types.ts'
 export { builtin, loadPlugin } from './compose/plugins/builtin-plugins.ts'
 export { loadConfigFile } from './config/load-file.ts'
 export { resolveConfig } from './config/resolve-config.ts'
+// This lets the compiler name the other types in the declarations of an application, such as the result of `peer.status()`.
+export type {} from './entries/types.ts'
 export { ReplayError } from './inspect/replay/errors.ts'
 export { exportSnapshot } from './ledger-tools/verify/export-snapshot.ts'
 export type { VerifyReport } from './ledger-tools/verify/report.ts'

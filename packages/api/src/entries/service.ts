@@ -3,5 +3,7 @@
 
 // `@heddle/api/service`: for service plugins.
 
+export type { HistoryEntry, HistoryOptions } from '../ports/history.ts'
 export { definePlugin, type PluginContext, type PluginFactory } from '../ports/plugin.ts'
+export type { BlockWriteSet } from '../ports/private-data.ts'
 export type { CommitEvent, ResumeEvent, Service, ServiceEvent, ServiceHost, ServiceLedger } from '../ports/service.ts'

@@ -3,7 +3,7 @@ import { compare32, HALF_ORDER, isScalar, ORDER } from './p256.ts'
 /**
  * ECDSA P-256 signatures in DER: SEQUENCE { INTEGER r, INTEGER s }, minimally encoded and with no extra bytes. All
  * nodes and providers apply this rule. Fabric is more lenient in one respect: it ignores bytes after s. Identity
- * providers strip those first; see adapters/identity/lax-signature.ts.
+ * providers strip those first; see lax-signature.ts in `@heddle/identity-x509`.
  */
 
 /** The maximum size of a signature: 2 + 2 × (2 + 33) bytes. */
