@@ -22,7 +22,7 @@ beforeEach(async () => {
 })
 afterEach(() => rm(folder, { recursive: true }))
 
-const config = () => resolveConfig({ organizations: ['Org1'], storage: { folder } }, {})
+const config = () => resolveConfig({ organizations: ['Org1'], storage: { folder } }, { from: 'code' })
 
 it.each<[string, () => Promise<unknown>]>([
   ['a network', run],
