@@ -3,6 +3,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
+import { createNetwork } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { packageFolder, packageServer } from '../src/chaincode/package.ts'
 import { tarArchive } from '../src/chaincode/tar.ts'
@@ -78,6 +79,24 @@ describe('a chaincode package', () => {
     })
     const kept = ['node_modules/.package-lock.json', 'node_modules/a/index.js', 'package.json', 'vendor/a.tgz']
     expect((await contents(path, true)).names).toEqual(kept.map((name) => `src/${name}`))
+  })
+
+  it('keeps the development dependencies of a project that the peer must build', async () => {
+    const path = await project('unbuilt', {
+      'package.json': JSON.stringify({ main: 'dist/index.js', scripts: { build: 'tool' } }),
+      'node_modules/tool/index.js': '',
+      'node_modules/.package-lock.json': JSON.stringify({ packages: { 'node_modules/tool': { dev: true } } }),
+    })
+    expect((await contents(path, true)).names).toContain('src/node_modules/tool/index.js')
+  })
+
+  it("leaves out a network's data folder, and refuses any other private key of the project", async () => {
+    const key = '-----BEGIN PRIVATE KEY-----\n'
+    const path = await project('with data', { 'package.json': '{}', 'node_modules/a/test.key': key })
+    await (await createNetwork({ organizations: ['Org1'], storage: { folder: join(path, 'any name') } })).stop()
+    expect((await contents(path, true)).names).toEqual(['src/node_modules/a/test.key', 'src/package.json'])
+    await writeFile(join(path, 'priv_sk'), key)
+    await expect(packageFolder(path, 'l')).rejects.toThrow(/priv_sk is a private key/)
   })
 
   it('includes node_modules on request', async () => {

@@ -4,11 +4,13 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join, posix, relative, sep } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { compareUtf8 } from '@heddle/api/model'
+import { DataFolder } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { MAX_PACKAGE_BYTES } from '../limits.ts'
 import { goModuleOf, isJavaOutput, typeOfProject } from './project.ts'
 import { type TarEntry, tarArchive } from './tar.ts'
 
+const PRIVATE_KEY = /^-----BEGIN [A-Z ]*PRIVATE KEY-----/
 const LABEL = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,255}$/
 
 /** The connection details of a chaincode server (type `ccaas`). */
@@ -19,7 +21,7 @@ export interface ServerConnection {
 }
 
 /**
- * Creates a Fabric package from a Node.js, Go or Java project. The source goes under `src/`, without dotfiles and build output,
+ * Creates a Fabric package from a Node.js, Go or Java project. The source goes under `src/`, without dotfiles, data folders and build output,
  * but `META-INF` goes to the top level, as Fabric requires. The same files produce the same bytes, and thus the same package ID,
  * on every machine.
  *
@@ -37,9 +39,9 @@ export async function packageFolder(folder: string, label: string, vendor = fals
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--vendor needs a node_modules folder; ${remedy[type]}`, { folder })
   }
   const { root, path: mainPackage } = type === 'golang' ? await goPackageOf(folder) : { root: folder, path: '.' }
-  const tools = vendor ? await developmentTools(folder) : new Set<string>()
+  const tools = vendor && !(await awaitsBuild(folder)) ? await developmentTools(folder) : new Set<string>()
   const isExcluded = (segments: readonly string[]): boolean => {
-    if (tools.has(segments.join('/'))) return true
+    if (tools.has(segments.join('/')) || isDataFolder(join(root, ...segments))) return true
     const name = segments.at(-1)!
     if (segments.includes('node_modules')) return !vendor || name === '.bin' || name === '.cache'
     return (name.startsWith('.') && name !== '.mvn') || (type === 'java' && isJavaOutput(segments))
@@ -53,12 +55,29 @@ export async function packageFolder(folder: string, label: string, vendor = fals
   let bytes = 0
   for (const { path, name } of files) {
     const content = await readFile(path)
+    // The keys in a dependency are its published test data.
+    if (PRIVATE_KEY.test(content.toString('latin1', 0, 64)) && !/\/(node_modules|vendor)\//.test(name)) {
+      const message = `${path} is a private key, and every organization that installs the package could read it; move it out of the project`
+      throw new CommandError('COMMAND_BAD_ARGUMENT', message, { path })
+    }
     bytes += content.length
     if (bytes > MAX_PACKAGE_BYTES)
       throw new CommandError('COMMAND_BAD_ARGUMENT', `${folder} holds more than ${MAX_PACKAGE_BYTES} bytes`, { folder })
     entries.push({ name, content })
   }
   return packed(label, type, { path: mainPackage }, entries)
+}
+
+/** Whether a network keeps its keys and ledgers at this path. */
+function isDataFolder(path: string): boolean {
+  const { orderingRecord, nodes } = new DataFolder(path)
+  return existsSync(orderingRecord) && existsSync(nodes)
+}
+
+/** Whether a Node.js project leaves its build to the peer, which then needs the development dependencies. */
+async function awaitsBuild(folder: string): Promise<boolean> {
+  const { main = 'index.js', scripts } = JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'))
+  return scripts?.build !== undefined && ![main, `${main}.js`].some((file) => existsSync(join(folder, file)))
 }
 
 /** An entry of npm's record of the installed packages, node_modules/.package-lock.json. */

@@ -39,7 +39,7 @@ export function starterFiles({ '@heddle/contract': contract, ...tools }: Specifi
       devDependencies: { ...tools, ...COMPILER_PACKAGES },
     }),
     'tsconfig.json': jsonText({ compilerOptions: { ...compilerOptions, noEmit: true }, include: ['src', 'test'] }),
-    '.gitignore': 'node_modules\n.heddle\n',
+    '.gitignore': 'node_modules\n.heddle\ndata\n',
     'README.md': README,
     ...Object.fromEntries(SOURCES.map((path) => [path, readFileSync(join(CLI_FOLDER, 'templates/starter', path), 'utf8')])),
   }
