@@ -13,18 +13,25 @@ import { FrameReader, writeFrame } from '../../../grpc/frame-reader.ts'
 export interface LauncherSetup extends Omit<ProcessSetup, 'id' | 'mspId'> {
   /** The variables of the start script. They are set only now, so that they cannot configure Node or the loader. */
   readonly env: Readonly<Record<string, string>>
-  /** Whether the chaincode gets the SDK if it imports `@heddle/core`. */
-  readonly mapsCoreToSdk: boolean
+  /** Whether the chaincode's imports of release 0.3's entries lead to their successors. */
+  readonly mapsOldEntries: boolean
 }
 
-function launch({ env, mapsCoreToSdk, ...setup }: LauncherSetup): void {
+/** A package that was installed under release 0.3 imports these, and cannot change without an upgrade of its chaincode. */
+const OLD_ENTRIES = new Map([
+  ['@heddle/core', '@heddle/sdk'],
+  ['@heddle/core/model', '@heddle/api/model'],
+  ['@heddle/core/chaincode', '@heddle/chaincode-node/stub'],
+])
+
+function launch({ env, mapsOldEntries, ...setup }: LauncherSetup): void {
   const { CORE_CHAINCODE_ID_NAME: id = '', CORE_PEER_LOCALMSPID: mspId = '' } = process.env
   Object.assign(process.env, env)
   // The permission model does not cover signals, and SIGUSR1 would open the peer's inspector.
   if (process.permission !== undefined)
     for (const name of ['kill', '_kill', '_debugProcess']) Reflect.deleteProperty(process, name)
   module.setSourceMapsSupport(true)
-  if (mapsCoreToSdk) mapCoreToSdk()
+  if (mapsOldEntries) mapOldEntries()
   // The pipe is opened late, so that the process ends if the chaincode never starts.
   let pipe: Socket | undefined
   const send = (message: Uint8Array): void => {
@@ -44,12 +51,11 @@ function launch({ env, mapsCoreToSdk, ...setup }: LauncherSetup): void {
   )
 }
 
-/** A package that was installed under release 0.3 imports the SDK by that name, and cannot change without an upgrade of its chaincode. */
-function mapCoreToSdk(): void {
+function mapOldEntries(): void {
   const ownFiles = pathToFileURL(`${process.cwd()}/`).href
   module.registerHooks({
     resolve: (specifier, context, next) =>
-      next(specifier === '@heddle/core' && context.parentURL?.startsWith(ownFiles) ? '@heddle/sdk' : specifier, context),
+      next((context.parentURL?.startsWith(ownFiles) && OLD_ENTRIES.get(specifier)) || specifier, context),
   })
 }
 

@@ -48,9 +48,10 @@ export const nodeBuilder: Builder = {
     if (start === 'shell') return npmStart(project, manifest)
     const entry = start === 'module' ? findFile(folder, manifest.main)! : entryPoint(folder, start)
     const isEntryPoint = start !== 'module'
-    const mapsCoreToSdk = isInstalled && !isEntryPoint && !existsSync(join(folder, 'node_modules', '@heddle', 'core'))
+    const mayImportCore = !isEntryPoint || manifest.dependencies.includes('@heddle/core')
+    const mapsOldEntries = isInstalled && mayImportCore && !existsSync(join(folder, 'node_modules', '@heddle', 'core'))
     const env = isEntryPoint ? start.env : {}
-    const setup: LauncherSetup = { name, url: pathToFileURL(entry).href, isEntryPoint, env, mapsCoreToSdk }
+    const setup: LauncherSetup = { name, url: pathToFileURL(entry).href, isEntryPoint, env, mapsOldEntries }
     const program = isEntryPoint
       ? // fabric-shim insists on an address, although it does not dial it.
         [...start.flags, `--import=${LAUNCHER.href}`, entry, ...start.args, '--peer.address', 'peer:7052']
