@@ -15,12 +15,14 @@ export const UPGRADE_ADVICE = 'upgrade through 0.3: start the node once with rel
  */
 export async function refuseOldFolder(disk: Disk): Promise<void> {
   if (await disk.exists(OWNER_FILE)) return
-  let hasIndex = false
+  let isOld = false
   for (const ledger of (await disk.list(LEDGERS_FOLDER)).map(ledgerFolder)) {
-    if ((await disk.list(`${ledger}/blocks`)).some((name) => name.endsWith('.durable'))) return
-    hasIndex ||= await disk.exists(`${ledger}/blocks-index`)
+    const files = await disk.list(`${ledger}/blocks`)
+    if (files.some((name) => name.endsWith('.durable'))) return
+    // A ledger that starts from a snapshot has no block file until its first commit.
+    isOld ||= files.some((name) => name.startsWith('blocks-')) && (await disk.exists(`${ledger}/blocks-index`))
   }
-  if (!hasIndex) return
+  if (!isOld) return
   const folder = disk.realPath('')
   throw new NetworkError('NETWORK_DATA_TOO_OLD', `${folder} was written by Heddle 0.2 or older; ${UPGRADE_ADVICE}`, { folder })
 }
