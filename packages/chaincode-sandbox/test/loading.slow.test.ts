@@ -63,7 +63,7 @@ describe('is refused at load', () => {
     ["require('left-pad')", /'left-pad' is not found; add it to the dependencies/],
     [
       "import { createNetwork } from '@heddle/sdk'\ncreateNetwork()",
-      /has no createNetwork in @heddle\/core, only .*defineChaincode/,
+      /has no createNetwork in @heddle\/sdk, only .*defineChaincode/,
     ],
     ["require('./addon.node')", /addon\.node is not JavaScript/],
     ["require('./contract.ts')", /contract\.ts has decorators.*compile the project/],

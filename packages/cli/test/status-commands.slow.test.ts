@@ -81,7 +81,7 @@ function printed(status: ChannelStatus | undefined, more: Partial<ChannelView> =
 }
 
 /** Parses arguments with the real commands, whose actions are replaced. */
-function parse(args: readonly string[]): Command {
+async function parse(args: readonly string[]): Promise<Command> {
   const program = commandLine(SILENT)
   let parsed: Command | undefined
   const disarm = (command: Command): void => {
@@ -92,11 +92,11 @@ function parse(args: readonly string[]): Command {
       })
   }
   disarm(program)
-  program.parse(args, { from: 'user' })
+  await program.parseAsync(args, { from: 'user' })
   return parsed!
 }
 
-it('prints only complete commands, which a shell and the parser accept', () => {
+it('prints only complete commands, which a shell and the parser accept', async () => {
   const mspChanges = [{ mspId: HOSTILE, fingerprint: 'ab12', fields: [] }]
   const texts = fc
     .sample(observation, { numRuns: 1500, seed: 1 })
@@ -107,7 +107,7 @@ it('prints only complete commands, which a shell and the parser accept', () => {
   const shapes = new Set<string>()
   for (const line of execFileSync('sh', { input: script, encoding: 'utf8' }).trimEnd().split('\n')) {
     const [program, ...args] = line.split('\0').slice(0, -1)
-    const command = parse(args)
+    const command = await parse(args)
     const { config, ...options } = command.opts()
     expect([program, config]).toEqual(['heddle', CONFIG])
     expect(Object.values(options).join()).not.toMatch(/[A-Z]{2}|undefined|NaN/)
