@@ -57,7 +57,17 @@ if (isCheck) {
     console.error(`${name} has no docstring (${sources?.[0]?.fileName ?? 'unknown file'})`)
   }
   const checked = entriesExcept(TESTING, MODEL, 'sdk/src/entries/inspect.ts')
-  const unpublished = unpublishedTypes({ root, tsconfig, entryPoints: entriesExcept(TESTING), checked })
+  // A plugin must be able to name these types without core or the SDK.
+  const forPlugins = ['api', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node'].flatMap(entriesOf)
+  const unpublished = [
+    ...unpublishedTypes({ root, tsconfig, entryPoints: entriesExcept(TESTING), checked }),
+    ...unpublishedTypes({
+      root,
+      tsconfig,
+      entryPoints: forPlugins,
+      checked: forPlugins.filter((each) => checked.includes(each)),
+    }),
+  ]
   for (const line of unpublished) console.error(line)
   process.exitCode = undocumented.length + unpublished.length === 0 ? 0 : 1
 } else {

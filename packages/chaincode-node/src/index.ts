@@ -16,6 +16,7 @@ export type {
   KeyChange,
   KeyValue,
   PageResult,
+  QueryIterator,
   QueryPromise,
   StateQueryIterator,
 } from './shim/query-iterator.ts'

@@ -3,7 +3,7 @@
 
 // `@heddle/api/chaincode-runtime`: for chaincode runtime plugins.
 
-export type { Trace } from '../model/trace.ts'
+export type { Trace, TracedCall } from '../model/trace.ts'
 export type {
   ChaincodeBuild,
   ChaincodeConnection,

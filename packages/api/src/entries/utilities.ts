@@ -41,6 +41,7 @@ export {
   type SegmentFormat,
   type SegmentHeader,
 } from '../files/segment-file.ts'
+export type { Address } from '../model/address.ts'
 export { type ErrorFamily, errorFamily, HeddleError, messageOf } from '../model/errors.ts'
 export type { Clock, Timer } from '../ports/clock.ts'
 export type { Disk, DiskFile, OpenOptions } from '../ports/disk.ts'

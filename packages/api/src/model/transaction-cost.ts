@@ -50,7 +50,7 @@ const SIGNATURE = 100
 /** The built-in identity plugin refuses the certificates and CAs that would take longer. One with P-256 keys takes about 1,000. */
 const CERTIFICATE = 8_000
 
-/** The most that the transactions of a block may add up to; see {@link BlockCost}. A single transaction may exceed it. */
+/** The most that the transactions of a block may add up to; see `BlockCost`. A single transaction may exceed it. */
 export const MAX_BLOCK_COST = 2_000_000
 const MAX_ENDORSERS_IN_BLOCK = MAX_BLOCK_COST / CERTIFICATE
 /** A larger identity is charged each time, because remembering it would take too much memory. */

@@ -31,7 +31,7 @@ import { unknownName } from './unknown-name.ts'
 const IMAGE = Symbol('image')
 const OWNER = Symbol('owner')
 
-/** An opaque copy of a network's state, created by {@link Network.snapshot}. */
+/** An opaque copy of a network's state, created by `Network.snapshot`. */
 export interface NetworkSnapshot {
   /** @internal */
   readonly [IMAGE]: NetworkImage

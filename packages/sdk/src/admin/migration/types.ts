@@ -40,7 +40,7 @@ export interface MigrationPlan {
   readonly missing: readonly MissingSignatures[]
 }
 
-/** The result of {@link NetworkChannel.migrate}. After a dry run, it has only the plan. */
+/** The result of `NetworkChannel.migrate`. After a dry run, it has only the plan. */
 export interface MigrationResult {
   readonly plan: MigrationPlan
   /** The number of the config block that changed the consensus type, if this call handed the channel over. */
@@ -52,7 +52,7 @@ export interface MigrationResult {
 }
 
 /**
- * The options of {@link NetworkChannel.migrate}. `ordering` and `orderers` default to those of the network's configuration. In a consortium
+ * The options of `NetworkChannel.migrate`. `ordering` and `orderers` default to those of the network's configuration. In a consortium
  * the channel keeps its consenters, so `orderers` is not allowed, and `ordering` defaults to the target of `signatures`.
  */
 export interface MigrateOptions<O = never> extends Partial<OrderingDefinition<O>> {

@@ -11,6 +11,7 @@ import type { UndoLog } from './undo-log.ts'
 
 const ENTRIES_PER_PAGE = 256
 
+/** Reads a store at one moment: single keys, ranges, and the entries of all namespaces. */
 export type StoreReader = StateReader & Pick<StateDB, 'entries'>
 
 /** The state between two commits, which all readers that started then share. */
