@@ -1,4 +1,5 @@
-// A child process that commits a transaction on the built packages and prints the URLs of the modules that it has loaded. Its arguments
+// A child process that commits a transaction on the built packages and prints the URLs of the modules that it has loaded, by
+// importing the SDK and in all. Its arguments
 // are a network file, or `code` for a network in memory, and the plugins to replace with forks, as JSON. A fork is a second copy of a
 // built-in plugin. It stands in for a third party's plugin, because it shares no module of its package with the original.
 import { writeFileSync } from 'node:fs'
@@ -28,8 +29,9 @@ const module = fileURLToPath(new URL('../src/notes.ts', import.meta.url))
 const definition = { organizations: ['Org1'], chaincodes: { notes: { module } }, ...Object.fromEntries(forks) }
 
 const { createNetwork, createNetworkFromFile } = await import('@heddle/sdk')
+const imported = [...loaded]
 if (file !== 'code') writeFileSync(file, JSON.stringify(definition))
 const network = file === 'code' ? await createNetwork(definition) : await createNetworkFromFile(file)
 await network.gateway('Org1').contract('notes').submit('put', 'greeting', 'hello')
 await network.stop()
-process.stdout.write(`${JSON.stringify(loaded)}\n`)
+process.stdout.write(`${JSON.stringify({ imported, loaded })}\n`)

@@ -19,15 +19,25 @@ const IMPLEMENTATIONS = {
   '@heddle/chaincode-node/worker': '/worker-runtime.js',
 }
 
-/** Runs a network in a child process, and returns the defaults that it has loaded. */
-async function defaultsLoaded(from: string, replaced: object): Promise<string[]> {
+/** Runs a network in a child process, and returns the URLs of the modules that importing the SDK has loaded, and of all modules. */
+async function modulesOf(from: string, replaced: object): Promise<{ imported: string[]; loaded: string[] }> {
   const folder = mkdtempSync(join(tmpdir(), 'heddle-defaults-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   const file = from === 'code' ? from : join(folder, 'network.yaml')
   const { stdout } = await promisify(execFile)(process.execPath, [CHILD, file, JSON.stringify(replaced)])
-  const urls: string[] = JSON.parse(stdout.trim().split('\n').at(-1)!)
+  return JSON.parse(stdout.trim().split('\n').at(-1)!)
+}
+
+async function defaultsLoaded(from: string, replaced: object): Promise<string[]> {
+  const { loaded: urls } = await modulesOf(from, replaced)
   return Object.entries(IMPLEMENTATIONS).flatMap(([name, module]) => (urls.some((url) => url.endsWith(module)) ? name : []))
 }
+
+it('loads the code that assembles nodes only when a network starts', async () => {
+  const { imported, loaded } = await modulesOf('code', {})
+  const nodesIn = (urls: string[]) => urls.filter((url) => /\/core\/dist\/compose\/(peer|orderer)\.js$/.test(url))
+  expect([nodesIn(imported).length, nodesIn(loaded).length]).toEqual([0, 2])
+})
 
 describe.each([
   ['code', '@heddle/storage/memory', '@heddle/chaincode-node/inline'],

@@ -24,7 +24,6 @@ import { resolveConfig } from '../config/resolve-config.ts'
 import type { NetworkComponents } from './components.ts'
 import type { HealthMonitor } from './health/health-monitor.ts'
 import { Network, type NetworkServices } from './network.ts'
-import { openNetwork, startNodes } from './open-network.ts'
 import { Topology } from './topology.ts'
 
 /** The options of a network that cannot be written in a configuration file. */
@@ -154,6 +153,8 @@ export async function startNetwork(config: NetworkConfig, options: CodeOptions =
     )
   checkRuntime()
   checkCodeOptions(options)
+  // Chaincode and clients import the SDK too, and never need the code of the nodes.
+  const { openNetwork, startNodes } = await import('./open-network.ts')
   return openNetwork(config, overridesOf(options), options.only, async (components) => {
     const services: NetworkServices = { authorities: new Map(), activities: new Set() }
     const network = new Network(components, services)
@@ -291,6 +292,7 @@ export async function prepareNetwork(
     const message = "a network of several processes needs a data folder (storage) and addresses of its nodes ('nodes')"
     throw new NetworkError('NETWORK_NOT_PREPARED', message, {})
   }
+  const { openNetwork } = await import('./open-network.ts')
   await openNetwork(config, overridesOf(options), undefined, ({ scope }) => scope.stop())
 }
 
