@@ -6,13 +6,13 @@ import { checkMutant, mutantProcess } from '../../../packages/testkit/sim/mutati
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { isFull } from '../support/settings.ts'
 
-const CORE_TESTS = new URL('../../../packages/core/test/', import.meta.url)
+const SDK_TESTS = new URL('../../../packages/sdk/test/', import.meta.url)
 
 /** Runs a program of the search, and returns the JSON that it prints. */
 async function run<T>(file: string, args: string[], options: string[], mutant?: (typeof MUTANTS)[number]): Promise<T> {
   const { execArgv, env } = mutantProcess(mutant)
-  const hooks = ['--import', new URL('support/use-built-sources.ts', CORE_TESTS).href, ...execArgv]
-  const child = Child.node(file, new URL(`fuzz/cost/${file}`, CORE_TESTS), args, { execArgv: [...options, ...hooks], env })
+  const hooks = ['--import', new URL('support/use-built-sources.ts', SDK_TESTS).href, ...execArgv]
+  const child = Child.node(file, new URL(`fuzz/cost/${file}`, SDK_TESTS), args, { execArgv: [...options, ...hooks], env })
   const line = await child.waitForLine(() => true, Number.POSITIVE_INFINITY)
   await child.exited
   return JSON.parse(line)
