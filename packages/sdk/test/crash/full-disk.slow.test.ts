@@ -65,7 +65,8 @@ it.each([
   await expect.poll(() => probe(network, '/readyz')).toMatch(/^200/)
   await contract.submit('put', 'after', '1')
   expect(text(await contract.evaluate('get', 'before'))).toBe('1')
-  await expect.poll(() => network.orderer(ORDERER).height('main')).toBe(network.peer(PEER).height('main'))
+  // The transaction that was sent while the disk was full may still be ordered, so both heights can grow.
+  await expect.poll(() => network.orderer(ORDERER).height('main') - network.peer(PEER).height('main')).toBe(0)
 })
 
 it('a node that is stopped while it waits for room stays stopped', async () => {
