@@ -66,7 +66,7 @@ it.each([
   await contract.submit('put', 'after', '1')
   expect(text(await contract.evaluate('get', 'before'))).toBe('1')
   // The transaction that was sent while the disk was full may still be ordered, so both heights can grow.
-  await expect.poll(() => network.orderer(ORDERER).height('main') - network.peer(PEER).height('main')).toBe(0)
+  await expect.poll(() => network.orderer(ORDERER).height('main')! - network.peer(PEER).height('main')!).toBe(0)
 })
 
 it('a node that is stopped while it waits for room stays stopped', async () => {
