@@ -4,13 +4,12 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join, posix, relative, sep } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { compareUtf8 } from '@heddle/api/model'
-import { DataFolder } from '@heddle/sdk/host'
+import { DataFolder, hasPrivateKey } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { MAX_PACKAGE_BYTES } from '../limits.ts'
 import { goModuleOf, isJavaOutput, typeOfProject } from './project.ts'
 import { type TarEntry, tarArchive } from './tar.ts'
 
-const PRIVATE_KEY = /^-----BEGIN [A-Z ]*PRIVATE KEY-----/
 const LABEL = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,255}$/
 
 /** The connection details of a chaincode server (type `ccaas`). */
@@ -56,7 +55,7 @@ export async function packageFolder(folder: string, label: string, vendor = fals
   for (const { path, name } of files) {
     const content = await readFile(path)
     // The keys in a dependency are its published test data.
-    if (PRIVATE_KEY.test(content.toString('latin1', 0, 64)) && !/\/(node_modules|vendor)\//.test(name)) {
+    if (hasPrivateKey(content.toString('latin1', 0, 64)) && !/\/(node_modules|vendor)\//.test(name)) {
       const message = `${path} is a private key, and every organization that installs the package could read it; move it out of the project`
       throw new CommandError('COMMAND_BAD_ARGUMENT', message, { path })
     }
