@@ -56,7 +56,7 @@ function byName<K extends PluginKind, O extends object>(use: string): (options?:
 /** Factories with typed options for the built-in plugins that take any, as in `stateDb: builtin.level({ ... })`. They load nothing. */
 export const builtin = {
   level: byName<'stateDb', LevelStateOptions>('level'),
-  files: byName<'blockStore', Omit<BlockFilesOptions, 'transactions'>>('files'),
+  files: byName<'blockStore', BlockFilesOptions>('files'),
   x509: byName<'identity', X509IdentityOptions>('x509'),
   worker: byName<'chaincodeRuntime', WorkerRuntimeOptions>('worker'),
   deliver: byName<'dissemination', DeliverOptions>('deliver'),
