@@ -1,26 +1,14 @@
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block } from '@heddle/api/model'
 import { KVRWSet } from '@heddle/api/model'
-import type { Checkpointer } from './checkpointer.ts'
-import type { ChaincodeEvent, EventPosition, EventsCall } from './connection.ts'
+import type { ChaincodeEvent } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { Contract } from './contract.ts'
 import { GatewayError, refusalOf } from './errors.ts'
 import { EventStream } from './event-stream.ts'
+import { type EventOptions, type EventSource, Listener } from './listener.ts'
 import type { KnownName, NetworkNames } from './names.ts'
-import { type CallOptions, checkNames } from './options.ts'
-
-/** Options that control where an event stream starts and when it ends. */
-export interface EventOptions {
-  /**
-   * The first block. Ignored if the checkpoint has a position. Default: the next block committed after the stream is
-   * created.
-   */
-  readonly startBlock?: number
-  /** Resumes after this checkpoint. The application must advance the checkpoint after it processes each event. */
-  readonly checkpoint?: Pick<Checkpointer, 'read'>
-  readonly signal?: AbortSignal
-}
+import type { CallOptions } from './options.ts'
 
 /** A key that a transaction wrote or deleted in a private data collection. */
 export interface PrivateDataWrite {
@@ -110,14 +98,20 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
     options: EventOptions = {},
   ): AsyncIterable<ChaincodeEvent> {
     checkChaincode(chaincode)
-    const call = { ...this.call(options), chaincode }
-    return this.stream(options, call, (signal) => this.context.connection.chaincodeEvents(call, signal))
+    const { connection } = this.context
+    return this.listen(options, {
+      open: (call, signal) => connection.chaincodeEvents({ ...call, chaincode }, signal),
+      after: ({ blockNumber, transactionId }) => ({ startBlock: blockNumber, afterTransactionId: transactionId }),
+    })
   }
 
   /** Streams blocks in order, with their validation flags. */
   blockEvents(options: EventOptions = {}): AsyncIterable<Block> {
-    const call = this.call(options)
-    return this.stream(options, call, (signal) => this.context.connection.blocks(call, signal))
+    const { connection } = this.context
+    return this.listen(options, {
+      open: (call, signal) => connection.blocks(call, signal),
+      after: ({ number }) => ({ startBlock: number + 1 }),
+    })
   }
 
   /**
@@ -125,27 +119,22 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
    * the peer obtains later is not sent afterward; read the block again for it.
    */
   blockAndPrivateDataEvents(options: EventOptions = {}): AsyncIterable<BlockAndPrivateData> {
-    const call = this.call(options)
     const { connection } = this.context
-    return this.stream(options, call, async function* (signal) {
-      for await (const { block, writeSets } of connection.blocksWithWriteSets(call, signal))
-        yield { block, privateData: writeSets.flatMap(writesOf) }
+    return this.listen<BlockAndPrivateData>(options, {
+      async *open(call, signal) {
+        for await (const { block, writeSets } of connection.blocksWithWriteSets(call, signal))
+          yield { block, privateData: writeSets.flatMap(writesOf) }
+      },
+      after: ({ block }) => ({ startBlock: block.number + 1 }),
     })
   }
 
-  private call(options: EventOptions): EventsCall {
-    const sign = (request: Uint8Array) => this.context.signRequest(request)
-    return { channel: this.name, identity: this.context.identity.identity, sign, ...position(options) }
-  }
-
-  private stream<T>(
-    { signal }: EventOptions,
-    { startBlock }: EventsCall,
-    open: (signal: AbortSignal) => AsyncIterable<T>,
-  ): AsyncIterable<T> {
+  private listen<T>(options: EventOptions, source: EventSource<T>): AsyncIterable<T> {
+    const listener = new Listener(this.context, this.name, options, source)
     this.context.checkOpen()
     const { endSignals } = this.context
-    return new EventStream(open, signal === undefined ? endSignals : [signal, ...endSignals], startBlock === undefined)
+    const signals = options.signal === undefined ? endSignals : [options.signal, ...endSignals]
+    return new EventStream((signal) => listener.events(signal), signals, listener.isLive)
   }
 }
 
@@ -164,20 +153,4 @@ function writesOf({ txNumber, namespace: chaincode, collection, rwset }: BlockWr
 function checkChaincode(name: unknown): asserts name is string {
   if (typeof name !== 'string')
     throw new GatewayError('GATEWAY_BAD_ARGUMENT', `the chaincode's name must be a string, not ${typeof name}`)
-}
-
-/** @throws GatewayError GATEWAY_BAD_ARGUMENT */
-function position(options: EventOptions): EventPosition {
-  checkNames('event', options, ['startBlock', 'checkpoint', 'signal'])
-  const { startBlock, checkpoint } = options
-  // Fabric's client takes a bigint, which would print like a valid number.
-  if (startBlock !== undefined && typeof startBlock !== 'number')
-    throw new GatewayError('GATEWAY_BAD_ARGUMENT', `startBlock must be of type number, not ${typeof startBlock}`)
-  if (startBlock !== undefined && (!Number.isSafeInteger(startBlock) || startBlock < 0))
-    throw new GatewayError('GATEWAY_BAD_ARGUMENT', `startBlock must be a block number, not ${startBlock}`)
-  if (checkpoint !== undefined && typeof checkpoint.read !== 'function')
-    throw new GatewayError('GATEWAY_BAD_ARGUMENT', 'checkpoint must be created by fileCheckpointer or inMemoryCheckpointer')
-  const reached = checkpoint?.read()
-  if (reached?.blockNumber === undefined) return { startBlock }
-  return { startBlock: reached.blockNumber, afterTransactionId: reached.transactionId }
 }

@@ -8,6 +8,8 @@ export interface Checkpoint {
   /** The block of the last processed event or transaction. Without a transaction ID, it is the next block to read. */
   readonly blockNumber: number | undefined
   readonly transactionId: string | undefined
+  /** The ledger to which the position belongs: the hash of the channel's first block, in hexadecimal. */
+  readonly ledger?: string | undefined
 }
 
 /**
@@ -16,6 +18,8 @@ export interface Checkpoint {
  */
 export interface Checkpointer {
   read(): Checkpoint
+  /** Called by a listener before its first event. The ledger is stored with the next position. */
+  setLedger(ledger: string): void
   checkpointBlock(blockNumber: number): Promise<void>
   checkpointTransaction(blockNumber: number, transactionId: string): Promise<void>
   /** If more events of the same transaction follow, as a typed contract says with `hasMore`, the position stays before it. */
@@ -69,18 +73,19 @@ async function write(path: string, checkpoint: Checkpoint): Promise<void> {
 function parse(path: string, text: string): Checkpoint {
   const corrupt = (why: string, cause?: unknown) =>
     new EventsError('CHECKPOINT_CORRUPT', `checkpoint ${path}: ${why}`, { path }, { cause })
-  let value: { version?: unknown; blockNumber?: unknown; transactionId?: unknown }
+  let value: { version?: unknown; blockNumber?: unknown; transactionId?: unknown; ledger?: unknown }
   try {
     value = JSON.parse(text)
   } catch (error) {
     throw corrupt('is not JSON', error)
   }
   if (value === null || typeof value !== 'object' || value.version !== 1) throw corrupt('has an unknown format version')
-  const { blockNumber, transactionId } = value
+  const { blockNumber, transactionId, ledger } = value
   if (blockNumber !== undefined && (!Number.isSafeInteger(blockNumber) || (blockNumber as number) < 0))
     throw corrupt('has no valid block number')
   if (transactionId !== undefined && typeof transactionId !== 'string') throw corrupt('has no valid transaction id')
-  return { blockNumber: blockNumber as number | undefined, transactionId }
+  if (ledger !== undefined && typeof ledger !== 'string') throw corrupt('has no valid ledger')
+  return { blockNumber: blockNumber as number | undefined, transactionId, ledger }
 }
 
 class PersistentCheckpointer implements Checkpointer {
@@ -98,6 +103,10 @@ class PersistentCheckpointer implements Checkpointer {
 
   read(): Checkpoint {
     return this.state
+  }
+
+  setLedger(ledger: string): void {
+    this.state = { ...this.state, ledger }
   }
 
   checkpointBlock(blockNumber: number): Promise<void> {
@@ -118,7 +127,7 @@ class PersistentCheckpointer implements Checkpointer {
   }
 
   private advance(next: Checkpoint): Promise<void> {
-    this.state = next
+    this.state = { ...this.state, ...next }
     if (this.next !== undefined) return this.next
     const saved = this.saveMutex.run(() => {
       this.next = undefined

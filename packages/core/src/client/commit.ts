@@ -8,6 +8,7 @@ import type { GatewayContext } from './context.ts'
 import { CommitError, CommitStatusError } from './errors.ts'
 import { withLowS } from './low-s.ts'
 import { checkBytes, checkSignature } from './options.ts'
+import { problemList } from './timeout-suffix.ts'
 
 /** The commit status of a transaction. */
 export interface CommitStatus {
@@ -28,14 +29,16 @@ export class Commit {
   private readonly channel: string
   private readonly transactionId: string
   private readonly signal: AbortSignal | undefined
+  private readonly receipt: unknown
   private signature: Uint8Array | undefined
 
   /** @internal */
-  constructor(context: GatewayContext, channel: string, transactionId: string, signal?: AbortSignal) {
+  constructor(context: GatewayContext, channel: string, transactionId: string, signal?: AbortSignal, receipt?: unknown) {
     this.context = context
     this.channel = channel
     this.transactionId = transactionId
     this.signal = signal
+    this.receipt = receipt
   }
 
   getTransactionId(): string {
@@ -74,20 +77,22 @@ export class Commit {
 
   /** @internal `getStatus` for a call that has its caller's stack already. */
   async status(): Promise<CommitStatus> {
-    const { context, channel, transactionId } = this
+    const { context, channel, transactionId, signature, receipt } = this
     context.checkOpen()
     const cancellation = new Cancellation()
-    const sign = async (request: Uint8Array) => this.signature ?? context.signRequest(request)
+    const problems: string[] = []
+    const sign = (request: Uint8Array) => context.signRequest(request)
+    const call = { channel, transactionId, identity: context.identity.identity, sign, signature, receipt, problems }
     const outcome = await within<CommitOutcome>(
       context.deadlines.commitStatus,
       this.signal,
-      () => context.connection.commitStatus({ channel, transactionId, identity: context.identity.identity, sign }, cancellation),
+      () => context.connection.commitStatus(call, cancellation),
       (cause) => {
         // Let the peer discard the pending request.
         cancellation.cancel(cause)
         return new CommitStatusError(
           'COMMIT_STATUS_TIMEOUT',
-          `transaction ${transactionId} is not committed yet`,
+          `transaction ${transactionId} is not committed yet${problemList(problems)}`,
           { transactionId },
           { cause },
         )

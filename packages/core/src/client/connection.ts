@@ -3,8 +3,14 @@ import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block } from '@heddle/api/model'
 
+/** What the calls of all steps have. */
+export interface StepCall {
+  /** A connection to several peers adds a line for each that fails or is slow. If the step times out, its error lists them. */
+  readonly problems?: string[]
+}
+
 /** A signed proposal, ready to send. */
-export interface ProposalCall {
+export interface ProposalCall extends StepCall {
   readonly channel: string
   readonly transactionId: string
   /** The name of the invoked chaincode. */
@@ -36,13 +42,15 @@ export interface PreparedTransaction {
 }
 
 /** A transaction to be ordered: the payload and signature of its envelope. */
-export interface SubmitCall {
+export interface SubmitCall extends StepCall {
   readonly channel: string
   readonly transactionId: string
   readonly payload: Uint8Array
   readonly signature: Uint8Array
   /** Whether it is enough that an orderer has queued the envelope, as Fabric's clients expect. Default: it must be in a block. */
   readonly acceptsQueued?: boolean
+  /** Whether the caller will ask for the commit status next, so that the connection may have the peer push it. */
+  readonly awaitsStatus?: boolean
 }
 
 /** A read conflict: the key that a transaction read, and the transaction that changed it. */
@@ -79,13 +87,17 @@ export interface ChaincodeEvent {
 }
 
 /** A request for a transaction's commit status. */
-export interface StatusCall {
+export interface StatusCall extends StepCall {
   readonly channel: string
   readonly transactionId: string
   /** The caller's SerializedIdentity. The caller must be a reader of the channel. */
   readonly identity: Uint8Array
   /** Signs the request, for a connection that does not authenticate the caller in another way. */
   readonly sign?: (request: Uint8Array) => Promise<Uint8Array>
+  /** The signature of the request, if it was signed offline. It takes the place of `sign`. */
+  readonly signature?: Uint8Array | undefined
+  /** What `submit` resolved with, if the transaction was submitted over this connection. */
+  readonly receipt?: unknown
 }
 
 /** The position at which an event stream starts. */
@@ -103,6 +115,8 @@ export interface EventsCall extends EventPosition {
   readonly identity: Uint8Array
   /** Signs the request, for a connection that does not authenticate the caller in another way. */
   readonly sign?: (request: Uint8Array) => Promise<Uint8Array>
+  /** A stream of chaincode events may call this when it has yielded all events before a block. */
+  readonly onProgress?: (nextBlock: number) => void
 }
 
 /** A block, with the private write sets that the peer has for it and that the caller may read. */
@@ -124,10 +138,17 @@ export interface GatewayConnection {
   gatewayClosed?(): void
   evaluate(call: ProposalCall, signal: AbortSignal | undefined): Promise<ChaincodeResponse>
   endorse(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction>
-  submit(call: SubmitCall, signal: AbortSignal | undefined): Promise<void>
+  /** Resolves with a receipt for `commitStatus`, which means nothing to the caller. */
+  submit(call: SubmitCall, signal: AbortSignal | undefined): Promise<unknown>
   commitStatus(call: StatusCall, cancellation: Cancellation | undefined): Promise<CommitOutcome>
   chaincodeEvents(call: EventsCall & { readonly chaincode: string }, signal: AbortSignal): AsyncIterable<ChaincodeEvent>
   blocks(call: EventsCall, signal: AbortSignal): AsyncIterable<Block>
   /** Only a peer of the gateway's own organization serves this stream, because others hold different collections. */
   blocksWithWriteSets(call: EventsCall, signal: AbortSignal): AsyncIterable<BlockWithWriteSets>
+  /**
+   * Reads the block `startBlock`, or else at least the header of the newest block. Resolves with undefined if the peer refuses.
+   *
+   * A listener needs this to fix its start. If a connection has it, its listeners therefore resume after EVENTS_UNAVAILABLE.
+   */
+  readBlock?(call: EventsCall, signal: AbortSignal): Promise<Block | undefined>
 }

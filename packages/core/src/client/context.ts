@@ -26,7 +26,7 @@ export class GatewayContext {
   readonly closed = new AbortController()
   /** Aborted when the gateway's network stops. */
   private readonly ended: AbortSignal | undefined
-  private readonly random: Random
+  readonly random: Random
   private readonly semaphores: StepSemaphores
   private readonly cancellations = new InFlightSet<Cancellation>()
   private nonces: Uint8Array = new Uint8Array(0)

@@ -70,7 +70,7 @@ export class Contract {
       const { retryConflicts = 0, signal } = call.options
       for (let retry = 0; ; retry++) {
         const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
-        const status = await (await transaction.submit()).status()
+        const status = await (await transaction.send(true)).status()
         if (status.successful) return transaction.getResult()
         const error = commitError(status)
         if (retry >= retryConflicts || error.code !== 'TRANSACTION_CONFLICT') throw error
@@ -89,7 +89,7 @@ export class Contract {
     const call = parseCall(name, args, this.prefix)
     return this.withPermit(call, async () => {
       const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
-      const commit = await transaction.submit()
+      const commit = await transaction.send()
       return new SubmittedTransaction(commit, transaction.getResult())
     })
   }

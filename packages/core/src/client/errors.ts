@@ -190,6 +190,11 @@ export class EventsError extends errorFamily('EventsError', {
     meaning:
       'The caller may not, or may no longer, read this channel: it is not a valid member, or does not satisfy the readers policy.',
   },
+  EVENTS_WRONG_LEDGER: {
+    duty: 'fix-input',
+    meaning:
+      'The checkpoint, or the position of a listener that resumes, comes from another ledger or from a history that the ledger no longer has. Connect to the right network, or remove the checkpoint to start again.',
+  },
   CHECKPOINT_FAILED: {
     duty: 'tell-operator',
     meaning: 'The checkpoint file cannot be opened or written. The previous checkpoint remains valid.',

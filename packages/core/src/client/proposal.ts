@@ -100,15 +100,16 @@ export class Proposal {
    */
   evaluate(): Promise<Buffer> {
     const { context, data } = this
+    const problems: string[] = []
     const timeoutError = (cause: unknown) =>
       new EvaluateError(
         'EVALUATE_TIMEOUT',
-        `query ${data.chaincode} got no response ${timeoutSuffix(data.signal)}`,
+        `query ${data.chaincode} got no response ${timeoutSuffix(data.signal, problems)}`,
         { transactionId: data.transactionId },
         { cause },
       )
     const run = async () => {
-      const call = await this.signed('evaluate', timeoutError)
+      const call = await this.signed('evaluate', problems, timeoutError)
       const response = await within<ChaincodeResponse>(
         context.deadlines.evaluate,
         data.signal,
@@ -129,22 +130,23 @@ export class Proposal {
   endorse(): Promise<Transaction> {
     const { context, data } = this
     const { channel, transactionId: id, signal, hasPermit = false } = data
+    const problems: string[] = []
     const timeoutError = (cause: unknown) =>
       new EndorseError(
         'ENDORSE_TIMEOUT',
-        `transaction ${id} was not endorsed ${timeoutSuffix(signal)}`,
+        `transaction ${id} was not endorsed ${timeoutSuffix(signal, problems)}`,
         { transactionId: id },
         { cause },
       )
     const send = async (cancellation: Cancellation) => {
-      const call = await this.signed('endorse', timeoutError, cancellation)
+      const call = await this.signed('endorse', problems, timeoutError, cancellation)
       const prepared = await within<PreparedTransaction>(
         context.deadlines.endorse,
         signal,
         () => context.connection.endorse(call, signal),
         timeoutError,
       )
-      return new Transaction(context, { channel, transactionId: id, prepared, signal, hasPermit })
+      return new Transaction(context, { channel, transactionId: id, prepared, signal })
     }
     const collect = () => context.untilClosed(send)
     return hasPermit ? collect() : withCallerStack(context.withPermit('endorse', signal, collect, timeoutError))
@@ -152,6 +154,7 @@ export class Proposal {
 
   private async signed(
     step: 'evaluate' | 'endorse',
+    problems: string[],
     timeoutError: (cause: unknown) => Error,
     cancellation?: Cancellation,
   ): Promise<ProposalCall> {
@@ -169,6 +172,7 @@ export class Proposal {
       avoidConflicts,
       timeout,
       cancellation,
+      problems,
     }
   }
 }

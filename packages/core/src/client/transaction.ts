@@ -24,8 +24,6 @@ interface TransactionData {
   readonly transactionId: string
   readonly prepared: PreparedTransaction
   readonly signal: AbortSignal | undefined
-  /** Whether the enclosing call already holds a permit. */
-  readonly hasPermit?: boolean
 }
 
 /** The second step: an endorsed transaction. `submit` sends it to the ordering service and returns a {@link Commit}. */
@@ -81,8 +79,7 @@ export class Transaction {
    * @throws SubmitError
    */
   submit(): Promise<Commit> {
-    const { transactionId, signal, hasPermit } = this.draft
-    if (hasPermit === true) return this.send()
+    const { transactionId, signal } = this.draft
     const timeoutError = (cause: unknown) => {
       const message = `transaction ${transactionId} was not sent ${timeoutSuffix(signal)}`
       return new SubmitError('SUBMIT_UNAVAILABLE', message, { transactionId, details: [] }, { cause })
@@ -90,7 +87,8 @@ export class Transaction {
     return withCallerStack(this.context.withPermit('submit', signal, () => this.send(), timeoutError))
   }
 
-  private async send(): Promise<Commit> {
+  /** @internal `submit` for a call that holds a permit. */
+  async send(awaitsStatus = false): Promise<Commit> {
     const { context, draft } = this
     context.checkOpen()
     const { payload } = draft.prepared
@@ -101,20 +99,22 @@ export class Transaction {
     }
     this.signature = withLowS(this.signature ?? (await context.sign(payload, 'submit', draft.signal, unsent)))
     if (draft.signal?.aborted === true) throw unsent(draft.signal.reason)
-    const call = { channel: draft.channel, transactionId: draft.transactionId, payload, signature: this.signature }
-    await within(
+    const problems: string[] = []
+    const { channel, transactionId } = draft
+    const call = { channel, transactionId, payload, signature: this.signature, awaitsStatus, problems }
+    const receipt = await within(
       context.deadlines.submit,
       draft.signal,
       () => context.connection.submit(call, draft.signal),
       (cause) =>
         new SubmitError(
           'OUTCOME_UNKNOWN',
-          `transaction ${draft.transactionId}: no orderer answered ${timeoutSuffix(draft.signal)}`,
+          `transaction ${draft.transactionId}: no orderer answered ${timeoutSuffix(draft.signal, problems)}`,
           { transactionId: draft.transactionId },
           { cause },
         ),
     )
-    return new Commit(context, draft.channel, draft.transactionId, draft.signal)
+    return new Commit(context, channel, transactionId, draft.signal, receipt)
   }
 }
 

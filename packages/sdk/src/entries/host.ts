@@ -7,6 +7,7 @@ import './version-check.ts'
 
 export { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 export { type Deadline, Deadlines, type Expiring, within } from '@heddle/api/internal/concurrency/deadlines'
+export { type FailoverOptions, firstResponse } from '@heddle/api/internal/concurrency/first-response'
 export { DataFolder } from '@heddle/api/internal/files/data-folder'
 export { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/api/internal/model/address'
 export { hasPrivateKey } from '@heddle/api/internal/model/pem'
@@ -43,6 +44,7 @@ export type {
   PreparedTransaction,
   ProposalCall,
   StatusCall,
+  StepCall,
   SubmitCall,
 } from '@heddle/core/internal/client/connection'
 export { encodeProposal, type ProposalFields } from '@heddle/core/internal/client/encode-proposal'

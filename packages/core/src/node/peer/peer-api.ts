@@ -1,12 +1,12 @@
 import type { Identity, IdentityProvider } from '@heddle/api'
 import { HeddleError } from '@heddle/api'
-import type { SignedData } from '@heddle/api/identity'
+import type { Membership, SignedData } from '@heddle/api/identity'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block, ProposalResponse } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { GatewayConnection } from '../../client/connection.ts'
 import { DeliverService } from '../../flow/deliver/deliver-service.ts'
-import { checkAccess, checkPeerAccess, signerOf } from '../../flow/endorse/access-control.ts'
+import { checkAccess, checkPeerAccess, signerOf, validMember } from '../../flow/endorse/access-control.ts'
 import { notRunning, unknownChannel } from '../errors.ts'
 import type { PublicEndpoint } from '../peer-state.ts'
 import type { Discovery } from './discovery/discovery.ts'
@@ -96,16 +96,20 @@ export class PeerApi {
    *
    * @throws NodeError NODE_UNKNOWN_CHANNEL, NODE_CATCHING_UP, EndorserError, IdentityError
    */
-  async authorize(resource: ReadResource, channel: string, request: SignedData): Promise<Identity> {
-    const found = this.channelOf(channel)
-    const { config, environment } = found
-    try {
-      const signer = await signerOf(request, config.membership, this.provider, environment.clock.now())
-      checkAccess(resource, config, signer)
-      return signer
-    } catch (error) {
-      throw found.notYetMember ?? error
-    }
+  authorize(resource: ReadResource, channel: string, request: SignedData): Promise<Identity> {
+    return this.admit(resource, channel, (membership, now) => signerOf(request, membership, this.provider, now))
+  }
+
+  /**
+   * Like `authorize`, for a caller that has proved earlier that it holds the key of a serialized identity.
+   *
+   * @throws as `authorize`, so also if the certificate has expired or been revoked since
+   */
+  authorizeProven(resource: ReadResource, channel: string, identity: Uint8Array): Promise<Identity> {
+    return this.admit(resource, channel, async (membership, now) => {
+      await membership.preverify?.(identity, 'request')
+      return validMember(identity, membership, now)
+    })
   }
 
   /**
@@ -156,6 +160,22 @@ export class PeerApi {
     const membership = localMembership()
     checkPeerAccess('snapshot/submitrequest', membership, this.mspId, await signerOf(request, membership, this.provider, now))
     return { joinBySnapshot, joining, of: (channel) => this.channelOf(channel).snapshots }
+  }
+
+  private async admit(
+    resource: ReadResource,
+    channel: string,
+    authenticate: (membership: Membership, now: number) => Promise<Identity>,
+  ): Promise<Identity> {
+    const found = this.channelOf(channel)
+    const { config, environment } = found
+    try {
+      const caller = await authenticate(config.membership, environment.clock.now())
+      checkAccess(resource, config, caller)
+      return caller
+    } catch (error) {
+      throw found.notYetMember ?? error
+    }
   }
 
   private running(): PeerNode {

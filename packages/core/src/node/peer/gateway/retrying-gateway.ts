@@ -43,7 +43,7 @@ export class RetryingGateway implements GatewayConnection {
     return this.connection.channels
   }
 
-  async submit(call: SubmitCall, signal: AbortSignal | undefined): Promise<void> {
+  async submit(call: SubmitCall, signal: AbortSignal | undefined): Promise<unknown> {
     const { clock, connection, ended } = this
     const since = clock.monotonic()
     let unknown: unknown
