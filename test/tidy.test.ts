@@ -59,6 +59,7 @@ describe('one style', () => {
       'core/client/context.ts',
       'core/node/peer/snapshots/ledger-snapshot.ts',
       'fabric/client/grpc-channel.ts',
+      'fabric/client/grpc-gateway.ts',
       'identity-x509/ca/certificate-authority.ts',
       'identity-x509/msp/x509-identity-provider.ts',
       'identity-x509/signature-pool/threaded-signature-pool.ts',

@@ -112,7 +112,7 @@ async function first<T>(stream: AsyncIterable<T>): Promise<T | undefined> {
   for await (const item of stream) return item
   return undefined
 }
-async function open(target: ConnectTarget, options: ConnectOptions = { identity: user() }) {
+async function openGateway(target: ConnectTarget, options: ConnectOptions = { identity: user() }) {
   const gateway = await connect(target, {
     channel: 'main',
     timeouts: { evaluate: 300_000, endorse: 300_000, submit: 300_000 },
@@ -121,12 +121,16 @@ async function open(target: ConnectTarget, options: ConnectOptions = { identity:
   opened.push(gateway)
   return { gateway, channel: gateway.channel('main'), contract: gateway.contract('probe') }
 }
+const open = openGateway
 
 describe.each([
-  ['in the process', () => network],
-  ['over gRPC with mutual TLS', () => folder],
-  ["with only Fabric's statuses", () => proxied],
-])('a gateway %s', (name, target) => {
+  ['in the process', () => network, true],
+  ['in a session with mutual TLS', () => folder, true],
+  ['with ordinary calls and mutual TLS', () => folder, false],
+  ["with only Fabric's statuses and no session", () => proxied, true],
+])('a gateway %s', (name, target, session) => {
+  const open = (at: ConnectTarget, options: ConnectOptions = { identity: user() }) => openGateway(at, { session, ...options })
+
   it('submits and evaluates', async () => {
     const { contract } = await open(target())
     expect(text(await contract.submit('put', 'a', name))).toBe(name)
@@ -212,12 +216,13 @@ describe.each([
 })
 
 it("gets the same code and details from Heddle's peer as in the process, where Fabric's statuses say less", async () => {
-  const errorsOf = async (target: ConnectTarget) => {
-    const { gateway, contract } = await open(target)
+  const errorsOf = async (target: ConnectTarget, session = true) => {
+    const { gateway, contract } = await open(target, { identity: user(), session })
     const calls = [gateway.contract('none').evaluate('get'), contract.submit('get', 'a', { endorsingOrganizations: ['NoMSP'] })]
     return (await Promise.all(calls.map(failure))).map(({ code, message, data }) => [code, message, data.details ?? []])
   }
   expect(await errorsOf(folder)).toEqual(await errorsOf(network))
+  expect(await errorsOf(folder, false)).toEqual(await errorsOf(network))
 })
 
 describe('with a hostile or failing peer', () => {
@@ -281,20 +286,6 @@ describe('with a hostile or failing peer', () => {
     tamper[method] = () => Uint8Array.of(255)
     await expect((await open(proxied)).contract.submit('get', 'a')).rejects.toMatchObject({ code })
   })
-
-  it('fails its streams when the peer stops, and reconnects', async () => {
-    const address = plain.address('peer0.org2')!
-    const { channel, contract } = await open({ address, tls: false })
-    const waiting = [failure(first(channel.chaincodeEvents('none'))), failure(first(channel.blockEvents({ startBlock: 1e6 })))]
-    await contract.evaluate('get', 'a')
-    await plain.stop(['peer0.org2'])
-    expect((await Promise.all(waiting)).map(({ code }) => code)).toEqual(['EVENTS_UNAVAILABLE', 'EVENTS_UNAVAILABLE'])
-    await expect(contract.evaluate('get', 'a')).rejects.toMatchObject({ code: 'EVALUATE_UNAVAILABLE' })
-    await using _ = await serveFabric(network, {
-      endpoint: (node) => (node === 'peer0.org2' ? { port: Number(address.split(':')[1]) } : undefined),
-    })
-    await expect.poll(() => contract.evaluate('get', 'none').then(text)).toBe('')
-  })
 })
 
 describe('targets', () => {
@@ -340,6 +331,11 @@ describe('targets', () => {
       [null, {}, /^CONNECT_BAD_ARGUMENT target/],
       [{}, {}, /^CONNECT_BAD_ARGUMENT .* lacks 'organizations'/],
       [join(folder, 'none'), {}, /^CONNECT_NO_SERVICE .*heddle dev/],
+      [[], {}, /^CONNECT_BAD_ARGUMENT target/],
+      [[proxied, null], {}, /^CONNECT_BAD_ARGUMENT address/],
+      [folder, { peer: [] }, /^CONNECT_BAD_ARGUMENT peer/],
+      [folder, { peer: ['peer0.org1', 'peer9'] }, /^CONNECT_BAD_ARGUMENT peer peer9: expected one of/],
+      [folder, { session: 'no' }, /^CONNECT_BAD_ARGUMENT session/],
       [folder, { org: 'Org2' }, /^GATEWAY_BAD_ARGUMENT/],
       [folder, { organization: 'Org3' }, /^CONNECT_BAD_ARGUMENT .*Org1, Org2/],
       [folder, { user: 'nobody' }, /^CONNECT_NO_IDENTITY .*no user nobody/],
@@ -363,7 +359,7 @@ it('keeps the names of a network in this process for the compiler', async () => 
   expect(() => gateway.channel('mian')).toThrow('mian')
 })
 
-it('has its proposals held over gRPC, unless it allows conflicts', async () => {
+it.each([true, false])('has its proposals held over gRPC, unless it allows conflicts (session: %s)', async (session) => {
   await using own = await createNetwork({
     organizations: ['Org1'],
     chaincodes: { probe: { chaincode: probe } },
@@ -371,7 +367,7 @@ it('has its proposals held over gRPC, unless it allows conflicts', async () => {
   })
   await using services = await serveFabric(own)
   const identity = own.organization('Org1').identity('client')
-  using gateway = await connect({ address: services.address('peer0.org1')!, tls: false }, { identity, channel: 'main' })
+  using gateway = await connect({ address: services.address('peer0.org1')!, tls: false }, { identity, channel: 'main', session })
   const contract = gateway.contract('probe')
   const valid = async (avoidConflicts: boolean) => {
     const calls = Array.from({ length: 8 }, () => contract.submit('put', 'hot', 'v', { avoidConflicts }))

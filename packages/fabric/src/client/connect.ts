@@ -17,10 +17,11 @@ import { checkNames, DEFAULT_TIMEOUTS, type OrganizationConfig, parseAddress, re
 import { ConnectError } from '../errors.ts'
 import { type ConnectionProfile, readProfile } from './connection-profile.ts'
 import { type Credentials, clientIdentity, identityOf, type Pem, readPem } from './credentials.ts'
-import { GrpcChannel, type GrpcEndpoint } from './grpc-channel.ts'
+import { Failover, type GatewayPeer } from './failover.ts'
 import { GrpcGateway } from './grpc-gateway.ts'
 import type { UserTls } from './listener.ts'
 import { findOrganization, hasUsers, peerOf, unknownName } from './network-files.ts'
+import { proxyFor } from './proxy.ts'
 
 /** The gateway service of a Heddle or Fabric peer. */
 export interface PeerEndpoint {
@@ -30,8 +31,11 @@ export interface PeerEndpoint {
   readonly tls: false | { readonly roots: Pem | readonly Pem[]; readonly serverName?: string | undefined }
 }
 
-/** What {@link connect} reaches. A path or file URL names the folder of `heddle dev`, its client.json, a network.yaml or a profile. */
-export type ConnectTarget = Network | string | URL | ConnectionProfile | PeerEndpoint
+/**
+ * What {@link connect} reaches. A path or file URL names the folder of `heddle dev`, its client.json, a network.yaml or a profile. A list of
+ * endpoints gives the peers in the order in which they are tried.
+ */
+export type ConnectTarget = Network | string | URL | ConnectionProfile | PeerEndpoint | readonly PeerEndpoint[]
 
 /** The options of {@link connect}. */
 export interface ConnectOptions extends GatewayOptions {
@@ -41,24 +45,29 @@ export interface ConnectOptions extends GatewayOptions {
   readonly user?: string
   /** Replaces `user`. A connection profile and an endpoint require it. */
   readonly identity?: Credentials | ClientIdentity
-  /** The peer to call, among those in the file or profile. Default: the organization's first. */
-  readonly peer?: string
+  /**
+   * The peer or peers to call, among those in the file or profile, in the order in which they are tried. Default: all peers of the
+   * organization. A peer sees transient data and is believed, so name one of another organization only if you trust it.
+   */
+  readonly peer?: string | readonly string[]
+  /** Whether the calls to a Heddle peer share one stream, which is about twice as fast. Default: true. */
+  readonly session?: boolean
   /** The client's certificate for mutual TLS. Default: the user's in the data folder, if there is one. */
   readonly clientTls?: { readonly certificate: Pem; readonly privateKey: Pem }
 }
 
-const OPTIONS = ['organization', 'user', 'identity', 'peer', 'clientTls', 'channel', 'timeouts', 'clock', 'random']
+const OPTIONS = ['organization', 'user', 'identity', 'peer', 'session', 'clientTls', 'channel', 'timeouts', 'clock', 'random']
 
 interface Remote {
-  readonly endpoint: GrpcEndpoint
+  readonly peers: readonly GatewayPeer[]
   readonly identity: ClientIdentity
   readonly channels: readonly string[]
   readonly hasUnlistedChannels: boolean
 }
 
 /**
- * Returns a gateway to a network in this process, or to a Heddle or Fabric peer over gRPC. It connects on the first call, so a peer that is
- * down fails that call and not this one. Close the gateway to release its connection.
+ * Returns a gateway to a network in this process, or to Heddle's or Fabric's peers over gRPC. It uses one peer at a time, and moves to the next
+ * if that fails. It connects on the first call, so peers that are down fail that call and not this one. Close the gateway to release its connections.
  *
  * @throws ConnectError; ConfigError or CaError for a malformed file or MSP folder; GatewayError GATEWAY_BAD_ARGUMENT for an unknown option
  */
@@ -68,21 +77,25 @@ export function connect<N extends NetworkNames = NetworkNames>(
 ): Promise<Gateway<N>>
 export async function connect(target: ConnectTarget, options: ConnectOptions = {}): Promise<Gateway> {
   checkNames('connect', options, OPTIONS)
-  const { organization, user, identity, peer, clientTls, ...common } = options
+  const { organization, user, identity, peer, session = true, clientTls, ...common } = options
   if (user !== undefined && (typeof user !== 'string' || identity !== undefined))
     throw new ConnectError('CONNECT_BAD_ARGUMENT', 'user: expected a name, and no option identity beside it')
+  if (Array.isArray(peer) && peer.length === 0) throw new ConnectError('CONNECT_BAD_ARGUMENT', 'peer: expected at least one name')
+  if (typeof session !== 'boolean') throw new ConnectError('CONNECT_BAD_ARGUMENT', 'session: expected true or false')
   let remote: Remote
   if (typeof target === 'string' || target instanceof URL)
     remote = await fromPath(target instanceof URL ? fileURLToPath(target) : target, options)
-  else if (typeof target !== 'object' || target === null)
-    throw new ConnectError('CONNECT_BAD_ARGUMENT', 'target: expected a network, a path, a connection profile or an endpoint')
+  else if (typeof target !== 'object' || target === null || (Array.isArray(target) && target.length === 0))
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', 'target: expected a network, a path, a connection profile or endpoints')
   else if ('gateway' in target) {
     const { name, mspId } = organizationOf(target.config, options)
     const client = identity === undefined ? name : await identityOf(identity, mspId)
     return target.gateway(client, { ...common, ...(user !== undefined && { as: user }) })
-  } else remote = await fromEndpoint('address' in target ? { endpoint: target } : readProfile(target, '.', options), options)
+  } else if ('address' in target || 'length' in target)
+    remote = await fromEndpoints({ peers: [target].flat().map((endpoint) => ({ endpoint })) }, options)
+  else remote = await fromEndpoints(readProfile(target, '.', options), options)
   const timeouts = { ...DEFAULT_TIMEOUTS, ...common.timeouts }
-  const connection = new GrpcGateway(new GrpcChannel(remote.endpoint), remote.channels, remote.hasUnlistedChannels, timeouts)
+  const connection = new GrpcGateway(new Failover(remote.peers, session), remote.channels, remote.hasUnlistedChannels, timeouts)
   return connectOver(connection, remote.identity, common)
 }
 
@@ -95,23 +108,44 @@ async function fromPath(path: string, options: ConnectOptions): Promise<Remote> 
   }
   const content: object = (await readConfigFile(file)).definition
   // In network.yaml, peers are listed below their organization.
-  if ('peers' in content) return fromEndpoint(readProfile(content as ConnectionProfile, dirname(file), options), options)
+  if ('peers' in content) return fromEndpoints(readProfile(content as ConnectionProfile, dirname(file), options), options)
   const config = await loadConfigFile(file)
   const organization = organizationOf(config, options)
-  const { endpoint, readUser } = await peerOf(config, organization, { ...options, tls: await clientTlsOf(options) })
-  const identity = await identityOf(options.identity ?? clientIdentity(await readUser()), organization.mspId)
-  return { endpoint, identity, channels: config.channels.map(({ name }) => name), hasUnlistedChannels: false }
+  const tls = await clientTlsOf(options)
+  const serving = organization.peers.filter((name) => config.services.some((service) => service.name === name))
+  // Without any, `peerOf` says what is missing.
+  const names = new Set([options.peer ?? (serving.length > 0 ? serving : undefined)].flat())
+  const found = await Promise.all([...names].map((peer) => peerOf(config, organization, { ...options, peer, tls })))
+  const identity = await identityOf(options.identity ?? clientIdentity(await found[0]!.readUser()), organization.mspId)
+  const peers = found.map(({ endpoint }) => endpoint)
+  return { peers, identity, channels: config.channels.map(({ name }) => name), hasUnlistedChannels: false }
 }
 
-async function fromEndpoint(
-  { endpoint: { address, tls }, mspId, channels = [] }: { endpoint: PeerEndpoint; mspId?: string; channels?: readonly string[] },
-  options: ConnectOptions,
-): Promise<Remote> {
-  if (typeof address !== 'string' || !/^[^\s/]+:\d{1,5}$/.test(address))
-    throw new ConnectError('CONNECT_BAD_ARGUMENT', `address ${address}: expected HOST:PORT`)
-  const secure = tls === false ? undefined : { ...(await serverTlsOf(address, tls)), ...(await clientTlsOf(options)) }
+interface Endpoints {
+  readonly peers: readonly { readonly endpoint: PeerEndpoint; readonly name?: string; readonly mspId?: string | undefined }[]
+  /** The client's. */
+  readonly mspId?: string
+  readonly channels?: readonly string[]
+}
+
+async function fromEndpoints({ peers, mspId, channels = [] }: Endpoints, options: ConnectOptions): Promise<Remote> {
+  const loaded = await Promise.all(
+    peers.map(async ({ endpoint, name, mspId }) => {
+      const address = endpoint?.address
+      if (typeof address !== 'string' || !/^[^\s/]+:\d{1,5}$/.test(address))
+        throw new ConnectError('CONNECT_BAD_ARGUMENT', `address ${address}: expected HOST:PORT`)
+      const tls =
+        endpoint.tls === false ? undefined : { ...(await serverTlsOf(address, endpoint.tls)), ...(await clientTlsOf(options)) }
+      return { name: name ?? address, mspId, address, tls, proxy: await proxyFor(address) }
+    }),
+  )
   const identity = await identityOf(options.identity, mspId)
-  return { endpoint: { name: address, address, tls: secure }, identity, channels, hasUnlistedChannels: true }
+  return {
+    peers: loaded.map((peer) => ({ ...peer, mspId: peer.mspId ?? identity.mspId })),
+    identity,
+    channels,
+    hasUnlistedChannels: true,
+  }
 }
 
 async function serverTlsOf(address: string, tls: Exclude<PeerEndpoint['tls'], false> | undefined) {

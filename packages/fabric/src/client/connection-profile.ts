@@ -31,7 +31,7 @@ const PROFILE = fields(
 )
 
 /**
- * Selects an organization and a peer from a profile.
+ * Selects an organization from a profile, and the peers that the options name or else all of that organization.
  *
  * @param folder the base of relative paths
  * @throws ConnectError CONNECT_BAD_ARGUMENT
@@ -39,7 +39,11 @@ const PROFILE = fields(
 export function readProfile(
   profile: ConnectionProfile,
   folder: string,
-  options: { readonly organization?: string; readonly peer?: string; readonly identity?: { readonly mspId?: string } },
+  options: {
+    readonly organization?: string
+    readonly peer?: string | readonly string[]
+    readonly identity?: { readonly mspId?: string }
+  },
 ) {
   const [problem] = checkShape(PROFILE, profile)
   if (problem !== undefined)
@@ -53,16 +57,17 @@ export function readProfile(
     (all.length === 1 ? all[0]!.name : undefined)
   const organization = wanted === undefined ? undefined : findOrganization(all, wanted)
   if (organization === undefined) throw unknownName('organization', wanted, Object.keys(profile.organizations))
-  const peers = Object.keys(profile.peers)
-  const peer = options.peer ?? organization.peers.find((name) => peers.includes(name))
-  if (peer === undefined || !peers.includes(peer)) throw unknownName('peer', peer, peers)
-  const { url, tlsCACerts, grpcOptions } = profile.peers[peer]!
-  const { pem, path } = tlsCACerts ?? {}
-  const roots = pem ?? (path && resolve(folder, path)) ?? []
-  const serverName = grpcOptions?.['ssl-target-name-override'] ?? grpcOptions?.hostnameOverride
-  return {
-    endpoint: { address: url.replace(/^grpcs?:\/\/|\/$/g, ''), tls: !url.startsWith('grpc://') && { roots, serverName } },
-    mspId: organization.mspId,
-    channels: Object.keys(profile.channels ?? {}),
-  }
+  const known = Object.keys(profile.peers)
+  const names = options.peer === undefined ? organization.peers.filter((name) => known.includes(name)) : [options.peer].flat()
+  const unknown = names.find((name) => !known.includes(name))
+  if (names.length === 0 || unknown !== undefined) throw unknownName('peer', unknown, known)
+  const peers = [...new Set(names)].map((name) => {
+    const { url, tlsCACerts, grpcOptions } = profile.peers[name]!
+    const { pem, path } = tlsCACerts ?? {}
+    const roots = pem ?? (path && resolve(folder, path)) ?? []
+    const serverName = grpcOptions?.['ssl-target-name-override'] ?? grpcOptions?.hostnameOverride
+    const endpoint = { address: url.replace(/^grpcs?:\/\/|\/$/g, ''), tls: !url.startsWith('grpc://') && { roots, serverName } }
+    return { endpoint, name, mspId: all.find((each) => each.peers.includes(name))?.mspId }
+  })
+  return { peers, mspId: organization.mspId, channels: Object.keys(profile.channels ?? {}) }
 }

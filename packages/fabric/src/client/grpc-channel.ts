@@ -1,12 +1,26 @@
 import { X509Certificate } from 'node:crypto'
 import { addAbortListener } from 'node:events'
-import { Client, credentials, Metadata, type VerifyOptions } from '@grpc/grpc-js'
+import type { Socket } from 'node:net'
+import {
+  ChannelCredentials,
+  Client,
+  type ClientDuplexStream,
+  credentials,
+  InterceptingCall,
+  type Interceptor,
+  Metadata,
+  type VerifyOptions,
+} from '@grpc/grpc-js'
 import { sha256 } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
+import type { Cancellation } from '@heddle/sdk/host'
 import { ConnectError } from '../errors.ts'
+import { STREAM_WINDOW_BYTES } from '../grpc/limits.ts'
 import { EXACT_ERROR } from '../grpc/status.ts'
 import { KEEPALIVE_MS, MAX_BACKOFF_MS, MAX_RESPONSE_BYTES } from './limits.ts'
 import type { UserTls } from './listener.ts'
+import { type HttpProxy, openTunnel } from './proxy.ts'
+import { NOT_CONNECTED } from './step-errors.ts'
 
 /** A peer's listener, with its certificates loaded. */
 export interface GrpcEndpoint {
@@ -15,27 +29,41 @@ export interface GrpcEndpoint {
   readonly address: string
   /** Undefined for plain text. */
   readonly tls: (UserTls & { readonly roots: Buffer; readonly serverName: string; readonly verify: VerifyOptions }) | undefined
+  readonly proxy: HttpProxy | undefined
 }
 
 const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
 /** Calls one peer with serialized messages. It connects on the first call and after a failure. Calls reject with gRPC's ServiceError. */
 export class GrpcChannel {
-  readonly name: string
-  /** It holds the TLS key, which must not appear in a logged gateway. */
-  readonly #client: Client
   /** The hash of the client's TLS certificate, which binds a request for blocks to this connection. */
   readonly tlsCertHash: Uint8Array | undefined
+  /** Called when a connection has closed. Behind a load balancer, the next one may lead to another peer. */
+  onDisconnected: (() => void) | undefined
+  /** It holds the TLS key, which must not appear in a logged gateway. */
+  readonly #client: Client
+  readonly #sockets = new Set<Socket>()
 
   /** @throws ConnectError CONNECT_BAD_ARGUMENT */
-  constructor({ name, address, tls }: GrpcEndpoint, maxResponseBytes = MAX_RESPONSE_BYTES) {
-    this.name = name
+  constructor({ name, address, tls, proxy }: GrpcEndpoint, maxResponseBytes = MAX_RESPONSE_BYTES) {
+    const prepare = async (socket: Socket): Promise<void> => {
+      this.#sockets.add(socket)
+      socket.once('close', () => {
+        this.#sockets.delete(socket)
+        this.onDisconnected?.()
+      })
+      if (proxy !== undefined) await openTunnel(socket, proxy, address)
+    }
     try {
       this.tlsCertHash = tls?.cert && sha256(new X509Certificate(tls.cert).raw)
       const security = tls ? credentials.createSsl(tls.roots, tls.key, tls.cert, tls.verify) : credentials.createInsecure()
-      this.#client = new Client(address, security, {
+      this.#client = new Client(proxy?.address ?? address, new PreparedCredentials(security, prepare), {
         ...(tls && { 'grpc.ssl_target_name_override': tls.serverName }),
+        ...(proxy && { 'grpc.default_authority': address, interceptors: [naming(proxy, address)] }),
+        'grpc.enable_http_proxy': 0,
         'grpc.max_receive_message_length': maxResponseBytes,
+        // All responses of a session share one window, whose default of 64 KiB would limit the rate on a distant connection.
+        'grpc-node.flow_control_window': STREAM_WINDOW_BYTES,
         'grpc.keepalive_time_ms': KEEPALIVE_MS,
         'grpc.max_reconnect_backoff_ms': MAX_BACKOFF_MS,
         'grpc.enable_channelz': 0,
@@ -62,17 +90,18 @@ export class GrpcChannel {
   }
 
   /** @param flag the name of another header to send */
-  async unary(path: string, request: Uint8Array, timeoutMs: number, signal?: AbortSignal, flag?: string): Promise<Uint8Array> {
+  unary(path: string, request: Uint8Array, timeoutMs: number, cancellation?: Cancellation, flag?: string): Promise<Uint8Array> {
     const headers = new Metadata()
     if (flag !== undefined) headers.set(flag, 'true')
-    const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>()
-    const options = { deadline: Date.now() + timeoutMs }
-    const call = this.#client.makeUnaryRequest(path, asBuffer, asBuffer, request, headers, options, (error, response) =>
-      error === null ? resolve(response!) : reject(error),
-    )
-    // Many calls may share one signal, and Node warns about more than ten listeners on it.
-    using _ = signal && addAbortListener(AbortSignal.any([signal]), () => call.cancel())
-    return await promise
+    return new Promise((resolve, reject) => {
+      const options = { deadline: Date.now() + timeoutMs }
+      const call = this.#client.makeUnaryRequest(path, asBuffer, asBuffer, request, headers, options, (error, response) => {
+        cancellation?.notify(undefined)
+        if (error === null) resolve(response!)
+        else reject(error)
+      })
+      cancellation?.notify(() => call.cancel())
+    })
   }
 
   /** Sends one request, and yields the responses as fast as the caller reads them. */
@@ -88,7 +117,64 @@ export class GrpcChannel {
     }
   }
 
+  duplex(path: string): ClientDuplexStream<Uint8Array, Buffer> {
+    return this.#client.makeBidiStreamRequest(path, asBuffer, asBuffer)
+  }
+
+  /** Lets the process exit although calls are open. */
+  unref(): void {
+    for (const socket of this.#sockets) socket.unref()
+  }
+
+  /** Closes the connection once the open calls have ended. */
   close(): void {
     this.#client.close()
   }
+
+  /** Closes the connection now, even if its handshake hangs. */
+  destroy(): void {
+    this.close()
+    for (const socket of this.#sockets) socket.destroy()
+  }
+}
+
+/** Credentials that let the channel work on each new TCP connection before TLS starts. grpc-js has no other access to its sockets. */
+class PreparedCredentials extends ChannelCredentials {
+  constructor(
+    private readonly inner: ChannelCredentials,
+    private readonly prepare: (socket: Socket) => Promise<void>,
+  ) {
+    super()
+  }
+
+  _isSecure(): boolean {
+    return this.inner._isSecure()
+  }
+
+  _equals(other: ChannelCredentials): boolean {
+    return other === this
+  }
+
+  _createSecureConnector(...settings: Parameters<ChannelCredentials['_createSecureConnector']>) {
+    const connector = this.inner._createSecureConnector(...settings)
+    return {
+      connect: (socket: Socket) => this.prepare(socket).then(() => connector.connect(socket)),
+      waitForReady: () => connector.waitForReady(),
+      getCallCredentials: () => connector.getCallCredentials(),
+      destroy: () => connector.destroy(),
+    }
+  }
+}
+
+/** Adds the proxy and the peer's address to the error of a call that got no connection. */
+function naming(proxy: HttpProxy, address: string): Interceptor {
+  const route = `No connection established to ${address} through the proxy ${proxy.address} (${proxy.variable})`
+  return (options, nextCall) =>
+    new InterceptingCall(nextCall(options), {
+      start: (metadata, _, start) =>
+        start(metadata, {
+          onReceiveStatus: (status, next) =>
+            next(NOT_CONNECTED.test(status.details) ? { ...status, details: `${route}: ${status.details}` } : status),
+        }),
+    })
 }

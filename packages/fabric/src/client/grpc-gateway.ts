@@ -1,30 +1,8 @@
-import { randomBytes } from 'node:crypto'
+import { addAbortListener } from 'node:events'
+import { decoded, EndorseRequest, EndorseResponse, EvaluateRequest, EvaluateResponse, SubmitRequest } from '@heddle/api/model'
+import { type Block, type ChaincodeEvent, type GatewayConnection, HeddleError } from '@heddle/sdk'
 import {
-  bytes,
-  ChaincodeEventsRequest,
-  ChaincodeEventsResponse,
-  CommitStatusRequest,
-  CommitStatusResponse,
-  decoded,
-  EndorseRequest,
-  EndorseResponse,
-  EvaluateRequest,
-  EvaluateResponse,
-  embed,
-  enumeration,
-  HeaderType,
-  message,
-  repeated,
-  SeekInfo,
-  SignedChaincodeEventsRequest,
-  SignedCommitStatusRequest,
-  SubmitRequest,
-  TxPvtReadWriteSet,
-  uint64,
-} from '@heddle/api/model'
-import { Block, type ChaincodeEvent, EventsError, type GatewayConnection } from '@heddle/sdk'
-import {
-  type Cancellation,
+  Cancellation,
   type CommitOutcome,
   type EventsCall,
   type PreparedTransaction,
@@ -32,38 +10,38 @@ import {
   preparedTransaction,
   type StatusCall,
   type SubmitCall,
-  signedEnvelope,
 } from '@heddle/sdk/host'
 import type { BlockWithWriteSets, StepTimeouts } from '@heddle/sdk/types'
-import { ALLOW_CONFLICTS } from '../grpc/method.ts'
-import type { GrpcChannel } from './grpc-channel.ts'
-import { DEADLINE_FACTOR } from './limits.ts'
-import { stepError } from './step-errors.ts'
+import { Status } from '../grpc/status.ts'
+import { gatewayCall, pushedStatus, type Receipt, statusAt } from './commit-status.ts'
+import type { Attempt, Failover, FailoverCall } from './failover.ts'
+import { blocksAt, chaincodeEventsAt, newestBlockAt } from './grpc-events.ts'
+import { ABANDON_AFTER_MS, DEADLINE_FACTOR, SLOW_PEER_MS } from './limits.ts'
+import { isRefusal } from './step-errors.ts'
 
-const METHODS = { evaluate: 'Evaluate', endorse: 'Endorse', submit: 'Submit', commitStatus: 'CommitStatus' }
-
-const PrivateDataEntry = message('protos.BlockAndPrivateData.Entry', { txNumber: uint64(1), sets: embed(2, TxPvtReadWriteSet) })
-const PrivateBlock = message('protos.BlockAndPrivateData', { block: bytes(1), entries: repeated(embed(2, PrivateDataEntry)) })
-/** It leaves the block as bytes, which `Block` decodes lazily. */
-const Delivered = message('protos.DeliverResponse', { status: enumeration(1), block: bytes(2), private: embed(4, PrivateBlock) })
-
-/** The connection of one gateway to the services gateway.Gateway and protos.Deliver of a Heddle or Fabric peer. */
+/** The connection of one gateway to the services gateway.Gateway and protos.Deliver of Heddle's or Fabric's peers. */
 export class GrpcGateway implements GatewayConnection {
-  readonly channels: readonly string[]
-  readonly hasUnlistedChannels: boolean
-  private readonly peer: GrpcChannel
-  private readonly timeouts: StepTimeouts
+  /** It holds the TLS key and the password of a proxy, which must not appear in a logged gateway. */
+  readonly #peers: Failover
+  /** By channel, the request for the latest commit status that a peer has reported, and that transaction's block. */
+  private readonly lastCommits = new Map<string, { readonly call: StatusCall; readonly blockNumber: number }>()
+  /** The reads with which new listeners fix their start. */
+  private readonly listenerStarts = new Set<Promise<unknown>>()
 
-  constructor(peer: GrpcChannel, channels: readonly string[], hasUnlistedChannels: boolean, timeouts: StepTimeouts) {
-    this.peer = peer
-    this.channels = channels
-    this.hasUnlistedChannels = hasUnlistedChannels
-    this.timeouts = timeouts
+  constructor(
+    peers: Failover,
+    readonly channels: readonly string[],
+    readonly hasUnlistedChannels: boolean,
+    private readonly timeouts: StepTimeouts,
+  ) {
+    this.#peers = peers
   }
 
   evaluate(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction['response']> {
     const request = EvaluateRequest.encode({ ...proposed(call), targetOrganizations: call.organizations ?? [] })
-    return this.unary('evaluate', call.transactionId, request, signal, (response) => {
+    return this.call('evaluate', call, signal, async (attempt) => {
+      await this.catchUp(attempt, call.channel)
+      const response = await attempt.link.call(gatewayCall('Evaluate', request, attempt.timeLeft()), attempt.cancellation)
       const { result } = EvaluateResponse.decode(response)
       if (result === undefined) throw new Error('the response has no result')
       return result
@@ -72,137 +50,124 @@ export class GrpcGateway implements GatewayConnection {
 
   endorse(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction> {
     const request = EndorseRequest.encode({ ...proposed(call), endorsingOrganizations: call.organizations ?? [] })
-    return this.unary(
-      'endorse',
-      call.transactionId,
-      request,
-      signal,
-      (response) =>
-        preparedTransaction(
-          call,
-          decoded(() => EndorseResponse.decode(response))?.preparedTransaction?.payload ?? new Uint8Array(0),
-        ),
-      call.avoidConflicts === false ? ALLOW_CONFLICTS : undefined,
-    )
-  }
-
-  submit({ channel, transactionId, payload, signature }: SubmitCall, signal: AbortSignal | undefined): Promise<void> {
-    const request = SubmitRequest.encode({ channelId: channel, transactionId, preparedTransaction: { payload, signature } })
-    return this.unary('submit', transactionId, request, signal, () => {})
-  }
-
-  commitStatus(
-    { channel, transactionId, identity, sign }: StatusCall,
-    cancellation: Cancellation | undefined,
-  ): Promise<CommitOutcome> {
-    const request = CommitStatusRequest.encode({ channelId: channel, transactionId, identity })
-    const signed = sign!(request).then((signature) => SignedCommitStatusRequest.encode({ request, signature }))
-    return this.unary('commitStatus', transactionId, signed, cancellation?.signal, (response) => {
-      const { result, blockNumber } = CommitStatusResponse.decode(response)
-      return { code: result, blockNumber: Number(blockNumber) }
+    return this.call('endorse', call, call.cancellation ?? signal, async (attempt) => {
+      await this.catchUp(attempt, call.channel)
+      const endorse = gatewayCall('Endorse', request, attempt.timeLeft(), call.avoidConflicts === false)
+      const response = await attempt.link.call(endorse, attempt.cancellation)
+      const payload = decoded(() => EndorseResponse.decode(response))?.preparedTransaction?.payload
+      return preparedTransaction(call, payload ?? new Uint8Array(0))
     })
+  }
+
+  async submit(call: SubmitCall, signal: AbortSignal | undefined): Promise<Receipt | undefined> {
+    const { channel, transactionId, payload, signature } = call
+    // A listener that the application has opened before must not start after this transaction.
+    if (this.listenerStarts.size > 0) await Promise.allSettled(this.listenerStarts)
+    const request = SubmitRequest.encode({ channelId: channel, transactionId, preparedTransaction: { payload, signature } })
+    return this.call('submit', call, signal, async ({ link, cancellation, timeLeft }) => {
+      const followUp = call.awaitsStatus === true ? pushedStatus(link, call, this.timeoutOf('commitStatus')) : undefined
+      await link.call(gatewayCall('Submit', request, timeLeft()), cancellation, followUp)
+      return followUp && { link, followUp }
+    })
+  }
+
+  async commitStatus(call: StatusCall, cancellation: Cancellation | undefined): Promise<CommitOutcome> {
+    const outcome = await this.call('commitStatus', call, cancellation, async (attempt) => {
+      // A peer can answer heartbeats although it no longer gets or commits blocks.
+      using _ = setTimeout(() => attempt.onSlow('it has not committed the transaction'), ABANDON_AFTER_MS)
+      return await statusAt(attempt, call)
+    })
+    const { blockNumber } = outcome
+    if (blockNumber > (this.lastCommits.get(call.channel)?.blockNumber ?? 0))
+      this.lastCommits.set(call.channel, { call: { ...call, receipt: undefined }, blockNumber })
+    return outcome
   }
 
   chaincodeEvents(call: EventsCall & { readonly chaincode: string }, signal: AbortSignal): AsyncIterable<ChaincodeEvent> {
-    const { channel: channelId, chaincode: chaincodeId, identity, afterTransactionId = '', sign } = call
-    const request = ChaincodeEventsRequest.encode({
-      channelId,
-      chaincodeId,
-      identity,
-      startPosition: startOf(call),
-      afterTransactionId,
-    })
-    const signed = async () => SignedChaincodeEventsRequest.encode({ request, signature: await sign!(request) })
-    return this.stream('/gateway.Gateway/ChaincodeEvents', signed, signal, function* (response) {
-      const { blockNumber, events } = ChaincodeEventsResponse.decode(response)
-      for (const { txId: transactionId, chaincodeId: chaincodeName, eventName, payload } of events)
-        yield { blockNumber: Number(blockNumber), transactionId, chaincodeName, eventName, payload }
-    })
+    return this.#peers.stream(call.channel, signal, (link, ended) => chaincodeEventsAt(link, call, ended))
   }
 
   async *blocks(call: EventsCall, signal: AbortSignal): AsyncIterable<Block> {
-    for await (const { block } of this.deliver('Deliver', call, signal)) yield block
+    const delivered = this.#peers.stream(call.channel, signal, (link, ended) => blocksAt(link, 'Deliver', call, ended))
+    for await (const { block } of delivered) yield block
   }
 
   blocksWithWriteSets(call: EventsCall, signal: AbortSignal): AsyncIterable<BlockWithWriteSets> {
-    return this.deliver('DeliverWithPrivateData', call, signal)
+    return this.#peers.stream(call.channel, signal, (link, ended) => blocksAt(link, 'DeliverWithPrivateData', call, ended))
+  }
+
+  readBlock(call: EventsCall, signal: AbortSignal): Promise<Block | undefined> {
+    if (signal.aborted) return Promise.resolve(undefined)
+    const isNewest = call.startBlock === undefined
+    const timeoutMs = this.timeouts[isNewest ? 'evaluate' : 'commitStatus']
+    const read = async ({ link, cancellation, timeLeft }: Attempt): Promise<Block | undefined> => {
+      using _ = setTimeout(() => cancellation.cancel(new Error('it did not send the block in time')), timeLeft())
+      const ended = AbortSignal.any([cancellation.signal, link.abandoned.signal])
+      try {
+        if (isNewest) return await newestBlockAt(link, call, ended)
+        for await (const { block } of blocksAt(link, 'Deliver', call, ended)) return block
+        return undefined
+      } catch (error) {
+        throw ended.aborted ? ended.reason : error
+      }
+    }
+    const reading = this.withSignal({ step: 'events', channel: call.channel, timeoutMs }, signal, read).catch((error) => {
+      if (signal.aborted || (error instanceof HeddleError && error.code === 'EVENTS_REFUSED')) return undefined
+      throw error
+    })
+    if (!isNewest) return reading
+    this.listenerStarts.add(reading)
+    return reading.finally(() => this.listenerStarts.delete(reading))
   }
 
   gatewayClosed(): void {
-    this.peer.close()
+    this.#peers.close()
   }
 
-  private deliver(method: string, call: EventsCall, signal: AbortSignal): AsyncIterable<BlockWithWriteSets> {
-    const { channel, identity, sign } = call
-    const seek = SeekInfo.encode({ start: startOf(call), stop: { specified: { number: Number.MAX_SAFE_INTEGER } } })
-    const signed = () => {
-      const seed = { timestamp: Date.now(), nonce: randomBytes(24), tlsCertHash: this.peer.tlsCertHash }
-      return signedEnvelope(HeaderType.DELIVER_SEEK_INFO, channel, seek, { identity, sign: sign! }, seed)
+  /**
+   * Waits until a peer has committed the client's latest transaction, so that the client reads its own writes after a move. Asking for that
+   * transaction's status does this on any peer, including Fabric's.
+   */
+  private async catchUp(attempt: Attempt, channel: string): Promise<void> {
+    const last = this.lastCommits.get(channel)
+    if (last === undefined || (attempt.link.heights.get(channel) ?? 0) > last.blockNumber) return
+    const { hasOnePeer } = this.#peers
+    const problem = `it has not committed this gateway's transaction ${last.call.transactionId} of block ${last.blockNumber}`
+    using _ = setTimeout(() => attempt.onSlow(problem), SLOW_PEER_MS)
+    try {
+      await statusAt(hasOnePeer ? { ...attempt, timeLeft: () => SLOW_PEER_MS } : attempt, last.call)
+    } catch (error) {
+      const { code = Status.UNKNOWN } = error as { code?: number }
+      // The only peer may have a new ledger, as after a restart of `heddle dev`, which must not block the gateway for good.
+      if (hasOnePeer && code === Status.DEADLINE_EXCEEDED) this.lastCommits.delete(channel)
+      // After a refusal, the call itself gives the better error.
+      else if (!isRefusal(code)) throw error
     }
-    return this.stream(`/protos.Deliver/${method}`, signed, signal, (response) => [deliveredBlock(response, channel)])
   }
 
-  private async unary<T>(
+  private call<T>(
     step: keyof StepTimeouts,
-    transactionId: string,
-    request: Uint8Array | Promise<Uint8Array>,
-    signal: AbortSignal | undefined,
-    decode: (response: Uint8Array) => T,
-    flag?: string,
+    { channel, transactionId, problems }: ProposalCall | SubmitCall | StatusCall,
+    cancel: Cancellation | AbortSignal | undefined,
+    send: (attempt: Attempt) => Promise<T>,
   ): Promise<T> {
-    try {
-      const timeoutMs = this.timeouts[step] * DEADLINE_FACTOR
-      return decode(await this.peer.unary(`/gateway.Gateway/${METHODS[step]}`, await request, timeoutMs, signal, flag))
-    } catch (error) {
-      throw stepError(step, error, this.peer.name, transactionId)
-    }
+    const call = { step, channel, transactionId, problems, timeoutMs: this.timeoutOf(step) }
+    const prepared = (attempt: Attempt) => attempt.link.prepare()?.then(() => send(attempt)) ?? send(attempt)
+    return cancel instanceof AbortSignal ? this.withSignal(call, cancel, prepared) : this.#peers.call(call, cancel, prepared)
   }
 
-  private async *stream<T>(
-    path: string,
-    request: () => Promise<Uint8Array>,
-    signal: AbortSignal,
-    decode: (response: Uint8Array) => Iterable<T>,
-  ): AsyncGenerator<T, void, undefined> {
-    try {
-      for await (const response of this.peer.stream(path, await request(), signal))
-        for (const item of decode(response)) {
-          if (signal.aborted) return
-          yield item
-        }
-      // Only the client ends a stream. An application must not mistake a stopping peer for that.
-      throw new Error('the peer ended the stream')
-    } catch (error) {
-      if (!signal.aborted) throw stepError('events', error, this.peer.name)
-    }
+  private async withSignal<T>(call: FailoverCall, signal: AbortSignal, send: (attempt: Attempt) => Promise<T>): Promise<T> {
+    const cancellation = new Cancellation()
+    // Many calls may share one signal, and Node warns about more than ten listeners on it.
+    using _ = addAbortListener(AbortSignal.any([signal]), () => cancellation.cancel(signal.reason))
+    return await this.#peers.call(call, cancellation, send)
+  }
+
+  private timeoutOf(step: keyof StepTimeouts): number {
+    return Math.ceil(this.timeouts[step] * DEADLINE_FACTOR)
   }
 }
 
 function proposed({ channel, transactionId, proposalBytes, signature }: ProposalCall) {
   return { channelId: channel, transactionId, proposedTransaction: { proposalBytes, signature } }
-}
-
-function startOf({ startBlock }: EventsCall) {
-  return startBlock === undefined ? { nextCommit: {} } : { specified: { number: startBlock } }
-}
-
-function deliveredBlock(response: Uint8Array, channel: string): BlockWithWriteSets {
-  const delivered = Delivered.decode(response)
-  const { status, private: { block, entries } = { block: delivered.block, entries: [] } } = delivered
-  if (block.length === 0) {
-    const code = status >= 400 && status < 500 ? 'EVENTS_REFUSED' : 'EVENTS_UNAVAILABLE'
-    throw new EventsError(code, `the peer ended the blocks of channel ${channel} with status ${status}`, { channel, status })
-  }
-  const writeSets = entries.flatMap(({ txNumber, sets }) =>
-    (sets?.nsPvtRwset ?? []).flatMap(({ namespace, collectionPvtRwset }) =>
-      collectionPvtRwset.map(({ collectionName: collection, rwset }) => ({
-        txNumber: Number(txNumber),
-        namespace,
-        collection,
-        rwset,
-      })),
-    ),
-  )
-  // Fabric sends the entries of its map in any order.
-  return { block: Block.decode(block), writeSets: writeSets.sort((a, b) => a.txNumber - b.txNumber) }
 }

@@ -12,3 +12,15 @@ export const MAX_BACKOFF_MS = 2000
 
 /** A call's deadline as a multiple of its step's timeout: later, so that the step reports the timeout, but a hold must still end in time. */
 export const DEADLINE_FACTOR = 1.1
+
+/** The step of a link's failure detector. It is also how long the first calls wait for a session, and the first pause between sessions. */
+export const TICK_MS = 500
+
+/** How long a peer may take to answer a heartbeat or to catch up before the next one is tried too. It leaves half of a query's timeout. */
+export const SLOW_PEER_MS = 1500
+
+/** How long a peer may take to answer a heartbeat before new calls and listeners get another connection, or to commit before the next is asked. */
+export const ABANDON_AFTER_MS = 10_000
+
+/** The longest pause before a session is tried again. Calls are ordinary ones during it. */
+export const MAX_SESSION_BACKOFF_MS = 300_000

@@ -14,8 +14,9 @@ import {
 } from '@heddle/sdk/host'
 import { ConnectError } from '../errors.ts'
 import { signerIn } from './credentials.ts'
-import type { GrpcEndpoint } from './grpc-channel.ts'
+import type { GatewayPeer } from './failover.ts'
 import { nodeIdentityCheck, reachableAddress, type UserTls, userTls } from './listener.ts'
+import { proxyFor } from './proxy.ts'
 
 /** Finds an organization by its name or MSP ID. In Fabric's test network, Org1 has the name org1.example.com and the MSP ID Org1MSP. */
 export function findOrganization<T extends { readonly name: string; readonly mspId: string }>(
@@ -44,7 +45,7 @@ export async function peerOf(
   { folder, organizations, services }: NetworkConfig,
   organization: OrganizationConfig,
   options: { readonly peer?: string | undefined; readonly user?: string | undefined; readonly tls?: UserTls | undefined },
-): Promise<{ readonly endpoint: GrpcEndpoint; readUser(): Promise<Signer> }> {
+): Promise<{ readonly endpoint: GatewayPeer; readUser(): Promise<Signer> }> {
   const peer = options.peer ?? organization.peers.find((name) => services.some((each) => each.name === name))
   const owner = organizations.find(({ peers }) => peers.includes(peer ?? ''))
   const allPeers = organizations.flatMap((each) => each.peers)
@@ -64,8 +65,9 @@ export async function peerOf(
   }
   const address = formatAddress(await reachableAddress(peer, service, { ...tls, ca: roots }))
   const verify = { checkServerIdentity: nodeIdentityCheck(peer, service.address.host) }
+  const secure = { ...tls, roots, serverName: serverNameOf(service.address.host) || peer, verify }
   return {
-    endpoint: { name: peer, address, tls: { ...tls, roots, serverName: serverNameOf(service.address.host) || peer, verify } },
+    endpoint: { name: peer, mspId: owner.mspId, address, tls: secure, proxy: await proxyFor(address) },
     readUser: () => signerIn(mspFolderOf(folder, 'peer', organization.name, 'user', user), organization.mspId, user),
   }
 }

@@ -3,7 +3,7 @@ import type { ServiceError } from '@grpc/grpc-js'
 import { ErrorDetail as DetailMessage, decoded, errorCatalog, RpcStatus } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
 import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, HeddleError, SubmitError } from '@heddle/sdk'
-import type { ErrorDetail } from '@heddle/sdk/types'
+import type { ErrorDetail, StepErrorData } from '@heddle/sdk/types'
 import { EXACT_ERROR, Status } from '../grpc/status.ts'
 import { readExactError } from '../services/exact-error.ts'
 import { DETAIL_TYPE } from '../services/gateway-status.ts'
@@ -22,8 +22,9 @@ const UNKNOWN_CHANNEL = /^failed to get config for channel/
 const REFUSED_PROPOSAL =
   /^(rpc error: code = Unknown desc = )?(chaincode response |error validating proposal|duplicate transaction|request unauthorized|failed evaluating policy|make sure the chaincode|error in simulation: (?!failed to execute transaction \w+: could not launch|failed to distribute))/
 const NOT_FORWARDED = /^(no orderer nodes available|too many requests for)/
-/** grpc-js's phrase, which it also uses for a failed handshake. */
-const NOT_CONNECTED = /^No connection established/
+/** grpc-js's phrases for a call that it has not sent. It also uses the first for a failed handshake. */
+export const NOT_CONNECTED = /^(No connection established|Name resolution failed)/
+const OVERLOADED = /^(too many requests for|SERVICE_OVERLOADED)/
 const REFUSALS: readonly number[] = [
   Status.INVALID_ARGUMENT,
   Status.NOT_FOUND,
@@ -64,7 +65,7 @@ function endorseCode(failure: Failure): EndorseError['code'] {
 
 function submitCode({ status, message }: Failure): SubmitError['code'] {
   if (isRefusal(status)) return 'SUBMIT_REFUSED'
-  return NOT_FORWARDED.test(message) ? 'SUBMIT_UNAVAILABLE' : 'OUTCOME_UNKNOWN'
+  return NOT_FORWARDED.test(message) || NOT_CONNECTED.test(message) ? 'SUBMIT_UNAVAILABLE' : 'OUTCOME_UNKNOWN'
 }
 
 function statusCode(failure: Failure): CommitStatusError['code'] {
@@ -80,12 +81,14 @@ const STEPS = {
   events: [EventsError, (failure: Failure) => (refusesRead(failure) ? 'EVENTS_REFUSED' : 'EVENTS_UNAVAILABLE')],
 } as const
 
+export type Step = keyof typeof STEPS
+
 /**
  * Returns the error of a step. A peer can choose only among the codes of that step, and a malformed response counts as none.
  *
  * @param cause gRPC's error, or whatever signing the request or decoding the response threw
  */
-export function stepError(step: keyof typeof STEPS, cause: unknown, peer: string, transactionId?: string): HeddleError {
+export function stepError(step: Step, cause: unknown, peer: string, transactionId?: string): HeddleError {
   const [Family, codeOf] = STEPS[step]
   // A signer's failure has the duty `retry`, which is wrong once the transaction has been submitted.
   const isOwn = cause instanceof Family || (cause instanceof GatewayError && !(step === 'commitStatus' && cause.duty === 'retry'))
@@ -112,6 +115,52 @@ export function stepError(step: keyof typeof STEPS, cause: unknown, peer: string
     ...(transactionId && { transactionId }),
   }
   return new Family(code as never, exact?.message ?? `${reason.node}: ${reason.message}`, data, { cause })
+}
+
+/** Returns whether a call failed before it was sent. */
+export function isNotConnected(cause: unknown): boolean {
+  return NOT_CONNECTED.test((cause as Partial<ServiceError>).details ?? '')
+}
+
+/** Returns whether the stream or connection of a call broke. A status that a server has sent comes with headers. */
+export function isLost(cause: unknown): boolean {
+  const { metadata, code } = cause as Partial<ServiceError>
+  const isUnanswered = metadata !== undefined && Object.keys(metadata.getMap()).length === 0
+  return isUnanswered && code !== Status.DEADLINE_EXCEEDED && !isNotConnected(cause)
+}
+
+/** Returns whether a step failed because the peer's server is at a limit. */
+export function isOverload({ cause }: HeddleError): boolean {
+  return OVERLOADED.test((cause as Partial<ServiceError> | undefined)?.details ?? '')
+}
+
+/** The error of a step at one of a gateway's peers. */
+export interface PeerFailure {
+  readonly peer: { readonly name: string; readonly mspId: string }
+  readonly error: HeddleError
+}
+
+/** Returns a line that names the peer and says what it did. */
+export function describe({ peer: { name }, error: { message } }: PeerFailure): string {
+  return message.startsWith(`${name}: `) ? message : `${name}: ${message}`
+}
+
+/** Returns the error of a step that no peer has completed. It lists what each one did. */
+export function noPeerError(step: Step, failures: readonly PeerFailure[]): HeddleError {
+  const last = [...new Map(failures.map((each) => [each.peer, each])).values()]
+  // An unknown outcome stays unknown, and a refusal counts only if all peers agree.
+  const { error } =
+    failures.find((each) => each.error.code === 'OUTCOME_UNKNOWN') ??
+    last.find((each) => each.error.duty !== 'fix-input') ??
+    last[0]!
+  if (error.duty === 'fix-input' || (last.length === 1 && error === last[0]!.error)) return error
+  const details = last.flatMap(({ peer, error: { data, message } }) => {
+    const { details = [] } = data as StepErrorData
+    return details.length > 0 ? details : [{ node: peer.name, mspId: peer.mspId, message }]
+  })
+  const summary = error.code === 'OUTCOME_UNKNOWN' ? 'the transaction may have been ordered' : 'no peer could serve the call'
+  const message = [`${summary}:`, ...last.map(describe)].join('\n  ')
+  return new STEPS[step][0](error.code as never, message, { ...error.data, details }, { cause: error.cause })
 }
 
 /** Returns the error code that a Heddle peer sent with a failed call. Undefined for Fabric's peers, and for a code that is not in the catalog. */

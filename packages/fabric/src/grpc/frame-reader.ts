@@ -83,10 +83,15 @@ export class FrameReader {
     const length = this.prefix.readUInt32BE(1)
     if (this.prefix[0] !== 0)
       throw new GrpcStatus(Status.UNIMPLEMENTED, 'compressed messages are not supported; disable compression')
-    if (length > this.limit)
-      throw new GrpcStatus(Status.RESOURCE_EXHAUSTED, `a message of ${length} bytes is over the limit of ${this.limit}`)
+    checkMessageSize(length, this.limit)
     return length
   }
+}
+
+/** @throws GrpcStatus RESOURCE_EXHAUSTED */
+export function checkMessageSize(length: number, limit: number): void {
+  if (length > limit)
+    throw new GrpcStatus(Status.RESOURCE_EXHAUSTED, `a message of ${length} bytes is over the limit of ${limit}`)
 }
 
 /** Returns a message and its prefix in one buffer. */

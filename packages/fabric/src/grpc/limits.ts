@@ -14,13 +14,13 @@ export interface ServerLimits {
   readonly unreadResponseBytes: number
   /** Maximum number of connections of members, and again of unauthenticated ones. See `ConnectionLimit`. */
   readonly connections: number
-  /** Maximum number of concurrent calls on one connection. */
+  /** Maximum number of concurrent calls on one connection, and in one session. */
   readonly streamsPerConnection: number
   /** The TLS handshake timeout, in milliseconds. */
   readonly handshake: number
   /** The time after which an idle connection is closed, in milliseconds. */
   readonly idle: number
-  /** The time allowed to receive a complete unary request, in milliseconds. */
+  /** The time in which a client must send a complete unary request, or read a batch of its session, in milliseconds. */
   readonly request: number
   /** How long a stopping server waits for in-flight calls, in milliseconds. */
   readonly grace: number
@@ -47,8 +47,21 @@ export const MIN_COUNTED_BYTES = 16 * 1024
 /** How many refused calls wait for their caller's turn, which slows down a client that retries at once. Further ones do not wait. */
 export const MAX_DELAYED_REFUSALS = 20_000
 
+/**
+ * The most of one call that a session sends at a time, so that a large call delays the others only briefly. A client makes an ordinary call
+ * for a larger request, and a server splits a larger response.
+ */
+export const MAX_RECORD_BYTES = 64 * 1024
+
+/** The size and the number of records of a batch that a session accepts. After this many records, it waits for the caller's turn. */
+export const MAX_BATCH_BYTES = 4 * MAX_RECORD_BYTES
+export const MAX_BATCH_RECORDS = 256
+
 /** The HTTP/2 stream window: how much the remote side may send before it is read. */
 export const STREAM_WINDOW_BYTES = 1024 * 1024
+
+/** How often something is sent on a quiet connection or stream. Load balancers commonly end those after 60 s, and some after 30 s. */
+export const HEARTBEAT_INTERVAL_MS = 20_000
 
 /** The HTTP/2 connection window, large enough not to throttle big blocks. */
 export const CONNECTION_WINDOW_BYTES = 8 * 1024 * 1024

@@ -7,8 +7,18 @@ export const ALLOW_CONFLICTS = 'heddle-allow-conflicts'
 /** A node answers this method with an empty message if it also serves Heddle's transport on the same port. */
 export const IDENTIFY = '/heddle.Node/Identify'
 
+/** What the calls of one session share. */
+export interface SessionState {
+  /** Random bytes that the client has received, and that no other session has. */
+  readonly nonce: Uint8Array
+  /** By channel, the serialized identity whose key the client has proved to hold. That identity may have expired or been revoked since. */
+  readonly identities: Map<string, Uint8Array>
+}
+
 /** A call, as seen by its handler. */
 export interface Call {
+  /** Undefined for an ordinary call. */
+  readonly session?: SessionState
   /** Aborted when the client cancels, its deadline passes, its connection breaks, or the server stops. */
   readonly signal: AbortSignal
   /** The same without the cost of a signal. */
@@ -80,6 +90,8 @@ export interface StreamReceiver {
   message(message: Uint8Array): void
   /** Called when the client has finished sending. It may still be reading. */
   halfClosed(): void
+  /** Called when the server begins to stop. It ends the stream after a grace period. */
+  serverStopping?(): void
 }
 
 /** A bidirectional streaming method. */
@@ -92,8 +104,15 @@ export interface StreamMethod {
   open(call: StreamCall): StreamReceiver
 }
 
+/** A stream that carries calls of unary methods, as session-protocol.ts describes. */
+export interface SessionMethod extends Pick<StreamMethod, 'concurrency' | 'setting'> {
+  readonly kind: 'session'
+  /** By path. A method that the server also serves directly has one concurrency limit for both ways. */
+  readonly methods: Readonly<Record<string, UnaryMethod>>
+}
+
 /** A method of a gRPC service. */
-export type Method = UnaryMethod | StreamMethod
+export type Method = UnaryMethod | StreamMethod | SessionMethod
 
 /** Methods by path, `/package.Service/Method`. */
 export type Methods = Readonly<Record<string, Method>>

@@ -5,22 +5,30 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
 import { silentLogger } from '@heddle/api/utilities'
+import { Cancellation } from '@heddle/sdk/host'
 import { afterEach, describe, expect, it, vi } from 'vitest'
+import { ClientSession } from '../client/client-session.ts'
 import { TlsFolder } from '../tls/tls-folder.ts'
 import type { ServerLimits } from './limits.ts'
 import type { Call, Methods, StreamCall, UnaryMethod } from './method.ts'
 import { GrpcServer } from './server.ts'
+import { SESSION } from './session-protocol.ts'
 import { GrpcStatus, Status } from './status.ts'
 
 let server: GrpcServer | undefined
 const clients: grpc.Client[] = []
+const sessions: ClientSession[] = []
 afterEach(async () => {
+  for (const session of sessions.splice(0)) session.end(new Error('the test has ended'))
   for (const client of clients.splice(0)) client.close()
   await server?.stop()
   server = undefined
 })
 
+const blob = (size: number) => Buffer.alloc(size, 'a pattern of 23 letters')
+
 const echo: Methods = {
+  '/test.Echo/Blob': { kind: 'unary', handle: async (request) => blob(Number(String(request))) },
   '/test.Echo/Unary': { kind: 'unary', handle: async (request) => request },
   '/test.Echo/Slow': {
     kind: 'unary',
@@ -55,10 +63,14 @@ const echo: Methods = {
   },
 }
 
-async function listen(methods: Methods = echo, limits: Partial<ServerLimits> = {}): Promise<grpc.Client> {
-  server = await GrpcServer.listen({ host: '127.0.0.1', port: 0, methods, limits, logger: silentLogger })
+async function serve(methods: Methods = echo, limits: Partial<ServerLimits> = {}): Promise<grpc.Client> {
+  const unaryMethods = Object.entries(methods).filter((entry): entry is [string, UnaryMethod] => entry[1].kind === 'unary')
+  const all: Methods = { ...methods, [SESSION]: { kind: 'session', methods: Object.fromEntries(unaryMethods) } }
+  server = await GrpcServer.listen({ host: '127.0.0.1', port: 0, methods: all, limits, logger: silentLogger })
   return client()
 }
+
+const listen = serve
 
 function client(): grpc.Client {
   const made = new grpc.Client(`127.0.0.1:${server!.port}`, grpc.credentials.createInsecure(), {
@@ -86,13 +98,59 @@ function both(from: grpc.Client, path = '/test.Echo/Both') {
   return { stream, status }
 }
 
-describe('unary calls', () => {
+/** Makes unary calls over one connection. */
+interface Caller {
+  /** The number of the server's open calls that only carry others. */
+  readonly overhead: number
+  start(path: string, request: Buffer, timeoutMs?: number): { readonly response: Promise<Buffer>; cancel(): void }
+}
+
+async function ordinaryCaller(from: grpc.Client): Promise<Caller> {
+  // Establishing the connection can take longer than a call's deadline.
+  await new Promise((resolve) => from.waitForReady(Number.POSITIVE_INFINITY, resolve))
+  return {
+    overhead: 0,
+    start(path, request, timeoutMs = 600_000) {
+      const { promise: response, resolve, reject } = Promise.withResolvers<Buffer>()
+      const done = (error: unknown, answer?: Buffer) => (error === null ? resolve(answer!) : reject(error))
+      const call = from.makeUnaryRequest(path, same, same, request, { deadline: Date.now() + timeoutMs }, done)
+      response.catch(() => {})
+      return { response, cancel: () => call.cancel() }
+    },
+  }
+}
+
+async function sessionCaller(from: grpc.Client): Promise<Caller> {
+  const stream = from.makeBidiStreamRequest<Uint8Array, Buffer>(SESSION, (bytes) => Buffer.from(bytes), same)
+  const session = new ClientSession(stream, { onHeard() {}, onClosed() {} })
+  await session.settled
+  sessions.push(session)
+  return {
+    overhead: 1,
+    start(path, request, timeoutMs = 600_000) {
+      const cancellation = new Cancellation()
+      const response = session.call({ path, request, timeoutMs, allowsConflicts: false }, cancellation) as Promise<Buffer>
+      response.catch(() => {})
+      return { response, cancel: () => cancellation.cancel(undefined) }
+    },
+  }
+}
+
+describe.each([
+  ['ordinary unary calls', ordinaryCaller],
+  ['unary calls in a session', sessionCaller],
+])('%s', (_, callerOn) => {
+  const listen = (...settings: Parameters<typeof serve>) => serve(...settings).then(callerOn)
+  const unary = (from: Caller, ...call: Parameters<Caller['start']>) => from.start(...call).response
+
   it("returns the handler's response for messages from zero bytes to several megabytes", async () => {
     const from = await listen()
-    for (const size of [0, 1, 5, 16_384, 65_536, 3_000_000]) {
+    for (const size of [0, 1, 5, 16_384, 65_536, ...(callerOn === ordinaryCaller ? [3_000_000] : [])]) {
       const request = Buffer.alloc(size, 7)
       expect((await unary(from, '/test.Echo/Unary', request)).equals(request)).toBe(true)
     }
+    for (const size of [65_537, 131_072, 3_000_000])
+      expect((await unary(from, '/test.Echo/Blob', Buffer.from(String(size)))).equals(blob(size))).toBe(true)
   })
 
   it('returns a status with its message and details, whatever characters they contain', async () => {
@@ -136,9 +194,7 @@ describe('unary calls', () => {
         },
       },
     })
-    // Establishing the connection can take longer than the call's deadline.
-    await new Promise((resolve) => from.waitForReady(Number.POSITIVE_INFINITY, resolve))
-    const call = unary(from, '/test.Echo/Slow', Buffer.alloc(1), { deadline: Date.now() + 100 })
+    const call = unary(from, '/test.Echo/Slow', Buffer.alloc(1), 100)
     await expect(call).rejects.toMatchObject({ code: Status.DEADLINE_EXCEEDED })
     expect(await aborted.promise).toBeInstanceOf(GrpcStatus)
   })
@@ -156,23 +212,23 @@ describe('unary calls', () => {
         },
       },
     })
-    const call = from.makeUnaryRequest('/test.Echo/Slow', same, same, Buffer.alloc(1), () => {})
+    const call = from.start('/test.Echo/Slow', Buffer.alloc(1))
     await started.promise
     call.cancel()
     expect(await aborted.promise).toMatchObject({ status: Status.CANCELLED })
-    expect(server!.load.calls).toBe(0)
+    expect(server!.load.calls).toBe(from.overhead)
   })
 
   it("rejects calls over the method's limit as Fabric does, and leaves the others alone", async () => {
     const from = await listen()
-    const slow = [1, 2].map(() => from.makeUnaryRequest('/test.Echo/Slow', same, same, Buffer.alloc(1), () => {}))
+    const slow = [1, 2].map(() => from.start('/test.Echo/Slow', Buffer.alloc(1)))
     // Once the server answers a later call, it has seen both of these.
     await unary(from, '/test.Echo/Unary', Buffer.alloc(1))
     await expect(unary(from, '/test.Echo/Slow', Buffer.alloc(1))).rejects.toMatchObject({
       code: Status.UNKNOWN,
       details: expect.stringContaining('too many requests for /test.Echo, exceeding concurrency limit'),
     })
-    expect(server!.load.calls).toBe(2)
+    expect(server!.load.calls).toBe(2 + from.overhead)
     for (const call of slow) call.cancel()
   })
 
@@ -184,7 +240,7 @@ describe('unary calls', () => {
       return work.promise
     }
     const from = await listen({ '/test.Echo/Slow': { kind: 'unary', concurrency: 1, handle } })
-    const call = from.makeUnaryRequest('/test.Echo/Slow', same, same, Buffer.alloc(1), () => {})
+    const call = from.start('/test.Echo/Slow', Buffer.alloc(1))
     await started.promise
     call.cancel()
     await aborted.promise
@@ -211,12 +267,32 @@ describe('unary calls', () => {
     expect(codes(others)).toEqual([undefined, Status.UNKNOWN])
 
     for (let i = 0; i < 5; i++) both(client(), '/test.Echo/Slow')
-    const slow = from.makeUnaryRequest('/test.Echo/Slow', same, same, Buffer.alloc(1), () => {})
+    const slow = from.start('/test.Echo/Slow', Buffer.alloc(1))
     await unary(from, '/test.Echo/Unary', Buffer.alloc(1))
-    await expect(unary(from, '/test.Echo/Slow', Buffer.alloc(1), { deadline: Date.now() + 200 })).rejects.toMatchObject({
+    await expect(unary(from, '/test.Echo/Slow', Buffer.alloc(1), 200)).rejects.toMatchObject({
       code: Status.DEADLINE_EXCEEDED,
     })
     slow.cancel()
+  })
+
+  it('ends in-flight calls with UNAVAILABLE after the grace period of a stop', async () => {
+    const from = await listen(echo, { grace: 50 })
+    const slow = unary(from, '/test.Echo/Slow', Buffer.alloc(1))
+    await unary(from, '/test.Echo/Unary', Buffer.alloc(1))
+    const stopped = server!.stop()
+    await expect(slow).rejects.toMatchObject({ code: Status.UNAVAILABLE })
+    await stopped
+    server = undefined
+  })
+
+  it('lets unary calls outlast the grace period while it drains', async () => {
+    const handle = async (request: Uint8Array) => {
+      void server!.stop()
+      await new Promise((resolve) => setTimeout(resolve, 20))
+      return request
+    }
+    const from = await listen({ '/test.Echo/Stop': { kind: 'unary', handle } }, { grace: 1, drain: 600_000 })
+    expect(String(await unary(from, '/test.Echo/Stop', Buffer.from('done')))).toBe('done')
   })
 
   it('answers a thousand concurrent calls on one connection', async () => {
@@ -453,26 +529,6 @@ describe('clients that violate the protocol', () => {
 })
 
 describe('stopping', () => {
-  it('ends in-flight calls with UNAVAILABLE after the grace period and rejects new ones', async () => {
-    const from = await listen(echo, { grace: 50 })
-    const slow = unary(from, '/test.Echo/Slow', Buffer.alloc(1))
-    await unary(from, '/test.Echo/Unary', Buffer.alloc(1))
-    const stopped = server!.stop()
-    await expect(slow).rejects.toMatchObject({ code: Status.UNAVAILABLE })
-    await stopped
-    server = undefined
-  })
-
-  it('lets unary calls outlast the grace period while it drains', async () => {
-    const handle = async (request: Uint8Array) => {
-      void server!.stop()
-      await new Promise((resolve) => setTimeout(resolve, 20))
-      return request
-    }
-    const from = await listen({ '/test.Echo/Stop': { kind: 'unary', handle } }, { grace: 1, drain: 600_000 })
-    expect(String(await unary(from, '/test.Echo/Stop', Buffer.from('done')))).toBe('done')
-  })
-
   it('does not wait for a connection that never starts its handshake', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'heddle-grpc-'))
     const tls = await (await TlsFolder.open(folder, 'peer', 'org1')).certificateOf('peer', ['localhost'])

@@ -10,20 +10,13 @@ import {
 } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import {
-  anonymous,
-  ConnectionLimit,
-  FairPool,
-  type InFlightHandle,
-  InFlightSet,
-  type Logger,
-  type Metrics,
-} from '@heddle/api/utilities'
+import { anonymous, ConnectionLimit, FairPool, InFlightSet, type Logger, type Metrics } from '@heddle/api/utilities'
 import { type BridgeHost, countRefusal, requestScheduler } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
 import { type Caller, CallerPools, CallLimiter } from './call-limiter.ts'
 import { peekClientHello } from './client-hello.ts'
+import { Http2Call, resetAfterLinger } from './http2-call.ts'
 import {
   CONNECTION_WINDOW_BYTES,
   DEFAULT_LIMITS,
@@ -37,8 +30,8 @@ import {
   STREAM_WINDOW_BYTES,
 } from './limits.ts'
 import type { Method, Methods } from './method.ts'
-import { type CallContext, overLimitStatus, resetAfterLinger, ServerCall } from './server-call.ts'
-import { encodeMessage, GrpcStatus, Status } from './status.ts'
+import { type CallContext, overLimitStatus, type ServerCall } from './server-call.ts'
+import { encodeMessage, GrpcStatus, Status, unknownMethod } from './status.ts'
 
 export interface GrpcServerOptions {
   readonly host: string
@@ -169,6 +162,7 @@ export class GrpcServer {
     if (this.sockets.size === 0) setImmediate(resolve)
     // Sends GOAWAY, and closes when the last call has ended.
     for (const session of this.sessions.keys()) session.close()
+    for (const call of this.calls.all()) call.onServerStopping()
     const endCalls = (): void => {
       for (const call of this.calls.all()) call.end(new GrpcStatus(Status.UNAVAILABLE, 'the server is stopping'))
       // Let the statuses that were just written flush first.
@@ -221,6 +215,8 @@ export class GrpcServer {
     this.sessions.set(session, {
       limits: this.limits,
       caller: { origin: { mspId: remoteAddress, id }, tenant: anonymous(id) },
+      calls: this.calls,
+      limiterOf: (method) => this.limiterOf(method),
       memory: this.memory,
       unreadResponses: this.unreadResponses,
       onIdentified: (client) => void (session.destroyed || this.connections.identify(session.socket, client)),
@@ -247,8 +243,8 @@ export class GrpcServer {
       this.refuse(stream, rejection ?? UNKNOWN_METHOD, context.caller)
       return
     }
-    const call = new ServerCall(stream, headers, method, this.limiterOf(method), context, () => this.calls.delete(handle))
-    const handle: InFlightHandle<ServerCall> = this.calls.add(call)
+    // The call adds itself to `calls`.
+    new Http2Call(stream, headers, method, context)
   }
 
   private refuse(stream: ServerHttp2Stream, { status, message }: Rejection, { tenant }: Caller): void {
@@ -274,8 +270,7 @@ export class GrpcServer {
   private rejection(headers: IncomingHttpHeaders, method: Method | undefined, caller: Caller): Rejection | undefined {
     if (headers[':method'] !== 'POST' || !/^application\/grpc(?:\+proto|;|$)/.test(headers['content-type'] ?? ''))
       return { status: UNSUPPORTED_MEDIA, message: '' }
-    if (method === undefined)
-      return { status: Status.UNIMPLEMENTED, message: `unknown method ${String(headers[':path']).slice(0, 200)}` }
+    if (method === undefined) return unknownMethod(String(headers[':path']))
     const limiter = method.kind === 'unary' ? this.limiterOf(method) : undefined
     if (limiter?.active.admits(caller.tenant) === false)
       return overLimitStatus(String(headers[':path']), method, this.countRefusal)

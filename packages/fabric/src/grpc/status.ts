@@ -41,6 +41,10 @@ export class GrpcStatus extends Error {
   }
 }
 
+export function unknownMethod(path: string): GrpcStatus {
+  return new GrpcStatus(Status.UNIMPLEMENTED, `unknown method ${path.slice(0, 200)}`)
+}
+
 /** Percent-encodes `%` and everything outside printable ASCII as UTF-8 (gRPC over HTTP/2, "Status-Message"). */
 export function encodeMessage(message: string): string {
   let encoded = ''

@@ -16,7 +16,9 @@ import {
 } from '@heddle/api/model'
 import { systemClock } from '@heddle/sdk'
 import { Deadlines, type PeerApi, within } from '@heddle/sdk/host'
+import { HEARTBEAT_INTERVAL_MS } from '../grpc/limits.ts'
 import type { Call, Methods, StreamCall, UnaryMethod } from '../grpc/method.ts'
+import { IdentityProof, PROVE_IDENTITY, proofMessage, SESSION } from '../grpc/session-protocol.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { decoding, invalid } from './decoding.ts'
 import { withExactError } from './exact-error.ts'
@@ -37,13 +39,18 @@ export function gatewayService(peer: PeerApi, addressOf: AddressOf, concurrency:
   const service = new GatewayHandler(peer, addressOf)
   const setting = 'limits.concurrentGatewayCalls'
   const unary = (handle: UnaryMethod['handle']): UnaryMethod => ({ kind: 'unary', concurrency, setting, handle })
-  return {
+  const reading = (handle: UnaryMethod['handle']): UnaryMethod =>
+    unary((request, call) => handle(request, call).catch((error) => Promise.reject(withExactError(readStatus(error), error))))
+  const methods = {
     '/gateway.Gateway/Evaluate': unary((request, call) => service.evaluate(request, call)),
     '/gateway.Gateway/Endorse': unary((request, call) => service.endorse(request, call)),
     '/gateway.Gateway/Submit': unary((request, call) => service.submit(request, call)),
-    '/gateway.Gateway/CommitStatus': unary((request, call) =>
-      service.commitStatus(request, call).catch((error) => Promise.reject(withExactError(readStatus(error), error))),
-    ),
+    '/gateway.Gateway/CommitStatus': reading((request, call) => service.commitStatus(request, call)),
+  }
+  const prove = reading((request, call) => service.proveIdentity(request, call))
+  return {
+    ...methods,
+    [SESSION]: { kind: 'session', concurrency, setting, methods: { ...methods, [PROVE_IDENTITY]: prove } },
     '/gateway.Gateway/ChaincodeEvents': {
       kind: 'stream',
       concurrency,
@@ -147,14 +154,30 @@ class GatewayHandler {
     const { request, signature } = decoding('SignedCommitStatusRequest', () => SignedCommitStatusRequest.decode(bytes))
     if (request.length === 0) throw invalid('a commit status request is required')
     const decoded = decoding('invalid status request', () => CommitStatusRequest.decode(request))
-    const { identity, channelId: channel, transactionId } = decoded
+    const { channelId: channel, transactionId } = decoded
+    // In a session, a proof stands in for the identity and signature of each request. All other checks are made again.
+    const proven = signature.length === 0 ? call.session?.identities.get(channel) : undefined
+    const identity = proven ?? decoded.identity
     if (identity.length === 0) throw invalid('no identity provided')
     if (channel === '') throw invalid('no channel ID provided')
     if (transactionId === '') throw invalid('transaction ID should not be empty')
+    const reader = proven
+      ? await this.peer.authorizeProven('gateway/CommitStatus', channel, proven)
+      : await this.peer.authorize('gateway/CommitStatus', channel, { identity, data: request, signature })
     // The transaction may never be committed, so the call counts as waiting.
-    call.markWaiting(await this.peer.authorize('gateway/CommitStatus', channel, { identity, data: request, signature }))
+    call.markWaiting(reader)
     const { code, blockNumber } = await this.peer.gateway.commitStatus({ channel, transactionId, identity }, call.cancellation)
     return CommitStatusResponse.encode({ result: code, blockNumber })
+  }
+
+  async proveIdentity(bytes: Uint8Array, call: Call): Promise<Uint8Array> {
+    const { nonce, identities } = call.session!
+    const { channel, identity, signature } = decoding('IdentityProof', () => IdentityProof.decode(bytes))
+    const data = proofMessage(nonce, channel, identity)
+    const reader = await this.peer.authorize('gateway/CommitStatus', channel, { identity, data, signature })
+    call.identify(reader)
+    identities.set(channel, reader.bytes)
+    return new Uint8Array(0)
   }
 
   async events(bytes: Uint8Array, call: StreamCall): Promise<void> {
@@ -168,7 +191,14 @@ class GatewayHandler {
     if (startPosition?.oldest !== undefined || startPosition?.newest !== undefined) throw invalid('invalid start position type')
     call.markWaiting(await this.peer.authorize('gateway/ChaincodeEvents', channel, { identity, data: request, signature }))
     const startBlock = startPosition?.specified === undefined ? undefined : Number(startPosition.specified.number)
+    // Heddle's client takes a response without events as the block at which it can resume. That also keeps a proxy from ending a quiet stream.
+    let nextBlock = 0
+    const sendProgress = () => call.send(ChaincodeEventsResponse.encode({ blockNumber: nextBlock }))
+    using _ = call.wantsExactError ? setInterval(sendProgress, HEARTBEAT_INTERVAL_MS).unref() : undefined
     const position = {
+      onProgress: (next: number) => {
+        nextBlock = next
+      },
       channel,
       chaincode,
       identity,

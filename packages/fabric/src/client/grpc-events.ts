@@ -1,0 +1,116 @@
+import { randomBytes } from 'node:crypto'
+import {
+  bytes,
+  ChaincodeEventsRequest,
+  ChaincodeEventsResponse,
+  embed,
+  enumeration,
+  Status as FabricStatus,
+  HeaderType,
+  message,
+  repeated,
+  SeekContentType,
+  SeekInfo,
+  SignedChaincodeEventsRequest,
+  TxPvtReadWriteSet,
+  uint64,
+} from '@heddle/api/model'
+import { Block, type ChaincodeEvent, EventsError } from '@heddle/sdk'
+import { type EventsCall, signedEnvelope } from '@heddle/sdk/host'
+import type { BlockWithWriteSets } from '@heddle/sdk/types'
+import type { PeerLink } from './peer-link.ts'
+
+const PrivateDataEntry = message('protos.BlockAndPrivateData.Entry', { txNumber: uint64(1), sets: embed(2, TxPvtReadWriteSet) })
+const PrivateBlock = message('protos.BlockAndPrivateData', { block: bytes(1), entries: repeated(embed(2, PrivateDataEntry)) })
+/** It leaves the block as bytes, which `Block` decodes lazily. */
+const Delivered = message('protos.DeliverResponse', { status: enumeration(1), block: bytes(2), private: embed(4, PrivateBlock) })
+
+type DeliverMethod = 'Deliver' | 'DeliverWithPrivateData'
+
+/** Streams the events of a chaincode from one peer's gateway.Gateway. */
+export async function* chaincodeEventsAt(
+  link: PeerLink,
+  call: EventsCall & { readonly chaincode: string },
+  signal: AbortSignal,
+): AsyncGenerator<ChaincodeEvent, void, undefined> {
+  const { channel: channelId, chaincode: chaincodeId, identity, afterTransactionId = '', sign } = call
+  const startPosition = startOf(call)
+  const request = ChaincodeEventsRequest.encode({ channelId, chaincodeId, identity, startPosition, afterTransactionId })
+  const signed = SignedChaincodeEventsRequest.encode({ request, signature: await sign!(request) })
+  for await (const response of link.channel.stream('/gateway.Gateway/ChaincodeEvents', signed, signal)) {
+    link.heard()
+    const { blockNumber, events } = ChaincodeEventsResponse.decode(response)
+    // Only Heddle's peers send a response without events.
+    if (events.length === 0) call.onProgress?.(Number(blockNumber))
+    for (const { txId: transactionId, chaincodeId: chaincodeName, eventName, payload } of events)
+      yield { blockNumber: Number(blockNumber), transactionId, chaincodeName, eventName, payload }
+  }
+}
+
+/** Streams blocks from one peer's protos.Deliver. */
+export async function* blocksAt(
+  link: PeerLink,
+  method: DeliverMethod,
+  call: EventsCall,
+  signal: AbortSignal,
+): AsyncGenerator<BlockWithWriteSets, void, undefined> {
+  const { channel, startBlock = 0 } = call
+  const seek = SeekInfo.encode({ start: startOf(call), stop: { specified: { number: Number.MAX_SAFE_INTEGER } } })
+  let hasBegun = false
+  try {
+    for await (const item of deliver(link, method, call, seek, signal)) {
+      hasBegun = true
+      yield item
+    }
+  } catch (error) {
+    if (hasBegun || startBlock === 0 || (error as EventsError).data?.status !== FabricStatus.NOT_FOUND) throw error
+    // Fabric gives this status both for a block that it has pruned and for one that is beyond its next block.
+    const newest = await newestBlockAt(link, call, signal)
+    if (newest !== undefined && newest.number + 1 < startBlock)
+      throw new Error(`block ${startBlock} of channel ${channel} is beyond its newest block, ${newest.number}`)
+    // The peer may have caught up just now.
+    yield* deliver(link, method, call, seek, signal)
+  }
+}
+
+/** Returns the newest block of one peer. A peer that can leaves out the transactions. */
+export async function newestBlockAt(link: PeerLink, call: EventsCall, signal: AbortSignal): Promise<Block | undefined> {
+  const seek = SeekInfo.encode({ start: { newest: {} }, stop: { newest: {} }, contentType: SeekContentType.HEADER_WITH_SIG })
+  for await (const { block } of deliver(link, 'Deliver', call, seek, signal)) return block
+  return undefined
+}
+
+async function* deliver(link: PeerLink, method: DeliverMethod, call: EventsCall, seek: Uint8Array, signal: AbortSignal) {
+  const { channel, identity, sign } = call
+  const seed = { timestamp: Date.now(), nonce: randomBytes(24), tlsCertHash: link.channel.tlsCertHash }
+  const request = await signedEnvelope(HeaderType.DELIVER_SEEK_INFO, channel, seek, { identity, sign: sign! }, seed)
+  for await (const response of link.channel.stream(`/protos.Deliver/${method}`, request, signal)) {
+    link.heard()
+    yield deliveredBlock(response, channel)
+  }
+}
+
+function startOf({ startBlock }: EventsCall) {
+  return startBlock === undefined ? { nextCommit: {} } : { specified: { number: startBlock } }
+}
+
+function deliveredBlock(response: Uint8Array, channel: string): BlockWithWriteSets {
+  const delivered = Delivered.decode(response)
+  const { status, private: { block, entries } = { block: delivered.block, entries: [] } } = delivered
+  if (block.length === 0) {
+    const code = status >= 400 && status < 500 ? 'EVENTS_REFUSED' : 'EVENTS_UNAVAILABLE'
+    throw new EventsError(code, `the peer ended the blocks of channel ${channel} with status ${status}`, { channel, status })
+  }
+  const writeSets = entries.flatMap(({ txNumber, sets }) =>
+    (sets?.nsPvtRwset ?? []).flatMap(({ namespace, collectionPvtRwset }) =>
+      collectionPvtRwset.map(({ collectionName: collection, rwset }) => ({
+        txNumber: Number(txNumber),
+        namespace,
+        collection,
+        rwset,
+      })),
+    ),
+  )
+  // Fabric sends the entries of its map in any order.
+  return { block: Block.decode(block), writeSets: writeSets.sort((a, b) => a.txNumber - b.txNumber) }
+}

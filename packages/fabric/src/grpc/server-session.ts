@@ -1,0 +1,232 @@
+import { randomBytes } from 'node:crypto'
+import { decoded, type Input, requestDecodeLimits } from '@heddle/api/model'
+import { MAX_TIMER_MS } from './deadline.ts'
+import { checkMessageSize } from './frame-reader.ts'
+import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES, MIN_COUNTED_BYTES } from './limits.ts'
+import type { SessionMethod, SessionState, StreamCall, StreamReceiver, UnaryMethod } from './method.ts'
+import { type CallContext, type FinalStatus, ServerCall } from './server-call.ts'
+import { RequestBatch, type RequestRecord, ResponseBatch, type ResponseRecord, type SessionCall } from './session-protocol.ts'
+import { GrpcStatus, MAX_MESSAGE_LENGTH, Status, unknownMethod } from './status.ts'
+
+const NONCE_BYTES = 32
+const BATCH_LIMITS = { ...requestDecodeLimits, maxElements: MAX_BATCH_RECORDS }
+
+/** The stream that carries a session. */
+export interface SessionStream extends StreamCall {
+  /** Resolves when the send buffer has drained, or when the call has ended. */
+  flushed(): Promise<void>
+  /** Closes the stream without a status, which would have to wait behind the data that the client does not read. */
+  reset(): void
+}
+
+/** A record that waits to be sent. Its call keeps its slot and memory until then, as an ordinary call does until its stream closes. */
+interface Outgoing {
+  readonly record: Input<ResponseRecord>
+  readonly call?: RecordCall
+}
+
+/** The server's end of a session. It turns each record into a {@link ServerCall}, which has the same limits as any other. */
+export class ServerSession implements StreamReceiver, SessionState {
+  readonly nonce: Uint8Array = randomBytes(NONCE_BYTES)
+  readonly identities = new Map<string, Uint8Array>()
+  private readonly calls = new Map<number, RecordCall>()
+  private outbox: Outgoing[] = []
+  private isFlushing = false
+  /** The number of records since the session last waited for its turn. */
+  private unpaced = 0
+  private isPaused = false
+  private isGreeted = false
+  private isIdentified = false
+  private isHalfClosed = false
+
+  constructor(
+    private readonly stream: SessionStream,
+    private readonly methods: SessionMethod['methods'],
+    readonly context: CallContext,
+  ) {
+    stream.cancellation.notify(() => {
+      this.outbox = []
+      for (const call of this.calls.values()) this.close(call, true)
+    })
+  }
+
+  message(message: Uint8Array): void {
+    const { stream, context } = this
+    const batch = decoded(() => RequestBatch.decode(message, BATCH_LIMITS))
+    if (batch === undefined) throw violation('a batch is malformed or has too many records')
+    if (!this.isGreeted) stream.send(ResponseBatch.encode({ nonce: this.nonce, maxCalls: context.limits.streamsPerConnection }))
+    this.isGreeted = true
+    // From now on, unauthenticated clients cannot push this session out.
+    if (!this.isIdentified && !stream.isAnonymous) stream.markWaiting(context.caller.tenant)
+    this.isIdentified = !stream.isAnonymous
+    for (const record of batch.records) if (!stream.cancellation.canceled) this.received(record)
+    this.unpaced += 1 + batch.records.length + message.length / MIN_COUNTED_BYTES
+    if (this.unpaced >= MAX_BATCH_RECORDS && !this.isPaused) void this.pace()
+  }
+
+  halfClosed(): void {
+    this.isHalfClosed = true
+    this.endIfDone()
+  }
+
+  serverStopping(): void {
+    this.stream.send(ResponseBatch.encode({ isClosing: true }))
+  }
+
+  /** Queues a record. Those that are queued in one turn of the event loop share a message. */
+  enqueue(outgoing: Outgoing): void {
+    this.outbox.push(outgoing)
+    if (this.isFlushing) return
+    this.isFlushing = true
+    setImmediate(() => void this.flush())
+  }
+
+  private received({ id, call, followUp }: RequestRecord): void {
+    const open = this.calls.get(id)
+    if (call === undefined) {
+      if (open !== undefined) this.close(open, true)
+      return
+    }
+    if (open !== undefined) throw violation(`call ${id} is still open`)
+    if (this.calls.size >= this.context.limits.streamsPerConnection) throw violation('too many calls are open')
+    // A follow-up waits outside the memory limits, which is only safe for a small one.
+    if (followUp !== undefined && followUp.request.length + followUp.path.length >= MIN_COUNTED_BYTES)
+      throw violation('a follow-up is too large')
+    this.start(id, copyOf(call), followUp && copyOf(followUp))
+  }
+
+  private start(id: number, call: SessionCall, followUp?: SessionCall): void {
+    const method = Object.hasOwn(this.methods, call.path) ? this.methods[call.path] : undefined
+    if (method === undefined) {
+      this.enqueue({ record: failure(id, unknownMethod(call.path)) })
+      return
+    }
+    const started = new RecordCall(this, id, call, method, followUp)
+    this.calls.set(id, started)
+    started.start(method, call)
+  }
+
+  /** Stops reading until the client has read its responses and the calls so far have had their turn. */
+  private async pace(): Promise<void> {
+    const { stream } = this
+    this.isPaused = true
+    stream.pause()
+    await stream.flushed()
+    stream.inTurn(0, () => {
+      this.unpaced = 0
+      this.isPaused = false
+      stream.resume()
+    })
+  }
+
+  private async flush(): Promise<void> {
+    const { stream, context } = this
+    while (this.outbox.length > 0) {
+      if (this.sendBatch()) continue
+      const timer = setTimeout(() => {
+        stream.countRefusal('grpc.request')
+        stream.reset()
+      }, context.limits.request).unref()
+      await stream.flushed()
+      clearTimeout(timer)
+    }
+    this.isFlushing = false
+    this.endIfDone()
+  }
+
+  /** Sends the oldest records. The rest of a large response goes to the end of the queue. Returns false under back-pressure. */
+  private sendBatch(): boolean {
+    const { outbox } = this
+    const records: Outgoing['record'][] = []
+    const finished: Outgoing[] = []
+    const unfinished: Outgoing[] = []
+    let taken = 0
+    for (let bytes = 0; taken < outbox.length && records.length < MAX_BATCH_RECORDS && bytes < MAX_BATCH_BYTES; taken++) {
+      const outgoing = outbox[taken]!
+      const { record, call } = outgoing
+      if (call !== undefined && this.calls.get(call.id) !== call) continue
+      const { id, response = EMPTY, details = EMPTY, exactError = EMPTY } = record
+      bytes += Math.min(response.length, MAX_RECORD_BYTES) + details.length + exactError.length
+      if (response.length <= MAX_RECORD_BYTES) {
+        records.push(record)
+        finished.push(outgoing)
+      } else {
+        records.push({ id, response: response.subarray(0, MAX_RECORD_BYTES), hasMore: true })
+        unfinished.push({ ...outgoing, record: { id, response: response.subarray(MAX_RECORD_BYTES) } })
+      }
+    }
+    this.outbox = outbox.slice(taken).concat(unfinished)
+    const hasRoom = records.length === 0 || this.stream.send(ResponseBatch.encode({ records }))
+    for (const { record, call } of finished) {
+      if (call === undefined || this.calls.get(call.id) !== call) continue
+      this.close(call, false)
+      if (record.status === undefined && call.followUp !== undefined) this.start(call.id, call.followUp)
+    }
+    return hasRoom
+  }
+
+  private close(call: RecordCall, isCanceled: boolean): void {
+    this.calls.delete(call.id)
+    call.close(isCanceled)
+  }
+
+  private endIfDone(): void {
+    if (this.isHalfClosed && this.calls.size === 0 && !this.isFlushing) this.stream.end()
+  }
+}
+
+/** A unary call that travels as records of a session. */
+class RecordCall extends ServerCall {
+  constructor(
+    readonly session: ServerSession,
+    readonly id: number,
+    { path, allowsConflicts }: SessionCall,
+    method: UnaryMethod,
+    readonly followUp: SessionCall | undefined,
+  ) {
+    super({ path, allowsConflicts, wantsExactError: true }, method, session.context)
+  }
+
+  /** A session closes its calls as soon as it ends. */
+  protected get isDisconnected(): boolean {
+    return false
+  }
+
+  start(method: UnaryMethod, { request, timeoutMs }: SessionCall): void {
+    try {
+      this.begin(timeoutMs === 0 ? undefined : Math.min(timeoutMs, MAX_TIMER_MS))
+      checkMessageSize(request.length, this.context.limits.messageBytes)
+      if (!this.ended) this.onRequest(method, request)
+    } catch (error) {
+      this.end(error)
+    }
+  }
+
+  override close(isCanceled: boolean): void {
+    super.close(isCanceled)
+  }
+
+  protected sendResponse(response: Uint8Array): void {
+    this.session.enqueue({ record: { id: this.id, response }, call: this })
+  }
+
+  protected sendStatus(status: FinalStatus): void {
+    this.session.enqueue({ record: failure(this.id, status), call: this })
+  }
+}
+
+const EMPTY = new Uint8Array(0)
+
+/** A decoded request is a view of its batch, and would keep all of that in memory for as long as the call waits. */
+function copyOf(call: SessionCall): SessionCall {
+  return { ...call, request: Buffer.from(call.request) }
+}
+
+function failure(id: number, { status, message, details, exactError }: FinalStatus): Outgoing['record'] {
+  return { id, status, message: message.slice(0, MAX_MESSAGE_LENGTH).toWellFormed(), details, exactError }
+}
+
+/** Returns the status that ends the session of a client that breaks the protocol. */
+function violation(problem: string): GrpcStatus {
+  return new GrpcStatus(Status.INVALID_ARGUMENT, `the session is closed: ${problem}`)
+}
