@@ -28,10 +28,10 @@ export class MeasuredProcess {
     return new MeasuredProcess(Child.node(name, cli, args, { execArgv, stderr: 'inherit' }))
   }
 
-  /** Runs a script of this folder with the benchmark's own V8 options. It is controlled through `ask`. */
-  static script(name: string, file: string): MeasuredProcess {
+  /** Runs a script of this folder, by default with the benchmark's own V8 options. It is controlled through `ask`. */
+  static script(name: string, file: string, execArgv: readonly string[] = process.execArgv): MeasuredProcess {
     const script = fileURLToPath(new URL(file, import.meta.url))
-    return new MeasuredProcess(Child.node(name, script, [], { execArgv: process.execArgv, ipc: 'json', stderr: 'inherit' }))
+    return new MeasuredProcess(Child.node(name, script, [], { execArgv, ipc: 'json', stderr: 'inherit' }))
   }
 
   /** Returns a function that gives the CPU time used since this call, by the threads that still exist. */

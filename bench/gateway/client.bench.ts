@@ -1,0 +1,186 @@
+// Measures an application that calls `connect()`, with a session and with ordinary (unary) calls, on the network of `bench processes`.
+// Each mode has a client process of its own, and the two take turns on one network.
+import { randomUUID } from 'node:crypto'
+import { parseArgs } from 'node:util'
+import { percentile, runBenchmark } from '@heddle/testkit/benchmark'
+import type { ClientPlan } from './client-load.ts'
+import { compare, type Figure, optionChecks, type Say, type Subject } from './comparison.ts'
+import type { LoadResult } from './load-process.ts'
+import { MeasuredProcess } from './measured-process.ts'
+import { NetworkOfProcesses, THIS_CHECKOUT } from './network-of-processes.ts'
+
+const USAGE = `usage: npm run bench -- client [OPTION...]
+  --against CHECKOUT  alternate with the nodes and the connect() of another built checkout, which becomes the reference
+  --rounds N          report the median and the spread of N rounds (default: 1, or 3 with --against)
+  --transactions N    measured transactions of each mode; the other phases scale with it (default: 8000)
+  --json              print one JSON object
+To drive a running network, such as one of Fabric, instead of starting one:
+  --profile FILE      its connection profile
+  --msp FOLDER        the MSP folder of a user of the profile's client organization
+  --channel NAME      (default: the only one in the profile)
+  --chaincode NAME
+  --function NAME     is called with a new key and a value (default: put)`
+
+const IN_FLIGHT = 1_000
+/** Below Fabric's default limit of 500 concurrent gateway calls. */
+const PROFILE_IN_FLIGHT = 400
+/** The number of phases into which each client's transactions are divided. It is even, so that each client goes first equally often. */
+const PHASES = 4
+/** The sizes of the warm-up and of the transactions that run one at a time, as shares of `--transactions`. */
+const WARM_UP_SHARE = 1 / 4
+const SEQUENTIAL_SHARE = 1 / 40
+const RUN_TIMEOUT_MS = 600_000
+
+/** What a phase measured. CPU times are microseconds. */
+interface Phase extends LoadResult {
+  readonly clientCpu: number
+  readonly nodesCpu: number
+}
+
+const { values: options } = parseArgs({
+  options: {
+    against: { type: 'string' },
+    rounds: { type: 'string' },
+    transactions: { type: 'string' },
+    profile: { type: 'string' },
+    msp: { type: 'string' },
+    channel: { type: 'string' },
+    chaincode: { type: 'string' },
+    function: { type: 'string' },
+    json: { type: 'boolean' },
+    help: { type: 'boolean' },
+  },
+})
+const check = optionChecks(USAGE, options.help)
+const { against, profile } = options
+const rounds = check.count('rounds', options.rounds ?? (against === undefined ? 1 : 3))
+const transactions = check.count('transactions', options.transactions ?? 8_000)
+const running = runningNetwork()
+const reference = against === undefined ? undefined : subject(check.checkout(against))
+
+const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
+
+await runBenchmark('client', (say) => {
+  const standIns = ['throughput', 'cpu', 'cpu-client', 'p50-lone'].map((metric) => [`${metric}-session`, `${metric}-unary`])
+  return compare(
+    subject({ name: 'this checkout', checkout: THIS_CHECKOUT }),
+    reference,
+    rounds,
+    say,
+    Object.fromEntries(standIns),
+  )
+})
+
+function runningNetwork(): Omit<ClientPlan, 'checkout'> | undefined {
+  const { msp, channel, chaincode, function: name } = options
+  if (profile === undefined)
+    return (msp ?? channel ?? chaincode ?? name) === undefined ? undefined : check.refuse('a running network needs --profile')
+  if (msp === undefined || chaincode === undefined) return check.refuse('--profile needs --msp and --chaincode')
+  const connection = { identity: { mspFolder: msp }, ...(channel !== undefined && { channel }) }
+  return { target: profile, options: connection, chaincode, function: name ?? 'put' }
+}
+
+function subject({ name, checkout }: { name: string; checkout: string }): Subject {
+  return { name, measure: (say) => (running ? measureRunning({ ...running, checkout }, say) : measureModes(checkout, say)) }
+}
+
+/** The rows name no mode, because `connect()` has its defaults here, and the peer decides whether there is a session. */
+async function measureRunning(plan: ClientPlan, say: Say): Promise<Figure[]> {
+  await using client = startClient('client')
+  await connect(client, plan)
+  return await measure(new Map([[client, '']]), [], PROFILE_IN_FLIGHT, say)
+}
+
+async function measureModes(checkout: string, say: Say): Promise<Figure[]> {
+  say('starting the network')
+  await using network = await NetworkOfProcesses.start({ processes: 'each', ordering: '@heddle/consensus-raft', checkout })
+  const { peers, channel, chaincode, mspId, certificate, privateKey } = network.plan
+  const { host, port, ca, servername } = peers[0]!
+  const target = { address: `${host}:${port}`, tls: { roots: ca, serverName: servername } }
+  const plan = {
+    checkout,
+    target,
+    options: { channel, identity: { mspId, certificate, privateKey } },
+    chaincode,
+    function: 'put',
+  }
+  await using session = startClient('session')
+  await using unary = startClient('unary')
+  await connect(session, plan)
+  const withoutSession = { ...plan.options, session: false }
+  await connect(unary, { ...plan, options: withoutSession }).catch((error: Error) => {
+    if (checkout === THIS_CHECKOUT || !/\bsession\b/.test(error.message)) throw error
+    // Both clients still run, so that these nodes get as warm as the ones that they are compared with.
+    say('this connect() has no option `session`, so both clients make ordinary calls')
+    return connect(unary, plan)
+  })
+  return await measure(new Map([session, unary].map((client) => [client, `-${client.name}`])), network.nodes, IN_FLIGHT, say)
+}
+
+/** @param suffixes the clients, each with the suffix of its rows */
+async function measure(
+  suffixes: ReadonlyMap<MeasuredProcess, string>,
+  nodes: readonly MeasuredProcess[],
+  inFlight: number,
+  say: Say,
+): Promise<Figure[]> {
+  const inTurns = async (name: string, phases: number, share: number, concurrency: number) => {
+    const count = Math.ceil((transactions * share) / phases)
+    const results = new Map([...suffixes.keys()].map((client) => [client, [] as Phase[]]))
+    for (let i = 1; i <= phases; i++)
+      // Swapping the order cancels a steady drift in the speed of the machine or of the nodes.
+      for (const [client, done] of i % 2 === 1 ? results : [...results].reverse()) {
+        const phase = await run(client, nodes, count, concurrency)
+        done.push(phase)
+        say(`${name} ${i} of ${phases}, ${client.name}: ${count} transactions, ${rateOf([phase]).toFixed(0)}/s`)
+      }
+    return results
+  }
+  await inTurns('warm-up', 1, WARM_UP_SHARE, inFlight)
+  const loaded = await inTurns('load', PHASES, 1, inFlight)
+  const lone = await inTurns('single', PHASES, SEQUENTIAL_SHARE, 1)
+  return [...suffixes].flatMap(([client, suffix]) => {
+    const phases = loaded.get(client)!
+    const mean = (cpu: 'clientCpu' | 'nodesCpu'): number => sum(phases.map((each) => each[cpu])) / latenciesOf(phases).length
+    // A row that is NaN is left out. The nodes of a running network are not observed, so there is no total.
+    const total = nodes.length === 0 ? Number.NaN : mean('clientCpu') + mean('nodesCpu')
+    return [
+      { metric: `throughput${suffix}`, unit: 'transactions/s', value: rateOf(phases) },
+      { metric: `cpu${suffix}`, unit: 'us/transaction', value: total },
+      { metric: `cpu-client${suffix}`, unit: 'us/transaction', value: mean('clientCpu') },
+      { metric: `p50-lone${suffix}`, unit: 'ms', value: percentile(latenciesOf(lone.get(client)!), 0.5) },
+    ]
+  })
+}
+
+function latenciesOf(phases: readonly Phase[]): number[] {
+  return phases.flatMap(({ latencies }) => latencies)
+}
+
+function rateOf(phases: readonly Phase[]): number {
+  return (1000 * latenciesOf(phases).length) / sum(phases.map(({ milliseconds }) => milliseconds))
+}
+
+/** The client gets none of the benchmark's V8 options, because an application has none either. */
+function startClient(name: string): MeasuredProcess {
+  return MeasuredProcess.script(name, './client-load.ts', [])
+}
+
+function connect(client: MeasuredProcess, plan: ClientPlan): Promise<true> {
+  return client.ask({ plan }, (answer) => ('ready' in answer ? true : undefined))
+}
+
+async function run(
+  client: MeasuredProcess,
+  nodes: readonly MeasuredProcess[],
+  count: number,
+  concurrency: number,
+): Promise<Phase> {
+  const timers = [client, ...nodes].map((each) => each.startCpuTimer())
+  // The keys are new even on a running network that has been measured before.
+  const order = { count, concurrency, prefix: `${randomUUID()}-` }
+  const pick = (answer: object) => ('result' in answer ? (answer.result as LoadResult) : undefined)
+  const result = await client.ask({ order }, pick, RUN_TIMEOUT_MS)
+  const [clientCpu, ...ofNodes] = timers.map((timer) => timer().total)
+  return { ...result, clientCpu: clientCpu!, nodesCpu: sum(ofNodes) }
+}
