@@ -1,10 +1,14 @@
 // The snippets run as a reader would run them: from separate files, against the built packages.
 import { execFile } from 'node:child_process'
+import { createPrivateKey } from 'node:crypto'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { createNetworkFromFile, loadConfigFile } from '@heddle/sdk'
-import { beforeAll, describe, expect, it } from 'vitest'
+import * as grpc from '@grpc/grpc-js'
+import { serveFabric } from '@heddle/fabric'
+import { createNetwork, createNetworkFromFile, defineChaincode, loadConfigFile } from '@heddle/sdk'
+import { connect } from '@hyperledger/fabric-gateway'
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { root } from './source-tree.ts'
 
 const README = 'README.md'
@@ -23,6 +27,7 @@ const CONTRACT = 'docs/guides/write-a-contract.md'
 const HOT_KEYS = 'docs/guides/handle-hot-keys.md'
 const DEBUG = 'docs/guides/debug-a-transaction.md'
 const FOUNDING = 'docs/reference/founding.md'
+const GATEWAY = 'docs/reference/gateway.md'
 const TESTKIT = 'packages/testkit/README.md'
 
 /** The example in the README of each base package. */
@@ -54,6 +59,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [HOT_KEYS]: ['hot-key.ts'],
   [DEBUG]: ['replay.ts'],
   [FOUNDING]: ['found.ts'],
+  [GATEWAY]: ['fast-signing.ts'],
   ...Object.fromEntries(PACKAGE_EXAMPLES.map(([page, file]) => [page, [file]])),
   [TESTKIT]: ['conformance.test.ts'],
 }
@@ -172,6 +178,24 @@ describe(CUSTOMIZE, () => {
 
 it('runs the service of the service guide', async () => {
   expect(await output(SERVICE, 'counter.ts')).toContain("plugin: 'heddle-counter'")
+})
+
+it("commits transactions of Fabric's client with the signer of fast-signing.ts", async () => {
+  const { fastSigning } = await import(join(folderOf(GATEWAY), 'fast-signing.js'))
+  const chaincode = defineChaincode({ echo: async (_, text = '') => text })
+  await using network = await createNetwork({ organizations: ['Org1'], chaincodes: { echo: { chaincode } } })
+  await using services = await serveFabric(network)
+  const client = new grpc.Client(services.address('peer0.org1')!, grpc.credentials.createInsecure())
+  onTestFinished(() => client.close())
+  const { mspId, certificate, privateKey } = network.organization('Org1').identity('client')
+  const identity = { mspId, credentials: Buffer.from(certificate) }
+  const contract = connect({ client, identity, ...fastSigning(createPrivateKey(privateKey)) })
+    .getNetwork('main')
+    .getContract('echo')
+  // Ten transactions have thirty signatures, so a signer that does not convert to a low S passes once in a billion runs.
+  const texts = [...'0123456789']
+  const results = await Promise.all(texts.map((text) => contract.submitTransaction('echo', text)))
+  expect(results.map((result) => Buffer.from(result).toString())).toEqual(texts)
 })
 
 describe(README, () => {
