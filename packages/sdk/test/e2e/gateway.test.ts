@@ -1,5 +1,5 @@
 import { createHash, createPrivateKey, sign } from 'node:crypto'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
@@ -422,7 +422,6 @@ describe('events', () => {
       expect((await fileCheckpointer(path)).read()).toEqual({ blockNumber: 500, transactionId: undefined })
       await checkpoint.checkpointTransaction(7, 'tx')
       expect((await fileCheckpointer(path)).read()).toEqual({ blockNumber: 7, transactionId: 'tx' })
-      const { writeFile } = await import('node:fs/promises')
       await writeFile(path, '{"version":1,"blockNumber":-1}')
       await expect(fileCheckpointer(path)).rejects.toMatchObject({ code: 'CHECKPOINT_CORRUPT' })
       await expect(fileCheckpointer(folder)).rejects.toMatchObject({ code: 'CHECKPOINT_FAILED', cause: { code: 'EISDIR' } })
@@ -431,6 +430,58 @@ describe('events', () => {
     } finally {
       await rm(folder, { recursive: true })
     }
+  })
+})
+
+describe('a checkpoint', () => {
+  /** Starts a network with some events. */
+  async function ledgerWith(events: number) {
+    const own = await createNetwork({
+      organizations: ['Org1'],
+      base: import.meta.url,
+      chaincodes: { asset: { chaincode: asset } },
+    })
+    const channel = own.gateway('Org1').channel('main')
+    for (let i = 0; i < events; i++) await channel.contract('asset').submit('put', `key${i}`, '1')
+    return { channel, [Symbol.asyncDispose]: () => own.stop() }
+  }
+  const next = async <T>(stream: AsyncIterable<T>): Promise<T> => {
+    for await (const item of stream) return item
+    throw new Error('the stream has ended')
+  }
+
+  it('names its ledger, and is refused by another even if that is shorter', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'heddle-checkpoint-'))
+    await using _ = { [Symbol.asyncDispose]: () => rm(folder, { recursive: true }) }
+    const path = join(folder, 'checkpoint.json')
+    await using first = await ledgerWith(0)
+    await using second = await ledgerWith(0)
+    const checkpoint = await fileCheckpointer(path)
+    const live = first.channel.blockEvents({ checkpoint })
+    await first.channel.contract('asset').submit('put', 'a', '1')
+    await checkpoint.checkpointBlock((await next(live)).number)
+    const loaded = await fileCheckpointer(path)
+    expect(loaded.read().ledger).toBe(
+      Buffer.from((await next(first.channel.blockEvents({ startBlock: 0 }))).hash()).toString('hex'),
+    )
+    await expect(next(second.channel.blockEvents({ checkpoint: loaded }))).rejects.toMatchObject({ code: 'EVENTS_WRONG_LEDGER' })
+  })
+
+  it('of release 0.3 resumes in its own ledger, gets its name, and is refused by another', async () => {
+    await using first = await ledgerWith(2)
+    await using second = await ledgerWith(3)
+    const { blockNumber, transactionId } = await next(first.channel.chaincodeEvents('asset', { startBlock: 0 }))
+    const folder = await mkdtemp(join(tmpdir(), 'heddle-checkpoint-'))
+    await using _ = { [Symbol.asyncDispose]: () => rm(folder, { recursive: true }) }
+    const path = join(folder, 'checkpoint.json')
+    await writeFile(path, JSON.stringify({ version: 1, blockNumber, transactionId }))
+    const checkpoint = await fileCheckpointer(path)
+    await expect(next(second.channel.chaincodeEvents('asset', { checkpoint }))).rejects.toMatchObject({
+      code: 'EVENTS_WRONG_LEDGER',
+    })
+    expect(checkpoint.read().ledger).toBeUndefined()
+    expect((await next(first.channel.chaincodeEvents('asset', { checkpoint }))).blockNumber).toBe(blockNumber + 1)
+    expect(checkpoint.read().ledger).toMatch(/^[0-9a-f]{64}$/)
   })
 })
 

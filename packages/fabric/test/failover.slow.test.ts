@@ -1,0 +1,180 @@
+import { BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
+import type { HeddleError, Network } from '@heddle/sdk'
+import { describe, expect, it, vi } from 'vitest'
+import { text, twoPeers } from './two-peers.fixture.ts'
+
+const failure = (work: Promise<unknown>) =>
+  work.then(
+    () => expect.unreachable('the call succeeded'),
+    (error: HeddleError) => error,
+  )
+
+/** Returns the ID and validation code of each transaction from a block on. */
+async function transactionsFrom(network: Network, from: number) {
+  const channel = network.channel('main')
+  const found: [string, number][] = []
+  for await (const block of channel.blocks(from, new AbortController().signal)) {
+    for (const [i, code] of block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER).entries())
+      found.push([block.envelope(i).txId, code])
+    if (block.number === channel.height - 1) break
+  }
+  return found
+}
+
+describe.each([true, false])('a gateway with two peers (session: %s)', (session) => {
+  it('stays with one peer, moves when it fails, and does not move back', async () => {
+    await using peers = await twoPeers()
+    const { first, second } = peers
+    const { contract } = await peers.open({ session })
+    await contract.submit('put', 'a', '1')
+    await expect(contract.submit('refuse')).rejects.toMatchObject({ code: 'ENDORSE_REFUSED' })
+    expect(second.connections).toBe(0)
+    first.stop()
+    await contract.submit('put', 'a', '2')
+    await first.start()
+    expect(text(await contract.evaluate('get', 'a'))).toBe('2')
+    expect(first.connections).toBe(1)
+    second.stop()
+    expect(text(await contract.evaluate('get', 'a'))).toBe('2')
+  })
+
+  it('sends the same envelope to the next peer after an unknown outcome, and reports the first copy', async () => {
+    await using peers = await twoPeers()
+    const sign = vi.fn((message: Uint8Array) => peers.identity.signer!.sign(message))
+    const { contract } = await peers.open({ session, identity: { ...peers.identity, signer: { sign } } })
+    const from = peers.network.channel('main').height
+    peers.first.loseAnswerTo = '/Submit'
+    const submitted = await contract.submitAsync('put', 'a', '1')
+    expect(sign).toHaveBeenCalledTimes(2)
+    expect(await submitted.getStatus()).toMatchObject({ status: 'VALID', blockNumber: from })
+    await peers.network.peer('peer0.org1').reach('main', from + 2)
+    const id = submitted.getTransactionId()
+    expect(await transactionsFrom(peers.network, from)).toEqual([
+      [id, TxValidationCode.VALID],
+      [id, TxValidationCode.DUPLICATE_TXID],
+    ])
+  })
+
+  it('keeps an outcome unknown if the next peer is down or refuses', async () => {
+    await using peers = await twoPeers()
+    await using other = await twoPeers()
+    for (const next of [other.first, peers.second]) {
+      const { contract } = await peers.open({ session }, [peers.first.endpoint, next.endpoint])
+      peers.first.loseAnswerTo = '/Submit'
+      peers.second.stop()
+      expect(await failure(contract.submit('put', 'a', '1'))).toMatchObject({ code: 'OUTCOME_UNKNOWN', duty: 'ask-status' })
+      await peers.first.start()
+    }
+  })
+
+  it("reports the next peer's refusal if the first never got the envelope", async () => {
+    await using peers = await twoPeers()
+    const endorsed = await peers.local.newProposal('put', 'a', '1').endorse()
+    const { gateway } = await peers.open({ session })
+    peers.first.stop()
+    const forged = gateway.newSignedTransaction(endorsed.getBytes(), Uint8Array.of(1))
+    await expect(forged.submit()).rejects.toMatchObject({ code: 'SUBMIT_REFUSED' })
+  })
+
+  it('stays with its peer if only a stream or connection breaks', async () => {
+    await using peers = await twoPeers()
+    const { first, second } = peers
+    const { contract } = await peers.open({ session })
+    for (const step of ['/Endorse', '/Submit', '/CommitStatus'])
+      for (const fault of ['resetStreams', 'disconnect'] as const) {
+        first.onAnswerLost = () => first[fault]()
+        first.loseAnswerTo = step
+        await contract.submit('put', `${step} ${fault}`, '1')
+        expect(first.loseAnswerTo).toBeUndefined()
+      }
+    expect(second.connections).toBe(0)
+  })
+
+  it('moves on from a peer that hangs', async () => {
+    await using peers = await twoPeers()
+    const { contract } = await peers.open({ session })
+    await contract.submit('put', 'a', '1')
+    peers.first.hangs = true
+    await Promise.all([contract.submit('put', 'b', '2'), contract.evaluate('get', 'a')])
+    const { length } = peers.first.calls.filter((method) => method !== 'Identify')
+    expect(text(await contract.evaluate('get', 'b'))).toBe('2')
+    expect(peers.first.calls.filter((method) => method !== 'Identify')).toHaveLength(length)
+  })
+
+  it('does not read from a peer that lacks its latest transaction', async () => {
+    // With the same seed, the second network is like a peer that has not yet got a block.
+    await using peers = await twoPeers({ seed: 'same' })
+    await using behind = await twoPeers({ seed: 'same' })
+    const { gateway, contract } = await peers.open({ session }, [peers.first.endpoint, behind.first.endpoint])
+    const transaction = await contract.newProposal('put', 'a', 'new').endorse()
+    await (await transaction.submit()).getStatus()
+    peers.first.stop()
+    const reading = gateway.contract('records').evaluate('get', 'a')
+    await expect.poll(() => behind.first.calls.length).toBeGreaterThan(0)
+    await behind.local.evaluate('get', 'a')
+    await behind.network.gateway('Org1').newTransaction(transaction.getBytes()).submit()
+    expect(text(await reading)).toBe('new')
+  })
+
+  it('lists what each peer did when none answers', async () => {
+    await using peers = await twoPeers()
+    const [first, second] = [peers.first.endpoint.address, peers.second.endpoint.address]
+    peers.first.stop()
+    peers.second.hangs = true
+    const impatient = await peers.open({ session, timeouts: { evaluate: 8000 } })
+    expect(await failure(impatient.contract.evaluate('get', 'a'))).toMatchObject({
+      code: 'EVALUATE_TIMEOUT',
+      message: expect.stringMatching(`\n  ${first}: .*ECONNREFUSED.*\n  ${second}: no answer to a heartbeat`),
+    })
+    peers.second.stop()
+    const { contract, channel } = await peers.open({ session })
+    for (const [code, call] of [
+      ['EVALUATE_UNAVAILABLE', () => contract.evaluate('get', 'a')],
+      ['ENDORSE_UNAVAILABLE', () => contract.submit('put', 'a')],
+      ['EVENTS_UNAVAILABLE', () => channel.blockEvents()[Symbol.asyncIterator]().next()],
+    ] as const)
+      expect(await failure(call())).toMatchObject({
+        code,
+        message: expect.stringMatching(`\n  ${first}: .*ECONNREFUSED.*\n  ${second}: .*ECONNREFUSED`),
+        data: { details: [{ node: first }, { node: second }] },
+      })
+  })
+})
+
+it('moves without a failed call while its peer drains', async () => {
+  await using peers = await twoPeers()
+  const direct = ['peer0.org1', 'peer1.org1'].map((peer) => ({ address: peers.services.address(peer)!, tls: false }) as const)
+  const { contract } = await peers.open({}, direct)
+  let stopping: Promise<void> | undefined
+  const submitAll = async (client: number) => {
+    for (let i = 0; i < 10; i++) {
+      await contract.submit('put', `${client} ${i}`, '1')
+      if (i === 3) stopping ??= peers.services.stop(['peer0.org1'])
+    }
+  }
+  await Promise.all(Array.from({ length: 20 }, (_, client) => submitAll(client)))
+  await stopping
+})
+
+it("uses only its own organization's peers of a profile, unless it names others", async () => {
+  await using peers = await twoPeers()
+  const profile = {
+    client: { organization: 'Org1' },
+    organizations: { Org1: { mspid: 'Org1MSP', peers: ['own'] }, Org2: { mspid: 'Org2MSP', peers: ['other'] } },
+    peers: { other: { url: `grpc://${peers.second.endpoint.address}` }, own: { url: `grpc://${peers.first.endpoint.address}` } },
+  }
+  peers.first.stop()
+  await expect((await peers.open({}, profile)).contract.evaluate('get', 'a')).rejects.toThrow(/^own: No connection/)
+  expect(peers.second.connections).toBe(0)
+  await (await peers.open({ peer: ['own', 'other'] }, profile)).contract.evaluate('get', 'a')
+})
+
+it('goes on when its only peer comes back with a new ledger', async () => {
+  await using peers = await twoPeers({ seed: 'same' })
+  await using restarted = await twoPeers({ seed: 'same' })
+  const { contract } = await peers.open({}, peers.first.endpoint)
+  await contract.submit('put', 'a', '1')
+  peers.first.target = restarted.first.target
+  peers.first.disconnect()
+  expect(text(await contract.evaluate('get', 'a'))).toBe('')
+})

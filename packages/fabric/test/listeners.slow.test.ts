@@ -1,0 +1,150 @@
+import { once } from 'node:events'
+import { ChaincodeEventsRequest, SignedChaincodeEventsRequest } from '@heddle/api/model'
+import type { ChannelClient, HeddleError } from '@heddle/sdk'
+import type { EventOptions } from '@heddle/sdk/types'
+import { describe, expect, it, vi } from 'vitest'
+import { text, twoPeers } from './two-peers.fixture.ts'
+
+/** Each kind of listener, as a stream of block numbers. Each transaction of these tests has a block of its own. */
+const KINDS = {
+  events: (channel: ChannelClient, options: EventOptions) =>
+    reader(channel.chaincodeEvents('records', options), ({ blockNumber }) => blockNumber),
+  blocks: (channel: ChannelClient, options: EventOptions) => reader(channel.blockEvents(options), ({ number }) => number),
+  'blocks and private data': (channel: ChannelClient, options: EventOptions) =>
+    reader(channel.blockAndPrivateDataEvents(options), ({ block }) => block.number),
+}
+
+function reader<T>(stream: AsyncIterable<T>, numberOf: (item: T) => number): () => Promise<number> {
+  const items = stream[Symbol.asyncIterator]()
+  return async () => numberOf((await items.next()).value)
+}
+
+describe.each(Object.entries(KINDS))('a listener for %s', (_, listen) => {
+  it('resumes without a gap or a repeat, across streams, connections and peers', async () => {
+    await using peers = await twoPeers()
+    const { first, second, local, network } = peers
+    const { channel, contract } = await peers.open()
+    const options = { onReconnecting: vi.fn(), onReconnected: vi.fn() }
+    let expected = network.channel('main').height
+    const next = listen(channel, options)
+    await contract.submit('put', 'a')
+    expect(await next()).toBe(expected++)
+    const faults = [() => first.resetStreams(), () => first.disconnect(), () => first.stop()]
+    for (const [i, fault] of faults.entries()) {
+      fault()
+      await local.submit('put', 'b')
+      await local.submit('put', 'c')
+      expect([await next(), await next()]).toEqual([expected++, expected++])
+      expect(options.onReconnected).toHaveBeenCalledTimes(i + 1)
+      expect(second.connections).toBe(i < 2 ? 0 : 1)
+    }
+    second.stop()
+    options.onReconnecting.mockClear()
+    const afterOutage = next()
+    await local.submit('put', 'd')
+    await expect
+      .poll(() => options.onReconnecting)
+      .toHaveBeenCalledWith(expect.objectContaining({ code: 'EVENTS_UNAVAILABLE' }), 3)
+    await first.start()
+    expect(await afterOutage).toBe(expected)
+  })
+
+  it('fixes its start when it opens, and so misses nothing although it has had no event', async () => {
+    await using peers = await twoPeers()
+    const { first, second, local, network } = peers
+    const start = network.channel('main').height
+    const next = listen((await peers.open()).channel, { onReconnecting() {} })
+    await expect.poll(() => first.calls).toHaveLength(3)
+    first.stop()
+    second.stop()
+    await local.submit('put', 'a')
+    await second.start()
+    expect(await next()).toBe(start)
+  })
+
+  it('fails if it resumes in another ledger', async () => {
+    await using peers = await twoPeers({ seed: 'same' })
+    await using other = await twoPeers({ seed: 'same' })
+    const next = listen((await peers.open({}, [peers.first.endpoint, other.first.endpoint])).channel, {
+      startBlock: peers.network.channel('main').height,
+    })
+    await peers.local.submit('put', 'a')
+    await next()
+    peers.first.stop()
+    await other.local.submit('put', 'b')
+    await other.local.submit('put', 'c')
+    await expect(next()).rejects.toMatchObject({ code: 'EVENTS_WRONG_LEDGER' })
+  })
+})
+
+it('resumes in the middle of a block', async () => {
+  await using peers = await twoPeers()
+  const { channel, contract } = await peers.open()
+  const events = channel.chaincodeEvents('records')
+  const keys = Array.from({ length: 40 }, (_, i) => String(i))
+  await Promise.all(keys.map((key) => contract.submit('put', key)))
+  const seen: string[] = []
+  const blocks = new Set<number>()
+  for await (const { payload, blockNumber } of events) {
+    blocks.add(blockNumber)
+    if (seen.push(text(payload)) === keys.length) break
+    if (seen.length % 3 === 0) peers.first.disconnect()
+  }
+  expect(blocks.size).toBeLessThan(keys.length)
+  expect(seen.toSorted()).toEqual(keys.toSorted())
+})
+
+it('ends when `onReconnecting` throws, and warns if there is none', async () => {
+  await using peers = await twoPeers()
+  const { gateway, channel } = await peers.open()
+  peers.first.stop()
+  peers.second.stop()
+  const onReconnecting = (error: HeddleError, attempt: number) => {
+    if (attempt === 2) throw error
+  }
+  await expect(KINDS.events(channel, { startBlock: 0, onReconnecting })()).rejects.toMatchObject({ code: 'EVENTS_UNAVAILABLE' })
+  const waiting = channel.blockEvents({ startBlock: 0 })[Symbol.asyncIterator]().next()
+  expect(await once(process, 'warning')).toMatchObject([{ name: 'EventsWarning', code: 'EVENTS_UNAVAILABLE' }])
+  gateway.close()
+  expect(await waiting).toMatchObject({ done: true })
+})
+
+it('ends with a refusal once its identity is revoked', async () => {
+  await using peers = await twoPeers()
+  const identity = peers.network.organization('Org1').identity('reader')
+  const { channel, contract } = await peers.open({ identity })
+  const next = KINDS.events(channel, {})
+  await contract.submit('put', 'a')
+  await next()
+  await peers.network.channel('main').revoke('Org1', 'reader')
+  await expect(next()).rejects.toMatchObject({ code: 'EVENTS_REFUSED' })
+})
+
+it('sends heartbeats while it is quiet, learns how far the peer has searched, and leaves a peer that hangs', async () => {
+  await using peers = await twoPeers()
+  const { first, second, local } = peers
+  const { channel } = await peers.open()
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+  using _ = { [Symbol.dispose]: vi.useRealTimers }
+  const next = reader(channel.chaincodeEvents('later', { startBlock: 0 }), ({ blockNumber }) => blockNumber)
+  next().catch(() => {})
+  const tick = <T>(read: () => T) =>
+    expect.poll(
+      () => {
+        vi.advanceTimersByTime(500)
+        return read()
+      },
+      { interval: 5 },
+    )
+  await local.submit('put', 'a')
+  await tick(() => first.answered).toContain('ChaincodeEvents')
+  const blocks = KINDS.blocks((await peers.open()).channel, {})
+  await tick(() => first.calls).toContain('Identify')
+  first.hangs = true
+  await tick(() => second.requests.get('ChaincodeEvents')).toBeDefined()
+  const { request } = SignedChaincodeEventsRequest.decode(second.requests.get('ChaincodeEvents')!.subarray(5))
+  expect(Number(ChaincodeEventsRequest.decode(request).startPosition?.specified?.number)).toBeGreaterThan(0)
+  await local.submit('put', 'b')
+  await tick(() => second.calls.filter((method) => method === 'Deliver').length).toBeGreaterThan(2)
+  expect(await blocks()).toBe(peers.network.channel('main').height - 1)
+})
