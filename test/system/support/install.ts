@@ -70,6 +70,17 @@ export function kubernetesPrograms(): string[] {
   )
 }
 
+/** Returns the path of a release of Node for Linux, from npm's registry. */
+export function nodeProgram(version: string): string {
+  const name = `node-linux-${process.arch}`
+  const folder = cachedInstallation(`node-${version}`, (prefix) => {
+    const args = ['install', '--prefix', prefix, '--no-save', '--no-audit', '--ignore-scripts', `${name}@${version}`]
+    const { status, stderr, error } = spawnSync('npm', args, { encoding: 'utf8' })
+    if (status !== 0) throw new ServerUnavailableError(`npm could not install Node ${version}\n${error?.message ?? stderr}`)
+  })
+  return join(folder, 'node_modules', name, 'bin/node')
+}
+
 function onPath(program: string): string | undefined {
   return process.env.PATH?.split(delimiter)
     .map((folder) => join(folder, program))

@@ -6,7 +6,7 @@ import { freePorts } from '@heddle/testkit'
 import { Child, type NodeOptions } from '../../../packages/testkit/src/child.ts'
 import { eventually } from './eventually.ts'
 
-const HEDDLE = new URL('../../../packages/cli/dist/main.js', import.meta.url)
+const HEDDLE = fileURLToPath(new URL('../../../packages/cli/dist/main.js', import.meta.url))
 const START_TIMEOUT_MS = 120_000
 
 /** Returns the sum of a metric over the series whose labels contain `label`. */
@@ -27,8 +27,11 @@ export class NodeProcesses {
   protected readonly config: string
   protected readonly children = new Map<string, Child>()
   private readonly operationsPorts = new Map<string, number>()
+  private readonly node: string
 
-  constructor(folder: string, orderers: readonly string[], peers: readonly string[]) {
+  /** `node` is the Node program that runs the nodes and the commands. */
+  constructor(folder: string, orderers: readonly string[], peers: readonly string[], node: string = process.execPath) {
+    this.node = node
     this.folder = folder
     this.orderers = orderers
     this.peers = peers
@@ -38,7 +41,8 @@ export class NodeProcesses {
   async start(...names: readonly string[]): Promise<void> {
     const starting = names.map(async (name) => {
       const args = ['node', 'start', '--node', name, '--config', this.config, '--json']
-      const child = Child.node(name, HEDDLE, args, { ...this.optionsOf(name), stderr: 'lines' })
+      const { execArgv = [], ...options } = this.optionsOf(name)
+      const child = new Child(name, this.node, [...execArgv, HEDDLE, ...args], { ...options, stderr: 'lines' })
       this.children.set(name, child)
       child.onLine((line) => appendFileSync(join(this.folder, `${name}.log`), `${line}\n`))
       await child.waitForLine((line) => line.includes('"event":"ready"'), START_TIMEOUT_MS)
@@ -54,7 +58,7 @@ export class NodeProcesses {
 
   /** Runs a `heddle` command with `--json`, and returns its result. */
   async heddle(...args: readonly string[]): Promise<unknown> {
-    return JSON.parse(await Child.node('heddle', HEDDLE, [...args, '--json'], { cwd: this.folder }).output())
+    return JSON.parse(await new Child('heddle', this.node, [HEDDLE, ...args, '--json'], { cwd: this.folder }).output())
   }
 
   /** Reads all metrics of a node. A metric that is absent counts as 0. */

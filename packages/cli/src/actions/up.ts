@@ -11,6 +11,7 @@ import { DRAIN_TIMEOUT_MS } from '../limits.ts'
 import type { Migrate } from '../network/control-socket.ts'
 import { serveMigrations } from '../network/control-socket.ts'
 import { setUpEngine } from '../network/engine.ts'
+import { shrinkHeapWhenIdle } from '../network/idle-collection.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { type Output, signaled } from '../output.ts'
 
@@ -95,6 +96,8 @@ export async function up(
     await (await import('./migrate.ts')).migrateChannels(network.channels, migrate, { ...options, yes: true }, output)
   }
   using _task = whileRunning?.(network)
+  // On an overloaded machine the pause comes close to Raft's election timeout, so orderers wait for V8's own collection.
+  using _collection = network.orderers.length === 0 ? shrinkHeapWhenIdle(network.logger) : undefined
   // Nodes without addresses have no socket to keep the process alive.
   const keepAlive = setInterval(() => {}, 2 ** 30)
   await stopped
