@@ -149,7 +149,7 @@ describe('discovery under mutual TLS', () => {
 
   beforeAll(async () => {
     authority = CertificateAuthority.createRoot({ commonName: 'tlsca', organization: 'Org1' }, TLS)
-    const { privateKey, certificate } = authority.issueTls('peer0.org1', ['127.0.0.1'])
+    const { privateKey, certificate } = authority.issueTls('peer0.org1', ['peer0.org1'])
     const tls = { key: privateKey!, certificate, clientAuthorities: [authority.certificate] }
     served = await serveFabric(network, {
       endpoint: (node): Endpoint | undefined => (node === 'peer0.org1' ? { tls } : undefined),
@@ -166,7 +166,9 @@ describe('discovery under mutual TLS', () => {
       own === undefined
         ? grpc.credentials.createSsl(root)
         : grpc.credentials.createSsl(root, Buffer.from(own.privateKey!), Buffer.from(own.certificate))
-    const created = new ProtosClient(served.address('peer0.org1')!, credentials)
+    // Otherwise grpc-js sends the IP address as the server name, which Node 26 refuses.
+    const options = { 'grpc.ssl_target_name_override': 'peer0.org1' }
+    const created = new ProtosClient(served.address('peer0.org1')!, credentials, options)
     clients.push(created)
     return created
   }
