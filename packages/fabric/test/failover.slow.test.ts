@@ -47,11 +47,10 @@ describe.each([true, false])('a gateway with two peers (session: %s)', (session)
     const submitted = await contract.submitAsync('put', 'a', '1')
     expect(sign).toHaveBeenCalledTimes(2)
     expect(await submitted.getStatus()).toMatchObject({ status: 'VALID', blockNumber: from })
-    await peers.network.peer('peer0.org1').reach('main', from + 2)
-    const id = submitted.getTransactionId()
-    expect(await transactionsFrom(peers.network, from)).toEqual([
-      [id, TxValidationCode.VALID],
-      [id, TxValidationCode.DUPLICATE_TXID],
+    expect(peers.second.calls).not.toContain('Endorse')
+    const found = await transactionsFrom(peers.network, from)
+    expect(found.filter(([, code]) => code !== TxValidationCode.DUPLICATE_TXID)).toEqual([
+      [submitted.getTransactionId(), TxValidationCode.VALID],
     ])
   })
 

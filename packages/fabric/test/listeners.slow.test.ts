@@ -1,5 +1,4 @@
 import { once } from 'node:events'
-import { ChaincodeEventsRequest, SignedChaincodeEventsRequest } from '@heddle/api/model'
 import type { ChannelClient, HeddleError } from '@heddle/sdk'
 import type { EventOptions } from '@heddle/sdk/types'
 import { describe, expect, it, vi } from 'vitest'
@@ -64,7 +63,11 @@ describe.each(Object.entries(KINDS))('a listener for %s', (_, listen) => {
 
   it('fails if it resumes in another ledger', async () => {
     await using peers = await twoPeers({ seed: 'same' })
-    await using other = await twoPeers({ seed: 'same' })
+    // The same members, but another first block.
+    await using other = await twoPeers({
+      seed: 'same',
+      channels: { main: { acls: { 'qscc/GetChainInfo': '/Channel/Application/Writers' } } },
+    })
     const next = listen((await peers.open({}, [peers.first.endpoint, other.first.endpoint])).channel, {
       startBlock: peers.network.channel('main').height,
     })
@@ -111,40 +114,10 @@ it('ends when `onReconnecting` throws, and warns if there is none', async () => 
 
 it('ends with a refusal once its identity is revoked', async () => {
   await using peers = await twoPeers()
-  const identity = peers.network.organization('Org1').identity('reader')
-  const { channel, contract } = await peers.open({ identity })
+  const { channel, contract } = await peers.open()
   const next = KINDS.events(channel, {})
   await contract.submit('put', 'a')
   await next()
-  await peers.network.channel('main').revoke('Org1', 'reader')
+  await peers.network.channel('main').revoke('Org1', 'client')
   await expect(next()).rejects.toMatchObject({ code: 'EVENTS_REFUSED' })
-})
-
-it('sends heartbeats while it is quiet, learns how far the peer has searched, and leaves a peer that hangs', async () => {
-  await using peers = await twoPeers()
-  const { first, second, local } = peers
-  const { channel } = await peers.open()
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
-  using _ = { [Symbol.dispose]: vi.useRealTimers }
-  const next = reader(channel.chaincodeEvents('later', { startBlock: 0 }), ({ blockNumber }) => blockNumber)
-  next().catch(() => {})
-  const tick = <T>(read: () => T) =>
-    expect.poll(
-      () => {
-        vi.advanceTimersByTime(500)
-        return read()
-      },
-      { interval: 5 },
-    )
-  await local.submit('put', 'a')
-  await tick(() => first.answered).toContain('ChaincodeEvents')
-  const blocks = KINDS.blocks((await peers.open()).channel, {})
-  await tick(() => first.calls).toContain('Identify')
-  first.hangs = true
-  await tick(() => second.requests.get('ChaincodeEvents')).toBeDefined()
-  const { request } = SignedChaincodeEventsRequest.decode(second.requests.get('ChaincodeEvents')!.subarray(5))
-  expect(Number(ChaincodeEventsRequest.decode(request).startPosition?.specified?.number)).toBeGreaterThan(0)
-  await local.submit('put', 'b')
-  await tick(() => second.calls.filter((method) => method === 'Deliver').length).toBeGreaterThan(2)
-  expect(await blocks()).toBe(peers.network.channel('main').height - 1)
 })

@@ -15,11 +15,13 @@ export const records = defineChaincode({
   },
   get: (stub, key = '') => stub.getState(key),
   blob: (_stub, bytes = '0') => new Uint8Array(Number(bytes)),
-  refuse: () => ({ status: 409, message: 'no' }),
+  refuse() {
+    throw new Error('no')
+  },
 })
 
 /** Starts an organization with two peers, each behind a relay. */
-export async function twoPeers(settings: { readonly seed?: string } = {}) {
+export async function twoPeers(settings: { readonly seed?: string; readonly channels?: { readonly main: object } } = {}) {
   const stack = new AsyncDisposableStack()
   const network = stack.use(
     await createNetwork({

@@ -50,19 +50,20 @@ class SmallNetwork extends NodeProcesses {
   }
 }
 
-it.for(VERSIONS)('on Node %s, an idle peer shrinks its heap, and a client commits a transaction', async (version) => {
+it.for(VERSIONS)('on Node %s, idle nodes shrink their heaps, and a client commits a transaction', async (version) => {
   const node = nodeProgram(version)
   const network = new SmallNetwork(await createNetworkFolder('node-versions'), [ORDERER], [PEER], node)
   onTestFinished(() => network.close(keepsFolders))
   await network.prepare()
   await network.start(ORDERER, PEER)
 
-  const collection = await eventually('the peer collects', async () => (await network.collections(PEER))[0] ?? false)
-  // An ordinary collection leaves more than four fifths.
-  expect(collection.heapAfterMiB).toBeLessThan(0.7 * collection.heapBeforeMiB)
+  for (const name of [PEER, ORDERER]) {
+    const collection = await eventually(`${name} collects`, async () => (await network.collections(name))[0] ?? false)
+    // An ordinary collection leaves more than four fifths.
+    expect(collection.heapAfterMiB).toBeLessThan(0.7 * collection.heapBeforeMiB)
+  }
 
   await network.heddle('chaincode', 'deploy', '--config', 'network.json')
   const client = new Child('client', node, ['--input-type=module', '--eval', CLIENT], { cwd: network.folder })
   expect(JSON.parse(await client.output())).toEqual({ version, gc: 'undefined' })
-  expect(await network.collections(ORDERER)).toEqual([])
 })

@@ -96,8 +96,7 @@ export async function up(
     await (await import('./migrate.ts')).migrateChannels(network.channels, migrate, { ...options, yes: true }, output)
   }
   using _task = whileRunning?.(network)
-  // On an overloaded machine the pause comes close to Raft's election timeout, so orderers wait for V8's own collection.
-  using _collection = network.orderers.length === 0 ? shrinkHeapWhenIdle(network.logger) : undefined
+  using _collection = shrinkHeapWhenIdle(network.logger)
   // Nodes without addresses have no socket to keep the process alive.
   const keepAlive = setInterval(() => {}, 2 ** 30)
   await stopped
