@@ -223,7 +223,7 @@ describe('a session', () => {
     const small = await peer.evaluation('records', 'get', 'a')
     session.send(
       { id: 1, call: await peer.evaluation('slow', 'wait') },
-      { id: 2, call: await peer.evaluation('records', 'blob', '60000000') },
+      { id: 2, call: await peer.evaluation('records', 'blob', '40000000') },
     )
     await once(session.stream, 'data')
     // A handler could have to wait for the caller's turn, because the large response has used up its quota.

@@ -64,6 +64,9 @@ export interface RemoteGatewayDeps {
 /**
  * A client for the gateway service of peers in other processes. It fails over to the next peer if one is down or
  * unresponsive.
+ *
+ * Applications use the gRPC client of @heddle/fabric instead. That cannot serve a process with `only: []`, since peers need not have a gRPC
+ * listener and the SDK cannot import that package. Commands of release 0.3 also call this service during a rolling upgrade.
  */
 export class RemoteGateway implements GatewayConnection {
   private readonly deps: RemoteGatewayDeps
