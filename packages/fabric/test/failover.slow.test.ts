@@ -1,7 +1,11 @@
 import { BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
-import type { HeddleError, Network } from '@heddle/sdk'
+import { serveFabric } from '@heddle/fabric'
+import { connect } from '@heddle/fabric/client'
+import { createNetwork, type HeddleError, type Network } from '@heddle/sdk'
 import { describe, expect, it, vi } from 'vitest'
-import { text, twoPeers } from './two-peers.fixture.ts'
+import { Relay } from './relay.fixture.ts'
+import { ScriptedServer } from './support/chaincode/scripted-chaincode.fixture.ts'
+import { LONG_TIMEOUTS, text, twoPeers } from './two-peers.fixture.ts'
 
 const failure = (work: Promise<unknown>) =>
   work.then(
@@ -176,4 +180,28 @@ it('goes on when its only peer comes back with a new ledger', async () => {
   peers.first.target = restarted.first.target
   peers.first.disconnect()
   expect(text(await contract.evaluate('get', 'a'))).toBe('')
+})
+
+it('sends a proposal again until the chaincode has finished the copy whose answer was lost', async () => {
+  const server = await ScriptedServer.listen()
+  await using _ = { [Symbol.asyncDispose]: () => server.stop() }
+  const registering = server.connection().then(async (connection) => ({ connection, ready: await connection.register('slow') }))
+  await using network = await createNetwork({
+    organizations: ['Org1'],
+    chaincodes: { slow: { server: server.address } },
+    debug: { determinism: false },
+    log: { level: 'silent' },
+  })
+  await using services = await serveFabric(network)
+  using relay = await Relay.to(services.address('peer0.org1')!)
+  const identity = network.organization('Org1').identity('client')
+  using gateway = await connect(relay.endpoint, { identity, channel: 'main', session: false, timeouts: LONG_TIMEOUTS })
+  const submitting = gateway.contract('slow').submit('work')
+  const { connection } = await registering
+  const firstCopy = await connection.next()
+  relay.disconnect()
+  await expect.poll(() => relay.calls.filter((method) => method === 'Endorse').length).toBeGreaterThan(2)
+  connection.complete(firstCopy, 'lost')
+  connection.complete(await connection.next(), 'kept')
+  expect(text(await submitting)).toBe('kept')
 })

@@ -1,13 +1,16 @@
 import { addAbortListener } from 'node:events'
+import { setTimeout } from 'node:timers/promises'
 import type { HeddleError } from '@heddle/sdk'
 import { Cancellation, firstResponse } from '@heddle/sdk/host'
 import { GrpcChannel, type GrpcEndpoint } from './grpc-channel.ts'
+import { TICK_MS } from './limits.ts'
 import { type LinkUser, PeerLink, type SessionSchedule } from './peer-link.ts'
 import {
   describe,
   isLost,
   isNotConnected,
   isOverload,
+  isStillRunning,
   noPeerError,
   type PeerFailure,
   type Step,
@@ -102,6 +105,11 @@ export class Failover {
         const error = stepError(step, cause, peer.endpoint.name, transactionId)
         failures.push({ peer: peer.endpoint, error })
         if (isNotConnected(cause)) link.retire()
+        if (attempts.length > 1 && isStillRunning(error)) {
+          // An earlier attempt has reached the endorsers, and their work on it will end.
+          await setTimeout(TICK_MS)
+          if (!isOver()) return await tryAt(peer, tryNext, isRepeat)
+        }
         if (isOver() || !isLost(cause)) throw error
         link.heights.clear()
         // A proxy can end a stream or a connection although the peer is fine. If the peer is gone, this fails at once.

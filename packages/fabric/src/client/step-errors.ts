@@ -24,6 +24,8 @@ const REFUSED_PROPOSAL =
 const NOT_FORWARDED = /^(no orderer nodes available|too many requests for)/
 /** grpc-js's phrases for a call that it has not sent. It also uses the first for a failed handshake. */
 export const NOT_CONNECTED = /^(No connection established|Name resolution failed)/
+/** The phrases of Fabric and of Heddle for a transaction ID that a chaincode is still working on. */
+const STILL_RUNNING = /txid: \w+\(.*\) exists|is already in flight in chaincode/
 const OVERLOADED = /^(too many requests for|SERVICE_OVERLOADED)/
 const REFUSALS: readonly number[] = [
   Status.INVALID_ARGUMENT,
@@ -132,6 +134,12 @@ export function isLost(cause: unknown): boolean {
 /** Returns whether a step failed because the peer's server is at a limit. */
 export function isOverload({ cause }: HeddleError): boolean {
   return OVERLOADED.test((cause as Partial<ServiceError> | undefined)?.details ?? '')
+}
+
+/** Returns whether an endorser has refused a proposal because its chaincode is still running the same one. */
+export function isStillRunning({ data }: HeddleError): boolean {
+  const { status, details = [] } = data as StepErrorData
+  return status === undefined && details.some(({ message }) => STILL_RUNNING.test(message))
 }
 
 /** The error of a step at one of a gateway's peers. */
