@@ -89,6 +89,8 @@ it('every error code in the docs exists', () => {
     ...sources.flatMap(({ text }) => [...text.matchAll(declared)].map(([, member, constant]) => member ?? constant)),
     ...Object.keys(TxValidationCode),
     // Environment variables, and an error code of Node.js.
+    'HTTP_PROXY',
+    'NO_PROXY',
     ...['HTTPS_PROXY', 'JAVA_HOME', 'CORE_CHAINCODE_ID_NAME', 'CORE_CHAINCODE_LOGGING_LEVEL', 'HEDDLE_HOST'],
     'CHAINCODE_AS_A_SERVICE_BUILDER_CONFIG',
     'ERR_ACCESS_DENIED',

@@ -6,9 +6,9 @@ import type { GatewayContext } from './context.ts'
 import { Contract } from './contract.ts'
 import { GatewayError, refusalOf } from './errors.ts'
 import { EventStream } from './event-stream.ts'
-import { type EventOptions, type EventSource, Listener } from './listener.ts'
 import type { KnownName, NetworkNames } from './names.ts'
 import type { CallOptions } from './options.ts'
+import { type EventOptions, type EventSource, Subscription } from './subscription.ts'
 
 /** A key that a transaction wrote or deleted in a private data collection. */
 export interface PrivateDataWrite {
@@ -130,11 +130,11 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
   }
 
   private listen<T>(options: EventOptions, source: EventSource<T>): AsyncIterable<T> {
-    const listener = new Listener(this.context, this.name, options, source)
+    const subscription = new Subscription(this.context, this.name, options, source)
     this.context.checkOpen()
     const { endSignals } = this.context
     const signals = options.signal === undefined ? endSignals : [options.signal, ...endSignals]
-    return new EventStream((signal) => listener.events(signal), signals, listener.isLive)
+    return new EventStream((signal) => subscription.events(signal), signals, subscription.isLive)
   }
 }
 

@@ -42,9 +42,9 @@ export type {
 export type { Checkpoint } from '@heddle/core/internal/client/checkpointer'
 export type { BlockWithWriteSets, Conflict, EventPosition } from '@heddle/core/internal/client/connection'
 export type { CommitErrorData, EndorseStage, ErrorDetail, StepErrorData } from '@heddle/core/internal/client/errors'
-export type { EventOptions } from '@heddle/core/internal/client/listener'
 export type { KnownName } from '@heddle/core/internal/client/names'
 export type { CallArguments, StepTimeouts, UserIdentity } from '@heddle/core/internal/client/options'
+export type { EventOptions } from '@heddle/core/internal/client/subscription'
 export type {
   ChannelScope,
   ComponentSource,

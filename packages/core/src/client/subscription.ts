@@ -41,7 +41,7 @@ export interface EventSource<T> {
  * Follows a stream and keeps its position, so that it can resume without a gap or a repeat. A position means something only in the ledger
  * that it comes from, so the listener checks the ledger whenever it starts from a checkpoint or resumes.
  */
-export class Listener<T> {
+export class Subscription<T> {
   private position: EventPosition
   /** The hash of the ledger's first block, once it is known. */
   private ledger: string | undefined
