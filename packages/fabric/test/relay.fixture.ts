@@ -18,6 +18,8 @@ export class Relay {
   hangs = false
   /** The number of request bytes after which a stream is reset, as nginx does by default. */
   maxBodyBytes = Number.POSITIVE_INFINITY
+  /** Whether such a stream stalls instead, as it sometimes does in nginx. */
+  stallsAtLimit = false
   /** When a request has this text in its path or body, `onAnswerLost` is called in place of forwarding the next response. */
   loseAnswerTo: string | undefined
   onAnswerLost = (): void => this.stop()
@@ -89,6 +91,7 @@ export class Relay {
       isLost ||= this.loseAnswerTo !== undefined && `${path}${chunk}`.includes(this.loseAnswerTo)
       bytes += chunk.length
       this.requests.set(method, chunk)
+      if (bytes > this.maxBodyBytes && this.stallsAtLimit) return
       if (bytes > this.maxBodyBytes) front.close(constants.NGHTTP2_INTERNAL_ERROR)
       else if (this.buffers) buffered.push(chunk)
       else if (!this.hangs) back.write(chunk)

@@ -69,9 +69,10 @@ describe('connect()', () => {
     expect(withoutHeartbeats(peers.first.calls)).toEqual(['Session', 'Endorse', 'Submit', 'CommitStatus'])
   })
 
-  it('loses no call behind a proxy that limits the size of a stream', async () => {
+  it.each(['resets', 'stalls'])('loses no call behind a proxy that %s a stream at a size limit', async (fault) => {
     await using peers = await twoPeers()
     peers.first.maxBodyBytes = 100_000
+    peers.first.stallsAtLimit = fault === 'stalls'
     const { contract } = await peers.open({}, peers.first.endpoint)
     const submitAll = async (client: number) => {
       for (let i = 0; i < 10; i++) await contract.submit('put', `${client} ${i}`, '1')

@@ -74,7 +74,8 @@ export class ClientSession {
 
   /** Whether the session can carry a request now. Otherwise the request needs an ordinary call. */
   accepts(request: Uint8Array): boolean {
-    return !this.isClosing && this.pending.size < this.maxCalls && request.length <= MAX_RECORD_BYTES
+    // One call is left for a heartbeat.
+    return !this.isClosing && this.pending.size + 1 < this.maxCalls && request.length <= MAX_RECORD_BYTES
   }
 
   /** Makes a call that the session accepts. */

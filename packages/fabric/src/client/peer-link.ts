@@ -24,6 +24,33 @@ export interface LinkUser {
   onSlow(problem: string): void
 }
 
+const HEARTBEAT = { path: IDENTIFY, request: new Uint8Array(0), timeoutMs: 2 * ABANDON_AFTER_MS, allowsConflicts: false }
+
+/** Measures how long nothing has been heard. It counts ticks, so the time in which the client's own event loop was blocked does not count. */
+class Silence {
+  private quietMs = 0
+  /** Undefined unless a heartbeat has been requested. */
+  private unansweredMs: number | undefined
+
+  constructor(private readonly requestHeartbeat: () => void) {}
+
+  end(): void {
+    this.quietMs = 0
+    this.unansweredMs = undefined
+  }
+
+  /** Returns the milliseconds for which a request for a heartbeat has gone unanswered. */
+  tick(heartbeatAfterMs: number): number {
+    this.quietMs += TICK_MS
+    if (this.unansweredMs !== undefined) this.unansweredMs += TICK_MS
+    else if (this.quietMs > heartbeatAfterMs) {
+      this.unansweredMs = 0
+      this.requestHeartbeat()
+    }
+    return this.unansweredMs ?? 0
+  }
+}
+
 /**
  * A connection to one peer, with its session and its failure detector.
  *
@@ -44,9 +71,9 @@ export class PeerLink {
   /** What the first calls wait for, so that they need not be ordinary ones. */
   private opening: Promise<unknown> | undefined
   private calls = 0
-  /** The time since the peer was last heard, and since a heartbeat was requested. Counting ticks ignores a blocked event loop. */
-  private quietMs = 0
-  private unansweredMs: number | undefined
+  private readonly peerSilence = new Silence(() => this.askPeer())
+  /** A session can stall although its peer answers. nginx does that to a stream that exceeds its limit. */
+  private sessionSilence: Silence | undefined
 
   constructor(
     readonly channel: GrpcChannel,
@@ -97,17 +124,22 @@ export class PeerLink {
 
   /** Notes that the peer has sent something. */
   heard(): void {
-    this.quietMs = 0
-    this.unansweredMs = undefined
+    this.peerSilence.end()
   }
 
   private openSession(): void {
     const { schedule } = this
     const openedAt = performance.now()
-    const session = new ClientSession(this.channel.duplex(SESSION), {
-      onHeard: () => this.heard(),
+    const session: ClientSession = new ClientSession(this.channel.duplex(SESSION), {
+      onHeard: () => {
+        this.heard()
+        if (this.session !== session) return
+        this.sessionSilence ??= new Silence(() => void session.call(HEARTBEAT).catch(() => {}))
+        this.sessionSilence.end()
+      },
       onClosed: (failure) => {
         this.session = undefined
+        this.sessionSilence = undefined
         this.heights.clear()
         if (failure !== undefined && isNotConnected(failure)) return
         // A peer without sessions, or a proxy that keeps ending them, is tried less and less often.
@@ -129,24 +161,23 @@ export class PeerLink {
 
   private tick(): void {
     if (this.users.size === 0) this.rest()
-    this.quietMs += TICK_MS
-    if (this.unansweredMs === undefined) {
-      if (this.quietMs > (this.calls > 0 ? TICK_MS : HEARTBEAT_INTERVAL_MS)) this.requestHeartbeat()
-      return
-    }
-    this.unansweredMs += TICK_MS
-    if (this.unansweredMs < SLOW_PEER_MS) return
-    const problem = `no answer to a heartbeat for ${this.unansweredMs} ms`
+    const heartbeatAfterMs = this.calls > 0 ? TICK_MS : HEARTBEAT_INTERVAL_MS
+    const unansweredMs = this.peerSilence.tick(heartbeatAfterMs)
+    const isSessionSlow = (this.sessionSilence?.tick(heartbeatAfterMs) ?? 0) >= SLOW_PEER_MS
+    if (isSessionSlow && unansweredMs === 0) this.session?.end(new Error('it has stalled'))
+    if (unansweredMs < SLOW_PEER_MS) return
+    const problem = `no answer to a heartbeat for ${unansweredMs} ms`
     for (const user of this.users) user.onSlow(problem)
-    if (this.unansweredMs < ABANDON_AFTER_MS) return
+    if (unansweredMs < ABANDON_AFTER_MS) return
     this.retire()
     this.abandoned.abort(new Error(problem))
   }
 
-  private requestHeartbeat(): void {
-    this.unansweredMs = 0
-    const heartbeat = { path: IDENTIFY, request: new Uint8Array(0), timeoutMs: 2 * ABANDON_AFTER_MS, allowsConflicts: false }
-    this.call(heartbeat).catch((error) => (isNotConnected(error) ? this.retire() : this.heard()))
+  private askPeer(): void {
+    this.channel.unary(IDENTIFY, HEARTBEAT.request, HEARTBEAT.timeoutMs).then(
+      () => this.heard(),
+      (error) => (isNotConnected(error) ? this.retire() : this.heard()),
+    )
   }
 
   private rest(): void {
