@@ -50,7 +50,7 @@ it("the last orderer does not take over until it has the blocks of Fabric's peer
   await network.import(last!)
   await expect(network.heddle('Orderer', recover)).rejects.toThrow('--peer-height')
   await start()
-  await expect.poll(() => network.readiness(last!)).toMatch(/import that peer's blocks/)
+  await expect.poll(() => network.readiness(last!)).toMatch(/it was told that a peer has \d+ blocks/)
   await network.kill(last!)
   const copy = join(network.root, 'copy')
   cpSync(join(peer!.home, 'data/ledgersData/chains'), copy, { recursive: true })

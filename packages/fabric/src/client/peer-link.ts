@@ -145,7 +145,7 @@ export class PeerLink {
         // A peer without sessions, or a proxy that keeps ending them, is tried less and less often.
         const now = performance.now()
         if (failure === undefined || now - openedAt > MAX_SESSION_BACKOFF_MS) schedule.failures = 0
-        schedule.notBefore = now + backoffDelay(schedule.failures++, TICK_MS, MAX_SESSION_BACKOFF_MS)
+        schedule.notBefore = now + backoffDelay(2 * schedule.failures++, TICK_MS, MAX_SESSION_BACKOFF_MS)
       },
     })
     this.session = session
