@@ -74,12 +74,12 @@ export class NodeProcesses {
     return (await this.scrape(name))(metric, label)
   }
 
-  /** Waits until the running peers have committed all blocks that were ordered, and returns their number. */
-  async settled(): Promise<number> {
+  /** Waits until some peers, by default the running ones, have committed all blocks that were ordered, and returns their number. */
+  async settled(peers = this.peers.filter((peer) => this.children.has(peer))): Promise<number> {
     const height = await eventually('the orderers report their height', async () => {
       return Math.max(...(await Promise.all(this.orderers.map((name) => this.metric(name, 'heddle_order_height'))))) || false
     })
-    for (const name of this.peers.filter((peer) => this.children.has(peer)))
+    for (const name of peers)
       await eventually(`${name} has ${height} blocks`, async () => (await this.metric(name, 'heddle_peer_height')) >= height)
     return height
   }
@@ -90,7 +90,7 @@ export class NodeProcesses {
   }
 
   /** Chooses free ports, and returns the `nodes` and `services` of the configuration. */
-  protected async assignAddresses(): Promise<{ nodes: object; services: Record<string, string> }> {
+  protected async assignAddresses(): Promise<{ nodes: Record<string, { address: string }>; services: Record<string, string> }> {
     const names = [...this.orderers, ...this.peers]
     const ports = await freePorts(3 * names.length)
     for (const name of names) this.operationsPorts.set(name, ports.pop()!)
