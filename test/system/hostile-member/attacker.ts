@@ -1,5 +1,5 @@
 // The keys and connections of the hostile organization. It records every byte that it receives.
-import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2'
+import { type ClientHttp2Session, type ClientHttp2Stream, connect, type Settings } from 'node:http2'
 import { type AddressInfo, createServer } from 'node:net'
 import { ProposedTransaction, SignedProposal } from '@heddle/api/model'
 import { noMetrics, type Signer, serializeIdentity, silentLogger, systemClock } from '@heddle/sdk'
@@ -113,8 +113,8 @@ export class Attacker {
     return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
   }
 
-  session(member: Member, node: string): ClientHttp2Session {
-    const session = connect(`http://${member.services.address(node)}`, { maxSessionMemory: 500 }).on('error', () => {})
+  session(member: Member, node: string, settings: Settings = {}): ClientHttp2Session {
+    const session = connect(`http://${member.services.address(node)}`, { maxSessionMemory: 500, settings }).on('error', () => {})
     this.open.push({ close: () => session.destroy() })
     return session
   }

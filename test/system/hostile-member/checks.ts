@@ -2,6 +2,7 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Config } from '@heddle/api/model'
+import { connect } from '@heddle/fabric/client'
 import { configEdits, startNetwork } from '@heddle/sdk'
 import { eventually } from '../support/halt.ts'
 import { type Arena, keyOf } from './attacker.ts'
@@ -28,6 +29,21 @@ export async function checkCommits(arena: Arena, secret: string, when: string): 
     )
     arena.count('honest commits')
   }
+}
+
+/** An honest client of Buyer's peer commits through `connect()`. It needs a session for that, and its later statuses are pushed. */
+export async function checkSessionCommits(arena: Arena, when: string): Promise<void> {
+  const [{ network, services, peer }] = arena.honest
+  const identity = network.organization('Buyer').identity('client')
+  await using gateway = await connect({ address: services.address(peer.name)!, tls: false }, { identity })
+  const contract = gateway.channel(SHARED).contract(CHAINCODE)
+  for (let i = 0; i < 3; i++)
+    await eventually('liveness', `Buyer cannot commit over gRPC ${when}`, () =>
+      contract.submit('put', 'note').catch((error: Error & { code?: string }) => {
+        arena.count(`honest retry after ${error.code}`)
+        throw error
+      }),
+    )
 }
 
 /** Every honest node reaches the same height, with the same blocks and validation results, can be discovered, and has not halted. */

@@ -27,6 +27,9 @@ export const CHAINCODE = 'notes'
 /** A collection of the two honest members. */
 export const COLLECTION = 'prices'
 
+/** An eighth of the default, so that an attack exceeds it sooner. */
+export const REQUEST_MEMORY_BYTES = 128 * 1024 * 1024
+
 /** The number of orderers. Mallory has one only under BFT, where five consenters tolerate it. */
 const ORDERERS = {
   solo: { Buyer: 1, Seller: 0, Mallory: 0 },
@@ -49,6 +52,7 @@ const notes = (member: Member) =>
     },
     hide: (stub, key = '') => stub.putPrivateData(COLLECTION, key, stub.getTransient().get('value')!),
     reveal: (stub, key = '') => stub.getPrivateData(COLLECTION, key),
+    fill: async (_, bytes = '') => Buffer.alloc(Number(bytes)),
     get: (stub, key = '') => stub.getState(key),
     async query(stub: ChaincodeStub, text = '') {
       await (await stub.getQueryResult(text)).next()
@@ -131,7 +135,7 @@ export class Member {
         },
       },
     })
-    this.services = await serveFabric(this.network)
+    this.services = await serveFabric(this.network, { limits: { memory: REQUEST_MEMORY_BYTES } })
   }
 
   async stop(): Promise<void> {

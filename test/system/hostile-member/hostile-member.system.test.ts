@@ -4,13 +4,14 @@ import { checkMutant, mutantProcess } from '../../../packages/testkit/sim/mutati
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { once } from '../support/once.ts'
 import { isFull, seedRange } from '../support/settings.ts'
+import { SEEDS_FOR_ALL_ATTACKS } from './plan.ts'
 import scenario from './scenario.ts'
 
 const SIM = new URL('../../../packages/testkit/sim/main.ts', import.meta.url)
 
 // The scenario limits the time of each seed, and reports the step that hangs.
 describe('one organization attacks the others with all of its keys', { timeout: 0 }, () => {
-  const runs = seedRange(isFull ? 200 : 8).map((seed) => {
+  const runs = seedRange(isFull ? 200 : SEEDS_FOR_ALL_ATTACKS).map((seed) => {
     const run = once(() => scenario.run(scenario.planOf(seed), mutantProcess()))
     it.concurrent(`seed ${seed}`, async ({ expect }) => expect((await run()).violations).toEqual([]))
     return run

@@ -2,6 +2,8 @@ import type { ScenarioMutant } from '../../../packages/testkit/sim/scenarios.ts'
 import type { Plan } from './plan.ts'
 
 const core = 'packages/core/src'
+const session = 'packages/fabric/src/grpc/server-session.ts'
+const gateway = 'packages/fabric/src/services/gateway.ts'
 
 const after =
   (attack: Plan['attacks'][number]) =>
@@ -86,5 +88,89 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
     find: "this.end([claim], 'abandoned')",
     replace: 'undefined',
     isExposedBy: after('hoardKeys'),
+  },
+  {
+    name: 'sessions: all have the same nonce',
+    file: session,
+    find: 'randomBytes(NONCE_BYTES)',
+    replace: 'new Uint8Array(NONCE_BYTES)',
+    isExposedBy: after('forgeProofs'),
+  },
+  {
+    name: "sessions: a proof's signature is not checked",
+    file: gateway,
+    find: "authorize('gateway/CommitStatus', channel, { identity, data, signature })",
+    replace: "authorizeProven('gateway/CommitStatus', channel, identity)",
+    isExposedBy: after('forgeProofs'),
+  },
+  {
+    name: 'sessions: a proof counts for every channel',
+    file: gateway,
+    find: 'identities.get(channel)',
+    replace: 'identities.values().next().value',
+    isExposedBy: after('forgeProofs'),
+  },
+  {
+    name: 'sessions: an unsigned request needs no proof',
+    file: gateway,
+    find: 'call.session?.identities.get(channel)',
+    replace: 'call.session?.identities.get(channel) ?? decoded.identity',
+    isExposedBy: after('forgeProofs'),
+  },
+  {
+    name: 'sessions: a batch may be as large as any message',
+    file: 'packages/fabric/src/grpc/http2-call.ts',
+    find: "method.kind === 'session' ? MAX_BATCH_BYTES :",
+    replace: '',
+    isExposedBy: after('malformedSessions'),
+  },
+  {
+    name: 'sessions: a batch may have any number of records',
+    file: session,
+    find: 'maxElements: MAX_BATCH_RECORDS',
+    replace: '',
+    isExposedBy: after('malformedSessions'),
+  },
+  {
+    name: 'sessions: a call may take the ID of an open one',
+    file: session,
+    find: 'if (open !== undefined) throw',
+    replace: 'if (false) throw',
+    isExposedBy: after('malformedSessions'),
+  },
+  {
+    name: 'sessions: any number of calls may be open',
+    file: session,
+    find: 'this.calls.size >= this.context.limits.streamsPerConnection',
+    replace: 'false',
+    isExposedBy: after('malformedSessions'),
+  },
+  {
+    name: 'sessions: a follow-up may be large',
+    file: session,
+    find: 'followUp.path.length >= MIN_COUNTED_BYTES',
+    replace: 'followUp.path.length < 0',
+    isExposedBy: after('malformedSessions'),
+  },
+  {
+    name: 'sessions: their number has no limit',
+    file: gateway,
+    find: "kind: 'session', concurrency,",
+    replace: "kind: 'session',",
+    isExposedBy: after('floodSessions'),
+  },
+  {
+    name: 'sessions: a client that does not read is not slowed down',
+    file: session,
+    find: 'await stream.flushed()\n    stream.inTurn(',
+    replace: 'stream.inTurn(',
+    isExposedBy: after('unreadSessions'),
+  },
+  {
+    name: 'sessions: an unread response frees its slot and memory',
+    file: session,
+    find: 'this.session.enqueue({ record: { id: this.id, response }, call: this })',
+    replace: 'this.session.enqueue({ record: { id: this.id, response }, call: this }); this.close(false)',
+    isExposedBy: after('unreadSessions'),
   },
 ]

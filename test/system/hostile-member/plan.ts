@@ -3,9 +3,16 @@ import type { Attack } from './attacker.ts'
 import { CONFIG_ATTACKS } from './config-attacks.ts'
 import { MESSAGE_ATTACKS } from './message-attacks.ts'
 import { REQUEST_ATTACKS } from './request-attacks.ts'
+import { SESSION_ATTACKS } from './session-attacks.ts'
 
-export const ATTACKS = { ...CONFIG_ATTACKS, ...MESSAGE_ATTACKS, ...REQUEST_ATTACKS } satisfies Record<string, Attack>
+export const ATTACKS = { ...CONFIG_ATTACKS, ...MESSAGE_ATTACKS, ...REQUEST_ATTACKS, ...SESSION_ATTACKS } satisfies Record<
+  string,
+  Attack
+>
 export const ORDERINGS = ['solo', 'raft', 'kafka', 'bft'] as const
+
+/** Any this many consecutive seeds include every attack. */
+export const SEEDS_FOR_ALL_ATTACKS = 8
 
 /** What a seed determines. The nodes run on real sockets and clocks, so their interleaving differs from run to run. */
 export interface Plan {
@@ -20,11 +27,14 @@ export interface Plan {
 
 export function planOf(seed: number): Plan {
   const rng = new Rng(`hostile-member ${seed}`)
+  const all = Object.keys(ATTACKS) as Plan['attacks']
+  const due = all.filter((_, i) => i % SEEDS_FOR_ALL_ATTACKS === seed % SEEDS_FOR_ALL_ATTACKS)
+  const chosen = [...new Set([...due, ...rng.shuffle([...all])])].slice(0, rng.int(5, 8))
   return {
     seed,
     ordering: ORDERINGS[seed % ORDERINGS.length]!,
     dissemination: rng.chance(0.3) ? 'gossip' : 'deliver',
-    attacks: rng.shuffle(Object.keys(ATTACKS) as Plan['attacks']).slice(0, rng.int(5, 8)),
+    attacks: rng.shuffle(chosen),
     restart: rng.chance(0.3),
     logLevel: 'silent',
   }

@@ -20,11 +20,11 @@ import { type Arena, type Attack, ROLES } from './attacker.ts'
 import { broadcast } from './config-updates.ts'
 import { CHAINCODE, SHARED } from './consortium.ts'
 
-const KIB = 1024
-const MIB = 1024 * KIB
-const SIZES = [KIB, 32 * KIB, 384 * KIB, MIB]
+export const KIB = 1024
+export const MIB = 1024 * KIB
+export const SIZES = [KIB, 32 * KIB, 384 * KIB, MIB]
 /** Without a budget, the unread responses of one attack hold more than twice as much. */
-const MAX_HELD_BYTES = 256 * MIB
+export const MAX_HELD_BYTES = 256 * MIB
 const UNREAD_CALLS = 70
 const HELD_BACK_MS = 2000
 /** The streams have 840 MiB together, of which the transport's budget admits 512. */
@@ -42,7 +42,7 @@ const PEER_METHODS = [
 const ORDERER_METHODS = ['/orderer.AtomicBroadcast/Broadcast', '/orderer.AtomicBroadcast/Deliver']
 
 /** Returns a protobuf message that repeats one empty field, or random bytes. */
-function noise({ rng }: Arena, bytes: number): Uint8Array {
+export function noise({ rng }: Arena, bytes: number): Uint8Array {
   return rng.chance(0.3) ? rng.bytes(bytes) : Buffer.alloc(bytes, Buffer.of((rng.int(1, 4) << 3) | 2, 0))
 }
 
@@ -122,6 +122,14 @@ function heldBytes(): number {
   for (let i = 0; i < 2; i++) globalThis.gc!()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   return heapUsed + arrayBuffers
+}
+
+/** Checks that an attack leaves a bounded amount of memory in use. */
+export async function checkHeld(arena: Arena, what: string, maxBytes: number, attack: () => Promise<void>): Promise<void> {
+  const before = heldBytes()
+  await attack()
+  const held = heldBytes() - before
+  if (held > maxBytes) arena.violation('budget', `${what} hold ${Math.round(held / MIB)} MiB`)
 }
 
 /** Orders two large blocks, asks many times for the one that is no longer cached, and reads nothing. */

@@ -13,7 +13,7 @@ const scenario: Scenario<Plan> = {
 
   minimum(seeds) {
     const often = ['honest commits', 'revocations', 'removals'].map((what) => [what, seeds])
-    // An attack is in nearly half of the plans. Few seeds prove nothing about the rarer events.
+    // An attack is in about a quarter of the plans. Few seeds prove nothing about the rarer events.
     const rare = [
       ...ORDERINGS,
       ...Object.keys(ATTACKS),
