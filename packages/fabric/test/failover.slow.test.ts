@@ -3,6 +3,7 @@ import { serveFabric } from '@heddle/fabric'
 import { connect } from '@heddle/fabric/client'
 import { createNetwork, type HeddleError, type Network } from '@heddle/sdk'
 import { describe, expect, it, vi } from 'vitest'
+import { Status } from '../src/grpc/status.ts'
 import { Relay } from './relay.fixture.ts'
 import { ScriptedServer } from './support/chaincode/scripted-chaincode.fixture.ts'
 import { LONG_TIMEOUTS, text, twoPeers } from './two-peers.fixture.ts'
@@ -142,6 +143,13 @@ describe.each([true, false])('a gateway with two peers (session: %s)', (session)
         data: { details: [{ node: first }, { node: second }] },
       })
   })
+})
+
+it('tries the next peer if a live one does not know the outcome of a submission', async () => {
+  await using peers = await twoPeers()
+  peers.first.statuses.set('Submit', Status.UNAVAILABLE)
+  await (await peers.open({ session: false })).contract.submit('put', 'a', '1')
+  expect(peers.second.calls.filter((method) => method !== 'Identify')).toEqual(['Submit', 'CommitStatus'])
 })
 
 it('moves without a failed call while its peer drains', async () => {

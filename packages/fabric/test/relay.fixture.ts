@@ -20,6 +20,8 @@ export class Relay {
   maxBodyBytes = Number.POSITIVE_INFINITY
   /** Whether such a stream stalls instead, as it sometimes does in nginx. */
   stallsAtLimit = false
+  /** By method, a status with which the relay itself answers. */
+  readonly statuses = new Map<string, number>()
   /** When a request has this text in its path or body, `onAnswerLost` is called in place of forwarding the next response. */
   loseAnswerTo: string | undefined
   onAnswerLost = (): void => this.stop()
@@ -82,6 +84,10 @@ export class Relay {
     this.streams.add(front)
     front.on('error', () => {}).on('close', () => this.streams.delete(front))
     if (session.closed || session.destroyed) return void front.session?.destroy()
+    if (this.statuses.has(method)) {
+      const status = { ':status': 200, 'content-type': 'application/grpc', 'grpc-status': this.statuses.get(method) }
+      return void front.resume().respond(status, { endStream: true })
+    }
     const back = session.request(headers).on('error', () => {})
     const buffered: Buffer[] = []
     let bytes = 0

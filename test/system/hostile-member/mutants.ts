@@ -118,6 +118,20 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
     isExposedBy: after('forgeProofs'),
   },
   {
+    name: 'sessions: a canceled call keeps its response',
+    file: session,
+    find: 'this.outbox.delete(call)',
+    replace: '',
+    isExposedBy: after('cancelUnreadCalls'),
+  },
+  {
+    name: 'sessions: an evicted session keeps its unread requests',
+    file: 'packages/fabric/src/grpc/http2-call.ts',
+    find: 'this.reader = undefined\n    this.stream.resume()',
+    replace: 'this.reader = undefined',
+    isExposedBy: after('fillSessionWindows'),
+  },
+  {
     name: 'sessions: a batch may be as large as any message',
     file: 'packages/fabric/src/grpc/http2-call.ts',
     find: "method.kind === 'session' ? MAX_BATCH_BYTES :",

@@ -95,7 +95,9 @@ export class Http2Call extends ServerCall implements SessionStream {
 
   override end(error?: unknown): void {
     super.end(error)
+    // The call no longer counts against any limit, so it must not keep what it has received.
     this.reader = undefined
+    this.stream.resume()
     this.wake()
   }
 
@@ -122,6 +124,8 @@ export class Http2Call extends ServerCall implements SessionStream {
     if (this.responded) {
       this.stream.on('wantTrailers', () => this.sendTrailers(trailers))
       this.stream.end()
+      // The status waits behind the messages. A client that never reads them could keep an evicted stream and its buffer.
+      if (status !== Status.OK) this.linger = setTimeout(() => this.reset(), this.context.limits.request).unref()
     } else {
       this.stream.respond({ ':status': 200, 'content-type': CONTENT_TYPE, ...trailers }, { endStream: true })
       this.release()
@@ -170,6 +174,7 @@ export class Http2Call extends ServerCall implements SessionStream {
   }
 
   private release(): void {
+    clearTimeout(this.linger)
     if (!this.halfClosed && !this.stream.closed) this.linger = resetAfterLinger(this.stream)
   }
 

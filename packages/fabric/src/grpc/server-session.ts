@@ -19,18 +19,18 @@ export interface SessionStream extends StreamCall {
   reset(): void
 }
 
-/** A record that waits to be sent. Its call keeps its slot and memory until then, as an ordinary call does until its stream closes. */
-interface Outgoing {
-  readonly record: Input<ResponseRecord>
-  readonly call?: RecordCall
-}
+type OutgoingRecord = Input<ResponseRecord>
 
 /** The server's end of a session. It turns each record into a {@link ServerCall}, which has the same limits as any other. */
 export class ServerSession implements StreamReceiver, SessionState {
   readonly nonce: Uint8Array = randomBytes(NONCE_BYTES)
   readonly identities = new Map<string, Uint8Array>()
   private readonly calls = new Map<number, RecordCall>()
-  private outbox: Outgoing[] = []
+  /**
+   * The records that wait to be sent, oldest first, by their call. That keeps its slot and memory until then, as an ordinary call does until
+   * its stream closes. The refusal of an unknown method has no call.
+   */
+  private readonly outbox = new Map<RecordCall | symbol, OutgoingRecord>()
   private isFlushing = false
   /** The number of records since the session last waited for its turn. */
   private unpaced = 0
@@ -45,7 +45,7 @@ export class ServerSession implements StreamReceiver, SessionState {
     readonly context: CallContext,
   ) {
     stream.cancellation.notify(() => {
-      this.outbox = []
+      this.outbox.clear()
       for (const call of this.calls.values()) this.close(call, true)
     })
   }
@@ -74,8 +74,8 @@ export class ServerSession implements StreamReceiver, SessionState {
   }
 
   /** Queues a record. Those that are queued in one turn of the event loop share a message. */
-  enqueue(outgoing: Outgoing): void {
-    this.outbox.push(outgoing)
+  enqueue(call: RecordCall | symbol, record: OutgoingRecord): void {
+    this.outbox.set(call, record)
     if (this.isFlushing) return
     this.isFlushing = true
     setImmediate(() => void this.flush())
@@ -98,7 +98,7 @@ export class ServerSession implements StreamReceiver, SessionState {
   private start(id: number, call: SessionCall, followUp?: SessionCall): void {
     const method = Object.hasOwn(this.methods, call.path) ? this.methods[call.path] : undefined
     if (method === undefined) {
-      this.enqueue({ record: failure(id, unknownMethod(call.path)) })
+      this.enqueue(Symbol(), failure(id, unknownMethod(call.path)))
       return
     }
     const started = new RecordCall(this, id, call, method, followUp)
@@ -121,7 +121,7 @@ export class ServerSession implements StreamReceiver, SessionState {
 
   private async flush(): Promise<void> {
     const { stream, context } = this
-    while (this.outbox.length > 0) {
+    while (this.outbox.size > 0) {
       if (this.sendBatch()) continue
       const timer = setTimeout(() => {
         stream.countRefusal('grpc.request')
@@ -137,36 +137,33 @@ export class ServerSession implements StreamReceiver, SessionState {
   /** Sends the oldest records. The rest of a large response goes to the end of the queue. Returns false under back-pressure. */
   private sendBatch(): boolean {
     const { outbox } = this
-    const records: Outgoing['record'][] = []
-    const finished: Outgoing[] = []
-    const unfinished: Outgoing[] = []
-    let taken = 0
-    for (let bytes = 0; taken < outbox.length && records.length < MAX_BATCH_RECORDS && bytes < MAX_BATCH_BYTES; taken++) {
-      const outgoing = outbox[taken]!
-      const { record, call } = outgoing
-      if (call !== undefined && this.calls.get(call.id) !== call) continue
-      const { id, response = EMPTY, details = EMPTY, exactError = EMPTY } = record
+    const taken: [RecordCall | symbol, OutgoingRecord][] = []
+    let bytes = 0
+    for (const entry of outbox) {
+      const { response = EMPTY, details = EMPTY, exactError = EMPTY } = entry[1]
       bytes += Math.min(response.length, MAX_RECORD_BYTES) + details.length + exactError.length
-      if (response.length <= MAX_RECORD_BYTES) {
-        records.push(record)
-        finished.push(outgoing)
-      } else {
-        records.push({ id, response: response.subarray(0, MAX_RECORD_BYTES), hasMore: true })
-        unfinished.push({ ...outgoing, record: { id, response: response.subarray(MAX_RECORD_BYTES) } })
-      }
+      if (taken.push(entry) === MAX_BATCH_RECORDS || bytes >= MAX_BATCH_BYTES) break
     }
-    this.outbox = outbox.slice(taken).concat(unfinished)
-    const hasRoom = records.length === 0 || this.stream.send(ResponseBatch.encode({ records }))
-    for (const { record, call } of finished) {
-      if (call === undefined || this.calls.get(call.id) !== call) continue
+    const records = taken.map(([call, record]) => {
+      const { id, response = EMPTY } = record
+      outbox.delete(call)
+      if (response.length <= MAX_RECORD_BYTES) return record
+      outbox.set(call, { id, response: response.subarray(MAX_RECORD_BYTES) })
+      return { id, response: response.subarray(0, MAX_RECORD_BYTES), hasMore: true }
+    })
+    const hasRoom = this.stream.send(ResponseBatch.encode({ records }))
+    for (const [i, [call]] of taken.entries()) {
+      const { hasMore, status } = records[i]!
+      if (hasMore || typeof call === 'symbol' || this.calls.get(call.id) !== call) continue
       this.close(call, false)
-      if (record.status === undefined && call.followUp !== undefined) this.start(call.id, call.followUp)
+      if (status === undefined && call.followUp !== undefined) this.start(call.id, call.followUp)
     }
     return hasRoom
   }
 
   private close(call: RecordCall, isCanceled: boolean): void {
     this.calls.delete(call.id)
+    this.outbox.delete(call)
     call.close(isCanceled)
   }
 
@@ -207,11 +204,11 @@ class RecordCall extends ServerCall {
   }
 
   protected sendResponse(response: Uint8Array): void {
-    this.session.enqueue({ record: { id: this.id, response }, call: this })
+    this.session.enqueue(this, { id: this.id, response })
   }
 
   protected sendStatus(status: FinalStatus): void {
-    this.session.enqueue({ record: failure(this.id, status), call: this })
+    this.session.enqueue(this, failure(this.id, status))
   }
 }
 
@@ -222,7 +219,7 @@ function copyOf(call: SessionCall): SessionCall {
   return { ...call, request: Buffer.from(call.request) }
 }
 
-function failure(id: number, { status, message, details, exactError }: FinalStatus): Outgoing['record'] {
+function failure(id: number, { status, message, details, exactError }: FinalStatus): OutgoingRecord {
   return { id, status, message: message.slice(0, MAX_MESSAGE_LENGTH).toWellFormed(), details, exactError }
 }
 

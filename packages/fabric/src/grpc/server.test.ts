@@ -346,6 +346,22 @@ describe('streams', () => {
     stream.cancel()
   })
 
+  it('resets a failed stream whose client does not read up to the status', async () => {
+    const failed = Promise.withResolvers<void>()
+    const open = (call: StreamCall) => {
+      call.send(new Uint8Array(10_000_000))
+      call.end(new GrpcStatus(Status.RESOURCE_EXHAUSTED, 'evicted'))
+      failed.resolve()
+      return { message() {}, halfClosed() {} }
+    }
+    await listen({ '/test.Echo/Both': { kind: 'stream', open } }, { request: 50 })
+    const session = connect(`http://127.0.0.1:${server!.port}`).on('error', () => {})
+    session.request({ ':method': 'POST', ':path': '/test.Echo/Both', 'content-type': 'application/grpc' }).on('error', () => {})
+    await failed.promise
+    await expect.poll(() => server!.load.calls).toBe(0)
+    session.destroy()
+  })
+
   it('sends a status that follows messages in the trailers', async () => {
     const from = await listen({
       '/test.Echo/Both': {
