@@ -40,7 +40,8 @@ describe.each([true, false])('a gateway with two peers (session: %s)', (session)
     expect(text(await contract.evaluate('get', 'a'))).toBe('2')
     expect(first.connections).toBe(1)
     second.stop()
-    expect(text(await contract.evaluate('get', 'a'))).toBe('2')
+    // The first peer was dialed a moment ago, which may be too recent for another attempt.
+    await expect.poll(() => contract.evaluate('get', 'a').then(text)).toBe('2')
   })
 
   it('sends the same envelope to the next peer after an unknown outcome, and reports the first copy', async () => {
@@ -180,14 +181,46 @@ it("uses only its own organization's peers of a profile, unless it names others"
   await (await peers.open({ peer: ['own', 'other'] }, profile)).contract.evaluate('get', 'a')
 })
 
-it('goes on when its only peer comes back with a new ledger', async () => {
+it.each([1, 2])('goes on when all its %i peers come back with a new ledger', async (count) => {
   await using peers = await twoPeers({ seed: 'same' })
   await using restarted = await twoPeers({ seed: 'same' })
-  const { contract } = await peers.open({}, peers.first.endpoint)
+  const { contract } = await peers.open({}, [peers.first.endpoint, restarted.second.endpoint].slice(0, count))
   await contract.submit('put', 'a', '1')
   peers.first.target = restarted.first.target
   peers.first.disconnect()
   expect(text(await contract.evaluate('get', 'a'))).toBe('')
+})
+
+it('does not take a peer that hangs for one that has lost its transaction', async () => {
+  await using peers = await twoPeers({ seed: 'same' })
+  await using behind = await twoPeers({ seed: 'same' })
+  const { contract } = await peers.open({ timeouts: { ...LONG_TIMEOUTS, evaluate: 7000 } }, [
+    peers.first.endpoint,
+    behind.first.endpoint,
+  ])
+  await contract.submit('put', 'a', '1')
+  peers.first.hangs = true
+  peers.first.disconnect()
+  await expect(contract.evaluate('get', 'a')).rejects.toMatchObject({ code: 'EVALUATE_TIMEOUT' })
+})
+
+it('keeps no connection from the attempts that it made during an outage', async () => {
+  await using peers = await twoPeers()
+  const { gateway, contract } = await peers.open({}, peers.first.endpoint)
+  peers.first.stop()
+  await failure(contract.evaluate('get', 'a'))
+  gateway.close()
+  await peers.first.start()
+  // grpc-js makes the attempt that it has scheduled.
+  await expect.poll(() => peers.first.connections).toBeGreaterThan(0)
+  await expect.poll(() => peers.first.openConnections).toBe(0)
+})
+
+it('does not report a transaction as refused if the gateway closes after its submission', async () => {
+  await using peers = await twoPeers()
+  const { gateway, contract } = await peers.open({ session: false })
+  peers.first.onRequest = (method) => method === 'Submit' && gateway.close()
+  expect(await failure(contract.submit('put', 'a', '1'))).toMatchObject({ duty: 'ask-status' })
 })
 
 it('sends a proposal again until the chaincode has finished the copy whose answer was lost', async () => {

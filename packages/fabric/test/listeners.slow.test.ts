@@ -1,7 +1,8 @@
 import { once } from 'node:events'
-import type { ChannelClient, HeddleError } from '@heddle/sdk'
+import { type ChannelClient, type HeddleError, inMemoryCheckpointer } from '@heddle/sdk'
 import type { EventOptions } from '@heddle/sdk/types'
 import { describe, expect, it, vi } from 'vitest'
+import { Status } from '../src/grpc/status.ts'
 import { text, twoPeers } from './two-peers.fixture.ts'
 
 /** Each kind of listener, as a stream of block numbers. Each transaction of these tests has a block of its own. */
@@ -120,4 +121,30 @@ it('ends with a refusal once its identity is revoked', async () => {
   await next()
   await peers.network.channel('main').revoke('Org1', 'client')
   await expect(next()).rejects.toMatchObject({ code: 'EVENTS_REFUSED' })
+})
+
+it('fixes its start and names its ledger although the first peer lacks the channel', async () => {
+  await using peers = await twoPeers({ seed: 'same' })
+  await using without = await twoPeers({ seed: 'same', channels: { other: {} } })
+  const { channel } = await peers.open({}, [without.first.endpoint, peers.first.endpoint])
+  const checkpoint = inMemoryCheckpointer()
+  const start = peers.network.channel('main').height
+  const next = KINDS.events(channel, { checkpoint })
+  await expect.poll(() => peers.first.calls).toContain('ChaincodeEvents')
+  peers.first.disconnect()
+  await peers.local.submit('put', 'a')
+  expect(await next()).toBe(start)
+  expect(checkpoint.read().ledger).toBeDefined()
+})
+
+it('follows the calls of its gateway to the next peer', async () => {
+  await using peers = await twoPeers({ seed: 'same' })
+  await using stuck = await twoPeers({ seed: 'same' })
+  const { channel, contract } = await peers.open({ session: false }, [stuck.first.endpoint, peers.first.endpoint])
+  const start = peers.network.channel('main').height
+  const next = KINDS.events(channel, {})
+  await expect.poll(() => stuck.first.calls).toContain('ChaincodeEvents')
+  stuck.first.statuses.set('Endorse', Status.UNAVAILABLE)
+  await contract.submit('put', 'a')
+  expect(await next()).toBe(start)
 })

@@ -8,7 +8,7 @@ vi.mock('../src/client/limits.ts', async (original) => ({ ...(await original<obj
 
 it('keeps a quiet connection in use', async () => {
   await using peers = await twoPeers()
-  void (await peers.open()).channel.blockEvents()
+  void (await peers.open({}, peers.first.endpoint)).channel.blockEvents()
   await expect.poll(() => peers.first.calls.filter((method) => method === 'Identify').length).toBeGreaterThan(1)
 })
 
@@ -25,4 +25,14 @@ it('leaves a peer that hangs, and resumes after the blocks that this has searche
   expect(Number(ChaincodeEventsRequest.decode(request).startPosition?.specified?.number)).toBe(network.channel('main').height)
   await events[Symbol.asyncIterator]().return!()
   expect(await ended).toMatchObject({ done: true })
+})
+
+it('leaves a peer that answers but gets no more blocks', async () => {
+  // With the same seed, the first network is like a peer that is cut off from the second.
+  await using stuck = await twoPeers({ seed: 'same' })
+  await using peers = await twoPeers({ seed: 'same' })
+  const { channel } = await peers.open({}, [stuck.first.endpoint, peers.first.endpoint])
+  const events = channel.chaincodeEvents('records', { startBlock: 0 })[Symbol.asyncIterator]()
+  await peers.local.submit('put', 'a')
+  expect((await events.next()).value).toMatchObject({ eventName: 'put' })
 })

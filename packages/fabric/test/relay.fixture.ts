@@ -25,6 +25,7 @@ export class Relay {
   /** When a request has this text in its path or body, `onAnswerLost` is called in place of forwarding the next response. */
   loseAnswerTo: string | undefined
   onAnswerLost = (): void => this.stop()
+  onRequest: ((method: string) => unknown) | undefined
   private readonly server = createServer()
   private readonly sessions = new Set<Http2Session>()
   private readonly streams = new Set<ServerHttp2Stream>()
@@ -36,7 +37,7 @@ export class Relay {
       const back = connect(`http://${this.target}`).on('error', () => {})
       this.connections++
       this.sessions.add(front)
-      front.on('error', () => {}).on('close', () => back.destroy())
+      front.on('error', () => {}).on('close', () => this.sessions.delete(front) && back.destroy())
       back.on('close', () => front.destroy())
       front.on('stream', (stream, headers) => this.forward(stream, headers, back))
     })
@@ -46,6 +47,10 @@ export class Relay {
     const relay = new Relay(target)
     await relay.start()
     return relay
+  }
+
+  get openConnections(): number {
+    return this.sessions.size
   }
 
   get endpoint() {
@@ -65,7 +70,6 @@ export class Relay {
 
   disconnect(): void {
     for (const session of this.sessions) session.destroy()
-    this.sessions.clear()
   }
 
   /** Resets all streams and keeps the connections, as the idle limit of a load balancer does. */
@@ -81,6 +85,7 @@ export class Relay {
     const path = String(headers[':path'])
     const method = path.slice(path.lastIndexOf('/') + 1)
     this.calls.push(method)
+    this.onRequest?.(method)
     this.streams.add(front)
     front.on('error', () => {}).on('close', () => this.streams.delete(front))
     if (session.closed || session.destroyed) return void front.session?.destroy()

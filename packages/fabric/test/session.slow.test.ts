@@ -52,6 +52,14 @@ describe('connect()', () => {
     expect(withoutHeartbeats(peers.first.calls)).toEqual(calls)
   })
 
+  it('does not let one signature that hangs hold up the other calls', async () => {
+    await using peers = await twoPeers()
+    const sign = (message: Uint8Array) => (message[0] === 0 ? new Promise<never>(() => {}) : peers.identity.signer!.sign(message))
+    const timeouts = { ...LONG_TIMEOUTS, commitStatus: 30_000 }
+    const { contract } = await peers.open({ identity: { ...peers.identity, signer: { sign } }, timeouts })
+    await Promise.all(['a', 'b', 'c'].map((key) => contract.submit('put', key)))
+  })
+
   it('makes an ordinary call for a large request, and gets a large response in the session', async () => {
     await using peers = await twoPeers()
     const { contract } = await peers.open()
@@ -241,11 +249,12 @@ describe('a session', () => {
     await using peer = await onePeer()
     const session = await peer.openSession()
     const [get, refuse] = [await peer.evaluation('records', 'get', 'a'), await peer.evaluation('records', 'refuse')]
-    session.send({ id: 1, call: refuse, followUp: get }, { id: 2, call: get, followUp: refuse })
+    const followUp = { path: '/gateway.Gateway/CommitStatus' }
+    session.send({ id: 1, call: refuse, followUp }, { id: 2, call: get, followUp })
     session.stream.end()
     expect(await session.ended).toBe(Status.OK)
     const statuses = (id: number) => session.responses.filter((each) => each.id === id).map(({ status }) => status)
-    expect([statuses(1), statuses(2)]).toEqual([[Status.UNKNOWN], [Status.OK, Status.UNKNOWN]])
+    expect([statuses(1), statuses(2)]).toEqual([[Status.UNKNOWN], [Status.OK, Status.INVALID_ARGUMENT]])
   })
 
   it('fails only the call whose request is malformed, too large or for another service', async () => {
@@ -271,7 +280,7 @@ describe('a session', () => {
       [batch(...Array(257).fill({})), Status.INVALID_ARGUMENT],
       [batch({ id: 1, call }, { id: 1, call }), Status.INVALID_ARGUMENT],
       [batch(...Array.from({ length: 21 }, (_, id) => ({ id, call }))), Status.INVALID_ARGUMENT],
-      [batch({ id: 1, call, followUp: { request: new Uint8Array(20_000) } }), Status.INVALID_ARGUMENT],
+      [batch({ id: 1, call, followUp: { request: new Uint8Array(2000) } }), Status.INVALID_ARGUMENT],
     ] as const) {
       const session = await peer.openSession()
       session.stream.write(bytes)

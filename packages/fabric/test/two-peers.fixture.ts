@@ -21,7 +21,7 @@ export const records = defineChaincode({
 })
 
 /** Starts an organization with two peers, each behind a relay. */
-export async function twoPeers(settings: { readonly seed?: string; readonly channels?: { readonly main: object } } = {}) {
+export async function twoPeers(settings: { readonly seed?: string; readonly channels?: Record<string, object> } = {}) {
   const stack = new AsyncDisposableStack()
   const network = stack.use(
     await createNetwork({

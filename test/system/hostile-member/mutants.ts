@@ -162,7 +162,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'sessions: a follow-up may be large',
     file: session,
-    find: 'followUp.path.length >= MIN_COUNTED_BYTES',
+    find: 'followUp.path.length > MAX_FOLLOW_UP_BYTES',
     replace: 'followUp.path.length < 0',
     isExposedBy: after('malformedSessions'),
   },
@@ -183,8 +183,8 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'sessions: an unread response frees its slot and memory',
     file: session,
-    find: 'this.session.enqueue({ record: { id: this.id, response }, call: this })',
-    replace: 'this.session.enqueue({ record: { id: this.id, response }, call: this }); this.close(false)',
+    find: 'this.session.enqueue(this, { id: this.id, response })',
+    replace: 'this.session.enqueue(this, { id: this.id, response }); this.close(false)',
     isExposedBy: after('unreadSessions'),
   },
 ]

@@ -75,10 +75,20 @@ export class Commit {
     return withCallerStack(this.status())
   }
 
-  /** @internal `getStatus` for a call that has its caller's stack already. */
-  async status(): Promise<CommitStatus> {
+  /**
+   * @internal `getStatus` for a call that has its caller's stack already.
+   *
+   * @param isPartOfSubmit whether the caller does not know that the transaction was ordered, and would take GATEWAY_CLOSED for a refusal
+   */
+  async status(isPartOfSubmit = false): Promise<CommitStatus> {
     const { context, channel, transactionId, signature, receipt } = this
-    context.checkOpen()
+    try {
+      context.checkOpen()
+    } catch (cause) {
+      if (!isPartOfSubmit) throw cause
+      const message = `transaction ${transactionId} was submitted, but the gateway was closed before its status was known`
+      throw new CommitStatusError('COMMIT_STATUS_UNAVAILABLE', message, { transactionId }, { cause })
+    }
     const cancellation = new Cancellation()
     const problems: string[] = []
     const sign = (request: Uint8Array) => context.signRequest(request)

@@ -70,7 +70,7 @@ export class Contract {
       const { retryConflicts = 0, signal } = call.options
       for (let retry = 0; ; retry++) {
         const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
-        const status = await (await transaction.send(true)).status()
+        const status = await (await transaction.send(true)).status(true)
         if (status.successful) return transaction.getResult()
         const error = commitError(status)
         if (retry >= retryConflicts || error.code !== 'TRANSACTION_CONFLICT') throw error

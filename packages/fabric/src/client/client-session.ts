@@ -161,7 +161,8 @@ export class ClientSession {
     // The call was canceled while its response was on the way.
     if (pending === undefined) return
     if (hasMore && response.length !== MAX_RECORD_BYTES) throw new Error('a part of a response has the wrong size')
-    pending.parts.push(response)
+    // A part is a view of its batch, and would keep all of that in memory.
+    pending.parts.push(Buffer.from(response))
     pending.bytes += response.length
     if (pending.bytes > MAX_RESPONSE_BYTES) throw new Error(`a response is larger than ${MAX_RESPONSE_BYTES} bytes`)
     if (hasMore) return
@@ -175,8 +176,7 @@ export class ClientSession {
       // The caller may be gone before it asks for the response.
       this.pending.get(id)!.promise.catch(() => {})
     }
-    // This copies even a single part, which would otherwise keep its whole batch in memory.
-    resolve(Buffer.concat(parts))
+    resolve(parts.length === 1 ? parts[0]! : Buffer.concat(parts))
   }
 
   private stopAccepting(failure: Error | undefined): void {

@@ -1,11 +1,13 @@
 // There are three ways to a commit status. In order of cost: the peer pushes it, the client asks for it under its session's proof of identity,
 // or the client signs a request.
 
+import { setTimeout } from 'node:timers/promises'
 import { CommitStatusRequest, CommitStatusResponse, SignedCommitStatusRequest } from '@heddle/api/model'
 import type { CommitOutcome, StatusCall } from '@heddle/sdk/host'
 import { IdentityProof, PROVE_IDENTITY, proofMessage, type SessionCall } from '../grpc/session-protocol.ts'
 import type { ClientSession, FollowUp } from './client-session.ts'
 import type { Attempt } from './failover.ts'
+import { TICK_MS } from './limits.ts'
 import type { PeerLink } from './peer-link.ts'
 
 /** What a submission leaves for the status request: the status that its peer is going to push. */
@@ -66,11 +68,11 @@ function prove(session: ClientSession, { channel, identity, sign }: StatusCall, 
     else session.proofs.delete(channel)
     return isProven
   }
-  if (!session.proofs.has(channel))
-    session.proofs.set(
-      channel,
-      send().then(settle, () => settle(false)),
-    )
+  if (!session.proofs.has(channel)) {
+    // One signature that hangs must not hold up all calls.
+    const waited = setTimeout(TICK_MS, false, { ref: false })
+    session.proofs.set(channel, Promise.race([send().then(settle, () => settle(false)), waited]))
+  }
   return session.proofs.get(channel)!
 }
 

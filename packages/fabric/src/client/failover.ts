@@ -2,6 +2,7 @@ import { addAbortListener } from 'node:events'
 import { setTimeout } from 'node:timers/promises'
 import type { HeddleError } from '@heddle/sdk'
 import { Cancellation, firstResponse } from '@heddle/sdk/host'
+import { HEARTBEAT_INTERVAL_MS } from '../grpc/limits.ts'
 import { GrpcChannel, type GrpcEndpoint } from './grpc-channel.ts'
 import { TICK_MS } from './limits.ts'
 import { type LinkUser, PeerLink, type SessionSchedule } from './peer-link.ts'
@@ -9,6 +10,7 @@ import {
   describe,
   isLost,
   isNotConnected,
+  isNotFound,
   isOverload,
   isStillRunning,
   noPeerError,
@@ -30,10 +32,13 @@ export interface FailoverCall {
   /** For all peers together. */
   readonly timeoutMs: number
   readonly problems?: string[] | undefined
+  /** Restricts the call to one peer. */
+  readonly only?: GatewayPeer | undefined
 }
 
 /** The try of one call at one peer. */
 export interface Attempt extends LinkUser {
+  readonly peer: GatewayPeer
   readonly link: PeerLink
   readonly cancellation: Cancellation
   /** Returns the whole milliseconds until the call's deadline, and at least 1. */
@@ -55,6 +60,8 @@ export class Failover {
   private readonly peers: readonly Peer[]
   /** By channel, the peers in the order in which they are tried, if that has changed. */
   private readonly orders = new Map<string, readonly Peer[]>()
+  /** The open streams. Aborting one makes its listener resume at the current peer. */
+  private readonly streams = new Set<{ readonly channel: string; readonly peer: Peer; readonly moved: AbortController }>()
   private isClosed = false
 
   /** @throws ConnectError CONNECT_BAD_ARGUMENT for unusable TLS settings */
@@ -65,8 +72,8 @@ export class Failover {
     })
   }
 
-  get hasOnePeer(): boolean {
-    return this.peers.length === 1
+  get size(): number {
+    return this.peers.length
   }
 
   /**
@@ -95,7 +102,7 @@ export class Failover {
         problems?.push(`${peer.endpoint.name}: ${problem}`)
         tryNext()
       }
-      const attempt = { link, cancellation: new Cancellation(), timeLeft, isCall: true, onSlow }
+      const attempt = { peer: peer.endpoint, link, cancellation: new Cancellation(), timeLeft, isCall: true, onSlow }
       attempts.push(attempt)
       if (cancellation?.canceled === true) cancelAll()
       link.enter(attempt)
@@ -104,7 +111,7 @@ export class Failover {
       } catch (cause) {
         const error = stepError(step, cause, peer.endpoint.name, transactionId)
         failures.push({ peer: peer.endpoint, error })
-        if (isNotConnected(cause)) link.retire()
+        if (isNotConnected(cause)) link.onNotConnected()
         if (attempts.length > 1 && isStillRunning(error)) {
           // An earlier attempt has reached the endorsers, and their work on it will end.
           await setTimeout(TICK_MS)
@@ -120,7 +127,7 @@ export class Failover {
       }
     }
 
-    const nodes = this.inOrder(channel)
+    const nodes = call.only ? this.peers.filter(({ endpoint }) => endpoint === call.only) : this.inOrder(channel)
     const failed = (cause: unknown, _: Peer, othersInFlight: boolean): void => {
       const error = cause as HeddleError
       // A refusal says nothing about a copy of the envelope that another attempt may have delivered.
@@ -148,42 +155,53 @@ export class Failover {
    * Yields the items of a stream from the first peer that does not refuse it. A peer may lack the channel or have pruned the blocks. The stream
    * never continues on another peer by itself, because its listener knows the position.
    *
+   * @param heightOf returns a peer's number of blocks, or undefined if it does not tell
    * @throws EventsError, unless the signal is aborted
    */
   async *stream<T>(
     channel: string,
     signal: AbortSignal,
     open: (link: PeerLink, signal: AbortSignal) => AsyncIterable<T>,
+    heightOf: (peer: GatewayPeer) => Promise<number | undefined>,
   ): AsyncGenerator<T, void, undefined> {
     const nodes = this.inOrder(channel)
     let refusal: HeddleError | undefined
     for (const [i, peer] of nodes.entries()) {
       if (signal.aborted) return
       const link = this.linkTo(peer)
-      const abandoned = link.abandoned.signal
-      const user = { isCall: false, onSlow() {} }
+      const stream = { channel, peer, moved: new AbortController(), isCall: false, onSlow() {} }
+      const ended = AbortSignal.any([signal, link.abandoned.signal, stream.moved.signal])
+      const lagCheck = nodes.length > 1 ? this.checkForLag(channel, peer, heightOf) : undefined
+      const leave = (): void => {
+        clearInterval(lagCheck)
+        this.streams.delete(stream)
+        link.leave(stream)
+      }
       // A reader that has stopped reading does not run the end of this generator.
-      using _ = addAbortListener(signal, () => link.leave(user))
-      link.enter(user)
+      using _ = addAbortListener(signal, leave)
+      this.streams.add(stream)
+      link.enter(stream)
       let hasBegun = false
       try {
-        for await (const item of open(link, AbortSignal.any([signal, abandoned]))) {
+        for await (const item of open(link, ended)) {
           if (signal.aborted) return
           hasBegun = true
+          lagCheck?.refresh()
           yield item
         }
         // Only the client ends a stream. An application must not mistake a stopping peer for that.
         throw new Error('the peer ended the stream')
-      } catch (cause) {
+      } catch (thrown) {
         if (signal.aborted) return
-        const error = stepError('events', abandoned.aborted ? abandoned.reason : cause, peer.endpoint.name)
-        if (isNotConnected(cause)) link.retire()
-        const isPeerFault = error.code === 'EVENTS_UNAVAILABLE' && (abandoned.aborted || !isLost(cause)) && !isOverload(error)
+        const cause = ended.aborted ? ended.reason : thrown
+        const error = stepError('events', cause, peer.endpoint.name)
+        if (isNotConnected(cause)) link.onNotConnected()
+        const isPeerFault = error.code === 'EVENTS_UNAVAILABLE' && !isLost(cause) && !isOverload(error)
         if (isPeerFault && nodes === this.inOrder(channel)) this.moveTo(channel, nodes[(i + 1) % nodes.length]!)
         if (hasBegun || error.duty === 'retry') throw error
         refusal ??= error
       } finally {
-        link.leave(user)
+        leave()
       }
     }
     throw refusal
@@ -195,6 +213,19 @@ export class Failover {
     for (const { link } of this.peers) link.retire()
   }
 
+  /** While a stream is quiet, compares the peers' heights. It moves if the stream's peer lacks a block that another had at the last check. */
+  private checkForLag(channel: string, own: Peer, heightOf: (peer: GatewayPeer) => Promise<number | undefined>): NodeJS.Timeout {
+    let previous: readonly (number | undefined)[] = []
+    const check = async (): Promise<void> => {
+      const heights = await Promise.all(this.peers.map(({ endpoint }) => heightOf(endpoint)))
+      const height = heights[this.peers.indexOf(own)] ?? Number.POSITIVE_INFINITY
+      const ahead = this.peers.find((_, i) => Math.min(previous[i] ?? 0, heights[i] ?? 0) > height)
+      previous = heights
+      if (ahead !== undefined) this.moveTo(channel, ahead)
+    }
+    return setInterval(() => void check(), HEARTBEAT_INTERVAL_MS).unref()
+  }
+
   private inOrder(channel: string): readonly Peer[] {
     return this.orders.get(channel) ?? this.peers
   }
@@ -202,9 +233,12 @@ export class Failover {
   private moveTo(channel: string, peer: Peer): void {
     const index = this.peers.indexOf(peer)
     this.orders.set(channel, [...this.peers.slice(index), ...this.peers.slice(0, index)])
+    // A peer that has lost the rest of the network keeps its streams open, but has nothing more to send.
+    for (const stream of this.streams)
+      if (stream.channel === channel && stream.peer !== peer)
+        stream.moved.abort(new Error(`${peer.endpoint.name} has taken over`))
   }
 
-  /** A new link connects at once, where grpc-js would fail calls until its backoff has passed. */
   private linkTo(peer: Peer): PeerLink {
     if (peer.link.isRetired) peer.link = new PeerLink(new GrpcChannel(peer.endpoint), peer)
     peer.link.isRetired = this.isClosed
@@ -218,5 +252,5 @@ const PEER_SPECIFIC =
 
 /** A busy peer has not failed. Passing its load on would defeat its holds, and multiply the calls of a client that sends too many. */
 function isFinal(error: HeddleError): boolean {
-  return !PEER_SPECIFIC.test(error.code) || isOverload(error)
+  return !(PEER_SPECIFIC.test(error.code) || isNotFound(error)) || isOverload(error)
 }

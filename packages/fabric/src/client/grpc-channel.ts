@@ -38,15 +38,21 @@ const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.
 export class GrpcChannel {
   /** The hash of the client's TLS certificate, which binds a request for blocks to this connection. */
   readonly tlsCertHash: Uint8Array | undefined
+  /** For errors: empty, or the peer's address and the proxy on the way to it. */
+  readonly route: string
   /** Called when a connection has closed. Behind a load balancer, the next one may lead to another peer. */
   onDisconnected: (() => void) | undefined
   /** It holds the TLS key, which must not appear in a logged gateway. */
   readonly #client: Client
   readonly #sockets = new Set<Socket>()
+  private isDestroyed = false
 
   /** @throws ConnectError CONNECT_BAD_ARGUMENT */
   constructor({ name, address, tls, proxy }: GrpcEndpoint, maxResponseBytes = MAX_RESPONSE_BYTES) {
+    this.route = proxy ? ` (${address} through the proxy ${proxy.address} of ${proxy.variable})` : ''
     const prepare = async (socket: Socket): Promise<void> => {
+      // A closed channel of grpc-js still makes the attempt that it had scheduled, and would keep that connection.
+      if (this.isDestroyed) throw new Error('the channel is closed')
       this.#sockets.add(socket)
       socket.once('close', () => {
         this.#sockets.delete(socket)
@@ -59,7 +65,7 @@ export class GrpcChannel {
       const security = tls ? credentials.createSsl(tls.roots, tls.key, tls.cert, tls.verify) : credentials.createInsecure()
       this.#client = new Client(proxy?.address ?? address, new PreparedCredentials(security, prepare), {
         ...(tls && { 'grpc.ssl_target_name_override': tls.serverName }),
-        ...(proxy && { 'grpc.default_authority': address, interceptors: [naming(proxy, address)] }),
+        ...(proxy && { 'grpc.default_authority': address, interceptors: [naming(this.route)] }),
         'grpc.enable_http_proxy': 0,
         'grpc.max_receive_message_length': maxResponseBytes,
         // All responses of a session share one window, whose default of 64 KiB would limit the rate on a distant connection.
@@ -133,6 +139,7 @@ export class GrpcChannel {
 
   /** Closes the connection now, even if its handshake hangs. */
   destroy(): void {
+    this.isDestroyed = true
     this.close()
     for (const socket of this.#sockets) socket.destroy()
   }
@@ -167,14 +174,17 @@ class PreparedCredentials extends ChannelCredentials {
 }
 
 /** Adds the proxy and the peer's address to the error of a call that got no connection. */
-function naming(proxy: HttpProxy, address: string): Interceptor {
-  const route = `No connection established to ${address} through the proxy ${proxy.address} (${proxy.variable})`
+function naming(route: string): Interceptor {
   return (options, nextCall) =>
     new InterceptingCall(nextCall(options), {
       start: (metadata, _, start) =>
         start(metadata, {
           onReceiveStatus: (status, next) =>
-            next(NOT_CONNECTED.test(status.details) ? { ...status, details: `${route}: ${status.details}` } : status),
+            next(
+              NOT_CONNECTED.test(status.details)
+                ? { ...status, details: status.details.replace(NOT_CONNECTED, (start) => start + route) }
+                : status,
+            ),
         }),
     })
 }

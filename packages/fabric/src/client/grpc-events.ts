@@ -5,7 +5,6 @@ import {
   ChaincodeEventsResponse,
   embed,
   enumeration,
-  Status as FabricStatus,
   HeaderType,
   message,
   repeated,
@@ -18,7 +17,10 @@ import {
 import { Block, type ChaincodeEvent, EventsError } from '@heddle/sdk'
 import { type EventsCall, signedEnvelope } from '@heddle/sdk/host'
 import type { BlockWithWriteSets } from '@heddle/sdk/types'
+import type { Attempt } from './failover.ts'
+import { SLOW_PEER_MS } from './limits.ts'
 import type { PeerLink } from './peer-link.ts'
+import { isNotFound } from './step-errors.ts'
 
 const PrivateDataEntry = message('protos.BlockAndPrivateData.Entry', { txNumber: uint64(1), sets: embed(2, TxPvtReadWriteSet) })
 const PrivateBlock = message('protos.BlockAndPrivateData', { block: bytes(1), entries: repeated(embed(2, PrivateDataEntry)) })
@@ -63,7 +65,7 @@ export async function* blocksAt(
       yield item
     }
   } catch (error) {
-    if (hasBegun || startBlock === 0 || (error as EventsError).data?.status !== FabricStatus.NOT_FOUND) throw error
+    if (hasBegun || startBlock === 0 || !isNotFound(error)) throw error
     // Fabric gives this status both for a block that it has pruned and for one that is beyond its next block.
     const newest = await newestBlockAt(link, call, signal)
     if (newest !== undefined && newest.number + 1 < startBlock)
@@ -73,8 +75,26 @@ export async function* blocksAt(
   }
 }
 
+/** Reads the block `startBlock` or else the newest at one peer. Returns undefined if the peer has the channel, but has pruned that block. */
+export async function blockAt(attempt: Attempt, call: EventsCall): Promise<Block | undefined> {
+  const { link, cancellation, timeLeft, onSlow } = attempt
+  const problem = `it has not sent ${call.startBlock === undefined ? 'its newest block' : `block ${call.startBlock}`}`
+  using _slow = setTimeout(() => onSlow(problem), 2 * SLOW_PEER_MS)
+  using _late = setTimeout(() => cancellation.cancel(new Error(problem + link.channel.route)), timeLeft())
+  const ended = AbortSignal.any([cancellation.signal, link.abandoned.signal])
+  try {
+    if (call.startBlock === undefined) return await newestBlockAt(link, call, ended)
+    for await (const { block } of blocksAt(link, 'Deliver', call, ended)) return block
+  } catch (error) {
+    if (ended.aborted) throw ended.reason
+    if (call.startBlock === undefined || !isNotFound(error)) throw error
+    await newestBlockAt(link, call, ended)
+  }
+  return undefined
+}
+
 /** Returns the newest block of one peer. A peer that can leaves out the transactions. */
-export async function newestBlockAt(link: PeerLink, call: EventsCall, signal: AbortSignal): Promise<Block | undefined> {
+async function newestBlockAt(link: PeerLink, call: EventsCall, signal: AbortSignal): Promise<Block | undefined> {
   const seek = SeekInfo.encode({ start: { newest: {} }, stop: { newest: {} }, contentType: SeekContentType.HEADER_WITH_SIG })
   for await (const { block } of deliver(link, 'Deliver', call, seek, signal)) return block
   return undefined

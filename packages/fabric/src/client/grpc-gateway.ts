@@ -12,19 +12,27 @@ import {
   type SubmitCall,
 } from '@heddle/sdk/host'
 import type { BlockWithWriteSets, StepTimeouts } from '@heddle/sdk/types'
-import { Status } from '../grpc/status.ts'
 import { gatewayCall, pushedStatus, type Receipt, statusAt } from './commit-status.ts'
-import type { Attempt, Failover, FailoverCall } from './failover.ts'
-import { blocksAt, chaincodeEventsAt, newestBlockAt } from './grpc-events.ts'
+import type { Attempt, Failover, FailoverCall, GatewayPeer } from './failover.ts'
+import { blockAt, blocksAt, chaincodeEventsAt } from './grpc-events.ts'
 import { ABANDON_AFTER_MS, DEADLINE_FACTOR, SLOW_PEER_MS } from './limits.ts'
+import type { PeerLink } from './peer-link.ts'
 import { isRefusal } from './step-errors.ts'
+
+/** The latest transaction whose status a peer has reported. */
+interface LastCommit {
+  readonly call: StatusCall
+  readonly blockNumber: number
+  /** The peers that answer, but do not have the transaction. */
+  readonly lacking: Set<GatewayPeer>
+}
 
 /** The connection of one gateway to the services gateway.Gateway and protos.Deliver of Heddle's or Fabric's peers. */
 export class GrpcGateway implements GatewayConnection {
-  /** It holds the TLS key and the password of a proxy, which must not appear in a logged gateway. */
+  /** Peers have the TLS key and the password of a proxy, which must not appear in a logged gateway. */
   readonly #peers: Failover
-  /** By channel, the request for the latest commit status that a peer has reported, and that transaction's block. */
-  private readonly lastCommits = new Map<string, { readonly call: StatusCall; readonly blockNumber: number }>()
+  /** By channel. */
+  readonly #lastCommits = new Map<string, LastCommit>()
   /** The reads with which new listeners fix their start. */
   private readonly listenerStarts = new Set<Promise<unknown>>()
 
@@ -78,44 +86,30 @@ export class GrpcGateway implements GatewayConnection {
       return await statusAt(attempt, call)
     })
     const { blockNumber } = outcome
-    if (blockNumber > (this.lastCommits.get(call.channel)?.blockNumber ?? 0))
-      this.lastCommits.set(call.channel, { call: { ...call, receipt: undefined }, blockNumber })
+    if (blockNumber > (this.#lastCommits.get(call.channel)?.blockNumber ?? 0))
+      this.#lastCommits.set(call.channel, { call: { ...call, receipt: undefined }, blockNumber, lacking: new Set() })
     return outcome
   }
 
   chaincodeEvents(call: EventsCall & { readonly chaincode: string }, signal: AbortSignal): AsyncIterable<ChaincodeEvent> {
-    return this.#peers.stream(call.channel, signal, (link, ended) => chaincodeEventsAt(link, call, ended))
+    return this.stream(call, signal, (link, ended) => chaincodeEventsAt(link, call, ended))
   }
 
   async *blocks(call: EventsCall, signal: AbortSignal): AsyncIterable<Block> {
-    const delivered = this.#peers.stream(call.channel, signal, (link, ended) => blocksAt(link, 'Deliver', call, ended))
-    for await (const { block } of delivered) yield block
+    for await (const { block } of this.stream(call, signal, (link, ended) => blocksAt(link, 'Deliver', call, ended))) yield block
   }
 
   blocksWithWriteSets(call: EventsCall, signal: AbortSignal): AsyncIterable<BlockWithWriteSets> {
-    return this.#peers.stream(call.channel, signal, (link, ended) => blocksAt(link, 'DeliverWithPrivateData', call, ended))
+    return this.stream(call, signal, (link, ended) => blocksAt(link, 'DeliverWithPrivateData', call, ended))
   }
 
   readBlock(call: EventsCall, signal: AbortSignal): Promise<Block | undefined> {
     if (signal.aborted) return Promise.resolve(undefined)
-    const isNewest = call.startBlock === undefined
-    const timeoutMs = this.timeouts[isNewest ? 'evaluate' : 'commitStatus']
-    const read = async ({ link, cancellation, timeLeft }: Attempt): Promise<Block | undefined> => {
-      using _ = setTimeout(() => cancellation.cancel(new Error('it did not send the block in time')), timeLeft())
-      const ended = AbortSignal.any([cancellation.signal, link.abandoned.signal])
-      try {
-        if (isNewest) return await newestBlockAt(link, call, ended)
-        for await (const { block } of blocksAt(link, 'Deliver', call, ended)) return block
-        return undefined
-      } catch (error) {
-        throw ended.aborted ? ended.reason : error
-      }
-    }
-    const reading = this.withSignal({ step: 'events', channel: call.channel, timeoutMs }, signal, read).catch((error) => {
+    const reading = this.read(call, signal).catch((error) => {
       if (signal.aborted || (error instanceof HeddleError && error.code === 'EVENTS_REFUSED')) return undefined
       throw error
     })
-    if (!isNewest) return reading
+    if (call.startBlock !== undefined) return reading
     this.listenerStarts.add(reading)
     return reading.finally(() => this.listenerStarts.delete(reading))
   }
@@ -129,20 +123,46 @@ export class GrpcGateway implements GatewayConnection {
    * transaction's status does this on any peer, including Fabric's.
    */
   private async catchUp(attempt: Attempt, channel: string): Promise<void> {
-    const last = this.lastCommits.get(channel)
+    const last = this.#lastCommits.get(channel)
     if (last === undefined || (attempt.link.heights.get(channel) ?? 0) > last.blockNumber) return
-    const { hasOnePeer } = this.#peers
-    const problem = `it has not committed this gateway's transaction ${last.call.transactionId} of block ${last.blockNumber}`
-    using _ = setTimeout(() => attempt.onSlow(problem), SLOW_PEER_MS)
-    try {
-      await statusAt(hasOnePeer ? { ...attempt, timeLeft: () => SLOW_PEER_MS } : attempt, last.call)
-    } catch (error) {
-      const { code = Status.UNKNOWN } = error as { code?: number }
-      // The only peer may have a new ledger, as after a restart of `heddle dev`, which must not block the gateway for good.
-      if (hasOnePeer && code === Status.DEADLINE_EXCEEDED) this.lastCommits.delete(channel)
-      // After a refusal, the call itself gives the better error.
-      else if (!isRefusal(code)) throw error
+    const { link, peer } = attempt
+    const { timesHeard } = link
+    const waiting = new Cancellation()
+    attempt.cancellation.notify((reason) => waiting.cancel(reason))
+    let isGone = false
+    const check = (): void => {
+      if (link.timesHeard > timesHeard) last.lacking.add(peer)
+      // If even the peer that reported it lacks the transaction, the ledger was restored or replaced. That must not block the gateway for good.
+      isGone = last.lacking.size === this.#peers.size
+      if (isGone) waiting.cancel(undefined)
+      else
+        attempt.onSlow(`it has not committed this gateway's transaction ${last.call.transactionId} of block ${last.blockNumber}`)
     }
+    using _ = setInterval(check, SLOW_PEER_MS)
+    try {
+      await statusAt({ ...attempt, cancellation: waiting }, last.call)
+      last.lacking.delete(peer)
+    } catch (error) {
+      if (isGone && this.#lastCommits.get(channel) === last) this.#lastCommits.delete(channel)
+      // After a refusal, the call itself gives the better error.
+      if (!isGone && !isRefusal((error as { code: number }).code)) throw error
+    }
+  }
+
+  private stream<T>(call: EventsCall, signal: AbortSignal, open: (link: PeerLink, ended: AbortSignal) => AsyncIterable<T>) {
+    const heightOf = async (peer: GatewayPeer) => {
+      const newest = await this.read({ ...call, startBlock: undefined }, signal, peer).catch(() => undefined)
+      return newest && newest.number + 1
+    }
+    return this.#peers.stream(call.channel, signal, open, heightOf)
+  }
+
+  private read(call: EventsCall, signal: AbortSignal, only?: GatewayPeer): Promise<Block | undefined> {
+    // A numbered block may be large, or not there yet.
+    const timeoutMs = this.timeouts[call.startBlock === undefined ? 'evaluate' : 'commitStatus']
+    return this.withSignal({ step: 'events', channel: call.channel, timeoutMs, only }, signal, (attempt) =>
+      blockAt(attempt, call),
+    )
   }
 
   private call<T>(

@@ -22,5 +22,8 @@ export const SLOW_PEER_MS = 1500
 /** How long a peer may take to answer a heartbeat before new calls and listeners get another connection, or to commit before the next is asked. */
 export const ABANDON_AFTER_MS = 10_000
 
+/** The shortest time between two attempts to connect to a peer. Calls fail during it. */
+export const MIN_REDIAL_MS = 100
+
 /** The longest pause before a session is tried again. Calls are ordinary ones during it. */
 export const MAX_SESSION_BACKOFF_MS = 300_000

@@ -5,7 +5,7 @@ import { ALLOW_CONFLICTS, IDENTIFY } from '../grpc/method.ts'
 import { SESSION, type SessionCall } from '../grpc/session-protocol.ts'
 import { ClientSession, type FollowUp } from './client-session.ts'
 import type { GrpcChannel } from './grpc-channel.ts'
-import { ABANDON_AFTER_MS, MAX_SESSION_BACKOFF_MS, SLOW_PEER_MS, TICK_MS } from './limits.ts'
+import { ABANDON_AFTER_MS, MAX_SESSION_BACKOFF_MS, MIN_REDIAL_MS, SLOW_PEER_MS, TICK_MS } from './limits.ts'
 import { isNotConnected } from './step-errors.ts'
 
 /** When the next session with a peer may be opened. It outlives the links to that peer. */
@@ -66,8 +66,12 @@ export class PeerLink {
   session: ClientSession | undefined
   /** Whether new calls must use another link. */
   isRetired = false
+  /** The number of times that the peer was heard. */
+  timesHeard = 0
   private readonly users = new Set<LinkUser>()
+  private readonly createdAt = performance.now()
   private timer: NodeJS.Timeout | undefined
+  private retirement: NodeJS.Timeout | undefined
   /** What the first calls wait for, so that they need not be ordinary ones. */
   private opening: Promise<unknown> | undefined
   private calls = 0
@@ -101,6 +105,13 @@ export class PeerLink {
     if (this.users.size === 0) this.rest()
   }
 
+  /** Retires a link that has failed to connect. A new one connects at once, where grpc-js would fail calls for up to two seconds. */
+  onNotConnected(): void {
+    const remainingMs = this.createdAt + MIN_REDIAL_MS - performance.now()
+    if (remainingMs <= 0) this.retire()
+    else this.retirement ??= setTimeout(() => this.retire(), remainingMs).unref()
+  }
+
   /** Opens a session if one is due. Returns what to wait for before calling, if anything. */
   prepare(): Promise<unknown> | undefined {
     if (this.session === undefined && performance.now() >= this.schedule.notBefore) this.openSession()
@@ -124,6 +135,7 @@ export class PeerLink {
 
   /** Notes that the peer has sent something. */
   heard(): void {
+    this.timesHeard++
     this.peerSilence.end()
   }
 
@@ -166,7 +178,7 @@ export class PeerLink {
     const isSessionSlow = (this.sessionSilence?.tick(heartbeatAfterMs) ?? 0) >= SLOW_PEER_MS
     if (isSessionSlow && unansweredMs === 0) this.session?.end(new Error('it has stalled'))
     if (unansweredMs < SLOW_PEER_MS) return
-    const problem = `no answer to a heartbeat for ${unansweredMs} ms`
+    const problem = `no answer to a heartbeat for ${unansweredMs} ms${this.channel.route}`
     for (const user of this.users) user.onSlow(problem)
     if (unansweredMs < ABANDON_AFTER_MS) return
     this.retire()

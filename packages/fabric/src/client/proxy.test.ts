@@ -83,7 +83,7 @@ it.each(['TLS', 'plain text'])('tunnels %s through a proxy, and names it and the
       .then(String, String)
       .finally(() => channel.destroy())
   }
-  const route = `peer.invalid:7051 through the proxy ${at} \\(HTTPS_PROXY\\)`
+  const route = `peer.invalid:7051 through the proxy ${at} of HTTPS_PROXY`
   expect(await call('p%40ss')).toBe('hello')
   expect(await call('wrong')).toMatch(new RegExp(`${route}.*407 Proxy Authentication Required`))
   proxy.close()

@@ -1,6 +1,6 @@
 // Turns a failed call into the error that a network in the process throws. The phrases are those of Fabric's internal/pkg/gateway.
 import type { ServiceError } from '@grpc/grpc-js'
-import { ErrorDetail as DetailMessage, decoded, errorCatalog, RpcStatus } from '@heddle/api/model'
+import { ErrorDetail as DetailMessage, decoded, errorCatalog, Status as FabricStatus, RpcStatus } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
 import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, HeddleError, SubmitError } from '@heddle/sdk'
 import type { ErrorDetail, StepErrorData } from '@heddle/sdk/types'
@@ -134,6 +134,11 @@ export function isLost(cause: unknown): boolean {
 /** Returns whether a step failed because the peer's server is at a limit. */
 export function isOverload({ cause }: HeddleError): boolean {
   return OVERLOADED.test((cause as Partial<ServiceError> | undefined)?.details ?? '')
+}
+
+/** Returns whether a peer has refused to deliver blocks because it lacks them, or the whole channel. */
+export function isNotFound(error: unknown): boolean {
+  return error instanceof EventsError && error.data.status === FabricStatus.NOT_FOUND
 }
 
 /** Returns whether an endorser has refused a proposal because its chaincode is still running the same one. */

@@ -57,6 +57,9 @@ export const MAX_RECORD_BYTES = 64 * 1024
 export const MAX_BATCH_BYTES = 4 * MAX_RECORD_BYTES
 export const MAX_BATCH_RECORDS = 256
 
+/** The size of a follow-up, which waits outside the memory limits. A status request needs about a tenth of it. */
+export const MAX_FOLLOW_UP_BYTES = 1024
+
 /** The HTTP/2 stream window: how much the remote side may send before it is read. */
 export const STREAM_WINDOW_BYTES = 1024 * 1024
 

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { decoded, type Input, requestDecodeLimits } from '@heddle/api/model'
 import { MAX_TIMER_MS } from './deadline.ts'
 import { checkMessageSize } from './frame-reader.ts'
-import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES, MIN_COUNTED_BYTES } from './limits.ts'
+import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_FOLLOW_UP_BYTES, MAX_RECORD_BYTES, MIN_COUNTED_BYTES } from './limits.ts'
 import type { SessionMethod, SessionState, StreamCall, StreamReceiver, UnaryMethod } from './method.ts'
 import { type CallContext, type FinalStatus, ServerCall } from './server-call.ts'
 import { RequestBatch, type RequestRecord, ResponseBatch, type ResponseRecord, type SessionCall } from './session-protocol.ts'
@@ -89,8 +89,7 @@ export class ServerSession implements StreamReceiver, SessionState {
     }
     if (open !== undefined) throw violation(`call ${id} is still open`)
     if (this.calls.size >= this.context.limits.streamsPerConnection) throw violation('too many calls are open')
-    // A follow-up waits outside the memory limits, which is only safe for a small one.
-    if (followUp !== undefined && followUp.request.length + followUp.path.length >= MIN_COUNTED_BYTES)
+    if (followUp !== undefined && followUp.request.length + followUp.path.length > MAX_FOLLOW_UP_BYTES)
       throw violation('a follow-up is too large')
     this.start(id, copyOf(call), followUp && copyOf(followUp))
   }
