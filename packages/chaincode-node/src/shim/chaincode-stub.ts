@@ -199,6 +199,14 @@ export class ChaincodeStub {
     )
   }
 
+  /**
+   * Like `getStateByRange`, for composite keys. Unlike a page, it lets a transaction that writes continue a scan from any key.
+   * fabric-shim has no such method.
+   */
+  getStateByCompositeKeyRange(startKey: string, endKey: string): QueryPromise<StateQueryIterator, KeyValue> {
+    return stateQuery(ledgerOf(this), () => ledgerOf(this).getStateByRange(text(startKey, 'key'), text(endKey, 'key')))
+  }
+
   getStateByPartialCompositeKeyWithPagination(
     objectType: string,
     attributes: string[],
