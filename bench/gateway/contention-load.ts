@@ -15,8 +15,8 @@ const [INITIAL_BACKOFF_MS, MAX_BACKOFF_MS] = [20, 2_000]
 export type GatewayPlan = Omit<LoadPlan, 'orderers' | 'sendsToAll'>
 
 export interface Workload {
-  /** The exponent of the accounts' Zipf distribution, or one counter. */
-  readonly skew: number | 'counter'
+  /** The exponent of the accounts' Zipf distribution, one hot key, or one counter of a typed contract. */
+  readonly skew: number | 'counter' | 'additions'
   readonly clients: number
   readonly gateways: number
   /** The mean of a client's random pause between transactions. Default: none. */
@@ -28,7 +28,7 @@ export async function runWorkload(plan: GatewayPlan, { skew, clients, gateways, 
   const member = memberOf(plan)
   const propose = proposalMaker(plan.channel, plan.chaincode, member)
   const peers = await Promise.all(plan.peers.slice(0, gateways).map((each) => Http2Client.connect(each.host, each.port, each)))
-  const nextCall = skew === 'counter' ? () => ['increment', '0'] : smallBankCalls(skew)
+  const nextCall = typeof skew === 'number' ? smallBankCalls(skew) : () => (skew === 'counter' ? ['increment', '0'] : ['add'])
   const start = performance.now() + milliseconds / 4
   const isOver = (): boolean => performance.now() >= start + milliseconds
   const latencies: number[] = []

@@ -19,6 +19,8 @@ const CONTENDED = ([0, 0.8, 1.2, 'counter'] as const).map((skew) => ({ skew, nam
 const WORKLOADS: readonly (Workload & { readonly name: string })[] = [
   ...CONTENDED.map((each) => ({ ...each, clients: 200, gateways: 1 })),
   ...CONTENDED.map(({ skew, name }) => ({ skew, name: `${name}-two-gateways`, clients: 200, gateways: 2 })),
+  { name: 'additions', skew: 'additions', clients: 200, gateways: 1 },
+  { name: 'additions-two-gateways', skew: 'additions', clients: 200, gateways: 2 },
   // Longer blocks must not cost these anything.
   { name: 'eight-clients', skew: 0, clients: 8, gateways: 1 },
   { name: 'light', skew: 0, clients: 100, gateways: 1, pauseMs: 1_000 },
@@ -47,11 +49,16 @@ const workloads =
 
 await runBenchmark('contention', (say) => {
   const standIns = Object.fromEntries(WORKLOADS.slice(1).map(({ name }) => [`valid-${name}`, 'valid-skew-0']))
+  Object.assign(standIns, { 'valid-additions': 'valid-counter', 'valid-additions-two-gateways': 'valid-counter-two-gateways' })
   return compare(heddle({ name: 'this checkout', checkout: THIS_CHECKOUT }), reference || undefined, rounds, say, standIns)
 })
 
 function heddle({ name, checkout }: { name: string; checkout: string }): Subject {
-  const chaincode = readFileSync(new URL('./smallbank/smallbank.mjs', import.meta.url), 'utf8')
+  // Another checkout may lack the counters of typed contracts.
+  const hasCounters = checkout === THIS_CHECKOUT
+  const chaincode = hasCounters
+    ? `export { default } from '${new URL('./smallbank/with-counter.mjs', import.meta.url)}'`
+    : readFileSync(new URL('./smallbank/smallbank.mjs', import.meta.url), 'utf8')
   return {
     name,
     async measure(say) {
@@ -61,7 +68,7 @@ function heddle({ name, checkout }: { name: string; checkout: string }): Subject
         checkout,
         chaincode,
       })
-      return await measure(network.plan, say)
+      return await measure(network.plan, say, hasCounters)
     },
   }
 }
@@ -72,17 +79,23 @@ function runningNetwork(file: string): Subject {
     const plan: GatewayPlan = JSON.parse(readFileSync(file, 'utf8'), (key, value) =>
       ['ca', 'certificate', 'privateKey'].includes(key) ? readFileSync(resolve(dirname(file), value), 'utf8') : value,
     )
-    return { name: 'Fabric', measure: (say) => measure(plan, say) }
+    return { name: 'Fabric', measure: (say) => measure(plan, say, false) }
   } catch (error) {
     return check.refuse(`--fabric ${file}: ${(error as Error).message}`)
   }
 }
 
-async function measure(plan: GatewayPlan, say: Say): Promise<Figure[]> {
-  const possible = workloads.filter(({ gateways }) => gateways <= plan.peers.length)
-  if (possible.length < workloads.length) say('the workloads for two gateways need a second peer, and are left out')
+async function measure(plan: GatewayPlan, say: Say, hasCounters: boolean): Promise<Figure[]> {
+  const possible = workloads.filter(
+    ({ gateways, skew }) => gateways <= plan.peers.length && (hasCounters || skew !== 'additions'),
+  )
+  if (possible.length < workloads.length) say('the workloads that need a second peer or a typed contract are left out')
   say('warming up')
-  await runWorkload(plan, { ...WORKLOADS[0]!, gateways: Math.max(...possible.map(({ gateways }) => gateways)) }, 2 * milliseconds)
+  await runWorkload(
+    plan,
+    { ...WORKLOADS[0]!, gateways: Math.max(1, ...possible.map(({ gateways }) => gateways)) },
+    2 * milliseconds,
+  )
   const figures: Figure[] = []
   const worst = new Map<string, number>()
   for (const { name, ...workload } of possible) {

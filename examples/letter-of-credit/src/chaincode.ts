@@ -19,7 +19,7 @@ const PAGE_SIZE = 25
 
 const model = {
   tables: {
-    letter: { key: ['id'], value: Letter },
+    letter: { key: ['id'], value: Letter, indexes: { byApplicant: { fields: ['applicant'] } } },
     bill: { key: ['letter'], value: Bill },
     // network.yaml defines the collection.
     terms: { key: ['id'], value: StoredTerms, collection: 'banks' },
@@ -141,6 +141,13 @@ export default defineContract({
         const { values, next } = await ctx.tables.letter.page({ size: PAGE_SIZE, from: bookmark ? { id: bookmark } : undefined })
         return { letters: await Promise.all(values.map((letter) => withBill(ctx, letter))), bookmark: next?.id ?? '' }
       },
+    },
+    ofApplicant: {
+      description: "Reads a page of one applicant's letters. Pass `next` as `from` for the following page.",
+      readOnly: true,
+      args: Application.pick({ applicant: true }).extend({ from: z.string().optional() }),
+      returns: z.object({ values: z.array(Letter), next: z.string().optional() }),
+      run: (ctx, { applicant, from }) => ctx.tables.letter.index('byApplicant').page({ applicant }, { size: PAGE_SIZE, from }),
     },
     history: {
       readOnly: true,

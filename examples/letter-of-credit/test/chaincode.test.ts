@@ -8,7 +8,7 @@ it('issues and amends letters only as far as the funds cover all of them', async
     organizations: ['ImporterBank', 'ExporterBank', 'Carrier'],
     chaincodes: { letters: { chaincode, endorsement: "AND('ImporterBankMSP.peer', 'ExporterBankMSP.peer')", collections } },
   })
-  const { submit } = network.gateway('ImporterBank').contract(chaincode)
+  const { submit, evaluate } = network.gateway('ImporterBank').contract(chaincode)
   const salt = 'sixteen characters'
   const transient = { terms: { amount: 60, currency: 'USD', goods: 'tea' }, salt }
   const application = { applicant: 'a', beneficiary: 'b', documents: [] }
@@ -20,6 +20,8 @@ it('issues and amends letters only as far as the funds cover all of them', async
   await expect(submit.amend({ id: 'A' }, { transient: { amount: 101, salt } })).rejects.toMatchObject(notCovered)
   await submit.amend({ id: 'A' }, { transient: { amount: 40, salt } })
   await submit.issue({ id: 'B' })
+  await submit.apply({ ...application, id: 'Z', applicant: 'another' }, { transient })
+  expect((await evaluate.ofApplicant({ applicant: 'a' })).values).toMatchObject([{ id: 'A' }, { id: 'B', status: 'issued' }])
   await expect(submit.apply({ ...application, id: 'C', documents: [7 as never] }, { transient })).rejects.toMatchObject({
     reason: { name: 'InvalidArguments', data: { issues: [{ path: ['documents', 0] }] } },
   })

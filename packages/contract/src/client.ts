@@ -1,6 +1,7 @@
 import { type BuiltInErrors, decodeReason } from './errors.ts'
 import { unpackEvents } from './events.ts'
 import { canonicalJson, NotJsonError, parseJson, textOf } from './json.ts'
+import { type MaintenanceOptions, maintenanceClient } from './maintenance-client.ts'
 import type { Input, Member, Output } from './schema.ts'
 import { accepts, type Schemas } from './schema.ts'
 
@@ -91,6 +92,13 @@ export interface ContractClient<
   readonly newProposal: {
     readonly [N in keyof F]: (...call: CallParameters<F[N], Options>) => ReturnType<H['raw']['newProposal']>
   }
+  /**
+   * Adds the records that are older than an index to it, in as many transactions as that takes, and resolves with their number. Call it
+   * after a deployment that changes indexes or upgrades. After a failure, the next call continues where this one stopped.
+   */
+  fillIndexes(options?: MaintenanceOptions): Promise<number>
+  /** Moves the additions of all counters into their totals, which keeps reads fast, and resolves with their number. No sum changes. */
+  foldCounters(options?: MaintenanceOptions): Promise<number>
   /** The untyped contract. */
   readonly raw: H['raw']
   /** Streams the events of valid transactions in ledger order. */
@@ -140,20 +148,24 @@ export function createClient(host: Host, errors: Schemas = {}): object {
     if (result !== undefined || bytes.length === 0) return result
     throw host.error('GATEWAY_BAD_RESULT', `the result of '${name}' is not JSON, so the chaincode is not this contract`)
   }
-  const calls = (send: (name: string, options: object) => Promise<unknown>) =>
-    methods(async (name, args, options) => {
+  const sending =
+    (send: (name: string, options: object) => Promise<unknown>) => async (name: string, args: unknown, options?: object) => {
       try {
         return await send(name, encodeCall(host, args, options))
       } catch (error) {
         isError(error)
         throw error
       }
-    })
+    }
+  const calls = (send: Parameters<typeof sending>[0]) => methods(sending(send))
+  const evaluate = sending(async (name, options) => resultOf(name, await raw.evaluate(name, options)))
+  const submit = sending(async (name, options) => resultOf(name, await raw.submit(name, options)))
   return {
     raw,
     isError,
-    evaluate: calls(async (name, options) => resultOf(name, await raw.evaluate(name, options))),
-    submit: calls(async (name, options) => resultOf(name, await raw.submit(name, options))),
+    ...maintenanceClient(evaluate, submit),
+    evaluate: methods(evaluate),
+    submit: methods(submit),
     submitAsync: calls(async (name, options) => {
       const submitted = await raw.submitAsync(name, options)
       return {

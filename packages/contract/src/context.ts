@@ -1,4 +1,5 @@
 import type { Caller } from './caller.ts'
+import { type Counter, LedgerCounter, type ReadCounter } from './counter.ts'
 import { ContractError } from './errors.ts'
 import { LedgerTable } from './ledger-table.ts'
 import { encode, type Input, type Member, type Schemas } from './schema.ts'
@@ -9,15 +10,22 @@ import type { Transaction } from './transaction.ts'
 /** What the functions of a contract share. */
 export interface Model {
   readonly tables?: Readonly<Record<string, TableDefinition>>
+  /** The names of the counters. */
+  readonly counters?: readonly string[]
   readonly events?: Schemas
   readonly errors?: Schemas
 }
 
-/** What a read-only function receives. `M` is the type of an object with the contract's `tables`, `events` and `errors`. */
+/** What a read-only function receives. `M` is the type of an object with the contract's `tables`, `counters`, `events` and `errors`. */
 export interface ReadContext<M> {
   readonly tables: { readonly [N in keyof Member<M, 'tables'>]: TableOf<Member<M, 'tables'>[N], true> }
-  /** Creates a declared error, for the function to throw. The client receives its data. */
+  readonly counters: {
+    readonly [N in Member<M, 'counters'> extends readonly (infer Name extends string)[] ? Name : never]: ReadCounter
+  }
+  /** Creates a declared error, whose data the client receives. The call then fails with it, even if the function does not throw it. */
   readonly errors: { readonly [N in keyof Member<M, 'errors'>]: (data: Input<Member<M, 'errors'>[N]>) => ContractError }
+  /** Lets the call succeed although it has created an error, or caught one from a table's read. A failed write cannot be dismissed. */
+  dismiss(error: unknown): void
   readonly caller: Caller
   readonly transactionId: string
   /** The time that the client gave to the proposal. It is the same on every endorser, but only as exact as the peers require. */
@@ -27,7 +35,8 @@ export interface ReadContext<M> {
 }
 
 /** What a function receives. */
-export interface Context<M> extends Omit<ReadContext<M>, 'tables'> {
+export interface Context<M> extends Omit<ReadContext<M>, 'tables' | 'counters'> {
+  readonly counters: { readonly [N in keyof ReadContext<M>['counters']]: Counter }
   readonly tables: { readonly [N in keyof Member<M, 'tables'>]: TableOf<Member<M, 'tables'>[N], false> }
   /** Adds an event. Clients receive all events of a valid transaction, in order. */
   readonly emit: { readonly [N in keyof Member<M, 'events'>]: (payload: Input<Member<M, 'events'>[N]>) => void }
@@ -49,13 +58,19 @@ const GETTERS = {
   time: getter(({ stub }) => dateOf(stub.getTxTimestamp())),
 }
 
-export function createContext({ tables, events, errors }: Model, transaction: Transaction, transient: object): object {
+export function createContext(
+  { tables, counters = [], events, errors }: Model,
+  transaction: Transaction,
+  transient: object,
+): object {
   const context = {
     [TRANSACTION]: transaction,
     transient,
     transactionId: transaction.stub.getTxID(),
     tables: mapValues(tables, (table, name) => new LedgerTable(transaction, name, table)),
-    errors: mapValues(errors, (_, name) => (data: unknown) => new ContractError(name, data)),
+    errors: mapValues(errors, (_, name) => (data: unknown) => transaction.refuse(new ContractError(name, data))),
+    dismiss: (error: unknown) => void transaction.refusals.delete(error),
+    counters: Object.fromEntries(counters.map((name) => [name, new LedgerCounter(transaction, name)])),
     emit: mapValues(events, (schema, name) => (payload: unknown) => {
       void transaction.write(
         () => encode(schema, payload, `event ${name}`),

@@ -2,8 +2,9 @@ import { type ContractReference, createClient } from './client.ts'
 import type { Model } from './context.ts'
 import { type ContractOptions, checkDefinition, type Definition, type Implementation, type Signature } from './definition.ts'
 import { dispatch } from './dispatch.ts'
-import type { Output, Schemas } from './schema.ts'
+import type { Schemas } from './schema.ts'
 import type { Stub } from './stub.ts'
+import type { FieldRules } from './table.ts'
 
 /** A contract. It is a chaincode for Heddle and for fabric-shim, and selects the typed client in `gateway.contract()`. */
 export interface TypedContract<Name extends string, Types> extends ContractReference<Name, Types> {
@@ -35,17 +36,19 @@ export function defineContract<
   const Tables extends NonNullable<Model['tables']> = Record<never, never>,
   Events extends Schemas = Record<never, never>,
   Errors extends Schemas = Record<never, never>,
+  const Counters extends readonly string[] = [],
 >(
   definition: ContractOptions & {
     /** The name of the chaincode that `gateway.contract(definition)` calls. */
     readonly name: Name
-    readonly tables?: Tables & NoInfer<{ [N in keyof Tables]: { readonly key: readonly (keyof Output<Tables[N]['value']>)[] } }>
+    readonly tables?: Tables & NoInfer<{ [N in keyof Tables]: FieldRules<Tables[N]> }>
+    readonly counters?: Counters
     readonly events?: Events
     readonly errors?: Errors
     // The compiler infers through the two mapped types before it checks `run`, which can therefore depend on the schemas beside it.
     readonly functions: {
       [N in keyof Functions]: { [K in keyof Functions[N]]: Functions[N][K] } & Signature &
-        NoInfer<Implementation<{ tables: Tables; events: Events; errors: Errors }, Functions[N]>>
+        NoInfer<Implementation<{ tables: Tables; counters: Counters; events: Events; errors: Errors }, Functions[N]>>
     }
   },
 ): TypedContract<Name, { functions: { [N in keyof Functions]: Omit<Functions[N], 'run'> }; events: Events; errors: Errors }> {

@@ -2,6 +2,7 @@ import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Context, Model, ReadContext } from './context.ts'
 import { BUILT_IN_ERRORS } from './errors.ts'
 import type { Awaitable, Input, Member, Output, Schemas } from './schema.ts'
+import type { IndexDefinition } from './table.ts'
 
 /** What a client needs to know of a function. */
 export interface Signature {
@@ -58,8 +59,8 @@ export interface Definition extends Model, ContractOptions {
  * @throws TypeError
  */
 export function checkDefinition(definition: Definition): void {
-  const { name, tables, events, errors, functions } = definition
-  checkKeys('the definition', definition, 'name version description toJsonSchema tables events errors functions')
+  const { name, tables, counters = [], events, errors, functions } = definition
+  checkKeys('the definition', definition, 'name version description toJsonSchema tables counters events errors functions')
   check(
     typeof name === 'string' && /^[A-Za-z0-9]+([-_][A-Za-z0-9]+)*$/.test(name),
     'name must be a chaincode name, such as my-contract',
@@ -68,17 +69,42 @@ export function checkDefinition(definition: Definition): void {
   for (const [path, schema] of [...members('events', events), ...members('errors', errors)]) checkSchema(path, schema)
   for (const each of BUILT_IN_ERRORS) check(errors?.[each] === undefined, `errors.${each} is built in; choose another name`)
   for (const [path, table] of members('tables', tables)) {
-    checkKeys(path, table, 'key value collection')
+    checkKeys(path, table, 'key value collection indexes upgrades')
     checkSchema(`${path}.value`, table.value)
     check(Array.isArray(table.key), `${path}.key must be a list of field names`)
     check(!('collection' in table) || Boolean(table.collection), `${path}.collection must be the name of a collection`)
+    const { upgrades = [] } = table
+    check(
+      Array.isArray(upgrades) && upgrades.every((each) => typeof each === 'function'),
+      `${path}.upgrades must be a list of functions`,
+    )
+    check(
+      !(table.collection && table.indexes),
+      `${path} is private and cannot have indexes, because anyone could test guesses against the hashes of their keys`,
+    )
+    for (const [indexPath, index] of members(`${path}.indexes`, table.indexes)) checkIndex(indexPath, index)
   }
+  check(Array.isArray(counters), 'counters must be a list of names')
+  members('counters', Object.fromEntries(counters.map((each) => [each, each])))
   for (const [path, each] of members('functions', functions)) {
     checkKeys(path, each, 'description args transient returns readOnly run')
     check(typeof each.run === 'function', `${path}.run must be a function`)
     for (const key of ['args', 'returns'] as const) if (key in each) checkSchema(`${path}.${key}`, each[key])
     for (const [key, schema] of Object.entries(each.transient ?? {})) checkSchema(`${path}.transient.${key}`, schema)
   }
+}
+
+function checkIndex(path: string, index: IndexDefinition): void {
+  const { fields, order = {}, unique = false } = index
+  checkKeys(path, index, 'fields order unique')
+  const isList = Array.isArray(fields) && fields.length > 0 && new Set(fields).size === fields.length
+  check(isList && fields.every((field) => typeof field === 'string'), `${path}.fields must be a list of different field names`)
+  for (const [field, direction] of Object.entries(order))
+    check(
+      fields.includes(field) && (direction === 'asc' || direction === 'desc'),
+      `${path}.order.${field} must be 'asc' or 'desc', for one of the index's fields`,
+    )
+  check(typeof unique === 'boolean', `${path}.unique must be true or false`)
 }
 
 function members<T>(path: string, group: Readonly<Record<string, T>> = {}): [string, T][] {

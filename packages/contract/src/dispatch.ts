@@ -2,6 +2,7 @@ import { createContext } from './context.ts'
 import type { Definition } from './definition.ts'
 import { builtInError, ContractError, encodeReason, type Issue } from './errors.ts'
 import { textOf } from './json.ts'
+import { MAINTENANCE } from './maintenance.ts'
 import { GET_METADATA, metadataOf } from './metadata.ts'
 import { decodeInput, encode } from './schema.ts'
 import type { Stub } from './stub.ts'
@@ -33,6 +34,8 @@ async function call(definition: Definition, stub: Stub): Promise<string> {
   const { functions } = definition
   const [qualified = '', ...texts] = stub.getStringArgs()
   if (qualified === GET_METADATA) return JSON.stringify(await metadataOf(definition))
+  if (Object.hasOwn(MAINTENANCE, qualified))
+    return JSON.stringify(await MAINTENANCE[qualified]!(definition, new Transaction(stub, false), texts[0]))
   const name = qualified.startsWith(`${definition.name}:`) ? qualified.slice(definition.name.length + 1) : qualified
   if (!Object.hasOwn(functions, name)) throw builtInError('UnknownFunction', { functions: Object.keys(functions) })
   const called = functions[name]!
@@ -50,8 +53,18 @@ async function call(definition: Definition, stub: Stub): Promise<string> {
   }
 
   const transaction = new Transaction(stub, called.readOnly === true)
-  const result = await called.run(createContext(definition, transaction, transient), args)
-  await transaction.finish()
+  let result: unknown
+  try {
+    result = await called.run(createContext(definition, transaction, transient), args)
+  } catch (error) {
+    await transaction.settle()
+    // An access check without `await` explains the failure better than what the call ran into without it.
+    const isDeclared = (each: unknown) =>
+      each instanceof ContractError && Object.hasOwn(definition.errors ?? {}, each.reason.name)
+    throw [error, ...transaction.refusals].find(isDeclared) ?? error
+  }
+  await transaction.settle()
+  transaction.finish()
   const of = `the result of ${name}`
   if (called.returns !== undefined) return encode(called.returns, result, of)
   if (result === undefined) return ''

@@ -10,10 +10,8 @@ export interface Issue {
 /** The key of a record in an error. */
 export interface KeyDescription {
   readonly table: string
-  /** Its parts, as stored. Once a call has used transient data, a private table or the stub, a part that is not among its arguments is `*`. */
+  /** Its parts, as stored. Each is `*` once the call has transient data, has read a private table or has used the stub. */
   readonly key: readonly string[]
-  /** In a private table, the SHA-256 of the key in hex, by which the ledger knows it. */
-  readonly keyHash?: string
 }
 
 /** The errors that every contract has, with their data. */
@@ -22,7 +20,7 @@ export interface BuiltInErrors {
   InvalidArguments: { readonly issues: readonly Issue[] }
   /** Each path starts with the transient key. */
   InvalidTransient: { readonly issues: readonly Issue[] }
-  /** A part of a key is neither a non-negative integer nor a non-empty string without U+0000 and U+10FFFF. */
+  /** A part of a key is neither a non-negative integer nor a non-empty string without U+0000 and U+10FFFF, or no index can hold a value. */
   InvalidKey: { readonly table: string; readonly field: string }
   /** A stored record does not match its schema. */
   InvalidRecord: KeyDescription & { readonly issues: readonly Issue[] }
@@ -30,6 +28,14 @@ export interface BuiltInErrors {
   InvalidOutput: { readonly of: string; readonly issues: readonly Issue[] }
   NotFound: KeyDescription
   AlreadyExists: KeyDescription
+  /** Another record has the same values in a unique index. */
+  NotUnique: KeyDescription & { readonly index: string }
+  /** Older records have no entries in the index yet. */
+  IndexNotReady: { readonly table: string; readonly index: string; readonly advice: string }
+  /** A later version of the contract has written the record. */
+  NewerRecord: KeyDescription & { readonly version: number }
+  /** The start of a page comes from another query. */
+  InvalidPageToken: { readonly table: string }
 }
 
 export const BUILT_IN_ERRORS: readonly string[] = [
@@ -41,6 +47,10 @@ export const BUILT_IN_ERRORS: readonly string[] = [
   'InvalidOutput',
   'NotFound',
   'AlreadyExists',
+  'NotUnique',
+  'IndexNotReady',
+  'NewerRecord',
+  'InvalidPageToken',
 ] satisfies (keyof BuiltInErrors)[]
 
 /** A declared or built-in error inside a contract. Create one with `ctx.errors.NAME(data)`. */

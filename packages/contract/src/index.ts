@@ -10,10 +10,25 @@ export {
   type TransientValues,
 } from './client.ts'
 export type { Context, Model, ReadContext } from './context.ts'
+export type { Counter, ReadCounter } from './counter.ts'
 export { defineContract, type TypedContract } from './define-contract.ts'
 export type { ContractOptions, Implementation, Signature } from './definition.ts'
 export { type BuiltInErrors, ContractError, type Issue, type KeyDescription } from './errors.ts'
+export type { IndexValue } from './index-keys.ts'
 export { canonicalJson } from './json.ts'
+export type { MaintenanceOptions } from './maintenance-client.ts'
 export type { Input, Member, Output, Schemas } from './schema.ts'
 export type { Stub } from './stub.ts'
-export type { Change, KeyOf, PrefixOf, ReadTable, Table, TableDefinition, TableOf } from './table.ts'
+export type {
+  Change,
+  FieldRules,
+  Index,
+  IndexDefinition,
+  KeyOf,
+  PrefixOf,
+  ReadTable,
+  Table,
+  TableDefinition,
+  TableOf,
+  Where,
+} from './table.ts'

@@ -1,106 +1,99 @@
-import { createHash } from 'node:crypto'
 import { endorsementPolicy } from './endorsement-policy.ts'
-import { builtInError, type KeyDescription } from './errors.ts'
-import { parseJson, textOf } from './json.ts'
-import { type Awaitable, andThen, decode, encode, MAX_NAME_CHARS } from './schema.ts'
-import { dateOf, type Stub } from './stub.ts'
+import { textOf } from './json.ts'
+import { checkPageSize, type Fields, Records, sha256 } from './records.ts'
+import { collect, dateOf, type Entry, type Stub } from './stub.ts'
 import type { Change, TableDefinition } from './table.ts'
+import { TableIndexes } from './table-indexes.ts'
 import type { Transaction } from './transaction.ts'
-
-type Fields = Readonly<Record<string, unknown>>
-
-/** The digits of `Number.MAX_SAFE_INTEGER`. Padded integers sort by their value. */
-const INTEGER_DIGITS = 16
-/** fabric-shim accepts any text, so a client could reach into the range of another key. */
-const KEY_PART = /^[^\0\u{10ffff}\p{Surrogate}]+$/u
-
-const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex')
 
 /** Implements `Table` for one transaction. */
 export class LedgerTable {
   private readonly transaction: Transaction
   private readonly stub: Stub
-  private readonly name: string
-  private readonly definition: TableDefinition
+  private readonly records: Records
   private readonly collection: string | undefined
+  /** Undefined for a private table. */
+  private readonly indexes: TableIndexes | undefined
 
   constructor(transaction: Transaction, name: string, definition: TableDefinition, collection = definition.collection) {
     this.transaction = transaction
     this.stub = transaction.stub
-    this.name = name
-    this.definition = definition
+    this.records = new Records(transaction, name, definition)
     this.collection = collection
+    this.indexes = collection === undefined ? new TableIndexes(transaction, this.records) : undefined
   }
 
   in(collection: string): LedgerTable {
     this.requireKind('private', 'in')
     if (!collection) throw new TypeError('in() needs the name of a collection')
-    return new LedgerTable(this.transaction, this.name, this.definition, collection)
+    return new LedgerTable(this.transaction, this.records.table, this.records.definition, collection)
+  }
+
+  index(name: string): object {
+    this.requireKind('public', 'index')
+    return this.indexes!.open(name)
   }
 
   get(fields: Fields): Promise<unknown> {
-    const key = this.keyOf(fields)
-    return this.transaction.read(async () => await this.decode(key, await this.load(key)))
+    return this.find(fields, false)
   }
 
-  async require(fields: Fields): Promise<unknown> {
-    const value = await this.get(fields)
-    if (value === undefined) throw builtInError('NotFound', this.describe(this.keyOf(fields)))
-    return value
+  require(fields: Fields): Promise<unknown> {
+    return this.find(fields, true)
   }
 
   has(fields: Fields): Promise<boolean> {
-    const key = this.keyOf(fields)
+    const key = this.records.keyOf(fields)
     return this.transaction.read(() => this.exists(key))
   }
 
   hash(fields: Fields): Promise<string | undefined> {
-    const key = this.keyOf(fields)
+    const key = this.records.keyOf(fields)
     return this.transaction.read(() => this.loadHash(key))
   }
 
   list(prefix: Fields = {}): Promise<unknown[]> {
-    const { stub, name, collection } = this
-    const parts = this.prefixOf(prefix)
-    return this.transaction.read(async () => {
-      const records = await collect(
+    const { stub, records, collection, transaction } = this
+    const parts = records.prefixOf(prefix)
+    transaction.hasSecrets ||= collection !== undefined
+    return transaction.read(async () => {
+      const query =
         collection === undefined
-          ? stub.getStateByPartialCompositeKey(name, parts)
-          : stub.getPrivateDataByPartialCompositeKey(collection, name, parts),
-      )
-      const start = this.join(parts)
-      const own = [...this.transaction.written(collection)].filter(([key]) => key.startsWith(start))
-      if (own.length === 0) return await this.decodeAll(records)
-      const merged = [...new Map([...records, ...own])].filter(([, json]) => json !== '')
-      return await this.decodeAll(merged.sort(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b))))
+          ? stub.getStateByPartialCompositeKey(records.table, parts)
+          : stub.getPrivateDataByPartialCompositeKey(collection, records.table, parts)
+      const start = records.join(parts)
+      return await this.decodeAll(await transaction.scan(query, (key) => key.startsWith(start), { collection }))
     })
   }
 
   page({ prefix = {}, size, from }: { prefix?: Fields; size: number; from?: Fields }): Promise<object> {
+    const { records, transaction } = this
     this.requireKind('public', 'page')
-    if (!Number.isInteger(size) || size < 1) throw new RangeError('the size of a page must be a positive integer')
-    const parts = this.prefixOf(prefix)
+    checkPageSize(size)
+    const parts = records.prefixOf(prefix)
     // The bookmark of a range is its first key. Fabric does not check that it lies in the range.
-    const bookmark = from === undefined ? '' : this.keyOf(from)
-    if (from !== undefined && !bookmark.startsWith(this.join(parts))) throw new RangeError('a page must start within its prefix')
-    return this.transaction.read(async () => {
-      const query = this.stub.getStateByPartialCompositeKeyWithPagination(this.name, parts, size + 1, bookmark)
+    const bookmark = from === undefined ? '' : records.keyOf(from)
+    if (from !== undefined && !bookmark.startsWith(records.join(parts)))
+      throw transaction.error('InvalidPageToken', { table: records.table })
+    return transaction.read(async () => {
+      const query = this.stub.getStateByPartialCompositeKeyWithPagination(records.table, parts, size + 1, bookmark)
       const values = await this.decodeAll(await collect(query))
       const [next] = values.splice(size) as Fields[]
-      return { values, ...(next && { next: Object.fromEntries(this.definition.key.map((field) => [field, next[field]])) }) }
+      return { values, ...(next && { next: Object.fromEntries(records.definition.key.map((field) => [field, next[field]])) }) }
     })
   }
 
   history(fields: Fields): Promise<Change<unknown>[]> {
+    const { records, transaction } = this
     this.requireKind('public', 'history')
-    const key = this.keyOf(fields)
-    return this.transaction.read(async () => {
+    const key = records.keyOf(fields)
+    return transaction.read(async () => {
       const changes: Change<unknown>[] = []
       for await (const { txId, timestamp, isDelete, value } of this.stub.getHistoryForKey(key))
         changes.push({
           transactionId: txId,
           time: dateOf(timestamp),
-          value: await this.decode(key, isDelete ? '' : textOf(value)),
+          value: await records.decode(key, isDelete ? '' : textOf(value), transaction.hasSecrets),
         })
       return changes
     })
@@ -108,23 +101,25 @@ export class LedgerTable {
 
   put(value: unknown): Promise<void> {
     return this.transaction.write(
-      () => this.encode(value),
-      ([key, json]) => this.store(key, json),
+      () => this.records.encode(value),
+      ({ key, json, record }) => this.store(key, json, record),
     )
   }
 
   insert(value: unknown): Promise<void> {
-    return this.transaction.write(
-      () => this.encode(value),
-      async ([key, json]) => {
-        if (await this.exists(key)) throw builtInError('AlreadyExists', this.describe(key))
-        await this.store(key, json)
+    const { records, transaction } = this
+    const { hasSecrets } = transaction
+    return transaction.write(
+      () => records.encode(value),
+      async ({ key, json, record }) => {
+        if (await this.exists(key)) throw transaction.error('AlreadyExists', records.describe(key, hasSecrets))
+        await this.store(key, json, record)
       },
     )
   }
 
   delete(fields: Fields): Promise<void> {
-    return this.writeKey(fields, (key) => this.store(key, ''))
+    return this.writeKey(fields, (key) => this.store(key, '', undefined))
   }
 
   purge(fields: Fields): Promise<void> {
@@ -138,104 +133,55 @@ export class LedgerTable {
   setEndorsers(fields: Fields, mspIds: readonly string[]): Promise<void> {
     const { stub, collection } = this
     const policy = endorsementPolicy(mspIds)
-    return this.writeKey(fields, (key) =>
-      collection === undefined
-        ? stub.setStateValidationParameter(key, policy)
-        : stub.setPrivateDataValidationParameter(collection, key, policy),
-    )
+    return this.writeKey(fields, async (key) => {
+      if (collection !== undefined) return await stub.setPrivateDataValidationParameter(collection, key, policy)
+      await stub.setStateValidationParameter(key, policy)
+      await this.indexes!.setPolicy(key, policy)
+    })
+  }
+
+  private find(fields: Fields, isRequired: boolean): Promise<unknown> {
+    const { records, transaction, collection } = this
+    const key = records.keyOf(fields)
+    // A key that was chosen before any private data was read cannot derive from it.
+    const { hasSecrets } = transaction
+    transaction.hasSecrets ||= collection !== undefined
+    return transaction.read(async () => {
+      const record = await records.decode(key, await transaction.load(key, collection), hasSecrets)
+      if (record === undefined && isRequired) throw transaction.error('NotFound', records.describe(key, hasSecrets))
+      return record
+    })
   }
 
   private writeKey(fields: Fields, store: (key: string) => Promise<void>): Promise<void> {
-    return this.transaction.write(() => this.keyOf(fields), store)
-  }
-
-  /** Returns the JSON of a record, or an empty text. */
-  private async load(key: string): Promise<string> {
-    const { stub, collection } = this
-    const own = this.transaction.written(collection).get(key)
-    return own ?? textOf(await (collection === undefined ? stub.getState(key) : stub.getPrivateData(collection, key)))
+    return this.transaction.write(() => this.records.keyOf(fields), store)
   }
 
   private async loadHash(key: string): Promise<string | undefined> {
     const { stub, collection } = this
     if (collection !== undefined && !this.transaction.written(collection).has(key))
       return Buffer.from(await stub.getPrivateDataHash(collection, key)).toString('hex') || undefined
-    const json = await this.load(key)
+    const json = await this.transaction.load(key, collection)
     return json === '' ? undefined : sha256(json)
   }
 
   private async exists(key: string): Promise<boolean> {
-    return Boolean(await (this.collection === undefined ? this.load(key) : this.loadHash(key)))
+    return Boolean(await (this.collection === undefined ? this.transaction.load(key) : this.loadHash(key)))
   }
 
-  private store(key: string, json: string): Promise<void> {
-    const { stub, collection } = this
-    this.transaction.written(collection).set(key, json)
-    if (collection === undefined) return json === '' ? stub.deleteState(key) : stub.putState(key, Buffer.from(json))
-    return json === '' ? stub.deletePrivateData(collection, key) : stub.putPrivateData(collection, key, Buffer.from(json))
+  private async store(key: string, json: string, record: Fields | undefined): Promise<void> {
+    await this.indexes?.update(key, record)
+    await this.transaction.store(key, json, this.collection)
   }
 
-  private encode(value: unknown): Awaitable<[key: string, json: string]> {
-    const [schema, of] = [this.definition.value, `table ${this.name}`]
-    return andThen(encode(schema, value, of), (json) => {
-      const record = parseJson(json) as Fields
-      // Reading applies the schema again, so a transformation would damage the record or make it unreadable.
-      return andThen(encode(schema, record, of), (again): [string, string] => {
-        if (again === json) return [this.keyOf(record), json]
-        throw builtInError('InvalidOutput', { of, issues: [{ path: [], message: 'the schema changes its own output' }] })
-      })
-    })
-  }
-
-  private decode(key: string, json: string): Awaitable<unknown> {
-    if (json === '') return undefined
-    return decode(this.definition.value, json, this.collection !== undefined, (issues) =>
-      builtInError('InvalidRecord', { ...this.describe(key), issues }),
-    )
-  }
-
-  private async decodeAll(records: readonly (readonly [string, string])[]): Promise<unknown[]> {
+  private async decodeAll(entries: readonly Entry[]): Promise<unknown[]> {
     const values: unknown[] = []
-    for (const [key, json] of records) values.push(await this.decode(key, json))
+    for (const [key, json] of entries) values.push(await this.records.decode(key, json, this.transaction.hasSecrets))
     return values
-  }
-
-  private keyOf(fields: Fields): string {
-    return this.join(this.definition.key.map((field) => this.partOf(fields, field)))
-  }
-
-  /** A field that is present but undefined is an error. Ignoring it would list the records of everyone. */
-  private prefixOf(fields: Fields): string[] {
-    return this.definition.key.slice(0, Object.keys(fields).length).map((field) => this.partOf(fields, field))
-  }
-
-  private partOf(fields: Fields, field: string): string {
-    const part = fields?.[field]
-    if (typeof part === 'string' && KEY_PART.test(part)) return part
-    if (Number.isSafeInteger(part) && (part as number) >= 0) return String(part).padStart(INTEGER_DIGITS, '0')
-    throw builtInError('InvalidKey', { table: this.name, field })
-  }
-
-  private join(parts: string[]): string {
-    return this.stub.createCompositeKey(this.name, parts)
-  }
-
-  private describe(key: string): KeyDescription {
-    const parts = key.split('\0').slice(2, -1)
-    const isSecret = this.collection !== undefined || this.transaction.hasSecrets
-    const isPublic = (part: string) => !isSecret || this.stub.getStringArgs()[1]?.includes(JSON.stringify(part))
-    const shown = parts.map((part) => (isPublic(part) ? part.slice(0, MAX_NAME_CHARS) : '*'))
-    return { table: this.name, key: shown, ...(this.collection !== undefined && { keyHash: sha256(key) }) }
   }
 
   private requireKind(kind: 'public' | 'private', method: string): void {
     if ((kind === 'public') !== (this.collection === undefined))
-      throw new TypeError(`${method}() needs a ${kind} table, and ${this.name} is not one`)
+      throw new TypeError(`${method}() needs a ${kind} table, and ${this.records.table} is not one`)
   }
-}
-
-async function collect(query: ReturnType<Stub['getStateByRange']>): Promise<[string, string][]> {
-  const records: [string, string][] = []
-  for await (const { key, value } of query) records.push([key, textOf(value)])
-  return records
 }

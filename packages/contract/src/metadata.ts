@@ -5,7 +5,7 @@ import type { Schemas } from './schema.ts'
 /** The function through which Fabric's contract APIs publish their metadata. */
 export const GET_METADATA = 'org.hyperledger.fabric:GetMetadata'
 
-/** Returns Fabric's contract metadata. Transient data, events and errors are extensions, whose keys start with `x-`. */
+/** Returns Fabric's contract metadata. Transient data, tables, counters, events and errors are extensions, whose keys start with `x-`. */
 export async function metadataOf(definition: Definition): Promise<object> {
   const { name, version = 'latest', description, functions, toJsonSchema } = definition
   const schemas: Record<string, unknown> = {}
@@ -46,6 +46,20 @@ export async function metadataOf(definition: Definition): Promise<object> {
     })
   }
   const info = { title: name, version, description }
-  const extensions = { 'x-encoding': 'json', 'x-events': outputs(definition.events), 'x-errors': outputs(definition.errors) }
+  const tables = Object.entries(definition.tables ?? {}).map(([name, { key, value, collection, indexes, upgrades = [] }]) => ({
+    name,
+    key,
+    schema: convert(value, 'output'),
+    version: upgrades.length + 1,
+    collection,
+    indexes,
+  }))
+  const extensions = {
+    'x-encoding': 'json',
+    'x-tables': tables,
+    'x-counters': definition.counters ?? [],
+    'x-events': outputs(definition.events),
+    'x-errors': outputs(definition.errors),
+  }
   return { info, contracts: { [name]: { name, info, default: true, transactions, ...extensions } }, components: { schemas } }
 }

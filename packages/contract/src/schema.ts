@@ -34,7 +34,7 @@ export function andThen<T, R>(value: Awaitable<T>, next: (value: T) => Awaitable
  *
  * @param isSecret whether the issues must reveal nothing of the value
  */
-export function decode(schema: Schema, text: string | undefined, isSecret: boolean, refuse: Refuse): Awaitable<unknown> {
+function decode(schema: Schema, text: string | undefined, isSecret: boolean, refuse: Refuse): Awaitable<unknown> {
   const value = text === undefined ? undefined : parseJson(text)
   if (text !== undefined && value === undefined) throw refuse([{ path: [], message: 'is not JSON' }])
   return validate(schema, value, isSecret, text === undefined ? () => refuse([{ path: [], message: 'is missing' }]) : refuse)
@@ -75,7 +75,8 @@ export function accepts(schema: Schema, json: unknown): boolean {
   }
 }
 
-function validate(schema: Schema, value: unknown, isSecret: boolean, refuse: Refuse): Awaitable<unknown> {
+/** Returns the schema's output. */
+export function validate(schema: Schema, value: unknown, isSecret: boolean, refuse: Refuse): Awaitable<unknown> {
   const thrown = (error: unknown): Schema.FailureResult => ({ issues: [{ message: String(error) }] })
   let result: Awaitable<Schema.Result<unknown>>
   try {

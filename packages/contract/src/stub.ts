@@ -1,3 +1,5 @@
+import { textOf } from './json.ts'
+
 /** The part of the chaincode stub that is the same in Heddle and in fabric-shim 2.2 to 2.5. Cast it to either's own type for the rest. */
 export interface Stub {
   getStringArgs(): string[]
@@ -11,6 +13,7 @@ export interface Stub {
   getState(key: string): Promise<Uint8Array>
   putState(key: string, value: Uint8Array): Promise<void>
   deleteState(key: string): Promise<void>
+  getStateValidationParameter(key: string): Promise<Uint8Array | undefined>
   setStateValidationParameter(key: string, policy: Uint8Array): Promise<void>
   getStateByRange(startKey: string, endKey: string): AsyncIterable<{ key: string; value: Uint8Array }>
   getStateByPartialCompositeKey(objectType: string, attributes: string[]): ReturnType<Stub['getStateByRange']>
@@ -47,4 +50,60 @@ export interface Stub {
 /** Converts a timestamp, whose seconds are a number or a Long. */
 export function dateOf({ seconds, nanos }: ReturnType<Stub['getTxTimestamp']>): Date {
   return new Date(Number(String(seconds)) * 1000 + Math.floor(nanos / 1e6))
+}
+
+/** A key and its JSON. */
+export type Entry = readonly [key: string, json: string]
+
+/** Returns the first results of a query, and closes it. */
+export async function collect(query: ReturnType<Stub['getStateByRange']>, limit = Number.POSITIVE_INFINITY): Promise<Entry[]> {
+  const entries: Entry[] = []
+  for await (const { key, value } of query) if (entries.push([key, textOf(value)]) >= limit) break
+  return entries
+}
+
+interface ShimIterator {
+  next(): Promise<IteratorResult<{ key: string; value: Uint8Array }>>
+  close(): Promise<unknown>
+}
+
+/** What the two kinds of stub have below their common part. */
+interface StubInternals {
+  getStateByCompositeKeyRange?: Stub['getStateByRange']
+  readonly handler?: { handleGetStateByRange?(...call: string[]): Promise<{ iterator: ShimIterator }> }
+}
+
+/**
+ * Yields composite keys from any key on, with phantom protection. Fabric's peers support this, but fabric-shim offers it only with
+ * pagination, after which a transaction cannot write. So this calls the shim's handler, as the shim's own range queries do.
+ */
+export async function* compositeRange(stub: Stub, start: string, end: string): ReturnType<Stub['getStateByRange']> {
+  const internals = stub as StubInternals
+  if (internals.getStateByCompositeKeyRange !== undefined) return yield* internals.getStateByCompositeKeyRange(start, end)
+  if (internals.handler?.handleGetStateByRange === undefined) throw new Error('this peer cannot fill an index; upgrade it first')
+  const { iterator } = await internals.handler.handleGetStateByRange('', start, end, stub.getChannelID(), stub.getTxID())
+  try {
+    for (let next = await iterator.next(); !next.done; next = await iterator.next()) yield next.value
+  } finally {
+    await iterator.close()
+  }
+}
+
+/** Returns a stub that reports each promise that it returns, and each step of a loop over a query. */
+export function observed<T extends object>(target: T, onCall: (call: Promise<unknown>) => void): T {
+  const report = (result: unknown): unknown => {
+    if (!(result instanceof Promise)) return result
+    onCall(result)
+    const query = result as Partial<AsyncIterable<unknown>>
+    const iterate = query[Symbol.asyncIterator]?.bind(result)
+    if (iterate !== undefined) query[Symbol.asyncIterator] = () => observed(iterate(), onCall)
+    return result
+  }
+  return new Proxy(target, {
+    get(_, name) {
+      const member: unknown = Reflect.get(target, name)
+      if (typeof member !== 'function' || name === 'constructor') return member
+      return (...args: unknown[]) => report(member.apply(target, args))
+    },
+  })
 }

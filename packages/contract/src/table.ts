@@ -1,4 +1,5 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
+import type { IndexValue } from './index-keys.ts'
 import type { Input, Output } from './schema.ts'
 
 /** A set of records that have one schema. Each is stored as JSON under a composite key, whose object type is the name of the table. */
@@ -9,6 +10,78 @@ export interface TableDefinition {
   readonly value: Schema
   /** The private data collection that holds the records. Default: the public state. */
   readonly collection?: string
+  /** The indexes by name. A private table cannot have any. */
+  readonly indexes?: { readonly [name: string]: IndexDefinition }
+  /**
+   * Converts older records when they are read: the first function from version 1 to 2, the second from 2 to 3, and so on. Append one
+   * whenever `value` changes, and never change or remove one. Each must be deterministic and keep the key.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: each function declares the type of its own old version.
+  readonly upgrades?: readonly ((older: any) => object)[]
+}
+
+/** A sorted list of a table's records, which serves queries by its first fields. Records with equal values are in key order. */
+export interface IndexDefinition {
+  /** The fields to sort by, most significant first. Each is a string, a number or a boolean, and may be absent or null. */
+  readonly fields: readonly string[]
+  /** The direction by field. Default: `asc`. */
+  readonly order?: { readonly [field: string]: 'asc' | 'desc' }
+  /** Whether no two records may have the same values. A record that lacks one of them is exempt. Default: false. */
+  readonly unique?: boolean
+}
+
+/** Restricts the field names in a table's definition to those of its records. */
+export type FieldRules<D extends TableDefinition, Row = Output<D['value']>> = {
+  readonly key: readonly (keyof Row)[]
+  readonly indexes?: D extends { readonly collection: string }
+    ? 'a private table cannot have indexes'
+    : {
+        readonly [name: string]: {
+          readonly fields: readonly { [F in keyof Row]-?: Row[F] extends IndexValue | undefined ? F : never }[keyof Row][]
+        }
+      }
+}
+
+/** The fields that come before `Field` in a list. */
+type Before<Fields, Field> = Fields extends readonly [infer First, ...infer Rest]
+  ? First extends Field
+    ? never
+    : First | Before<Rest, Field>
+  : never
+
+/**
+ * The condition of a query with the fields `Given`: values for the first fields of an index, of which the last may be a range. A field that
+ * the index cannot serve gets a sentence as its type, which the compiler then shows.
+ */
+export type Where<Row, Fields extends readonly string[], Given> = {
+  readonly [F in keyof Given]: F extends Fields[number] & keyof Row
+    ? [Exclude<Before<Fields, F>, keyof Given>] extends [never]
+      ?
+          | Exclude<Row[F], undefined>
+          | (undefined extends Row[F] ? null : never)
+          | ([Exclude<keyof Given, F | Before<Fields, F>>] extends [never]
+              ? { readonly [Bound in 'gt' | 'gte' | 'lt' | 'lte']?: NonNullable<Row[F]> | undefined }
+              : never)
+      : `to select by ${F}, the index also needs a value for ${Exclude<Before<Fields, F>, keyof Given> & string}`
+    : `the index has no field ${F & string}`
+}
+
+/**
+ * The queries of an index, whose results are in its order. They see the transaction's own writes, and a transaction is invalid if the part
+ * of the index that it has read changes before it commits. They throw IndexNotReady while older records have no entries.
+ */
+export interface Index<Row, Fields extends readonly string[]> {
+  list<Given>(where?: Where<Row, Fields, Given>, options?: { readonly limit?: number }): Promise<Row[]>
+  first<Given>(where?: Where<Row, Fields, Given>): Promise<Row | undefined>
+  /**
+   * Returns up to `size` records, and a token if there are more. Pass that as `from`, with the same condition.
+   *
+   * @throws ContractError InvalidPageToken
+   */
+  page<Given>(
+    where: Where<Row, Fields, Given>,
+    options: { readonly size: number; readonly from?: string | undefined },
+  ): Promise<{ values: Row[]; next?: string }>
 }
 
 /** The key fields of a record. */
@@ -28,7 +101,7 @@ export interface Change<V> {
   readonly value: V | undefined
 }
 
-/** The reads of a table. They see what the transaction has written through tables, and throw InvalidKey and InvalidRecord. */
+/** The reads of a table. They see what the transaction has written through tables, and throw InvalidKey, InvalidRecord and NewerRecord. */
 export interface ReadTable<D extends TableDefinition> {
   get(key: KeyOf<D>): Promise<Output<D['value']> | undefined>
   /** @throws ContractError NotFound */
@@ -45,6 +118,9 @@ export interface ReadTable<D extends TableDefinition> {
     readonly size: number
     readonly from?: KeyOf<D> | undefined
   }): Promise<{ values: Output<D['value']>[]; next?: KeyOf<D> }>
+  index<Name extends keyof D['indexes'] & string>(
+    name: Name,
+  ): Index<Output<D['value']>, NonNullable<D['indexes']>[Name]['fields']>
   /** Returns the committed changes of a public record, newest first. Validation does not check them, so do not base a write on them. */
   history(key: KeyOf<D>): Promise<Change<Output<D['value']>>[]>
   /** Returns a private table in another collection, such as the implicit one of an organization. */
@@ -53,7 +129,11 @@ export interface ReadTable<D extends TableDefinition> {
 
 /** A table. A write that fails also fails the transaction, even if the contract catches the error. */
 export interface Table<D extends TableDefinition> extends ReadTable<D> {
-  /** Creates or replaces a record, without reading it. */
+  /**
+   * Creates or replaces a record. Unless the table has indexes, it does not read the record.
+   *
+   * @throws ContractError NotUnique
+   */
   put(value: Input<D['value']>): Promise<void>
   /** @throws ContractError AlreadyExists */
   insert(value: Input<D['value']>): Promise<void>
@@ -68,6 +148,6 @@ export interface Table<D extends TableDefinition> extends ReadTable<D> {
 export type TableOf<D, IsReadOnly> = D extends TableDefinition
   ? Omit<
       IsReadOnly extends true ? ReadTable<D> : Table<D>,
-      D extends { readonly collection: string } ? 'page' | 'history' : 'in' | 'purge'
+      D extends { readonly collection: string } ? 'page' | 'history' | 'index' : 'in' | 'purge'
     >
   : never

@@ -1,16 +1,28 @@
 import { type Caller, callerOf } from './caller.ts'
+import { type BuiltInErrors, builtInError, type ContractError } from './errors.ts'
 import { type EncodedEvent, packEvents } from './events.ts'
+import { textOf } from './json.ts'
 import { type Awaitable, andThen } from './schema.ts'
-import type { Stub } from './stub.ts'
+import { collect, type Entry, observed, type Stub } from './stub.ts'
 
-/** The state of one call: the order of its operations, what it has written, and its events. */
+/** Resolves when no promise can continue without the ledger or a timer. In the sandbox, `nextTick` is only one more microtask. */
+const idle = (): Promise<void> =>
+  new Promise((resolve) => (process.versions.node ? process.nextTick(resolve) : setTimeout(resolve)))
+
+/** The state of one call: the order of its operations, what it has written, its events, and the errors that it has created. */
 export class Transaction {
   readonly stub: Stub
   readonly events: EncodedEvent[] = []
-  private isStubUsed = false
+  /** The errors that fail the call although it has not thrown them, oldest first. */
+  readonly refusals = new Set<unknown>()
+  /** Whether the contract may have seen private data, from which any key may then derive. */
+  hasSecrets: boolean
   private parsedCaller: Caller | undefined
+  private observedStub: Stub | undefined
   private readonly isReadOnly: boolean
   private readonly writes = new Map<string | undefined, Map<string, string>>()
+  /** The contract's own calls of the stub that have not ended. */
+  private readonly stubCalls = new Set<Promise<unknown>>()
   /** Resolves when the operation that was called last has ended. Undefined if none is running. */
   private last: Promise<void> | undefined
   private failure: { readonly error: unknown } | undefined
@@ -18,6 +30,7 @@ export class Transaction {
   constructor(stub: Stub, isReadOnly: boolean) {
     this.stub = stub
     this.isReadOnly = isReadOnly
+    this.hasSecrets = stub.getTransient().size > 0
   }
 
   get caller(): Caller {
@@ -27,19 +40,63 @@ export class Transaction {
 
   /** Returns the stub for the contract, which can read anything through it. */
   takeStub(): Stub {
-    this.isStubUsed = true
-    return this.stub
+    this.hasSecrets = true
+    this.observedStub ??= observed(this.stub, (call) => {
+      const ended = (): void => void this.stubCalls.delete(pending)
+      const pending: Promise<void> = call.then(ended, ended)
+      this.stubCalls.add(pending)
+    })
+    return this.observedStub
   }
 
-  /** Whether the contract may have seen private data, from which any key may then derive. */
-  get hasSecrets(): boolean {
-    return this.isStubUsed || this.stub.getTransient().size > 0 || [...this.writes.keys()].some(Boolean)
+  /** Makes the call fail with an error even if nothing throws it, or if it is lost in a promise that nothing awaits. */
+  refuse(error: ContractError): ContractError {
+    this.refusals.add(error)
+    return error
   }
 
-  /** Returns the JSON of the records that were written to a collection or the public state, by key. It is empty for a deleted one. */
-  written(collection: string | undefined): Map<string, string> {
+  /** Creates a built-in error, which fails the call like a declared one. */
+  error<N extends keyof BuiltInErrors>(name: N, data: BuiltInErrors[N]): ContractError {
+    return this.refuse(builtInError(name, data))
+  }
+
+  /** Returns the JSON that was written to a collection or the public state, by key. It is empty for a deleted key. */
+  written(collection?: string): Map<string, string> {
     if (!this.writes.has(collection)) this.writes.set(collection, new Map())
     return this.writes.get(collection)!
+  }
+
+  /** Returns the JSON of a key, including the transaction's own write, or an empty text. */
+  async load(key: string, collection?: string): Promise<string> {
+    const { stub } = this
+    const own = this.written(collection).get(key)
+    return own ?? textOf(await (collection === undefined ? stub.getState(key) : stub.getPrivateData(collection, key)))
+  }
+
+  /** Writes JSON, or deletes the key if that is empty. */
+  store(key: string, json: string, collection?: string): Promise<void> {
+    const { stub } = this
+    this.written(collection).set(key, json)
+    if (collection === undefined) return json === '' ? stub.deleteState(key) : stub.putState(key, Buffer.from(json))
+    return json === '' ? stub.deletePrivateData(collection, key) : stub.putPrivateData(collection, key, Buffer.from(json))
+  }
+
+  /**
+   * Returns the first results of a range query, with the transaction's own writes.
+   *
+   * @param contains tells whether a key is in the range
+   */
+  async scan(
+    query: ReturnType<Stub['getStateByRange']>,
+    contains: (key: string) => boolean,
+    { limit = Number.POSITIVE_INFINITY, collection }: { limit?: number; collection?: string | undefined } = {},
+  ): Promise<Entry[]> {
+    const own = [...this.written(collection)].filter(([key]) => contains(key))
+    // Each own write may hide one stored entry.
+    const stored = await collect(query, limit + own.length)
+    if (own.length === 0) return stored
+    const merged = [...new Map([...stored, ...own])].filter(([, json]) => json !== '')
+    return merged.sort(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b))).slice(0, limit)
   }
 
   /** Runs an operation after those that were called before it, so that the result does not depend on how fast the ledger answers. */
@@ -84,9 +141,15 @@ export class Transaction {
     return done
   }
 
-  /** Waits for the operations that are still running, and sets the event. */
-  async finish(): Promise<void> {
-    while (this.last !== undefined) await this.last
+  /** Waits until the contract has nothing left to do, including the work that it has started without `await`. */
+  async settle(): Promise<void> {
+    for (await idle(); this.last !== undefined || this.stubCalls.size > 0; await idle())
+      await Promise.all([this.last, ...this.stubCalls])
+  }
+
+  /** Throws the first error that the call has created or that a write has met. Otherwise it sets the event. */
+  finish(): void {
+    for (const refusal of this.refusals) throw refusal
     if (this.failure !== undefined) throw this.failure.error
     if (this.events.length === 0) return
     const { name, json } = packEvents(this.events)

@@ -74,18 +74,18 @@ it.each([
   expect(inspect(error, { depth: null })).not.toContain('SECRET')
 })
 
-it('names the key of a record that no longer matches, but not a private value', async () => {
+it('names the public key of a record that no longer matches, but nothing private', async () => {
   await run(async ({ stub }) => {
     await stub.putState('\0rows\0old\0', Buffer.from('{"id":"old"}'))
     await stub.putPrivateData('deals', '\0secrets\0old\0', Buffer.from('{"id":"old","n":"SECRET"}'))
   })
   for (const table of ['rows', 'secrets'] as const) {
-    const error = await failure(run((ctx) => ctx.tables[table].list(), 'old'))
+    const error = await failure(run((ctx) => ctx.tables[table].get({ id: 'old' })))
     expect(error.reason).toMatchObject({ name: 'InvalidRecord', data: { table, key: ['old'], issues: [{ path: ['n'] }] } })
     expect(inspect(error, { depth: null })).not.toContain('SECRET')
   }
-  const { reason } = await failure(run((ctx) => ctx.tables.secrets.list()))
-  expect(reason.data).toMatchObject({ key: ['*'], keyHash: expect.stringMatching(/^\w{64}$/) })
+  const { reason } = await failure(run((ctx) => ctx.tables.secrets.list(), 'old'))
+  expect(reason.data).toEqual({ table: 'secrets', key: ['*'], issues: expect.anything() })
 })
 
 it.each<[string, typeof body, unknown[]]>([
@@ -114,7 +114,7 @@ it('refuses a write in a query, an undefined prefix, and a page outside its pref
   body = (ctx) => ctx.tables.rows.put({ id: 'a', n: 1 })
   await expect(gateway.contract(scripted).evaluate.read()).rejects.toThrow('a read-only function cannot write')
   await expect(run((ctx) => ctx.tables.rows.list({ id: undefined as never }))).rejects.toThrow('[InvalidKey]')
-  await expect(client.evaluate.page({ farm: 'b', from: { farm: 'a', number: 1 } })).rejects.toThrow('within its prefix')
+  await expect(client.evaluate.page({ farm: 'b', from: { farm: 'a', number: 1 } })).rejects.toThrow('[InvalidPageToken]')
 })
 
 it('does not take the text of another error for a declared one', async () => {
@@ -127,7 +127,7 @@ it('does not let a shortened message become a declared error', async () => {
 
 it('hides a public key that may derive from private data', async () => {
   const keyAfter = async (first: typeof body) =>
-    (await failure(run(async (ctx) => [await first(ctx), await ctx.tables.rows.require({ id: 'x' })]))).reason.data.key
+    (await failure(run(async (ctx) => [await first(ctx), await ctx.tables.rows.require({ id: 'x' })], 'x'))).reason.data.key
   expect(await keyAfter(() => {})).toEqual(['x'])
   expect(await keyAfter((ctx) => ctx.tables.secrets.get({ id: 'none' }))).toEqual(['*'])
   expect(await keyAfter((ctx) => ctx.stub)).toEqual(['*'])
@@ -149,6 +149,12 @@ it.each([
   [{ tables: { a: { key: ['id'], value: Row, colection: 'deals' } } }, 'unknown key colection'],
   [{ tables: { a: { key: ['id'], value: Row, collection: undefined } } }, 'must be the name of a collection'],
   [{ functions: { a: { args: { id: z.string() }, run() {} } } }, 'must be a Standard Schema'],
+  [{ tables: { a: { key: ['id'], value: Row, collection: 'deals', indexes: { n: { fields: ['n'] } } } } }, 'cannot have indexes'],
+  [{ tables: { a: { key: ['id'], value: Row, indexes: { n: { fields: ['n'], uniqe: true } } } } }, 'unknown key uniqe'],
+  [{ tables: { a: { key: ['id'], value: Row, indexes: { n: { fields: [] } } } } }, 'indexes.n.fields must be'],
+  [{ tables: { a: { key: ['id'], value: Row, indexes: { n: { fields: ['n'], order: { id: 'desc' } } } } } }, 'order.id must be'],
+  [{ tables: { a: { key: ['id'], value: Row, upgrades: [{}] } } }, 'must be a list of functions'],
+  [{ counters: ['a.b'] }, 'needs a name of letters'],
   [{ errors: { NotFound: Row } }, 'is built in'],
   [{ events: { 'heddle.events': Row } }, 'needs a name of letters'],
 ])('refuses a bad definition (%#)', (part, message) => {

@@ -67,7 +67,7 @@ describe.each([
     if (chaincodeRuntime !== sandbox) expect(calls[0].at).toContain('custody.fixture.ts:')
 
     await farm.submit.offer(...call)
-    await expect(farm.submit.offer(...call)).rejects.toMatchObject({ reason: { name: 'AlreadyExists', data: { key: ['d'] } } })
+    await expect(farm.submit.offer(...call)).rejects.toMatchObject({ reason: { name: 'AlreadyExists', data: { key: ['*'] } } })
     expect(await farm.evaluate.prices()).toEqual([5])
     await farm.submit.forget({ deal: 'd' })
     expect(await farm.evaluate.prices()).toEqual([])

@@ -1,0 +1,235 @@
+import { ContractError } from './errors.ts'
+import { IndexCatalog, type LiveIndex } from './index-catalog.ts'
+import { AFTER, encodeValue, type KeyRange, rangeWithin } from './index-keys.ts'
+import { canonicalJson, parseJson } from './json.ts'
+import { checkPageSize, type Fields, type Records, sha256 } from './records.ts'
+import { collect, compositeRange, type Entry } from './stub.ts'
+import type { IndexDefinition } from './table.ts'
+import type { Transaction } from './transaction.ts'
+
+/** The result of one step of maintenance. */
+export interface FillStep {
+  /** The number of records or entries that it has handled. */
+  readonly count: number
+  readonly isDone: boolean
+}
+
+/**
+ * Maintains and queries the indexes of a public table in one transaction.
+ *
+ * An entry is an ordinary key, made of the indexed values and the record's key, and its value is the record's key. The entry of a unique index
+ * is made of the values alone, so two transactions that claim the same values conflict. Entries are simple keys, because fabric-shim has
+ * ranges only over those.
+ */
+export class TableIndexes {
+  private readonly transaction: Transaction
+  private readonly records: Records
+  private readonly catalog: IndexCatalog
+  /** The key policies that this transaction has set, by record. */
+  private readonly policies = new Map<string, Uint8Array>()
+
+  constructor(transaction: Transaction, records: Records) {
+    this.transaction = transaction
+    this.records = records
+    this.catalog = new IndexCatalog(transaction, records.table, records.definition)
+  }
+
+  /** Moves the entries of a record that is about to be replaced, or deleted if `record` is undefined. */
+  async update(key: string, record: Fields | undefined): Promise<void> {
+    const indexes = await this.catalog.update()
+    const stored = indexes.length === 0 ? undefined : await this.indexed(key)
+    for (const index of indexes) {
+      const [before, after] = [stored, record].map((each) => each && this.entryOf(index, key, each))
+      if (before?.key === after?.key) continue
+      // Until a unique index is complete, a record may have the values of another.
+      const holder = before?.isUnique ? await this.recordAt(before.key) : key
+      if (before !== undefined && holder === key) await this.transaction.store(before.key, '')
+      if (after === undefined) continue
+      // New values cannot be checked against the records without entries. Only a duplicate that blocks the filling may change.
+      const isDuplicate = holder !== undefined && holder !== key
+      if (after.isUnique && !index.isComplete && !isDuplicate) throw this.notReady(index.name)
+      await this.add(index, key, after)
+    }
+  }
+
+  /** Gives the entries of a record its new key policy. */
+  async setPolicy(key: string, policy: Uint8Array): Promise<void> {
+    this.policies.set(key, policy)
+    const indexes = await this.catalog.update()
+    const record = indexes.length === 0 ? undefined : await this.indexed(key)
+    for (const index of record === undefined ? [] : indexes) {
+      const entry = this.entryOf(index, key, record!).key
+      if ((await this.recordAt(entry)) === key) await this.transaction.stub.setStateValidationParameter(entry, policy)
+    }
+  }
+
+  /** Returns the methods of `Index`. */
+  open(name: string): object {
+    const { records, transaction } = this
+    if (!Object.hasOwn(records.definition.indexes ?? {}, name)) throw new TypeError(`table ${records.table} has no index ${name}`)
+    const page = (where: Fields = {}, size = Number.POSITIVE_INFINITY, from?: string) => {
+      if (size !== Number.POSITIVE_INFINITY) checkPageSize(size)
+      const range = this.rangeOf(name, where)
+      return transaction.read(() => this.query(name, range, size, from))
+    }
+    return {
+      page: (where: Fields, { size, from }: { size: number; from?: string }) => page(where, size ?? 0, from),
+      list: async (where?: Fields, { limit }: { limit?: number } = {}) => (await page(where, limit)).values,
+      first: async (where?: Fields) => (await page(where, 1)).values[0],
+    }
+  }
+
+  /** Adds the entries of up to `size` older records to the incomplete indexes, or else removes those of a dropped index. */
+  async fill(size: number): Promise<FillStep> {
+    const { transaction, records, catalog } = this
+    const indexes = (await catalog.update()).filter(({ isComplete }) => !isComplete)
+    if (indexes.length === 0) return this.removeDropped(size)
+    // The cursor has a key of its own, because all writes would conflict with each step if it were in the catalog.
+    const cursorKey = `heddle/cursor/${records.table}`
+    const prefixes = indexes.map(({ prefix }) => prefix).join()
+    const cursor = parseJson(await transaction.load(cursorKey)) as { prefixes: string; next: string[] } | undefined
+    const start = records.join(cursor?.prefixes === prefixes ? cursor.next : [])
+    const rows = await collect(compositeRange(transaction.stub, start, `${records.join([])}\u{10ffff}`), size + 1)
+    let count = 0
+    for (; count < Math.min(size, rows.length); count++) {
+      const [key, json] = rows[count]!
+      try {
+        const record = (await records.decode(key, json, false)) as Fields
+        for (const index of indexes) {
+          const entry = this.entryOf(index, key, record)
+          if ((await this.recordAt(entry.key)) !== key) await this.add(index, key, entry)
+        }
+      } catch (error) {
+        // The records before a bad one are committed first, so that the next step fails only for that one.
+        if (count === 0 || !transaction.refusals.delete(error)) throw error
+        break
+      }
+    }
+    const next = rows[count]
+    await transaction.store(cursorKey, next ? canonicalJson({ prefixes, next: records.split(next[0]) }) : '')
+    if (next === undefined) await catalog.markComplete()
+    return { count, isDone: next === undefined && (await catalog.nextDropped()) === undefined }
+  }
+
+  private async removeDropped(size: number): Promise<FillStep> {
+    const { catalog } = this
+    const prefix = await catalog.nextDropped()
+    if (prefix === undefined) return { count: 0, isDone: true }
+    const entries = await this.entries({ start: prefix, end: prefix + AFTER }, size)
+    for (const [key] of entries) await this.transaction.store(key, '')
+    if (entries.length < size) await catalog.forgetNextDropped()
+    return { count: entries.length, isDone: (await catalog.nextDropped()) === undefined }
+  }
+
+  /** @param range relative to the index's prefix */
+  private async query(name: string, range: KeyRange, size: number, from: string | undefined) {
+    const { records, transaction } = this
+    const index = await this.catalog.find(name)
+    if (index === undefined && (await this.catalog.isTableEmpty())) return { values: [] }
+    if (index?.isComplete !== true) throw this.notReady(name)
+    const { prefix } = index
+    // A token is the position of the next entry, after a fingerprint of its query.
+    const fingerprint = `${sha256(`${prefix} ${range.start} ${range.end}`).slice(0, 16)}:`
+    let start = from === undefined ? range.start : String(from).slice(fingerprint.length)
+    const isOwnToken =
+      String(from).startsWith(fingerprint) && /^[0-9a-fz./]+$/.test(start) && start >= range.start && start < range.end
+    if (from !== undefined && !isOwnToken) throw transaction.error('InvalidPageToken', { table: records.table })
+    const values: unknown[] = []
+    for (;;) {
+      const wanted = size - values.length
+      const entries = await this.entries({ start: prefix + start, end: prefix + range.end }, wanted + 1)
+      const [next] = entries.splice(wanted)
+      const keys = entries.map(([, json]) => this.recordKeyIn(json))
+      for (const [i, json] of (await Promise.all(keys.map((key) => transaction.load(key)))).entries()) {
+        const record = (await records.decode(keys[i]!, json, transaction.hasSecrets)) as Fields | undefined
+        // An entry is stale if its record was written through the stub, or replaced while it was invalid.
+        if (record !== undefined && this.entryOf(index, keys[i]!, record).key === entries[i]![0]) values.push(record)
+      }
+      if (next === undefined) return { values }
+      start = next[0].slice(prefix.length)
+      if (values.length === size) return { values, next: fingerprint + start }
+    }
+  }
+
+  /** Values must be given for the first fields of the index, and the last of them may be a range. Anything else would have to scan. */
+  private rangeOf(name: string, where: Fields): KeyRange {
+    const index = this.records.definition.indexes![name]!
+    const given = Object.keys(where)
+    const fields = index.fields.slice(0, given.length)
+    const unserved = given.find((field) => !fields.includes(field))
+    if (unserved !== undefined)
+      throw new TypeError(`index ${name} cannot select by ${unserved} here; give its fields in order: ${index.fields.join(', ')}`)
+    let prefix = ''
+    for (const field of fields) {
+      const value = where[field]
+      // A field that is present but undefined is an error. Ignoring it would list the records of everyone.
+      if (value === undefined) throw this.records.invalidKey(field)
+      if (typeof value !== 'object' || value === null || field !== fields.at(-1)) {
+        prefix += this.encode(index, field, value)
+        continue
+      }
+      const range = rangeWithin(prefix, value, index.order?.[field] === 'desc')
+      if (range === undefined) throw this.records.invalidKey(field)
+      return range
+    }
+    return { start: prefix, end: prefix + AFTER }
+  }
+
+  private async add(index: LiveIndex, key: string, entry: { key: string; isUnique: boolean }): Promise<void> {
+    const { transaction, records } = this
+    const holder = entry.isUnique ? await this.recordAt(entry.key) : undefined
+    const held = holder === undefined || holder === key ? undefined : await this.indexed(holder)
+    if (held !== undefined && this.entryOf(index, holder!, held).key === entry.key)
+      throw transaction.error('NotUnique', { ...records.describe(key, transaction.hasSecrets), index: index.name })
+    // The entry may take the place of another record's, whose key policy would otherwise stay on the key.
+    const mayHavePolicy = holder !== undefined || transaction.written().has(entry.key)
+    await transaction.store(entry.key, canonicalJson({ heddleRecord: records.split(key) }))
+    const policy = this.policies.get(key) ?? (await transaction.stub.getStateValidationParameter(key)) ?? Buffer.alloc(0)
+    if (policy.length > 0 || mayHavePolicy) await transaction.stub.setStateValidationParameter(entry.key, policy)
+  }
+
+  /** As in SQL, records that lack a value never violate a unique index. */
+  private entryOf(index: LiveIndex, key: string, record: Fields): { key: string; isUnique: boolean } {
+    const values = index.prefix + index.fields.map((field) => this.encode(index, field, record[field])).join('')
+    const isUnique = index.unique === true && index.fields.every((field) => (record[field] ?? null) !== null)
+    const parts = isUnique ? [] : this.records.split(key).map((part) => encodeValue(part, false))
+    return { key: `${values}/${parts.join('')}`, isUnique }
+  }
+
+  private encode({ order }: IndexDefinition, field: string, value: unknown): string {
+    const encoded = encodeValue(value, order?.[field] === 'desc')
+    if (encoded === undefined) throw this.records.invalidKey(field)
+    return encoded
+  }
+
+  /** Returns a stored record. One that fails its schema counts as having no entries, so that a contract can still replace or delete it. */
+  private async indexed(key: string): Promise<Fields | undefined> {
+    const { transaction } = this
+    try {
+      return (await this.records.decode(key, await transaction.load(key), transaction.hasSecrets)) as Fields | undefined
+    } catch (error) {
+      if (!(error instanceof ContractError) || error.reason.name !== 'InvalidRecord') throw error
+      transaction.refusals.delete(error)
+      return undefined
+    }
+  }
+
+  /** Returns the key of the record to which an entry points, if the entry exists. */
+  private async recordAt(entry: string): Promise<string | undefined> {
+    const json = await this.transaction.load(entry)
+    return json === '' ? undefined : this.recordKeyIn(json)
+  }
+
+  private recordKeyIn(json: string): string {
+    return this.records.join((parseJson(json) as { heddleRecord: string[] }).heddleRecord)
+  }
+
+  private async entries({ start, end }: KeyRange, limit: number): Promise<Entry[]> {
+    if (start >= end) return []
+    return this.transaction.scan(this.transaction.stub.getStateByRange(start, end), (key) => key >= start && key < end, { limit })
+  }
+
+  private notReady(index: string): ContractError {
+    return this.transaction.error('IndexNotReady', { table: this.records.table, index, advice: 'call fillIndexes() of a client' })
+  }
+}
