@@ -2,7 +2,7 @@ import { type BuiltInErrors, decodeReason } from './errors.ts'
 import { unpackEvents } from './events.ts'
 import { canonicalJson, NotJsonError, parseJson, textOf } from './json.ts'
 import { type MaintenanceOptions, maintenanceClient } from './maintenance-client.ts'
-import type { Input, Member, Output } from './schema.ts'
+import type { Input, Member, Output, Plain } from './schema.ts'
 import { accepts, type Schemas } from './schema.ts'
 
 /** What a gateway gives to a typed client. `ContractHost` of `@heddle/sdk/types` implements it, and supplies the exact types. */
@@ -36,9 +36,11 @@ export interface ContractReference<Name extends string, Types> {
 }
 
 /** The values for a function's transient schemas `T`. A key is optional if its schema accepts `undefined`. */
-export type TransientValues<T> = { readonly [K in keyof T as undefined extends Input<T[K]> ? never : K]: Input<T[K]> } & {
-  readonly [K in keyof T]?: Input<T[K]>
-}
+export type TransientValues<T> = Plain<
+  { readonly [K in keyof T as undefined extends Input<T[K]> ? never : K]: Input<T[K]> } & {
+    readonly [K in keyof T]?: Input<T[K]>
+  }
+>
 
 /** The parameters of a call of a function with the signature `S`. */
 export type CallParameters<S, Options> =

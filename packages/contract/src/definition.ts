@@ -1,7 +1,7 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Context, Model, ReadContext } from './context.ts'
 import { BUILT_IN_ERRORS } from './errors.ts'
-import type { Awaitable, Input, Member, Output, Schemas } from './schema.ts'
+import type { Input, Member, Output, Schemas } from './schema.ts'
 import type { IndexDefinition } from './table.ts'
 
 /** What a client needs to know of a function. */
@@ -18,7 +18,7 @@ export interface Signature {
 }
 
 // biome-ignore lint/suspicious/noConfusingVoidType: a function without `returns` may return the result of a write.
-type Result<Returns> = Returns extends Schema ? Input<Returns> : void
+type Result<Returns> = Returns extends Schema ? Input<Returns> | Promise<Input<Returns>> : void | Promise<void>
 
 declare const unattainable: unique symbol
 /**
@@ -34,7 +34,7 @@ export interface Implementation<M, S> {
       readonly transient: { readonly [K in keyof Member<S, 'transient'>]: Output<Member<S, 'transient'>[K]> }
     },
     args: Output<Member<S, 'args'>>,
-  ) => Awaitable<Result<Member<S, 'returns'>> | KeepLiterals>
+  ) => unknown extends S ? KeepLiterals | Promise<KeepLiterals> : Result<Member<S, 'returns'>>
 }
 
 /** The parts of a definition that do not affect its types. */

@@ -17,7 +17,7 @@ export { type BuiltInErrors, ContractError, type Issue, type KeyDescription } fr
 export type { IndexValue } from './index-keys.ts'
 export { canonicalJson } from './json.ts'
 export type { MaintenanceOptions } from './maintenance-client.ts'
-export type { Input, Member, Output, Schemas } from './schema.ts'
+export type { Input, Member, Output, Plain, Schemas } from './schema.ts'
 export type { Stub } from './stub.ts'
 export type {
   Change,
@@ -25,7 +25,6 @@ export type {
   Index,
   IndexDefinition,
   KeyOf,
-  PrefixOf,
   ReadTable,
   Table,
   TableDefinition,

@@ -11,6 +11,9 @@ export type Output<S> = S extends Schema ? Schema.InferOutput<S> : undefined
 /** The type of an optional member of a definition, or `unknown` if the definition omits it. */
 export type Member<T, K extends string> = K extends keyof T ? T[K] : unknown
 
+/** The same object type, which the compiler's messages show by its fields instead of by the names of the types that computed it. */
+export type Plain<T> = T extends unknown ? { [K in keyof T]: T[K] } : never
+
 export type Awaitable<T> = T | Promise<T>
 type Refuse = (issues: readonly Issue[]) => Error
 

@@ -1,6 +1,6 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { IndexValue } from './index-keys.ts'
-import type { Input, Output } from './schema.ts'
+import type { Input, Output, Plain } from './schema.ts'
 
 /** A set of records that have one schema. Each is stored as JSON under a composite key, whose object type is the name of the table. */
 export interface TableDefinition {
@@ -50,20 +50,20 @@ type Before<Fields, Field> = Fields extends readonly [infer First, ...infer Rest
   : never
 
 /**
- * The condition of a query with the fields `Given`: values for the first fields of an index, of which the last may be a range. A field that
- * the index cannot serve gets a sentence as its type, which the compiler then shows.
+ * The condition of a query with the fields `Given`: values for the first fields of a key or an index. In an index, the last may be a range.
+ * A field that cannot be served gets a sentence as its type, which the compiler then shows.
  */
-export type Where<Row, Fields extends readonly string[], Given> = {
+export type Where<Row, Fields extends readonly string[], Given, Of extends 'index' | 'key' = 'index'> = {
   readonly [F in keyof Given]: F extends Fields[number] & keyof Row
     ? [Exclude<Before<Fields, F>, keyof Given>] extends [never]
       ?
           | Exclude<Row[F], undefined>
           | (undefined extends Row[F] ? null : never)
-          | ([Exclude<keyof Given, F | Before<Fields, F>>] extends [never]
+          | ([Of, Exclude<keyof Given, F | Before<Fields, F>>] extends ['index', never]
               ? { readonly [Bound in 'gt' | 'gte' | 'lt' | 'lte']?: NonNullable<Row[F]> | undefined }
               : never)
-      : `to select by ${F}, the index also needs a value for ${Exclude<Before<Fields, F>, keyof Given> & string}`
-    : `the index has no field ${F & string}`
+      : `to select by ${F}, the ${Of} also needs a value for ${Exclude<Before<Fields, F>, keyof Given> & string}`
+    : `the ${Of} has no field ${F & string}`
 }
 
 /**
@@ -85,12 +85,7 @@ export interface Index<Row, Fields extends readonly string[]> {
 }
 
 /** The key fields of a record. */
-export type KeyOf<D extends TableDefinition> = Pick<Output<D['value']>, D['key'][number] & keyof Output<D['value']>>
-
-/** The first fields of a key: none, the first one, the first two, and so on. */
-export type PrefixOf<Key, Fields> = Fields extends readonly [...infer First, unknown]
-  ? (Pick<Key, Fields[number] & keyof Key> & { [F in Exclude<keyof Key, Fields[number]>]?: never }) | PrefixOf<Key, First>
-  : { [F in keyof Key]?: never }
+export type KeyOf<D extends TableDefinition> = Plain<Pick<Output<D['value']>, D['key'][number] & keyof Output<D['value']>>>
 
 /** A committed change of a record. */
 export interface Change<V> {
@@ -111,10 +106,10 @@ export interface ReadTable<D extends TableDefinition> {
   /** Returns the SHA-256 of a record's canonical JSON, in hex. Every peer has that of a private record. */
   hash(key: KeyOf<D>): Promise<string | undefined>
   /** Returns the records whose keys start with a prefix, in key order. A transaction that lists a private table cannot write. */
-  list(prefix?: PrefixOf<KeyOf<D>, D['key']>): Promise<Output<D['value']>[]>
+  list<Given>(prefix?: Where<KeyOf<D>, D['key'], Given, 'key'>): Promise<Output<D['value']>[]>
   /** Returns up to `size` public records, from the key `from` on, and the key of the next one. The transaction cannot write. */
-  page(options: {
-    readonly prefix?: PrefixOf<KeyOf<D>, D['key']>
+  page<Given>(options: {
+    readonly prefix?: Where<KeyOf<D>, D['key'], Given, 'key'>
     readonly size: number
     readonly from?: KeyOf<D> | undefined
   }): Promise<{ values: Output<D['value']>[]; next?: KeyOf<D> }>
@@ -146,8 +141,10 @@ export interface Table<D extends TableDefinition> extends ReadTable<D> {
 
 /** The methods of a table that its kind and the function allow. */
 export type TableOf<D, IsReadOnly> = D extends TableDefinition
-  ? Omit<
-      IsReadOnly extends true ? ReadTable<D> : Table<D>,
-      D extends { readonly collection: string } ? 'page' | 'history' | 'index' : 'in' | 'purge'
+  ? Plain<
+      Omit<
+        IsReadOnly extends true ? ReadTable<D> : Table<D>,
+        D extends { readonly collection: string } ? 'page' | 'history' | 'index' : 'in' | 'purge'
+      >
     >
   : never
