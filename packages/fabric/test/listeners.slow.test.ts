@@ -29,6 +29,7 @@ describe.each(Object.entries(KINDS))('a listener for %s', (_, listen) => {
     const next = listen(channel, options)
     await contract.submit('put', 'a')
     expect(await next()).toBe(expected++)
+    const callsAtStart = second.calls.filter((method) => method !== 'Identify').length
     const faults = [() => first.resetStreams(), () => first.disconnect(), () => first.stop()]
     for (const [i, fault] of faults.entries()) {
       fault()
@@ -36,7 +37,7 @@ describe.each(Object.entries(KINDS))('a listener for %s', (_, listen) => {
       await local.submit('put', 'c')
       expect([await next(), await next()]).toEqual([expected++, expected++])
       expect(options.onReconnected).toHaveBeenCalledTimes(i + 1)
-      expect(second.connections).toBe(i < 2 ? 0 : 1)
+      expect(second.calls.filter((method) => method !== 'Identify').length > callsAtStart).toBe(i === 2)
     }
     second.stop()
     options.onReconnecting.mockClear()
@@ -54,12 +55,26 @@ describe.each(Object.entries(KINDS))('a listener for %s', (_, listen) => {
     const { first, second, local, network } = peers
     const start = network.channel('main').height
     const next = listen((await peers.open()).channel, { onReconnecting() {} })
-    await expect.poll(() => first.calls).toHaveLength(3)
+    await expect.poll(() => first.calls.filter((method) => method !== 'Identify')).toHaveLength(5)
     first.stop()
     second.stop()
     await local.submit('put', 'a')
     await second.start()
     expect(await next()).toBe(start)
+  })
+
+  it('fails if it resumes in a ledger with the same first block and another history', async () => {
+    await using peers = await twoPeers({ seed: 'same' })
+    await using restored = await twoPeers({ seed: 'same' })
+    const next = listen((await peers.open({}, [peers.first.endpoint, restored.first.endpoint])).channel, {
+      startBlock: peers.network.channel('main').height,
+    })
+    await peers.local.submit('put', 'a', { nonce: new Uint8Array(24) })
+    await next()
+    peers.first.stop()
+    await restored.local.submit('put', 'b')
+    await restored.local.submit('put', 'c')
+    await expect(next()).rejects.toMatchObject({ code: 'EVENTS_WRONG_LEDGER' })
   })
 
   it('fails if it resumes in another ledger', async () => {
@@ -147,4 +162,22 @@ it('follows the calls of its gateway to the next peer', async () => {
   stuck.first.statuses.set('Endorse', Status.UNAVAILABLE)
   await contract.submit('put', 'a')
   expect(await next()).toBe(start)
+})
+
+it('starts at the greatest height of its peers', async () => {
+  await using behind = await twoPeers({ seed: 'same' })
+  await using peers = await twoPeers({ seed: 'same' })
+  await peers.local.submit('put', 'old')
+  behind.first.statuses.set('ChaincodeEvents', Status.UNAVAILABLE)
+  const streams = () => peers.first.calls.filter((method) => method === 'ChaincodeEvents').length
+  const blocksBeforeStart = async () => {
+    const { gateway, channel } = await peers.open({}, [behind.first.endpoint, peers.first.endpoint])
+    const [start, before] = [peers.network.channel('main').height, streams()]
+    const next = KINDS.events(channel, {})
+    await vi.waitUntil(() => streams() > before, { timeout: 60_000 })
+    await peers.local.submit('put', 'new')
+    return start - (await next().finally(() => gateway.close()))
+  }
+  // The other peers have only a moment to answer, which a slow machine can miss.
+  await expect.poll(blocksBeforeStart).toBe(0)
 })

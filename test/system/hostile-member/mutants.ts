@@ -176,8 +176,8 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'sessions: a client that does not read is not slowed down',
     file: session,
-    find: 'await stream.flushed()\n    stream.inTurn(',
-    replace: 'stream.inTurn(',
+    find: 'await stream.flushed()\n    requestScheduler.run(',
+    replace: 'requestScheduler.run(',
     isExposedBy: after('unreadSessions'),
   },
   {

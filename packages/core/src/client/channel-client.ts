@@ -8,7 +8,7 @@ import { GatewayError, refusalOf } from './errors.ts'
 import { EventStream } from './event-stream.ts'
 import type { KnownName, NetworkNames } from './names.ts'
 import type { CallOptions } from './options.ts'
-import { type EventOptions, type EventSource, Subscription } from './subscription.ts'
+import { type EventOptions, type EventSource, positionAfter, Subscription } from './subscription.ts'
 
 /** A key that a transaction wrote or deleted in a private data collection. */
 export interface PrivateDataWrite {
@@ -110,7 +110,7 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
     const { connection } = this.context
     return this.listen(options, {
       open: (call, signal) => connection.blocks(call, signal),
-      after: ({ number }) => ({ startBlock: number + 1 }),
+      after: positionAfter,
     })
   }
 
@@ -125,7 +125,7 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
         for await (const { block, writeSets } of connection.blocksWithWriteSets(call, signal))
           yield { block, privateData: writeSets.flatMap(writesOf) }
       },
-      after: ({ block }) => ({ startBlock: block.number + 1 }),
+      after: ({ block }) => positionAfter(block),
     })
   }
 

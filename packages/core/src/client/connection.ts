@@ -106,6 +106,8 @@ export interface EventPosition {
   readonly startBlock?: number | undefined
   /** The stream starts after this transaction, whichever block it is in. If the peer does not have it yet, the stream waits for it. */
   readonly afterTransactionId?: string | undefined
+  /** The hash of the block before `startBlock`, if the listener has seen it. Only the listener checks it. */
+  readonly previousHash?: Uint8Array | undefined
 }
 
 /** A request for a channel's events or blocks. */
@@ -116,7 +118,7 @@ export interface EventsCall extends EventPosition {
   /** Signs the request, for a connection that does not authenticate the caller in another way. */
   readonly sign?: (request: Uint8Array) => Promise<Uint8Array>
   /** A stream of chaincode events may call this when it has yielded all events before a block. */
-  readonly onProgress?: (nextBlock: number) => void
+  readonly onProgress?: (nextBlock: number, previousHash: Uint8Array) => void
 }
 
 /** A block, with the private write sets that the peer has for it and that the caller may read. */

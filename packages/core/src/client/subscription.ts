@@ -73,7 +73,7 @@ export class Subscription<T> {
     const canResume = this.context.connection.readBlock !== undefined
     if (canResume && this.isLive) {
       const newest = await this.readBlock(undefined, signal)
-      this.position = { startBlock: newest && newest.number + 1 }
+      if (newest !== undefined) this.position = positionAfter(newest)
     }
     while (!signal.aborted) {
       try {
@@ -113,16 +113,16 @@ export class Subscription<T> {
 
   /**
    * Compares the ledger's first block with the one that the position names. That block is the same in a ledger that was restored or
-   * reverted, and a pruned peer lacks it, so the position's transaction must also be in its block.
+   * reverted, and a pruned peer lacks it, so the last transaction or block that the listener has seen must also be there.
    *
    * @throws EventsError EVENTS_WRONG_LEDGER
    */
   private async checkLedger(signal: AbortSignal): Promise<void> {
     const { channel, position } = this
-    const { startBlock, afterTransactionId } = position
+    const { startBlock, afterTransactionId, previousHash } = position
     const wrong = (why: string) => {
       const message = `cannot resume the events of ${channel} at block ${startBlock}: ${why}; connect to the right network, or remove the checkpoint`
-      return new EventsError('EVENTS_WRONG_LEDGER', message, { channel, ...position })
+      return new EventsError('EVENTS_WRONG_LEDGER', message, { channel, startBlock })
     }
     const first = await this.readBlock(0, signal)
     const ledger = first && Buffer.from(first.hash()).toString('hex')
@@ -131,6 +131,9 @@ export class Subscription<T> {
     const block = afterTransactionId === undefined ? undefined : await this.readBlock(startBlock, signal)
     if (block?.data.every((_, i) => decoded(() => block.envelope(i).txId) !== afterTransactionId))
       throw wrong(`that block does not have transaction ${afterTransactionId}, so the position is from another ledger`)
+    const previous = previousHash === undefined ? undefined : await this.readBlock(startBlock! - 1, signal)
+    if (previous !== undefined && Buffer.compare(previous.hash(), previousHash!) !== 0)
+      throw wrong('the block before it has changed, so the ledger was restored or replaced')
     if (ledger === undefined || signal.aborted) return
     this.ledger = ledger
     this.options.checkpoint?.setLedger?.(ledger)
@@ -156,11 +159,15 @@ export class Subscription<T> {
       channel,
       identity: context.identity.identity,
       sign: (request) => context.signRequest(request),
-      onProgress: (startBlock) => {
-        if (startBlock > (this.position.startBlock ?? 0)) this.position = { startBlock }
+      onProgress: (startBlock, previousHash) => {
+        if (startBlock > (this.position.startBlock ?? 0)) this.position = { startBlock, previousHash }
       },
     }
   }
+}
+
+export function positionAfter(block: Block): EventPosition {
+  return { startBlock: block.number + 1, previousHash: block.hash() }
 }
 
 /** A single failure is routine, as when a peer restarts or a load balancer ends a quiet stream. */

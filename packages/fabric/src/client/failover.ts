@@ -72,8 +72,8 @@ export class Failover {
     })
   }
 
-  get size(): number {
-    return this.peers.length
+  get all(): readonly GatewayPeer[] {
+    return this.peers.map(({ endpoint }) => endpoint)
   }
 
   /**

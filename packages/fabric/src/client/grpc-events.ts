@@ -17,6 +17,7 @@ import {
 import { Block, type ChaincodeEvent, EventsError } from '@heddle/sdk'
 import { type EventsCall, signedEnvelope } from '@heddle/sdk/host'
 import type { BlockWithWriteSets } from '@heddle/sdk/types'
+import { EventsProgress } from '../grpc/session-protocol.ts'
 import type { Attempt } from './failover.ts'
 import { SLOW_PEER_MS } from './limits.ts'
 import type { PeerLink } from './peer-link.ts'
@@ -43,7 +44,7 @@ export async function* chaincodeEventsAt(
     link.heard()
     const { blockNumber, events } = ChaincodeEventsResponse.decode(response)
     // Only Heddle's peers send a response without events.
-    if (events.length === 0) call.onProgress?.(Number(blockNumber))
+    if (events.length === 0) call.onProgress?.(Number(blockNumber), EventsProgress.decode(response).previousHash)
     for (const { txId: transactionId, chaincodeId: chaincodeName, eventName, payload } of events)
       yield { blockNumber: Number(blockNumber), transactionId, chaincodeName, eventName, payload }
   }
@@ -119,7 +120,11 @@ function deliveredBlock(response: Uint8Array, channel: string): BlockWithWriteSe
   const { status, private: { block, entries } = { block: delivered.block, entries: [] } } = delivered
   if (block.length === 0) {
     const code = status >= 400 && status < 500 ? 'EVENTS_REFUSED' : 'EVENTS_UNAVAILABLE'
-    throw new EventsError(code, `the peer ended the blocks of channel ${channel} with status ${status}`, { channel, status })
+    const hint = status === 400 ? '; check that the clocks agree, and that no proxy ends a connection with mutual TLS' : ''
+    throw new EventsError(code, `the peer ended the blocks of channel ${channel} with status ${status}${hint}`, {
+      channel,
+      status,
+    })
   }
   const writeSets = entries.flatMap(({ txNumber, sets }) =>
     (sets?.nsPvtRwset ?? []).flatMap(({ namespace, collectionPvtRwset }) =>

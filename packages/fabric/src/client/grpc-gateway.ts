@@ -15,7 +15,7 @@ import type { BlockWithWriteSets, StepTimeouts } from '@heddle/sdk/types'
 import { gatewayCall, pushedStatus, type Receipt, statusAt } from './commit-status.ts'
 import type { Attempt, Failover, FailoverCall, GatewayPeer } from './failover.ts'
 import { blockAt, blocksAt, chaincodeEventsAt } from './grpc-events.ts'
-import { ABANDON_AFTER_MS, DEADLINE_FACTOR, SLOW_PEER_MS } from './limits.ts'
+import { ABANDON_AFTER_MS, DEADLINE_FACTOR, SLOW_PEER_MS, TICK_MS } from './limits.ts'
 import type { PeerLink } from './peer-link.ts'
 import { isRefusal } from './step-errors.ts'
 
@@ -105,7 +105,7 @@ export class GrpcGateway implements GatewayConnection {
 
   readBlock(call: EventsCall, signal: AbortSignal): Promise<Block | undefined> {
     if (signal.aborted) return Promise.resolve(undefined)
-    const reading = this.read(call, signal).catch((error) => {
+    const reading = this.readBest(call, signal).catch((error) => {
       if (signal.aborted || (error instanceof HeddleError && error.code === 'EVENTS_REFUSED')) return undefined
       throw error
     })
@@ -133,10 +133,12 @@ export class GrpcGateway implements GatewayConnection {
     const check = (): void => {
       if (link.timesHeard > timesHeard) last.lacking.add(peer)
       // If even the peer that reported it lacks the transaction, the ledger was restored or replaced. That must not block the gateway for good.
-      isGone = last.lacking.size === this.#peers.size
+      isGone = last.lacking.size === this.#peers.all.length
       if (isGone) waiting.cancel(undefined)
       else
-        attempt.onSlow(`it has not committed this gateway's transaction ${last.call.transactionId} of block ${last.blockNumber}`)
+        attempt.onSlow(
+          `it has not committed this gateway's transaction ${last.call.transactionId} of block ${last.blockNumber}; if the ledger was restored, open a new gateway`,
+        )
     }
     using _ = setInterval(check, SLOW_PEER_MS)
     try {
@@ -155,6 +157,16 @@ export class GrpcGateway implements GatewayConnection {
       return newest && newest.number + 1
     }
     return this.#peers.stream(call.channel, signal, open, heightOf)
+  }
+
+  /** The current peer may be halted or far behind, or have pruned the block. So the others get a moment to do better. */
+  private async readBest(call: EventsCall, signal: AbortSignal): Promise<Block | undefined> {
+    const current = await this.read(call, signal)
+    const { all } = this.#peers
+    if (all.length === 1 || (call.startBlock !== undefined && current !== undefined)) return current
+    const moment = AbortSignal.any([signal, AbortSignal.timeout(TICK_MS)])
+    const others = await Promise.all(all.map((peer) => this.read(call, moment, peer).catch(() => undefined)))
+    return others.reduce((best, each) => ((each?.number ?? -1) > (best?.number ?? -1) ? each : best), current)
   }
 
   private read(call: EventsCall, signal: AbortSignal, only?: GatewayPeer): Promise<Block | undefined> {

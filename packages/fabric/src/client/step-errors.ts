@@ -131,8 +131,10 @@ export function isLost(cause: unknown): boolean {
   return isUnanswered && code !== Status.DEADLINE_EXCEEDED && !isNotConnected(cause)
 }
 
-/** Returns whether a step failed because the peer's server is at a limit. */
-export function isOverload({ cause }: HeddleError): boolean {
+/** Returns whether a step failed because the peer's server, or each node behind it, is at a limit. */
+export function isOverload({ cause, data }: HeddleError): boolean {
+  const { details = [] } = data as StepErrorData
+  if (details.length > 0 && details.every(({ code }) => code?.endsWith('_OVERLOADED'))) return true
   return OVERLOADED.test((cause as Partial<ServiceError> | undefined)?.details ?? '')
 }
 

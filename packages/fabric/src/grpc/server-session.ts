@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { decoded, type Input, requestDecodeLimits } from '@heddle/api/model'
+import { requestScheduler } from '@heddle/sdk/host'
 import { MAX_TIMER_MS } from './deadline.ts'
 import { checkMessageSize } from './frame-reader.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_FOLLOW_UP_BYTES, MAX_RECORD_BYTES, MIN_COUNTED_BYTES } from './limits.ts'
@@ -9,6 +10,8 @@ import { RequestBatch, type RequestRecord, ResponseBatch, type ResponseRecord, t
 import { GrpcStatus, MAX_MESSAGE_LENGTH, Status, unknownMethod } from './status.ts'
 
 const NONCE_BYTES = 32
+/** The scheduler charges a record like this many bytes, a quarter of a request, whether or not it starts a call. */
+const BYTES_PER_RECORD = 8 * 1024
 const BATCH_LIMITS = { ...requestDecodeLimits, maxElements: MAX_BATCH_RECORDS }
 
 /** The stream that carries a session. */
@@ -48,6 +51,8 @@ export class ServerSession implements StreamReceiver, SessionState {
       this.outbox.clear()
       for (const call of this.calls.values()) this.close(call, true)
     })
+    // Otherwise a client could get its first records for free by opening one session after another.
+    void this.pace()
   }
 
   message(message: Uint8Array): void {
@@ -111,7 +116,7 @@ export class ServerSession implements StreamReceiver, SessionState {
     this.isPaused = true
     stream.pause()
     await stream.flushed()
-    stream.inTurn(0, () => {
+    requestScheduler.run(this.context.caller.tenant, this.unpaced * BYTES_PER_RECORD, () => {
       this.unpaced = 0
       this.isPaused = false
       stream.resume()
@@ -152,10 +157,9 @@ export class ServerSession implements StreamReceiver, SessionState {
     })
     const hasRoom = this.stream.send(ResponseBatch.encode({ records }))
     for (const [i, [call]] of taken.entries()) {
-      const { hasMore, status } = records[i]!
-      if (hasMore || typeof call === 'symbol' || this.calls.get(call.id) !== call) continue
+      if (records[i]!.hasMore || typeof call === 'symbol' || this.calls.get(call.id) !== call) continue
       this.close(call, false)
-      if (status === undefined && call.followUp !== undefined) this.start(call.id, call.followUp)
+      if (call.followUp !== undefined) this.start(call.id, call.followUp)
     }
     return hasRoom
   }
@@ -178,7 +182,7 @@ class RecordCall extends ServerCall {
     readonly id: number,
     { path, allowsConflicts }: SessionCall,
     method: UnaryMethod,
-    readonly followUp: SessionCall | undefined,
+    public followUp: SessionCall | undefined,
   ) {
     super({ path, allowsConflicts, wantsExactError: true }, method, session.context)
   }
@@ -207,6 +211,7 @@ class RecordCall extends ServerCall {
   }
 
   protected sendStatus(status: FinalStatus): void {
+    this.followUp = undefined
     this.session.enqueue(this, failure(this.id, status))
   }
 }

@@ -3,7 +3,7 @@
 // Each gRPC message is a batch of the records that were ready together. The client sends an empty batch first, and the server answers it with a
 // nonce. That exchange fails on a server without sessions and stalls in a proxy that cannot stream, so the client then keeps to ordinary calls.
 
-import { bool, bytes, embed, type Infer, message, repeated, sha256, string, uint32 } from '@heddle/api/model'
+import { bool, bytes, embed, type Infer, message, repeated, sha256, string, uint32, uint64 } from '@heddle/api/model'
 
 export const SESSION = '/heddle.Gateway/Session'
 
@@ -54,6 +54,12 @@ export const ResponseBatch = message('heddle.ResponseBatch', {
 
 /** Proves that the client has the key of an identity, for one channel in one session. `signature` is over {@link proofMessage}. */
 export const IdentityProof = message('heddle.IdentityProof', { channel: string(1), identity: bytes(2), signature: bytes(3) })
+
+/**
+ * What a peer sends to Heddle's client on a quiet stream of chaincode events: the block at which it can resume. It is also a
+ * gateway.ChaincodeEventsResponse without events.
+ */
+export const EventsProgress = message('heddle.EventsProgress', { nextBlock: uint64(2), previousHash: bytes(1000) })
 
 const ProofContent = message('heddle.ProofContent', { nonce: bytes(1), channel: string(2), identity: bytes(3) })
 

@@ -18,7 +18,7 @@ import { systemClock } from '@heddle/sdk'
 import { Deadlines, type PeerApi, within } from '@heddle/sdk/host'
 import { HEARTBEAT_INTERVAL_MS } from '../grpc/limits.ts'
 import type { Call, Methods, StreamCall, UnaryMethod } from '../grpc/method.ts'
-import { IdentityProof, PROVE_IDENTITY, proofMessage, SESSION } from '../grpc/session-protocol.ts'
+import { EventsProgress, IdentityProof, PROVE_IDENTITY, proofMessage, SESSION } from '../grpc/session-protocol.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { decoding, invalid } from './decoding.ts'
 import { withExactError } from './exact-error.ts'
@@ -191,13 +191,13 @@ class GatewayHandler {
     if (startPosition?.oldest !== undefined || startPosition?.newest !== undefined) throw invalid('invalid start position type')
     call.markWaiting(await this.peer.authorize('gateway/ChaincodeEvents', channel, { identity, data: request, signature }))
     const startBlock = startPosition?.specified === undefined ? undefined : Number(startPosition.specified.number)
-    // Heddle's client takes a response without events as the block at which it can resume. That also keeps a proxy from ending a quiet stream.
-    let nextBlock = 0
-    const sendProgress = () => call.send(ChaincodeEventsResponse.encode({ blockNumber: nextBlock }))
+    // This also keeps a proxy from ending a quiet stream.
+    let progress = {}
+    const sendProgress = () => call.send(EventsProgress.encode(progress))
     using _ = call.wantsExactError ? setInterval(sendProgress, HEARTBEAT_INTERVAL_MS).unref() : undefined
     const position = {
-      onProgress: (next: number) => {
-        nextBlock = next
+      onProgress: (nextBlock: number, previousHash: Uint8Array) => {
+        progress = { nextBlock, previousHash }
       },
       channel,
       chaincode,

@@ -209,7 +209,7 @@ export class GatewayService implements GatewayConnection {
         if (chaincodeId !== chaincode) continue
         yield { blockNumber: block.number, transactionId: view.txId, chaincodeName: chaincodeId, eventName, payload }
       }
-      call.onProgress?.(block.number + 1)
+      call.onProgress?.(block.number + 1, block.hash())
     }
   }
 
