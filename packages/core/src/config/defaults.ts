@@ -153,3 +153,16 @@ export const CONSORTIUM_ORDERING = [
   { consensusType: 'etcdraft', name: '@heddle/consensus-raft', faultModel: 'crash' },
   { consensusType: 'BFT', name: '@heddle/consensus-bft', faultModel: 'byzantine' },
 ] as const
+
+/** The short names of Heddle's own plugins, by kind. They only correct a misspelled name, and play no part in finding a plugin. */
+export const SUGGESTED_PLUGINS: Readonly<Record<string, readonly string[]>> = {
+  ordering: ['solo', 'raft', 'bft', 'kafka'],
+  stateDb: ['level', 'memory', 'couchdb', 'postgres'],
+  identity: ['x509', 'pkcs11'],
+  chaincodeRuntime: ['inline', 'worker', 'sandbox'],
+  blockStore: ['files'],
+  dissemination: ['deliver', 'gossip'],
+  transport: ['tcp'],
+  certificateAuthority: ['ca'],
+  service: ['rest', 'explorer'],
+}

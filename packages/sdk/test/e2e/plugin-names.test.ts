@@ -2,6 +2,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import type { PluginKind } from '@heddle/api'
 import solo from '@heddle/consensus-solo'
 import { builtin, createNetwork, definePlugin, loadPlugin } from '@heddle/sdk'
 import { afterAll, describe, expect, it } from 'vitest'
@@ -20,6 +21,28 @@ async function install(name: string, provides: string): Promise<void> {
     `export default { ...${JSON.stringify({ name, provides, api: 1, capabilities })}, create() {} }`,
   )
 }
+
+describe('a misspelled name', () => {
+  const messageFor = (kind: PluginKind, use: string) => loadPlugin(kind, { use, options: {} }, base).then(String, String)
+
+  it.each([
+    ['ordering', 'rafft', 'raft'],
+    ['ordering', 'Solo', 'solo'],
+    ['ordering', 'etcdraft', 'raft'],
+    ['ordering', '@heddle/consensus-kafak', '@heddle/consensus-kafka'],
+    ['stateDb', 'postgresql', 'postgres'],
+    ['stateDb', 'leveldb', 'level'],
+    ['chaincodeRuntime', 'sandbx', 'sandbox'],
+    ['dissemination', 'gosip', 'gossip'],
+    ['service', 'explore', 'explorer'],
+  ] as const)('of %s, %s, suggests %s', async (kind, use, meant) => {
+    expect(await messageFor(kind, use)).toContain(`did you mean '${meant}'?`)
+  })
+
+  it('does not suggest a plugin of another kind', async () => {
+    expect(await messageFor('ordering', 'levle')).toMatch(/is not found from \S+; run `npm install/)
+  })
+})
 
 describe('a short name', () => {
   it('prefers the conventional packages to one with the name itself', async () => {

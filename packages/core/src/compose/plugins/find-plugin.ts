@@ -5,6 +5,7 @@ import type { PluginKind } from '@heddle/api'
 import { nearest } from '@heddle/api/internal/config/nearest'
 import { portingHint } from '@heddle/api/internal/config/porting-hint'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
+import { SUGGESTED_PLUGINS } from '../../config/defaults.ts'
 
 /** The plugins that come with the program which assembles the nodes. */
 export interface PluginCatalog {
@@ -43,7 +44,7 @@ export async function findPlugin(
   base: string | undefined,
 ): Promise<unknown> {
   if (Object.hasOwn(catalog.builtins, use)) return (await catalog.builtins[use]!()).default
-  const url = await resolveFirst(catalog, use, pluginSpecifiers(kind, use), base, '')
+  const url = await resolveFirst(catalog, use, pluginSpecifiers(kind, use), base, '', meantName(catalog, kind, use))
   let module: Record<string, unknown>
   try {
     module = (await import(url)) as Record<string, unknown>
@@ -58,9 +59,20 @@ export async function findPlugin(
   return pluginExport(module)
 }
 
+/** Returns the known plugin of a kind that a name resembles, as `rafft` and `etcdraft` resemble `raft`. */
+function meantName({ builtins }: PluginCatalog, kind: PluginKind, use: string): string | undefined {
+  const short = SUGGESTED_PLUGINS[kind] ?? []
+  const packages = short.flatMap((name) => (Object.hasOwn(builtins, name) ? [] : pluginSpecifiers(kind, name)[0]!))
+  // The name is right, and its package is not installed.
+  if (short.includes(use) || packages.includes(use)) return undefined
+  if (use.startsWith('@heddle/')) return nearest(use, packages)
+  return nearest(use, short) ?? short.find((name) => use.toLowerCase().endsWith(name))
+}
+
 /**
  * Returns the URL of the first candidate for a specifier that exists: from `base`, else from the working directory, else from the catalog.
  *
+ * @param near the name to suggest if none exists
  * @throws PluginError PLUGIN_NOT_FOUND
  */
 export async function resolveFirst(
@@ -69,6 +81,7 @@ export async function resolveFirst(
   candidates: readonly string[],
   base: string | undefined,
   messagePrefix: string,
+  near?: string,
 ): Promise<string> {
   const folder = pathToFileURL(`${process.cwd()}/`).href
   const from = base ?? folder
@@ -89,7 +102,7 @@ export async function resolveFirst(
     const file = path === undefined ? undefined : await moduleAt(path)
     if (file !== undefined) return pathToFileURL(file).href
   }
-  let hint = installHint(catalog, specifier, candidates)
+  let hint = installHint(candidates, near)
   if (isPath) hint = (await statOf(new URL(wanted[0]!, from).href))?.isDirectory() === true ? ': the folder has no main file' : ''
   throw new PluginError(
     'PLUGIN_NOT_FOUND',
@@ -99,8 +112,7 @@ export async function resolveFirst(
   )
 }
 
-function installHint(catalog: PluginCatalog, specifier: string, candidates: readonly string[]): string {
-  const near = nearest(specifier, Object.keys(catalog.builtins))
+function installHint(candidates: readonly string[], near: string | undefined): string {
   const [own, thirdParty] = candidates.map((each) => PACKAGE_NAME.exec(each)?.[0])
   if (own === undefined) return ''
   const other = thirdParty === undefined ? '' : ` (or, for a third-party plugin, \`npm install ${thirdParty}\`)`
