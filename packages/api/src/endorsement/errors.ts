@@ -12,6 +12,11 @@ export class EndorserError extends errorFamily('EndorserError', {
     meaning:
       'Orderers would refuse the transaction for its cost. `data` has `cost`, `maximum` and `largestPart`. Split the work into smaller transactions.',
   },
+  ENDORSER_BAD_KEY_POLICY: {
+    duty: 'fix-input',
+    meaning:
+      "The transaction gives a key an endorsement policy that is malformed, too large, or that peers of the channel's organizations cannot satisfy. Nobody could change the key again.",
+  },
   ENDORSER_REFUSED_FOR_FABRIC: {
     duty: 'fix-input',
     meaning:

@@ -8,6 +8,7 @@ import type { GatewayContext } from './context.ts'
 import { CommitError, CommitStatusError } from './errors.ts'
 import { withLowS } from './low-s.ts'
 import { checkBytes, checkSignature } from './options.ts'
+import { explainPolicyFailure } from './policy-failure.ts'
 import { problemList } from './timeout-suffix.ts'
 
 /** The commit status of a transaction. */
@@ -21,6 +22,8 @@ export interface CommitStatus {
   readonly successful: boolean
   /** After a read conflict, the key that was read and the transaction that changed it. */
   readonly conflict?: Conflict
+  /** After `ENDORSEMENT_POLICY_FAILURE`, a sentence that names the policy and the missing endorsers, if the peer can tell. */
+  readonly reason?: string
 }
 
 /** The last step of a transaction: it has been ordered, and its commit status can be requested. */
@@ -115,6 +118,10 @@ export class Commit {
       status: validationCodeName(outcome.code),
       successful: outcome.code === TxValidationCode.VALID,
     }
+    if (outcome.code === TxValidationCode.ENDORSEMENT_POLICY_FAILURE) {
+      const reason = await explainPolicyFailure(context, channel, transactionId, this.signal)
+      if (reason !== undefined) return { ...status, reason }
+    }
     return outcome.conflict === undefined ? status : { ...status, conflict: outcome.conflict }
   }
 
@@ -136,8 +143,8 @@ export function restoreCommit(context: GatewayContext, bytes: Uint8Array): Commi
 
 /** Returns the error for an unsuccessful status. */
 export function commitError(status: CommitStatus): InstanceType<typeof CommitError> {
-  const { transactionId, blockNumber, conflict } = status
-  const message = `transaction ${transactionId} is in block ${blockNumber} as ${status.status}`
+  const { transactionId, blockNumber, conflict, reason } = status
+  const message = `transaction ${transactionId} is in block ${blockNumber} as ${status.status}${reason === undefined ? '' : `: ${reason}`}`
   const data = { transactionId, blockNumber, code: status.code, status: status.status }
   if (!isConflict(status.code)) return new CommitError('TRANSACTION_INVALID', message, data)
   return new CommitError('TRANSACTION_CONFLICT', conflict === undefined ? message : `${message}: ${describe(conflict)}`, {

@@ -5,6 +5,7 @@
 
 export { privateNamespace } from '@heddle/api/model'
 export { describeSignaturePolicy } from '@heddle/core/internal/channel/policy/policy-text'
+export type { RuleView } from '@heddle/core/internal/channel/policy/rule-marker'
 export { commitError } from '@heddle/core/internal/client/commit'
 export { checkAccess, validMember } from '@heddle/core/internal/flow/endorse/access-control'
 export {
@@ -46,7 +47,6 @@ export type {
   PolicyFailure,
   RangeView,
   ReadView,
-  RuleView,
   TransactionPage,
   TransactionSummary,
   TransactionView,

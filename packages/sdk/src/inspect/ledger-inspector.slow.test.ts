@@ -2,10 +2,11 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type { RuleView } from '@heddle/core/internal/channel/policy/rule-marker'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { LedgerInspector } from './ledger-inspector.ts'
 import { openOfflineLedger } from './offline-ledger.ts'
-import type { RuleView, TransactionView } from './views.ts'
+import type { TransactionView } from './views.ts'
 
 const folderOf = (name: string) => fileURLToPath(new URL(`../../../core/test/vectors/${name}`, import.meta.url))
 

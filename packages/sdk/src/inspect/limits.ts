@@ -10,9 +10,6 @@ export const MAX_TEXT_LENGTH = 2048
 /** Maximum number of arguments, endorsers, reads, ranges or writes that are shown for a transaction. */
 export const MAX_LIST_ITEMS = 100
 
-/** Maximum number of nodes that are shown for a policy. */
-export const MAX_RULE_NODES = 500
-
 /**
  * How far a search for an earlier write goes back. The winner of a conflict was committed after the loser was endorsed, so it is usually
  * in the same block or the one before.

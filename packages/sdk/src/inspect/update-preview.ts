@@ -4,11 +4,10 @@ import { type Config, type ConfigSignature, ConfigUpdate } from '@heddle/api/mod
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { configTree, nextVersion } from '@heddle/core/internal/channel/config/config-map'
 import { RejectPolicy } from '@heddle/core/internal/channel/policy/policy'
+import { RuleMarker, shortfall } from '@heddle/core/internal/channel/policy/rule-marker'
 import { verifiedIdentities } from '@heddle/core/internal/channel/policy/signed-data'
 import { changesOf, policyFor, policyPathOf, signedData } from '@heddle/core/internal/channel/update/authorize-update'
 import { checkPrecondition } from '@heddle/core/internal/channel/update/precondition'
-import { RuleMarker } from './rule-marker.ts'
-import type { RuleView } from './views.ts'
 
 /** A policy that the signatures on a config update do not satisfy yet. */
 export interface MissingSignatures {
@@ -64,14 +63,6 @@ export async function previewUpdate(
     signedBy: [...new Set(signers.map(({ mspId }) => mspId))],
     missing: [...missing.values()],
   }
-}
-
-/** Describes what an unsatisfied rule lacks. */
-function shortfall({ label, required, rules }: RuleView): string {
-  if (required === undefined || rules === undefined) return label
-  const open = rules.filter(({ satisfied }) => !satisfied).map(shortfall)
-  const count = required - (rules.length - open.length)
-  return count === open.length ? open.join(' and ') : `${count} of (${open.join(', ')})`
 }
 
 /** Combines what several updates lack, naming each policy once. */

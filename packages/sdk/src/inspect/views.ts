@@ -2,6 +2,7 @@
 // other parties and may be hostile: escape it before showing it in a page or a terminal.
 
 import type { Height } from '@heddle/api/state-db'
+import type { RuleView } from '@heddle/core/internal/channel/policy/rule-marker'
 import type { HotKey, KeyView } from '@heddle/core/internal/node/peer/holds/hot-key'
 import type { Plain } from './plain.ts'
 
@@ -154,14 +155,6 @@ export interface PolicyFailure {
   readonly rule: RuleView
   /** The endorsements that do not count. */
   readonly rejected: readonly (IdentityView & { readonly reason: string })[]
-}
-
-/** A node of a policy: a principal such as `Org1MSP.peer`, or a gate that needs `required` of its `rules`. */
-export interface RuleView {
-  readonly label: string
-  readonly satisfied: boolean
-  readonly required?: number
-  readonly rules?: readonly RuleView[]
 }
 
 /** The keys with the most read conflicts in the latest blocks. */

@@ -19,13 +19,13 @@ beforeAll(async () => {
 })
 afterAll(() => network.stop())
 
-it('endorsers refuse a transaction beyond a protocol limit only on a channel that is shared with Fabric', async () => {
+it('endorsers name the protocol limit that a transaction exceeds only on a channel that is shared with Fabric', async () => {
   const protect = (channel: string) => network.gateway('Org1').channel(channel).contract('keys').submit('protect')
   await expect(protect('main')).rejects.toThrow('MAX_POLICY_PRINCIPALS')
-  await protect('own')
+  await expect(protect('own')).rejects.toMatchObject({ cause: { code: 'ENDORSER_BAD_KEY_POLICY' } })
 })
 
-it('so do orderers', async () => {
+it('orderers refuse such a transaction only on that channel', async () => {
   const creator = await member(network)
   const order = async (channel: string) =>
     orderingOf(network, channel).broadcast(

@@ -21,6 +21,7 @@ import { type OwnSignatures, OwnSignaturesToken } from '../validate/own-signatur
 import { checkAccess, refuseCreator, validMember } from './access-control.ts'
 import type { EndorserChannel, EndorserChannelConfig } from './endorser-channel.ts'
 import { EndorserMetrics } from './endorser-metrics.ts'
+import { checkKeyPolicies } from './key-policy-check.ts'
 import { checkCreator, checkTimestamp, type ParsedProposal, parseProposal } from './proposal.ts'
 import { checkCost, respond } from './proposal-response.ts'
 import { ReadBudget } from './read-budget.ts'
@@ -283,8 +284,10 @@ export class Endorser {
       // Fabric's endorser adds no interest to a refusal.
       if (simulator === undefined || answer.payload.length === 0) return answer
       // Fabric's clients ask for an endorsement of their queries too, which are never ordered.
-      if (results!.hasWrites && outcome.response.status < 400)
+      if (results!.hasWrites && outcome.response.status < 400) {
         checkCost(proposal, answer.payload, this.signer.identity, channel!.config)
+        checkKeyPolicies(simulator.keyPolicies(), channel!.config)
+      }
       answer.interest = interest && !unsigned ? await simulator.interest((name) => this.isSystem(name)) : undefined
       if (results!.privateSets.length === 0 || outcome.response.status >= 400) return answer
       // Distribution waits for other peers, and an open snapshot makes the store keep old values.

@@ -15,6 +15,8 @@ import {
 } from '@heddle/api/model'
 import type { Height } from '@heddle/api/state-db'
 import { encodeWriteSet } from '../private-data/write-set.ts'
+import { VALIDATION_PARAMETER } from '../validate/endorsement.ts'
+import type { KeyPolicyWrite } from './key-policy-check.ts'
 
 const NONE = new Uint8Array(0)
 const NO_PRIVATE_SETS: readonly PrivateWriteSet[] = Object.freeze([])
@@ -117,6 +119,21 @@ export class ReadWriteSetBuilder {
       }
     }
     return sets
+  }
+
+  /** Returns the key-level policies that are set. An empty one removes a policy, and is left out. */
+  keyPolicies(): readonly KeyPolicyWrite[] {
+    const found: KeyPolicyWrite[] = []
+    const add = (writes: NamespaceEntries['metadataWrites'], chaincode: string, collection?: string): void => {
+      for (const [key, entries] of writes ?? [])
+        for (const { name, value: policy } of entries)
+          if (name === VALIDATION_PARAMETER && policy.length > 0) found.push({ chaincode, collection, key, policy })
+    }
+    for (const [namespace, { metadataWrites, collections }] of this.namespaces) {
+      add(metadataWrites, namespace)
+      for (const [name, collection] of collections ?? []) add(collection.metadataWrites, namespace, name)
+    }
+    return found
   }
 
   /** Returns what was accessed, with namespaces and collections in byte order. */

@@ -19,6 +19,7 @@ import type { Awaitable } from '@heddle/api/utilities'
 import { approvedPackage } from './approved-package.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import { interestOf } from './interest.ts'
+import type { KeyPolicyWrite } from './key-policy-check.ts'
 import { openScan, RangeRecord, type Scan, type ScanBatch } from './range-scan.ts'
 import { ReadBudget } from './read-budget.ts'
 import { ReadWriteSetBuilder } from './read-write-set.ts'
@@ -258,6 +259,11 @@ export class TransactionSimulator {
     for (const record of this.ranges) this.set.range(record.namespace, record.done())
     this.ranges.length = 0
     return { bytes: this.set.encode(), privateSets: this.set.privateSets(), hasWrites: this.wrote }
+  }
+
+  /** Returns the key-level policies that the transaction sets. */
+  keyPolicies(): readonly KeyPolicyWrite[] {
+    return this.set.keyPolicies()
   }
 
   /** Fails this simulation too if the store has failed in one on another channel, whose own results are discarded. */

@@ -11,7 +11,7 @@ import type { ChaincodePolicies, EndorsementPolicies } from './chaincode-policie
 import { type LimitListener, policyLimit } from './reached-limits.ts'
 
 /** Name of the metadata entry that holds a key's endorsement policy. */
-const VALIDATION_PARAMETER = 'VALIDATION_PARAMETER'
+export const VALIDATION_PARAMETER = 'VALIDATION_PARAMETER'
 const POLICY_BYTES_PER_STEP = 16
 
 /**

@@ -3,6 +3,8 @@
 import { HeddleError } from '@heddle/api'
 import type { ErrorData } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
+import { describeSubject, type PolicySubject } from '../../../channel/policy/policy-subject.ts'
+import { describeLack, type RuleView } from '../../../channel/policy/rule-marker.ts'
 import type { ProposalCall } from '../../../client/connection.ts'
 import { EndorseError, type EndorseStage, type ErrorDetail } from '../../../client/errors.ts'
 import type { DirectoryPeer, EndorserEndpoint } from '../../directory.ts'
@@ -22,27 +24,34 @@ import {
 /**
  * Returns the error for a policy that the live peers cannot satisfy.
  *
+ * @param unmet names the policy and the endorsements that it lacks
  * @param missed the unavailable peers that would satisfy it; if there are any, the error is retryable
  * @param collections the collections of which every endorser must be a member
  */
 export function unsatisfiableError(
   call: ProposalCall,
   live: readonly Candidate[],
+  unmet: { readonly subject: PolicySubject; readonly rule: RuleView | undefined },
   missed: readonly DirectoryPeer[],
   collections: readonly string[],
 ): EndorseError {
-  const { transactionId, channel, chaincode } = call
-  const message = `the live peers of ${channel} cannot satisfy the endorsement policy of ${chaincode}`
+  const { transactionId, channel } = call
+  const message = `the live peers of ${channel} cannot satisfy the endorsement policy of ${describeSubject(unmet.subject)}`
+  const lack = unmet.rule === undefined ? '' : `: ${describeLack(unmet.rule)}`
   const restriction =
     collections.length === 0
       ? ''
       : `; only members of the private data collections that the transaction uses (${collections.join(', ')}) can endorse it`
   const peers = live.map(({ endpoint }) => endpoint.node)
   if (missed.length === 0)
-    return new EndorseError('ENDORSE_POLICY_UNSATISFIABLE', message + restriction, { transactionId, peers })
+    return new EndorseError('ENDORSE_POLICY_UNSATISFIABLE', message + lack + restriction, { transactionId, peers })
   const details = missed.map(({ node, mspId }) => ({ node, mspId, message: 'is unavailable' }))
   const names = missed.map(({ node }) => node).join(', ')
-  return new EndorseError('ENDORSE_UNAVAILABLE', `${message} without ${names}${restriction}`, { transactionId, peers, details })
+  return new EndorseError('ENDORSE_UNAVAILABLE', `${message} without ${names}${lack}${restriction}`, {
+    transactionId,
+    peers,
+    details,
+  })
 }
 
 /**
@@ -69,8 +78,11 @@ export function transientProtectedError({ transactionId }: ProposalCall, collect
  * chaincode of an up-to-date peer of its organization rejected the proposal too.
  */
 export function rejectedBy(lagging: readonly EndorserEndpoint[], error: unknown): readonly EndorserEndpoint[] {
-  if (!(error instanceof EndorseError) || !(error.cause instanceof ChaincodeResponseError || lacksChaincode(error.cause)))
-    return []
+  if (!(error instanceof EndorseError)) return []
+  const { cause } = error
+  // A lagging peer may not know an organization that a key-level policy names.
+  const refusesPolicy = cause instanceof HeddleError && cause.code === 'ENDORSER_BAD_KEY_POLICY'
+  if (!(cause instanceof ChaincodeResponseError || lacksChaincode(cause) || refusesPolicy)) return []
   const details = error.data.details as readonly ErrorDetail[]
   const confirmed = details.filter(({ node, code }) => code === undefined && !lagging.some((each) => each.node === node))
   return lagging.filter(

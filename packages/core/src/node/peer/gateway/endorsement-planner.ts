@@ -1,6 +1,7 @@
 import { acceptedSigner } from '@heddle/api/internal/channel/preverify'
 import { BoundedMap } from '@heddle/api/utilities'
 import type { Policy } from '../../../channel/policy/policy.ts'
+import { RuleMarker } from '../../../channel/policy/rule-marker.ts'
 import type { ProposalCall } from '../../../client/connection.ts'
 import { EndorseError } from '../../../client/errors.ts'
 import type { DirectoryPeer, EndorserEndpoint } from '../../directory.ts'
@@ -97,7 +98,7 @@ export class EndorsementPlanner {
     const gathered = await collector.gather(eligible, choose, check)
     if (gathered.endorsed !== undefined) return collected(collector, eligible, choose, first, gathered.endorsed, check)
     if (gathered.failures.length > 0) throw endorseFailedError(call, 'others', gathered.failures)
-    const error = this.unsatisfiable(peer, call, eligible, policies, restricting)
+    const error = await this.unsatisfiable(peer, call, eligible, policies, restricting, first)
     const [read, written] = [restricting.filter(({ isRead }) => isRead), restricting.filter(({ isRead }) => !isRead)]
     if (error.code !== 'ENDORSE_POLICY_UNSATISFIABLE' || written.length === 0 || choose(membersOf(read, all)) === undefined)
       throw error
@@ -140,17 +141,20 @@ export class EndorsementPlanner {
     const isDecisive = ({ candidate }: Failed) => candidate.endpoint.mspId === undistributed?.candidate.endpoint.mspId
     const failures = undistributed === undefined ? gathered.failures : gathered.failures.filter(isDecisive)
     if (policy !== undefined && likely === undefined && failures.every(({ error }) => canFailOver(error)))
-      throw this.unsatisfiable(peer, call, all, [policy], [])
+      throw await this.unsatisfiable(peer, call, all, [policy], [])
     throw failures.length === 0 ? noMemberPeerError(call, peer) : endorseFailedError(call, 'first', failures)
   }
 
-  private unsatisfiable(
-    { config: { membership } }: PeerChannel,
+  /** @param first the simulation, if there was one */
+  private async unsatisfiable(
+    peer: PeerChannel,
     call: ProposalCall,
     live: readonly Candidate[],
     policies: readonly Policy[],
     collections: readonly CollectionRequirement[],
-  ): EndorseError {
+    first?: Endorsed,
+  ): Promise<EndorseError> {
+    const { membership } = peer.config
     // A peer may have come back since the candidates were chosen.
     const others = this.endorsers().filter(({ node }) => !live.some(({ endpoint }) => endpoint.node === node))
     const unavailable = [...others, ...this.stopped()].flatMap((endpoint) => {
@@ -160,9 +164,13 @@ export class EndorsementPlanner {
     const missed = membersOf(collections, unavailable)
     const identities = [...live, ...missed].map(({ identity }) => identity)
     const wouldHelp = policies.every((policy) => policy.evaluate(identities))
+    const signers = live.map(({ identity }) => identity)
+    const written = first && (await this.policiesOf(peer).firstUnmet(peer.ledger.state, first.response.payload, signers))
+    const policy = written?.policy ?? policies.find((each) => !each.evaluate(signers))
     return unsatisfiableError(
       call,
       live,
+      { subject: written ?? call, rule: policy && new RuleMarker(signers, membership).ofShape(policy.shape) },
       wouldHelp ? missed.map(({ endpoint }) => endpoint) : [],
       collections.map(({ name }) => name),
     )

@@ -1,15 +1,24 @@
 import type { Identity } from '@heddle/api'
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
-import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
+import { hashedNamespace, LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import type { ChaincodeCall, ChaincodeInterest } from '@heddle/api/model'
+import { ChaincodeAction, decoded, decodeTxRwSet, ProposalResponsePayload } from '@heddle/api/model'
 import type { Height, StateReader } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import type { Policy } from '../../../channel/policy/policy.ts'
+import type { PolicySubject } from '../../../channel/policy/policy-subject.ts'
 import { type LedgerDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { fieldKey, NAMESPACES } from '../../../flow/lifecycle/state-layout.ts'
+import { keyOfHash } from '../../../flow/validate/block-state.ts'
 import { type ChaincodePolicies, EndorsementPolicies, isLifecycle } from '../../../flow/validate/chaincode-policies.ts'
+import { keyPolicy } from '../../../flow/validate/endorsement.ts'
 import { mayHoldCollection, policiesOfCall } from '../discovery/call-requirements.ts'
+
+/** The work of the search for an unmet policy, in bytes read. A key and a policy that must be compiled count for more than their size. */
+const MAX_SEARCHED_BYTES = 16 * 1024 * 1024
+const SEARCHED_KEY_BYTES = 4096
+const COMPILED_POLICY_FACTOR = 30
 
 /** A collection that a transaction uses. */
 export interface CollectionRequirement {
@@ -75,6 +84,36 @@ export class GatewayPolicies {
     return { policies: [...policies], collections }
   }
 
+  /**
+   * Finds a written key whose policy some endorsers do not satisfy, for an error message. An interest has the policies without their keys.
+   *
+   * @param payload the serialized ProposalResponsePayload, which a hostile endorser may have filled with expensive keys
+   */
+  async firstUnmet(
+    state: StateReader,
+    payload: Uint8Array,
+    endorsers: readonly Identity[],
+  ): Promise<(PolicySubject & { readonly policy: Policy }) | undefined> {
+    const satisfied = new Set<Policy>()
+    let remaining = MAX_SEARCHED_BYTES
+    for (const { chaincode, collection, key } of decoded(() => writtenKeys(payload)) ?? []) {
+      const stored = await state.get(collection === undefined ? chaincode : hashedNamespace(chaincode, collection), key)
+      const own = stored?.metadata && keyPolicy(stored.metadata)
+      remaining -= SEARCHED_KEY_BYTES + (stored?.value.length ?? 0) + (own?.length ?? 0) * COMPILED_POLICY_FACTOR
+      if (remaining < 0) break
+      const general = own ? undefined : (await this.defined(state, chaincode))?.policies
+      const policy = own
+        ? this.compiled.ofKey(own)
+        : collection === undefined
+          ? general?.chaincode
+          : general?.collection(collection)
+      if (policy === undefined || satisfied.has(policy)) continue
+      if (!policy.evaluate(endorsers)) return { chaincode, collection, key: own && key, policy }
+      satisfied.add(policy)
+    }
+    return undefined
+  }
+
   /** Returns a chaincode's definition with its policies, or undefined if none is committed under that name. */
   defined(state: StateReader, chaincode: string): Awaitable<DefinedChaincode | undefined> {
     if (isLifecycle(chaincode)) return { policies: this.compiled.ofLifecycle(), definition: undefined }
@@ -94,6 +133,21 @@ export class GatewayPolicies {
     this.known.set(chaincode, defined)
     return defined
   }
+}
+
+/** Returns the keys whose value or metadata a response writes. A private key is given as its hash. */
+function writtenKeys(payload: Uint8Array): (PolicySubject & { readonly key: string })[] {
+  const { results } = ChaincodeAction.decode(ProposalResponsePayload.decode(payload).extension)
+  return decodeTxRwSet(results).namespaces.flatMap(({ namespace: chaincode, kv, collections }) => [
+    ...[...kv.writes, ...kv.metadataWrites].map(({ key }) => ({ chaincode, key })),
+    ...collections.flatMap(({ name: collection, hashed }) =>
+      [...hashed.hashedWrites, ...hashed.metadataWrites].map(({ keyHash }) => ({
+        chaincode,
+        collection,
+        key: keyOfHash(keyHash),
+      })),
+    ),
+  ])
 }
 
 /** Whether a call needs just its chaincode's policy, as most do. */

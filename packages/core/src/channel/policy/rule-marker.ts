@@ -1,11 +1,22 @@
 import type { Identity } from '@heddle/api'
 import type { Membership } from '@heddle/api/identity'
 import type { SignaturePolicy, SignaturePolicyEnvelope } from '@heddle/api/model'
-import type { PolicyShape } from '@heddle/core/internal/channel/policy/policy'
-import { describePrincipal } from '@heddle/core/internal/channel/policy/policy-text'
-import { clipped } from './field-views.ts'
-import { MAX_RULE_NODES } from './limits.ts'
-import type { RuleView } from './views.ts'
+import type { PolicyShape } from './policy.ts'
+import { describePrincipal } from './policy-text.ts'
+
+/** A node of a policy: a principal such as `Org1MSP.peer`, or a gate that needs `required` of its `rules`. */
+export interface RuleView {
+  readonly label: string
+  readonly satisfied: boolean
+  /** Set if this is not a principal, but a policy that is missing or malformed. `label` then has the reason. */
+  readonly isUnusable?: true
+  readonly required?: number
+  readonly rules?: readonly RuleView[]
+}
+
+/** Maximum number of nodes that are shown for a policy. */
+const MAX_RULE_NODES = 500
+const MAX_TEXT_CHARS = 2048
 
 /** Marks which rules of a policy are satisfied. Like the real evaluation, it gives each principal the first signer that is still unused. */
 export class RuleMarker {
@@ -20,7 +31,7 @@ export class RuleMarker {
   }
 
   ofShape(shape: PolicyShape): RuleView {
-    if (shape.kind === 'reject') return { label: clipped(shape.reason), satisfied: false }
+    if (shape.kind === 'reject') return { label: clipped(shape.reason), satisfied: false, isUnusable: true }
     if (shape.kind === 'implicit-meta')
       return this.gate(`${shape.rule} ${shape.subPolicy}`, shape.threshold, shape.parts, (part) => this.ofShape(part))
     // The signature policies of several organizations do not compete for signers.
@@ -50,4 +61,21 @@ export class RuleMarker {
     this.nodes += rules.length
     return this.nodes > MAX_RULE_NODES ? { label, satisfied, required } : { label, satisfied, required, rules }
   }
+}
+
+/** Returns a clause about an unsatisfied endorsement policy, such as `it lacks endorsements from A.peer and 1 of (B.peer, C.peer)`. */
+export function describeLack(rule: RuleView): string {
+  return clipped(rule.isUnusable ? rule.label : `it lacks endorsements from ${shortfall(rule)}`)
+}
+
+/** Describes what an unsatisfied rule lacks. */
+export function shortfall({ label, required, rules }: RuleView): string {
+  if (required === undefined || rules === undefined) return label
+  const open = rules.filter(({ satisfied }) => !satisfied).map(shortfall)
+  const count = required - (rules.length - open.length)
+  return count === open.length ? open.join(' and ') : `${count} of (${open.join(', ')})`
+}
+
+function clipped(text: string): string {
+  return text.length > MAX_TEXT_CHARS ? `${text.slice(0, MAX_TEXT_CHARS)}…` : text
 }
