@@ -4,6 +4,7 @@ import { compareUtf8 } from '@heddle/api/internal/model/utf8'
 import { invocationEnded } from '@heddle/api/internal/ports/chaincode-errors'
 import { OBSERVER, observerOf, type StubObserver } from '../fabric/observed-stub.ts'
 import { type CallSite, captureSite, isFromTable, lineOf, userFrames } from './call-site.ts'
+import type { LeakCheck } from './leak-check.ts'
 import { COLLECTION_ARGUMENT, describeCall, type LedgerCall, ledgerOf, type Method, show, writtenKey } from './ledger-call.ts'
 
 /** The lines that this process has warned about. There are no more than the chaincodes have. */
@@ -17,6 +18,7 @@ export class Recorder implements StubObserver {
   private readonly limit: number
   /** A replay records around the peer's own recorder. */
   private readonly outer: StubObserver | undefined
+  private readonly leaks: LeakCheck | undefined
   private count = 0
   private thrown: unknown
   private readonly written = new Map<string | undefined, Set<string>>()
@@ -26,8 +28,12 @@ export class Recorder implements StubObserver {
   private hasEvent = false
   private hasEnded = false
 
-  /** @param limit the number of latest calls to keep */
-  constructor(inner: LedgerAccess, limit = MAX_TRACED_CALLS) {
+  /**
+   * @param limit the number of latest calls to keep
+   * @param leaks sees every call that succeeds
+   */
+  constructor(inner: LedgerAccess, limit = MAX_TRACED_CALLS, leaks?: LeakCheck) {
+    this.leaks = leaks
     this.limit = limit
     this.outer = observerOf(inner)
     this.ledger = Object.assign(
@@ -69,6 +75,7 @@ export class Recorder implements StubObserver {
     if (this.calls.push(call) > this.limit) this.calls.shift()
     const succeed = (value: unknown): void => {
       call.outcome = { status: 'fulfilled', value }
+      this.leaks?.observe(call, value)
       if (collection !== undefined) this.cursors.set((value as { cursor?: string } | undefined)?.cursor, collection)
     }
     const fail = (reason: unknown): void => {

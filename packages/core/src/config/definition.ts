@@ -220,7 +220,8 @@ export interface NetworkDefinition {
   readonly allowedChaincode?: readonly ChaincodeMode[]
   /**
    * Aids for testing chaincode. `traces` tells the client of a failed call what the chaincode read and wrote. `determinism` runs each
-   * endorsement of the inline runtime again, and refuses a result that changes. Default: both, only for a network in code and in memory.
+   * endorsement of the inline runtime again, and refuses a result that changes. With either, the network warns about a private value in a
+   * block. Default: both, only for a network in code and in memory.
    */
   readonly debug?: boolean | { readonly traces?: boolean; readonly determinism?: boolean }
   readonly dissemination?: PluginChoice<'dissemination'>

@@ -9,6 +9,9 @@ import { loadPlugin } from './builtin-plugins.ts'
 import { indexesOf } from './chaincode-indexes.ts'
 import { mainModuleOf, sourceOf } from './chaincode-source.ts'
 
+/** The warnings that each network has printed about its chaincodes. */
+const WARNED = new WeakMap<NetworkPlugins, Set<string>>()
+
 /** Connects a peer's chaincode loader to the plugins that the configuration names. */
 export function chaincodePlugins(
   { base, externalChaincode, processChaincode, allowedChaincode, debug }: NetworkConfig,
@@ -34,7 +37,8 @@ export function chaincodePlugins(
       const determinism = debug.determinism && runtime.name === 'inline'
       if (!debug.traces && !determinism) return load(source)
       const { DebuggedChaincode } = await import('@heddle/chaincode-node/internal/debug/debugged-chaincode')
-      return new DebuggedChaincode(await load(source), { ...debug, determinism, source, load })
+      const warned = WARNED.get(plugins) ?? WARNED.set(plugins, new Set()).get(plugins)!
+      return new DebuggedChaincode(await load(source), { ...debug, determinism, source, warned, load })
     },
   }
 }
