@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import process from 'node:process'
@@ -345,6 +345,29 @@ describe('a running network', { timeout: 300_000 }, () => {
       status: 1,
       err: expect.stringContaining('COMMAND_BAD_PACKAGE'),
     })
+  })
+
+  it('closes the new collection of a typed contract, also for an organization without the package', async () => {
+    const source = join(folder, 'deals')
+    const file = join(folder, 'deals.tar.gz')
+    const collections = join(folder, 'deals.json')
+    await mkdir(source)
+    await writeFile(join(source, 'package.json'), JSON.stringify({ name: 'deals', type: 'module' }))
+    await cp(join(root, 'packages/contract/dist'), join(source, 'contract'), { recursive: true })
+    const code = `import { defineContract } from './contract/index.js'\nexport default defineContract({ name: 'deals', functions: {} })`
+    await writeFile(join(source, 'index.js'), code)
+    await writeFile(collections, JSON.stringify([{ name: 'prices', policy: "OR('Org1MSP.member')" }]))
+    await heddle('chaincode', 'package', source, '--output', file)
+    const { packageId } = json(await heddle(...to('chaincode', 'install', file, '--json')))
+    const run = (step: string, ...args: string[]) =>
+      heddle(...to('chaincode', step, 'deals', '--collections-config', collections, ...args))
+
+    expect((await run('approve', '--organization', 'Org2')).err).toContain('no peer could tell')
+    expect(await run('approve', '--package-id', String(packageId))).toMatchObject({ status: 0, err: '' })
+    expect((await run('readiness')).out).toMatch(/Org2MSP +not approved +differs in Collections/)
+    expect(await run('approve', '--organization', 'Org2')).toMatchObject({ status: 0, err: '' })
+    expect(await run('commit')).toMatchObject({ status: 0 })
+    expect((await heddle(...to('chaincode', 'query', 'collections', 'deals'))).out).toContain('memberOnlyRead: true')
   })
 
   it('upgrades only the settings that its options name, and reports them', async () => {

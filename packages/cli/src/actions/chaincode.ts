@@ -1,6 +1,13 @@
 import { basename, join, resolve } from 'node:path'
 import type { Approval, DefinitionParameters, LifecycleClient } from '@heddle/sdk/host'
-import { configuredPackageId, readCollectionsFile, settingChange, settingChanges, upgradedSettings } from '@heddle/sdk/host'
+import {
+  configuredPackageId,
+  readCollectionsFile,
+  settingChange,
+  settingChanges,
+  upgradedSettings,
+  withReadDefault,
+} from '@heddle/sdk/host'
 import type { SettingChange } from '@heddle/sdk/types'
 import { stringify } from 'yaml'
 import { printChanges, readable, readableCollections } from '../chaincode/definition.ts'
@@ -93,7 +100,7 @@ export function install(file: string, options: JsonClientOptions, output: Output
 export function approve(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
     const lifecycle = lifecycleOf(client)
-    const next = await definitionOf(lifecycle, name, options)
+    const next = await definitionOf(lifecycle, name, options, output, true)
     const { current } = next
     const own = await ownApprovals(lifecycle, name)
     const isApproved = current?.approvals.get(client.mspId) === true
@@ -117,7 +124,7 @@ export function approve(name: string, options: DefinitionOptions, output: Output
 export function commit(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
     const lifecycle = lifecycleOf(client)
-    const definition = await definitionOf(lifecycle, name, options)
+    const definition = await definitionOf(lifecycle, name, options, output)
     const { current, sequence, changes } = definition
     const isUnchanged = current !== undefined && changes.length === 0
     if (isUnchanged && sequence === current.sequence) return printDefinition(output, options, 'committed', definition, client)
@@ -139,7 +146,7 @@ export function commit(name: string, options: DefinitionOptions, output: Output)
 export function readiness(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
     const lifecycle = lifecycleOf(client)
-    const definition = await definitionOf(lifecycle, name, options)
+    const definition = await definitionOf(lifecycle, name, options, output)
     const organizations = (await lifecycle.approvals(definition)).map(({ mspId, ...rest }) => ({ organization: mspId, ...rest }))
     const { sequence, version } = definition
     if (options.json === true) return output.json({ name, sequence, version, organizations, ...changesOf(definition) })
@@ -200,21 +207,43 @@ interface Proposed extends DefinitionParameters {
   readonly changes: readonly SettingChange[]
 }
 
-/** Returns the definition that the options describe, and the committed one, whose settings stay unless an option names them. */
-async function definitionOf(lifecycle: LifecycleClient, name: string, options: DefinitionOptions) {
+/**
+ * Returns the definition that the options describe, and the committed one, whose settings stay unless an option names them.
+ *
+ * @param isApproval whether the definition may replace the one that the organization has approved
+ */
+async function definitionOf(
+  lifecycle: LifecycleClient,
+  name: string,
+  options: DefinitionOptions,
+  output: Output,
+  isApproval = false,
+) {
   const { sequence, chaincodeVersion: version, endorsement, initRequired, collectionsConfig } = options
   if (sequence !== undefined && !/^[1-9]\d{0,14}$/.test(sequence))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--sequence ${sequence}: expected a positive integer`)
   const collections = collectionsConfig === undefined ? undefined : readCollectionsFile(collectionsConfig)
   const current = await lifecycle.definition(name)
-  const after = upgradedSettings({ version, endorsement, initRequired, collections }, current)
-  return {
-    ...after,
+  const given = {
+    ...upgradedSettings({ version, endorsement, initRequired, collections }, current),
     name,
     sequence: sequence === undefined ? (current?.sequence ?? 0) + 1 : Number(sequence),
-    changes: current === undefined ? [] : settingChanges(current, after),
-    current,
   }
+  const isTyped = async (): Promise<boolean | undefined> => {
+    const packageId = options.packageId ?? keptPackage(await ownApprovals(lifecycle, name), given)
+    return lifecycle.isTypedContract(packageId ?? configuredPackageId(name, given.version))
+  }
+  const { parameters, warnings } = await withReadDefault(given, {
+    named: collections ?? [],
+    committed: current,
+    member: lifecycle,
+    isTyped: () => isTyped().catch(() => undefined),
+  })
+  // An approval that was made without the default, as with Fabric's `peer`, can still be checked and committed.
+  const isApproved = () => lifecycle.hasApproved(given).catch(() => false)
+  const after = !isApproval && parameters !== given && (await isApproved()) ? given : parameters
+  for (const warning of warnings) output.log(warning)
+  return { ...after, changes: current === undefined ? [] : settingChanges(current, after), current }
 }
 
 /** Returns the organization's approvals of a chaincode, newest first. */
@@ -223,7 +252,7 @@ async function ownApprovals(lifecycle: LifecycleClient, name: string): Promise<r
 }
 
 /** Returns the package that the organization last approved, up to the proposed sequence. */
-function keptPackage(approvals: readonly Approval[], { name, sequence, version }: Proposed): string | undefined {
+function keptPackage(approvals: readonly Approval[], { name, sequence, version }: DefinitionParameters): string | undefined {
   const last = approvals.find((each) => each.sequence <= sequence)
   if (last === undefined) return undefined
   // Configured code belongs to one version, and the peers find that of another version by themselves.

@@ -61,7 +61,11 @@ export const COLLECTIONS_SCHEMA: Schema = {
       },
       maxPeerCount: { ...PEER_COUNT, description: 'Other member peers to which an endorser sends a write. Default: 1.' },
       blockToLive: { type: 'integer', minimum: 0, description: 'Blocks for which a value lives. Default: 0, forever.' },
-      memberOnlyRead: { type: 'boolean', description: 'Whether only clients of members may read values. Default: false.' },
+      memberOnlyRead: {
+        type: 'boolean',
+        description:
+          'Whether only clients of members may read values. Default: true for a new collection of a typed contract, otherwise false.',
+      },
       memberOnlyWrite: { type: 'boolean', description: 'Whether only clients of members may write. Default: false.' },
       endorsementPolicy: {
         type: 'object',

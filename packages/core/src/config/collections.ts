@@ -18,7 +18,7 @@ export interface CollectionDefinition {
   readonly maxPeerCount?: number
   /** The number of blocks for which a value lives after the block that wrote it. An upgrade cannot change it. Default: 0, forever. */
   readonly blockToLive?: number
-  /** Whether only clients that are members may read values. Default: false. */
+  /** Whether only clients that are members may read values. Default: true for a new collection of a typed contract, otherwise false. */
   readonly memberOnlyRead?: boolean
   /** Whether only clients that are members may write. Default: false. */
   readonly memberOnlyWrite?: boolean

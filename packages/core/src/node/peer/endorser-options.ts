@@ -16,6 +16,7 @@ import { StateChaincode } from '../../flow/lifecycle/system-chaincode/state-chai
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import type { ChannelStatus, StatusCaller } from '../status/channel-status.ts'
 import type { ChaincodeRegistry } from './chaincode/chaincode-registry.ts'
+import { isTypedContract } from './chaincode/is-typed-contract.ts'
 import { checkStaysInSandbox } from './chaincode/recorded-settings.ts'
 import type { JoinBySnapshotOptions, SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 
@@ -44,7 +45,7 @@ export function endorserOptions(
   channels: ReadonlyMap<string, EndorserChannel>,
   registry: ChaincodeRegistry,
   administration: PeerAdministration,
-  { disk }: Pick<Environment, 'disk'>,
+  { disk, clock }: Pick<Environment, 'disk' | 'clock'>,
 ): EndorserOptions {
   const { readWriteSetBytes, valueBytes, responseBytes, readBytes } = config.limits
   const channel = (name: string) => channels.get(name)
@@ -57,6 +58,7 @@ export function endorserOptions(
         registry.packages,
         () => packageReferences(all(), mspId),
         (approval) => checkStaysInSandbox(disk, registry, approval),
+        ({ packageId, label }, { proposal }) => isTypedContract(registry.ofPackage(packageId)!, label, proposal, clock),
       ),
       new LegacyChaincode(),
       new LedgerChaincode(channel, (name, caller) => administration.status(name, caller)),

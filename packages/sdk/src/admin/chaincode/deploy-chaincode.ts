@@ -15,6 +15,7 @@ import {
   parametersOf,
 } from './definition-parameters.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'
+import { withReadDefault } from './member-only-read.ts'
 import { describeChange, type SettingChange, settingChanges } from './upgrade.ts'
 
 /** One transaction of a deployment: an approval or the commit. */
@@ -84,7 +85,18 @@ export async function deployChaincode(
 ): Promise<DeploymentResult> {
   const { name, version } = chaincode
   const previous = await peers.definition()
-  const parameters = parametersOf(chaincode, intermediate ?? chaincode.sequence ?? previous?.sequence ?? 1, previous)
+  const configured = configuredPackageId(name, version)
+  const { parameters, warnings } = await withReadDefault(
+    parametersOf(chaincode, intermediate ?? chaincode.sequence ?? previous?.sequence ?? 1, previous),
+    {
+      named: chaincode.collections,
+      committed: previous,
+      member: peers.approvers()[0],
+      isTyped: (decides) => isTypedContract(chaincode, previous, peers, decides),
+    },
+  )
+  // A development network logs only errors.
+  for (const warning of warnings) process.emitWarning(warning, { type: 'ChaincodeWarning', code: 'HEDDLE_OPEN_COLLECTION' })
   const isCommitted = (found: Definition | undefined): boolean => {
     if (found === undefined || found.sequence < parameters.sequence) return false
     // Another process that deploys the same configuration may already be past an intermediate sequence.
@@ -94,7 +106,6 @@ export async function deployChaincode(
   const isNew = !isCommitted(previous)
   const changes = isNew && previous !== undefined ? settingChanges(previous, parameters, peers.config) : []
   const result = { isNew, ...(changes.length > 0 && { changes }) }
-  const configured = configuredPackageId(name, version)
   let needsApprovals = isNew
   let awaiting: readonly string[] = []
   /** The error of a commit that may yet take effect. */
@@ -204,6 +215,35 @@ export async function isRepetition(
     !(await approver.ownApprovals()).some((each) => each.name === name && each.sequence > committed.sequence) &&
     (unnamed.includes('code') || (await installedPackage(approver, name, committed)) === undefined)
   return (await Promise.all(approvers.map((approver) => isSettled(approver).catch(() => false)))).every(Boolean)
+}
+
+/**
+ * Returns whether the code to deploy is a typed contract, or undefined if no peer can tell.
+ *
+ * @param decides whether to insist on an answer while all peers are unavailable
+ */
+async function isTypedContract(
+  { name, version, unnamed = [] }: ChaincodeConfig,
+  previous: Definition | undefined,
+  peers: DeploymentPeers,
+  decides: boolean,
+): Promise<boolean | undefined> {
+  const askPeerOf = async (approver: LifecycleClient): Promise<boolean> => {
+    const kept = previous !== undefined && unnamed.includes('code') ? await installedPackage(approver, name, previous) : undefined
+    return approver.isTypedContract(kept ?? configuredPackageId(name, version))
+  }
+  let answer: boolean | undefined
+  const run = async (): Promise<void> => {
+    const runners = peers.approvers().filter((each) => peers.mustHaveCode?.(each) !== false)
+    answer = await Promise.any(runners.map(askPeerOf)).catch(({ errors }: AggregateError) => {
+      const areUnavailable = errors.length > 0 && errors.every((error) => error instanceof HeddleError && error.duty === 'retry')
+      return decides && areUnavailable ? Promise.reject(errors[0]) : undefined
+    })
+  }
+  if (decides)
+    await peers.complete({ failure: 'no peer described its code', isDone: async () => false, isOptional: () => false, run })
+  else await run()
+  return answer
 }
 
 /** Returns the package in an organization's approval of the committed definition, unless that is configured code. */

@@ -12,6 +12,7 @@ import {
   QueryChaincodeDefinitionResult,
   QueryChaincodeDefinitionsArgs,
   QueryChaincodeDefinitionsResult,
+  QueryInstalledChaincodeArgs,
   QueryInstalledChaincodesArgs,
   QueryInstalledChaincodesResult,
   sha256Hex,
@@ -100,6 +101,15 @@ export class LifecycleClient {
   async installed(): Promise<readonly InstalledPackage[]> {
     const result = await this.calls.callPeer('QueryInstalledChaincodes', QueryInstalledChaincodesArgs.encode({}))
     return QueryInstalledChaincodesResult.decode(result).installedChaincodes
+  }
+
+  /**
+   * Returns whether a package on one of the organization's peers is a typed contract. It rejects if the peer cannot tell: it lacks the
+   * package, the code does not answer, or the peer is Fabric's or of release 0.3.
+   */
+  async isTypedContract(packageId: string): Promise<boolean> {
+    const result = await this.calls.callPeer('IsTypedContract', QueryInstalledChaincodeArgs.encode({ packageId }))
+    return Buffer.from(result).toString() === 'true'
   }
 
   /** Installs a package in Fabric's format on one of the organization's peers. */

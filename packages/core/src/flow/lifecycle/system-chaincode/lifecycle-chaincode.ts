@@ -35,6 +35,9 @@ const NONE = new Uint8Array(0)
 /** Rejects with a LifecycleRefusal if the peer must not run a package as a chaincode. */
 type PackageCheck = (approval: { name: string; version: string; packageId: string }) => Promise<void>
 
+/** Returns whether a package is the result of `defineContract`. Rejects with a LifecycleRefusal if it cannot tell. */
+type ContractCheck = (installed: InstalledPackage, invocation: SystemInvocation) => Promise<boolean>
+
 type LifecycleFunction = (args: Uint8Array, invocation: SystemInvocation) => Promise<Uint8Array> | Uint8Array
 
 /**
@@ -60,6 +63,7 @@ export class LifecycleChaincode implements SystemChaincode {
     packages: PackageRegistry,
     references: () => Promise<ReadonlyMap<string, PackageReferences>> = async () => new Map(),
     checkPackage: PackageCheck = async () => {},
+    isTyped: ContractCheck = async () => false,
   ) {
     this.mspId = mspId
     this.packages = packages
@@ -77,6 +81,12 @@ export class LifecycleChaincode implements SystemChaincode {
       ['QueryApprovedChaincodeDefinitions', (_args, invocation) => this.allApproved(invocation)],
       ['QueryChaincodeDefinition', (args, invocation) => this.defined(args, invocation)],
       ['QueryChaincodeDefinitions', (_args, invocation) => this.allDefined(invocation)],
+      // Fabric lacks this function. It answers in JSON.
+      [
+        'IsTypedContract',
+        async (args, invocation) =>
+          Buffer.from(String(await isTyped(this.find(QueryInstalledChaincodeArgs.decode(args).packageId), invocation))),
+      ],
     ])
   }
 

@@ -48,6 +48,11 @@ export class ChaincodeRegistry {
     this.modes.set(packageId, mode)
   }
 
+  /** Returns the code of an installed package, or configured code by its package ID. */
+  ofPackage(packageId: string): ChaincodeInstance | undefined {
+    return this.byPackage.get(packageId)
+  }
+
   /** Returns where an installed package runs. */
   modeOf(packageId: string): ChaincodeMode | undefined {
     return this.modes.get(packageId)
