@@ -65,8 +65,8 @@ describe('a new key-level policy', () => {
     ['a member of two organizations', signedBy(combined(member('Org1MSP'), member('Org2MSP'))), 'can never be satisfied'],
     ['a bad certificate', signedBy(identity(SerializedIdentity.encode({ mspid: 'Org1MSP' }))), 'can never be satisfied'],
     [
-      'many rules for a large principal',
-      signedBy(combined(...Array(20_000).fill(member('Org1MSP')), member('X')), 19_000),
+      'many rules for a principal with too many parts',
+      signedBy(combined(...Array(20_000).fill(member('Org1MSP'))), 19_000),
       'never',
     ],
   ])('is refused with %s', async (_what, bytes, reason) => {

@@ -4,7 +4,7 @@ import { mayHaveRole, mspIdOf } from '@heddle/api/internal/channel/roles'
 import { suggestion } from '@heddle/api/internal/config/nearest'
 import { EndorserError } from '@heddle/api/internal/endorsement/errors'
 import { MAX_INTEREST_POLICY_BYTES } from '@heddle/api/internal/endorsement/limits'
-import { MAX_COMBINED_PRINCIPAL_DEPTH } from '@heddle/api/internal/model/protocol-limits'
+import { MAX_COMBINED_PRINCIPAL_DEPTH, MAX_COMBINED_PRINCIPALS } from '@heddle/api/internal/model/protocol-limits'
 import {
   CombinedPrincipal,
   decoded,
@@ -73,7 +73,7 @@ class KeyPolicyCheck {
       const { shape } = compileSignaturePolicy(decodeSignaturePolicy(policy), this.config.membership)
       // Thousands of rules may refer to one large principal.
       const known = new Map<MSPPrincipal, boolean>()
-      const isAvailable = (each: MSPPrincipal) => known.get(each) ?? known.set(each, this.mayBePeer(each, 0)).get(each)!
+      const isAvailable = (each: MSPPrincipal) => known.get(each) ?? known.set(each, this.mayBePeer(each)).get(each)!
       if (isSatisfiableWith(shape, isAvailable)) return undefined
       return `can never be satisfied: ${this.explain(known.keys().find((each) => !known.get(each)))}`
     } catch (error) {
@@ -93,14 +93,16 @@ class KeyPolicyCheck {
   }
 
   /** An organization can add peers at any time, so those that it has now do not matter. */
-  private mayBePeer(principal: MSPPrincipal, depth: number): boolean {
+  private mayBePeer(principal: MSPPrincipal, depth = 0, budget = { left: MAX_COMBINED_PRINCIPALS - 1 }): boolean {
     const { principalClassification: kind, principal: bytes } = principal
     if (kind === MSPPrincipalClassification.ANONYMITY)
       return decoded(() => MSPIdentityAnonymity.decode(bytes).anonymityType) === MSPIdentityAnonymityType.NOMINAL
     if (kind === MSPPrincipalClassification.COMBINED) {
       const parts = (depth < MAX_COMBINED_PRINCIPAL_DEPTH && decoded(() => CombinedPrincipal.decode(bytes).principals)) || []
+      budget.left -= parts.length
+      if (budget.left < 0) return false
       const mspIds = new Set(parts.flatMap((part) => mspIdOf(part) ?? []))
-      return parts.length > 0 && mspIds.size <= 1 && parts.every((part) => this.mayBePeer(part, depth + 1))
+      return parts.length > 0 && mspIds.size <= 1 && parts.every((part) => this.mayBePeer(part, depth + 1, budget))
     }
     if (!this.mspIds.has(mspIdOf(principal) ?? '')) return false
     if (kind === MSPPrincipalClassification.IDENTITY) return this.mayBePeerCertificate(bytes)
