@@ -157,8 +157,8 @@ it('follows the calls of its gateway to the next peer', async () => {
   await using stuck = await twoPeers({ seed: 'same' })
   const { channel, contract } = await peers.open({ session: false }, [stuck.first.endpoint, peers.first.endpoint])
   const start = peers.network.channel('main').height
-  const next = KINDS.events(channel, {})
-  await expect.poll(() => stuck.first.calls).toContain('ChaincodeEvents')
+  const next = KINDS.blocks(channel, { startBlock: start })
+  await expect.poll(() => stuck.first.calls.filter((method) => method === 'Deliver')).toHaveLength(2)
   stuck.first.statuses.set('Endorse', Status.UNAVAILABLE)
   await contract.submit('put', 'a')
   expect(await next()).toBe(start)

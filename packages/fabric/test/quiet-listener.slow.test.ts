@@ -32,7 +32,8 @@ it('leaves a peer that answers but gets no more blocks', async () => {
   await using stuck = await twoPeers({ seed: 'same' })
   await using peers = await twoPeers({ seed: 'same' })
   const { channel } = await peers.open({}, [stuck.first.endpoint, peers.first.endpoint])
-  const events = channel.chaincodeEvents('records', { startBlock: 0 })[Symbol.asyncIterator]()
+  const startBlock = peers.network.channel('main').height
+  const blocks = channel.blockEvents({ startBlock })[Symbol.asyncIterator]()
   await peers.local.submit('put', 'a')
-  expect((await events.next()).value).toMatchObject({ eventName: 'put' })
+  expect((await blocks.next()).value.number).toBe(startBlock)
 })

@@ -1,12 +1,10 @@
 import { serveFabric } from '@heddle/fabric'
 import { type ConnectOptions, type ConnectTarget, connect } from '@heddle/fabric/client'
-import { createNetwork, defineChaincode, manualClock } from '@heddle/sdk'
+import { createNetwork, defineChaincode } from '@heddle/sdk'
 import { Relay } from './relay.fixture.ts'
 
 /** No test depends on how fast a peer answers. */
 export const LONG_TIMEOUTS = { evaluate: 300_000, endorse: 300_000, submit: 300_000, commitStatus: 300_000 }
-
-const START = Date.now()
 
 export const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes!).toString()
 
@@ -30,8 +28,6 @@ export async function twoPeers(settings: { readonly seed?: string; readonly chan
       organizations: [{ name: 'Org1', peers: 2 }],
       chaincodes: { records: { chaincode: records } },
       log: { level: 'silent' },
-      // With the same seed and time, two networks have the same blocks until a test adds more.
-      ...(settings.seed !== undefined && { clock: manualClock(START) }),
       ...settings,
     }),
   )
