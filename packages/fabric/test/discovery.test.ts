@@ -120,9 +120,10 @@ describe('peer discovery', () => {
     expect(
       properties
         .getChaincodesList()
-        .map((each) => each.getName())
+        .map((each) => `${each.getName()}:${each.getVersion()}`)
         .sort(),
-    ).toEqual(['_lifecycle', 'both', 'majority', 'partly', 'twice'])
+      // As in Fabric, the version is the sequence. The definitions have the version 1.0.
+    ).toEqual(['_lifecycle:1', 'both:1', 'majority:1', 'partly:1', 'twice:1'])
   })
 
   it('filters peers by chaincode', async () => {

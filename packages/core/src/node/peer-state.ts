@@ -23,9 +23,14 @@ export interface PeerState {
   readonly height: number
   /**
    * The chaincodes that the peer can run: committed, approved by its organization, and installed. `isDown`, which is not signed, marks those
-   * whose server or process does not run now.
+   * whose server or process does not run now. A peer of release 0.3 reports no `sequence`.
    */
-  readonly chaincodes: readonly { readonly name: string; readonly version: string; readonly isDown?: boolean }[]
+  readonly chaincodes: readonly {
+    readonly name: string
+    readonly version: string
+    readonly sequence?: number
+    readonly isDown?: boolean
+  }[]
   /** A serialized gossip.Envelope with an AliveMessage. */
   readonly membershipInfo: Uint8Array
   /** A serialized gossip.Envelope with a StateInfo. */
@@ -44,7 +49,12 @@ export interface PublicEndpoint {
   readonly tlsAuthority?: string
 }
 
-const Chaincode = message('heddle.RunningChaincode', { name: string(1), version: string(2), isDown: bool(3) })
+const Chaincode = message('heddle.RunningChaincode', {
+  name: string(1),
+  version: string(2),
+  isDown: bool(3),
+  sequence: uint64(4),
+})
 const State = message('heddle.PeerState', {
   height: uint64(1),
   chaincodes: repeated(embed(2, Chaincode)),
@@ -61,7 +71,16 @@ export function encodePeerState(state: PeerState): Uint8Array {
 /** @throws DecodeError */
 export function decodePeerState(encoded: Uint8Array): PeerState {
   const state = State.decode(encoded)
-  return { ...state, height: Number(state.height), problem: state.problem || undefined }
+  const chaincodes = state.chaincodes.map((each) => ({ ...each, sequence: Number(each.sequence) }))
+  return { ...state, chaincodes, height: Number(state.height), problem: state.problem || undefined }
+}
+
+/** Returns the chaincode with which a peer runs a definition, if it has one. */
+export function findRunning(
+  chaincodes: PeerState['chaincodes'],
+  { name, version, sequence }: { readonly name: string; readonly version: string; readonly sequence: number },
+): PeerState['chaincodes'][number] | undefined {
+  return chaincodes.find((each) => each.name === name && (each.sequence ? each.sequence === sequence : each.version === version))
 }
 
 /** Builds and signs a peer's state. `started` (the peer's start time) and `now` are in milliseconds since the epoch. */
@@ -79,7 +98,9 @@ export async function signedPeerState(
   const timestamp = { incNum: BigInt(started) * 1_000_000n, seqNum: BigInt(now) * 1_000_000n }
   const membership = { endpoint: endpoint?.address ?? '', pkiId, metadata: facts.metadata }
   const alive = AliveMessage.create({ membership, timestamp, identity: signer.identity })
-  const properties = { ledgerHeight: height, chaincodes: chaincodes.map(({ name, version }) => ({ name, version })) }
+  // Fabric gives the sequence as the version, because an upgrade need not change the version (core/chaincode/lifecycle/cache.go).
+  const reported = chaincodes.map(({ name, version, sequence }) => ({ name, version: `${sequence || version}` }))
+  const properties = { ledgerHeight: height, chaincodes: reported }
   const channelMAC = sha256(pkiId, utf8Bytes(channel))
   const stateInfo = StateInfo.create({ timestamp, pkiId, channelMAC, properties })
   const [membershipInfo, info] = await Promise.all([

@@ -195,7 +195,8 @@ export class PeerNode {
     const known = cached?.known ?? new RunningDefinitions(channel, this.mspId)
     const definitions = isCurrent ? cached.definitions : await approvedDefinitions(view, this.mspId, known)
     const own = definitions.filter((definition) => view.chaincode(definition) !== undefined)
-    const facts = { height, chaincodes: [LIFECYCLE_CHAINCODE, ...own.map(({ name, version }) => ({ name, version }))] }
+    const running = own.map(({ name, version, sequence }) => ({ name, version, sequence }))
+    const facts = { height, chaincodes: [LIFECYCLE_CHAINCODE, ...running] }
     const isSame = isCurrent && cached.state.chaincodes.length === facts.chaincodes.length
     if (isSame && cached.endpoint === endpoint && cached.identity === identity) return cached.state
     const times = { started: this.started, now: this.clock.now() }

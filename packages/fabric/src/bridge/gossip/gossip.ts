@@ -114,7 +114,12 @@ export class Gossip {
         )
         return {
           height: Number(properties.ledgerHeight),
-          chaincodes: properties.chaincodes,
+          // The version is a sequence, unless the peer runs Heddle 0.3.
+          chaincodes: properties.chaincodes.map(({ name, version }) => ({
+            name,
+            version,
+            sequence: /^\d{1,15}$/.test(version) ? Number(version) : 0,
+          })),
           membershipInfo: membershipInfo!,
           stateInfo: stateInfo!,
           tlsAuthority: '',

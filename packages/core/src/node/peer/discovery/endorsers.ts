@@ -8,7 +8,7 @@ import type { PolicyShape } from '../../../channel/policy/policy.ts'
 import { type LedgerDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { EndorsementPolicies } from '../../../flow/validate/chaincode-policies.ts'
 import { NodeError } from '../../errors.ts'
-import type { PeerState } from '../../peer-state.ts'
+import { findRunning, type PeerState } from '../../peer-state.ts'
 import { mayHoldCollection, policiesOfCall } from './call-requirements.ts'
 import { combinedPrincipalSets, type Principal, type PrincipalSet } from './principal-sets.ts'
 
@@ -118,9 +118,8 @@ function mayRead({ call, definition }: ChaincodeUse, { identity }: KnownPeer, { 
   })
 }
 
-function runs({ state }: KnownPeer, { call, definition }: ChaincodeUse): boolean {
-  if (definition === undefined) return true
-  return state.chaincodes.some(({ name, version }) => name === call.name && version === definition.version)
+function runs({ state }: KnownPeer, { definition }: ChaincodeUse): boolean {
+  return definition === undefined || findRunning(state.chaincodes, definition) !== undefined
 }
 
 /** Assigns a group name to each distinct principal. */

@@ -4,6 +4,7 @@ import { chooseSigners } from '../../../channel/policy/choose-signers.ts'
 import type { Policy } from '../../../channel/policy/policy.ts'
 import { metadataKey, NAMESPACES } from '../../../flow/lifecycle/state-layout.ts'
 import { type Collection, collectionOf, isCollectionMember } from '../../../flow/private-data/collections.ts'
+import { findRunning } from '../../peer-state.ts'
 import type { EndorsementForecast, ForecastPeer, GatewayObservation } from '../../status/channel-status.ts'
 import { namesOf } from '../../status/channel-status.ts'
 import type { PeerChannel } from '../peer-channel.ts'
@@ -15,6 +16,7 @@ import { GatewayPolicies } from './policies.ts'
 interface Requirement {
   readonly chaincode: string
   readonly version: string
+  readonly sequence: number
   readonly policy: Policy
   readonly collection?: Collection
 }
@@ -47,12 +49,13 @@ export class EndorsementForecaster {
     for (const chaincode of names.slice(0, MAX_FORECAST_CHAINCODES)) {
       const { definition, policies } = (await this.policies.defined(ledger.state, chaincode)) ?? {}
       if (definition === undefined || policies === undefined) continue
-      const { version, collections } = definition
-      requirements.push({ chaincode, version, policy: policies.chaincode })
+      const { version, sequence, collections } = definition
+      requirements.push({ chaincode, version, sequence, policy: policies.chaincode })
       for (const each of collections.slice(0, Math.max(room, 0)))
         requirements.push({
           chaincode,
           version,
+          sequence,
           policy: policies.collection(each.name)!,
           collection: collectionOf(chaincode, each),
         })
@@ -92,7 +95,7 @@ export class EndorsementForecaster {
 
   /** @param budget for the search among subsets of the peers. Once it is spent, only all of them together are tried. */
   private forecast(
-    { chaincode, version, policy, collection }: Requirement,
+    { chaincode, version, sequence, policy, collection }: Requirement,
     peers: readonly ForecastPeer[],
     budget: { evaluations: number },
   ): EndorsementForecast {
@@ -101,8 +104,7 @@ export class EndorsementForecaster {
     const metered = { evaluate: (identities: readonly Identity[]) => budget.evaluations-- > 0 && policy.evaluate(identities) }
     const suffice = (some: readonly ForecastPeer[]): boolean =>
       policy.evaluate(identitiesOf(some)) || (budget.evaluations > 0 && planEndorsers([metered], some) !== undefined)
-    const codeOf = ({ chaincodes }: ForecastPeer) =>
-      chaincodes?.find((each) => each.name === chaincode && each.version === version)
+    const codeOf = ({ chaincodes }: ForecastPeer) => findRunning(chaincodes ?? [], { name: chaincode, version, sequence })
     const hasCode = (peer: ForecastPeer): boolean => peer.chaincodes === undefined || codeOf(peer) !== undefined
     const isUp = ({ condition }: ForecastPeer): boolean => condition !== 'unavailable'
 
