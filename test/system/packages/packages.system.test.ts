@@ -4,6 +4,7 @@ import { consumerTests } from './consumer.ts'
 import { pluginTests } from './generated-plugins.ts'
 import { lintTests } from './lint.ts'
 import { readmeTests } from './readme-examples.ts'
+import { starterTests } from './starter-readme.ts'
 import { Workspace } from './workspace.ts'
 
 const workspace = new Workspace()
@@ -15,5 +16,6 @@ describe('the packed packages', { concurrent: true }, () => {
   const installed = readmeTests(workspace)
   consumerTests(workspace, installed)
   pluginTests(workspace, installed)
+  starterTests(workspace, installed)
   lintTests(workspace)
 })

@@ -13,7 +13,14 @@ const README = `# assets
 npm install
 npm test       # checks the types, and runs test/contract.ts on a network in memory
 npx heddle dev # serves src/contract.ts, and deploys it again when it changes
-npm run client # runs src/client.ts against heddle dev, in another terminal
+\`\`\`
+
+Leave that running, and use the network from another terminal:
+
+\`\`\`sh
+npm run client # runs src/client.ts
+npx heddle ca enroll ann --attribute role=auditor # adds a user
+npx heddle query assets list --as ann
 \`\`\`
 
 The chaincode has the name of this package. If you rename it, also change the name in the three TypeScript files.
