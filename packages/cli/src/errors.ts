@@ -64,6 +64,10 @@ export class CommandError extends errorFamily('CommandError', {
     duty: 'fix-input',
     meaning: "The command needs @heddle/testkit in the plugin's project. The message gives the install command.",
   },
+  COMMAND_NOT_FOR_DEV: {
+    duty: 'fix-input',
+    meaning: 'The command does not apply to the network of `heddle dev`. The message says what to do instead.',
+  },
   COMMAND_BAD_ARGUMENT: { duty: 'fix-input', meaning: 'A command argument is invalid. The message says what is expected.' },
 }) {}
 

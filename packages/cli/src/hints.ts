@@ -6,7 +6,7 @@ const BY_CODE: Readonly<Record<string, string>> = {
   SERVICE_LISTEN_FAILED: 'stop the other program, or change the address in the configuration',
   COMMAND_NO_SERVICE: "add addresses under 'services' in network.yaml and start the network with `heddle up`",
   COMMAND_NO_IDENTITY: 'enroll the user with `heddle ca enroll` or choose another with --as; `heddle ca list` lists the users',
-  COMMAND_UNREACHABLE: 'start the network with `heddle up` or the node with `heddle node start`, then retry',
+  COMMAND_UNREACHABLE: 'start the network with `heddle up` or `heddle dev`, or the node with `heddle node start`, then retry',
   COMMAND_SIGNATURES_MISSING: 'add --output FILE, and pass the file to the next organization, which continues with --file FILE',
   COMMAND_FILE_EXISTS: 'use --force to overwrite it',
   CONFIG_FILE_UNREADABLE:

@@ -28,6 +28,15 @@ export const BENCH_MAX_CONSECUTIVE_FAILURES = 100
 export const MAX_PACKAGE_BYTES = 100 * 1024 * 1024
 /** Changes are debounced, because editors write a file in several steps. */
 export const WATCH_DEBOUNCE_MS = 150
+
+/** How long further changes may postpone a deployment. */
+export const MAX_WATCH_DELAY_MS = 1_000
+
+/** How often `heddle dev` looks at the files that a chaincode loads from outside its folder. */
+export const WATCH_POLL_INTERVAL_MS = 500
+
+/** Of a larger file, `heddle dev` compares the modification time instead of the content, which it would read after every change. */
+export const MAX_HASHED_INPUT_BYTES = 1024 * 1024
 /**
  * Signals within this window count as one. On Ctrl-C, the terminal signals every process of the command, and npx or a
  * parent Node forwards the signal again.

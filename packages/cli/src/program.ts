@@ -13,6 +13,7 @@ import { deployCommand } from './commands/deploy.ts'
 import { devCommand } from './commands/dev.ts'
 import { exploreCommands } from './commands/explore.ts'
 import { fabricCommands } from './commands/fabric.ts'
+import { findNetwork } from './commands/find-network.ts'
 import { initCommand } from './commands/init.ts'
 import { orgCommand } from './commands/org.ts'
 import { pluginCommand } from './commands/plugin.ts'
@@ -39,6 +40,7 @@ export function commandLine(output: Output): Command {
     .addHelpText('after', '\nRun `heddle help exit-codes` for the meaning of exit statuses.')
     // An action could fail to link against packages of mixed versions, before the SDK gets to run this check.
     .hook('preAction', async () => void (await import('@heddle/sdk/version-check')))
+    .hook('preAction', (_, command) => findNetwork(command, output))
   initCommand(program, output)
   devCommand(program, output)
   upCommands(program, output)

@@ -2,7 +2,9 @@ import { createPrivateKey } from 'node:crypto'
 import { resolve } from 'node:path'
 import { newKeyFor, presentedCertificate } from '@heddle/identity-x509'
 import type { NetworkConfig } from '@heddle/sdk'
-import { openStoredCas, readMspFolder, replaceMspIdentity, type StoredCa, writeMspFolder } from '@heddle/sdk/host'
+import { openStoredCas, readMspFolder, replaceMspIdentity, writeMspFolder } from '@heddle/sdk/host'
+import { isDevConfig } from '../dev/client-config.ts'
+import { type LocalCa, runningCa } from '../dev/running-ca.ts'
 import { CommandError } from '../errors.ts'
 import { type CaService, callService } from '../network/ca-service.ts'
 import { loadNetwork } from '../network/load-network.ts'
@@ -137,7 +139,7 @@ export async function renewAuthority(options: AuthorityOptions, output: Output):
   })
 }
 
-function folderOf({ path, name }: StoredCa, user: string): string {
+function folderOf({ path, name }: LocalCa, user: string): string {
   return `${path}/users/${capital(user)}@${name.toLowerCase()}/msp`
 }
 
@@ -221,7 +223,7 @@ export async function list(options: AuthorityOptions, output: Output): Promise<v
   output.print(table(identities.map((each) => Object.values(each).map(String))))
 }
 
-function memberRow({ name, role, certificate }: StoredCa['members'][number]) {
+function memberRow({ name, role, certificate }: LocalCa['members'][number]) {
   const { serialNumber, notAfter } = presentedCertificate(certificate)
   return { name, role, serialNumber, notAfter: new Date(notAfter).toISOString() }
 }
@@ -270,9 +272,11 @@ const caBody = ({ caName }: AuthorityOptions): object => (caName === undefined ?
 
 async function withAuthority<T>(
   options: AuthorityOptions,
-  work: (authority: StoredCa, config: NetworkConfig) => Promise<T>,
+  work: (authority: LocalCa, config: NetworkConfig) => Promise<T>,
 ): Promise<T> {
   const config = await loadNetwork(options.config, { withCaPlugin: true })
+  if (isDevConfig(options.config))
+    return work(await runningCa(config.folder!, organizationOf(config, options.organization).name), config)
   const authorities = await openStoredCas(config)
   try {
     return await work(authorities.get(options.organization ?? organizationOf(config, undefined).name), config)

@@ -1,13 +1,12 @@
 import { isUtf8 } from 'node:buffer'
 import { readFile, realpath, stat, writeFile } from 'node:fs/promises'
-import { basename } from 'node:path'
 import { loadConfigFile, type NetworkConfig, prepareNetwork } from '@heddle/sdk'
 import { DataFolder, writeFileAtomic } from '@heddle/sdk/host'
 import { configDocument } from '@heddle/sdk/inspect'
 import { parseDocument } from 'yaml'
 import { exactYaml } from '../channel/config-diff.ts'
 import type { Inspected } from '../channel/edited-config.ts'
-import { CLIENT_CONFIG_FILE, DEV_NETWORK } from '../dev/client-config.ts'
+import { isDevConfig } from '../dev/client-config.ts'
 import { CommandError } from '../errors.ts'
 import { blockAt, currentConfig } from '../network/chain.ts'
 import { withCommandErrors } from '../network/client.ts'
@@ -89,9 +88,9 @@ export async function create(name: string, options: CreateChannelOptions, output
   }
   if (before.channels.some((each) => each.name === name))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `${file} already has a channel ${name}`, { channel: name })
-  if (before.name === DEV_NETWORK && basename(file) === CLIENT_CONFIG_FILE) {
+  if (isDevConfig(file)) {
     const flags = [...before.channels, { name }].map((each) => `--channel ${each.name}`).join(' ')
-    throw new CommandError('COMMAND_BAD_ARGUMENT', `\`heddle dev\` creates its own channels; start it again with ${flags}`, {
+    throw new CommandError('COMMAND_NOT_FOR_DEV', `\`heddle dev\` creates its own channels; start it again with ${flags}`, {
       channel: name,
     })
   }

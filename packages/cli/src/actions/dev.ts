@@ -11,6 +11,7 @@ import { type DevNetwork, startDevNetwork } from '../dev/dev-network.ts'
 import { inspectEnvironment, inspectPorts } from '../dev/inspect-ports.ts'
 import { devMspIds } from '../dev/msp-ids.ts'
 import { readProject } from '../dev/project.ts'
+import { devUser } from '../dev/users.ts'
 import { watchProject } from '../dev/watch.ts'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
@@ -24,6 +25,7 @@ export interface DevOptions {
   readonly channel?: readonly string[]
   readonly organizations?: string
   readonly mspId?: readonly string[]
+  readonly user?: readonly string[]
   readonly listen?: string
   readonly advertise?: string
   readonly chaincode: boolean
@@ -67,6 +69,7 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   const channels = [...new Set(options.channel ?? ['mychannel'])]
   const mspIds = devMspIds(options, files, options.keep && new DataFolder(options.folder).genesis(channels[0]!))
   const hosts = devHosts(options)
+  const users = (options.user ?? []).map((each) => devUser(each, mspIds))
   if (options.inspect !== undefined && projects[0] !== undefined && projects[0].type !== 'node')
     throw new CommandError(
       'COMMAND_BAD_ARGUMENT',
@@ -108,8 +111,9 @@ export async function dev(given: readonly string[], options: DevOptions, output:
     fork: fork?.snapshot,
     channels,
     mspIds,
+    users,
     hosts,
-    onTrace: output.log,
+    log: output.log,
     anyPorts: options.anyPorts === true,
     env: {
       CORE_CHAINCODE_LOGGING_LEVEL: process.env.CORE_CHAINCODE_LOGGING_LEVEL ?? 'info',
@@ -133,6 +137,26 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   const { identities, endpoints, config } = network
   const all = [...names, ...Object.keys(chaincodes)]
   const version = versions.get(names[0] ?? '') ?? null
+  const redeploy = ({ name, deployment }: (typeof developed)[number]): Promise<boolean> =>
+    deployment.next(network.network).then(
+      (done) => {
+        if (options.json === true) output.json({ event: 'deployed', chaincode: name, ...done })
+        else {
+          output.print(`redeployed ${name} as ${done.version} (${Math.round(done.milliseconds)} ms)\n`)
+          printChanges(output, done.changes ?? [])
+        }
+        return true
+      },
+      ({ code, message }: Error & { code?: string }) => {
+        if (options.json === true) output.json({ event: 'failed', chaincode: name, code: code ?? 'UNKNOWN', message })
+        else output.log(`${code ?? 'error'}: ${message}\nthe previous version of ${name} is still running`)
+        return false
+      },
+    )
+  // The watch starts before the announcement, after which a script may change a file at once.
+  const watches = options.watch
+    ? developed.map((each) => watchProject(each.project, collectionsConfig, () => redeploy(each)))
+    : []
   if (hosts.remote !== undefined)
     output.log(
       `the peers and the orderer listen on ${hosts.listen}; the CAs, the explorer and debuggers stay on loopback
@@ -144,20 +168,6 @@ export async function dev(given: readonly string[], options: DevOptions, output:
       ...{ identities, config, endpoints, explorer: explorer?.url ?? null, inspect: inspect ?? null },
     })
   else output.print(description(network, { channels, names: all, milliseconds, inspect, explorer: explorer?.url }))
-  const redeploy = ({ name, deployment }: (typeof developed)[number]): void => {
-    deployment.next(network.network).then(
-      (done) => {
-        if (options.json === true) return output.json({ event: 'deployed', chaincode: name, ...done })
-        output.print(`redeployed ${name} as ${done.version} (${Math.round(done.milliseconds)} ms)\n`)
-        printChanges(output, done.changes ?? [])
-      },
-      ({ code, message }: Error & { code?: string }) => {
-        if (options.json === true) output.json({ event: 'failed', chaincode: name, code: code ?? 'UNKNOWN', message })
-        else output.log(`${code ?? 'error'}: ${message}\nthe previous version of ${name} is still running`)
-      },
-    )
-  }
-  const watches = options.watch ? developed.map((each) => watchProject(each.project, () => redeploy(each))) : []
   await stopped
   for (const unwatch of watches) unwatch()
   output.log('stopping')

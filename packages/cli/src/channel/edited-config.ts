@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { text as readText } from 'node:stream/consumers'
 import { type Config, ConfigSignature } from '@heddle/api/model'
+import { findOrganization } from '@heddle/fabric/grpc-client'
 import { ConfigUpdateError, configEdits, loadConfigFile, type NetworkConfig, readBundle } from '@heddle/sdk'
 import {
   checkBundles,
@@ -204,8 +205,14 @@ async function baseOf(inspected: Inspected, channel: string, current: Config, co
 }
 
 /** Adds an organization's CRLs from its MSP folder or from a file. Earlier revocations are kept. */
-async function withRevocations(config: Config, given: string, { folder }: NetworkConfig): Promise<Config> {
-  const [name = '', file] = given.split(/=(.*)/)
+async function withRevocations(
+  config: Config,
+  given: string,
+  { folder, organizations, orderers }: NetworkConfig,
+): Promise<Config> {
+  const [wanted = '', file] = given.split(/=(.*)/)
+  // An organization's folder and its group in the config may have different names, as in Fabric's test network.
+  const { name = wanted, group = wanted } = findOrganization([...organizations, ...orderers], wanted) ?? {}
   const places = ['peerOrganizations', 'ordererOrganizations'].map((kind) =>
     join(new DataFolder(folder ?? '').organizations, kind, name.toLowerCase(), 'msp', 'crls'),
   )
@@ -216,7 +223,9 @@ async function withRevocations(config: Config, given: string, { folder }: Networ
       ? (await Promise.all(places.map(pemsIn))).flat()
       : [await readFile(file).catch((cause: Error) => Promise.reject(bad(cause.message, cause)))]
   const sections = configDocument(config).groups ?? {}
-  const organization = ['Application', 'Orderer'].map((section) => sections[section]?.groups?.[name]).find((each) => each)
+  const organization = ['Application', 'Orderer']
+    .flatMap((section) => [wanted, group].map((each) => sections[section]?.groups?.[each]))
+    .find((each) => each)
   const msp = organization?.values?.MSP?.value as { readonly name: string } | undefined
   if (msp === undefined) throw bad(`the channel has no organization ${name}`)
   if (lists.length === 0) throw bad(`there is no revocation list in ${places[0]}`)

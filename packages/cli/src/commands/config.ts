@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { Output } from '../output.ts'
+import { defaultNetworkFile } from './find-network.ts'
 import { example } from './options.ts'
 
 /** `heddle config ...` */
@@ -23,10 +24,12 @@ export function configCommand(program: Command, output: Output): void {
   config
     .command('check')
     .description('check a configuration and its plugins, and print it with all defaults filled in')
-    .argument('[file]', 'network.yaml or network.json', 'network.yaml')
+    .argument('[file]', 'network.yaml or network.json (default: network.yaml)')
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle config check network.yaml'))
-    .action(async (file: string, { json }: { json?: true }) =>
-      output.print(await (await import('../actions/config.ts')).checkConfig(file, json === true, output.log)),
+    .action(async (file: string | undefined, { json }: { json?: true }) =>
+      output.print(
+        await (await import('../actions/config.ts')).checkConfig(file ?? defaultNetworkFile(output), json === true, output.log),
+      ),
     )
 }

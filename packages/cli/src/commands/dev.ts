@@ -25,6 +25,11 @@ export function devCommand(program: Command, output: Output): void {
       '--endorsement <policy>',
       "endorsement policy, such as OR('Org1MSP.peer','Org2MSP.peer') (default: a majority of the organizations)",
     )
+    .option(
+      '--user <[org/]name[:attribute=value,...]>',
+      'enroll a user, by default in the first organization; may be repeated (`heddle ca enroll` adds one later)',
+      collect,
+    )
     .option('--collections-config <file>', "private data collections (default: collections_config.json in a chaincode's folder)")
     .option('--chaincode-server <name=host:port>', 'add a chaincode that runs as an external server; may be repeated', collect)
     .option('--inspect [port]', "let debuggers attach to the chaincode: Org1's peer on this port (9229), Org2's on the next")
@@ -53,6 +58,7 @@ export function devCommand(program: Command, output: Output): void {
         'heddle dev token auction',
         'heddle dev --name basic --fork /backup/snapshot-100000',
         'heddle dev --msp-id BankMSP --msp-id ShopMSP --channel orders --channel payments',
+        'heddle dev --user ann:role=auctioneer --user Org2/bob:role=bidder,limit=500',
         'heddle dev --inspect',
         'heddle dev --chaincode-server basic=127.0.0.1:9999',
       ),

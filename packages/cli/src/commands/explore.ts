@@ -3,7 +3,7 @@ import type { ExplainOptions } from '../actions/explain.ts'
 import type { ExploreOptions } from '../actions/explore.ts'
 import type { ReplayCommandOptions } from '../actions/replay.ts'
 import type { Output } from '../output.ts'
-import { collect, example, withClient, withNetwork } from './options.ts'
+import { CONFIG, collect, example, withClient } from './options.ts'
 
 /** `heddle explore FOLDER` and `heddle tx explain ID` */
 export function exploreCommands(program: Command, output: Output): void {
@@ -28,7 +28,8 @@ export function exploreCommands(program: Command, output: Output): void {
     .addHelpText('after', example('heddle tx explain 5f3c...e1', 'heddle tx explain 5f3c...e1 --ledger data/nodes/peer0.org1'))
     .action(async (id: string, options: ExplainOptions) => (await import('../actions/explain.ts')).explain(id, options, output))
 
-  withNetwork(tx.command('replay'))
+  tx.command('replay')
+    .option(...CONFIG)
     .description('run a committed transaction again on the state that it read, and show how the result differs')
     .argument('<id>', 'transaction ID')
     .option(

@@ -9,9 +9,11 @@ import { createSharedAuthority, DataFolder, formatAddress, parseAddress } from '
 import { CommandError } from '../errors.ts'
 import type { DevHosts } from './arguments.ts'
 import { developmentAuthorities } from './certificate-authorities.ts'
+import { advertiseNodes } from './channel-addresses.ts'
 import { CLIENT_CONFIG_FILE, DEV_NETWORK } from './client-config.ts'
 import { writeConnectionProfile } from './connection-profile.ts'
 import { removeLastNetwork } from './last-network.ts'
+import { serveCas } from './running-ca.ts'
 import {
   ADMIN_PORT,
   BATCH,
@@ -25,6 +27,7 @@ import {
 } from './test-network.ts'
 import { reportingTraces } from './traces.ts'
 import { writeTutorialFiles } from './tutorial-files.ts'
+import type { DevUser } from './users.ts'
 
 export interface DevNetworkOptions {
   /** The data folder for identities and ledgers. */
@@ -36,6 +39,7 @@ export interface DevNetworkOptions {
   readonly channels: readonly string[]
   /** The MSP IDs of the organizations, each with one peer. */
   readonly mspIds: readonly string[]
+  readonly users: readonly DevUser[]
   readonly hosts: DevHosts
   /** Whether to use free ports instead of those of Fabric's test network. */
   readonly anyPorts: boolean
@@ -45,8 +49,8 @@ export interface DevNetworkOptions {
   readonly runtime: 'sandbox' | undefined
   /** The chaincodes to deploy at startup. */
   readonly chaincodes: Readonly<Record<string, ChaincodeDefinition>>
-  /** Receives the text of each failed call's trace. */
-  readonly onTrace: (text: string) => void
+  /** Receives warnings, and the text of each failed call's trace. */
+  readonly log: (text: string) => void
   /** Runs as soon as the nodes and the channel exist, while their services are still starting. */
   readonly onStarted?: (network: Network) => Promise<void>
 }
@@ -97,11 +101,14 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
   const isNew = (channel: string) => !existsSync(join(folder, 'channels', `${channel}.block`))
   const settings = (channel: string, i: number) =>
     isNew(channel) ? { batch: BATCH, fork: i === 0 ? options.fork : undefined } : {}
+  const advertised = (node: string, port: number) => ({ host: hosts.remote ?? node, port })
   const network = await createNetwork({
     name: DEV_NETWORK,
     base: import.meta.url,
     organizations,
     orderers,
+    // With these, the genesis blocks have the TLS roots.
+    services: Object.fromEntries(all.map(({ node, port }) => [node, formatAddress(advertised(node, anyPorts ? 0 : port))])),
     ordering: { use: solo },
     // The genesis blocks that the test network's scripts give to `osnadmin` are for Raft.
     previousOrdering: { ordering: 'raft', orderers },
@@ -113,14 +120,16 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
     ...(keep ? {} : { stateDb: 'memory' }),
     ...(options.runtime === undefined ? {} : { chaincodeRuntime: options.runtime }),
     debug: { traces: true },
-    overrides: reportingTraces(options.onTrace),
+    overrides: reportingTraces(options.log),
     // The sandbox logs the stack traces of chaincode at the level `info`.
     log: { level: 'error', subsystems: { sandbox: 'info' } },
   })
   let services: FabricServices | undefined
+  let control: AsyncDisposable | undefined
   const config = join(folder, CLIENT_CONFIG_FILE)
   const stop = async (): Promise<void> => {
     await rm(config, { force: true })
+    await control?.[Symbol.asyncDispose]()
     await services?.stop()
     await network.stop()
   }
@@ -128,18 +137,38 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
   // A failure is reported when the promise is awaited below.
   startHook?.catch(() => {})
   try {
+    for (const { organization, name, attributes } of options.users)
+      await network.organization(organization).enroll(name, { attributes })
     const certificates = await nodeCertificates(folder, all, hosts)
     services = await serveFabric(network, {
       endpoint: (node) => {
         const port = all.find((each) => each.node === node)?.port ?? 0
-        const advertised = { host: hosts.remote ?? node, port: 0 }
         const admin = { host: HOST, port: anyPorts ? 0 : ADMIN_PORT }
-        return { host: hosts.listen, port: anyPorts ? 0 : port, advertised, admin, tls: certificates.get(node)! }
+        return {
+          host: hosts.listen,
+          port: anyPorts ? 0 : port,
+          advertised: advertised(node, 0),
+          admin,
+          tls: certificates.get(node)!,
+        }
       },
     })
     const identities = new DataFolder(folder).organizations
     const endpoints = await publish(network, services, identities, all, hosts)
+    const nodes = all.map(({ node, mspId }) => ({
+      mspId,
+      address: advertised(node, parseAddress(services!.address(node)!).port),
+      tlsRoot: certificates.get(node)!.authority!,
+    }))
+    // A channel that is kept may refuse the update, for example in maintenance mode, and still serve clients that know the addresses.
+    for (const channel of channels)
+      await advertiseNodes(network, channel, nodes).catch((error: Error) =>
+        options.log(`warning: the config of channel ${channel} keeps its old addresses: ${error.message}`),
+      )
     await startHook
+    control = await serveCas(folder, network).catch(
+      (error: Error) => void options.log(`\`heddle ca\` cannot reach this process: ${error.message}`),
+    )
     const addresses = Object.fromEntries(
       endpoints.filter(({ role }) => role !== 'ca').map(({ node, address }) => [node, address]),
     )

@@ -10,8 +10,6 @@ export interface ChaincodeProject {
   /** The default chaincode name. */
   readonly name: string
   readonly type: ProjectType
-  /** The `main` of a Node.js project, relative to its folder. */
-  readonly main?: string
 }
 
 /**
@@ -25,8 +23,8 @@ export async function readProject(given: string): Promise<ChaincodeProject> {
   if (type !== 'node') return { folder, type, name: nameOf(basename(folder)) }
   const path = join(folder, 'package.json')
   try {
-    const { name = basename(folder), main = 'index.js' } = JSON.parse(await readFile(path, 'utf8'))
-    return { folder, type, name: nameOf(String(name)), main: String(main) }
+    const { name = basename(folder) } = JSON.parse(await readFile(path, 'utf8'))
+    return { folder, type, name: nameOf(String(name)) }
   } catch (cause) {
     throw new CommandError('COMMAND_NO_CHAINCODE', `${path} is not JSON: ${(cause as Error).message}`, { folder }, { cause })
   }

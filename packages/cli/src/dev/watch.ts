@@ -1,31 +1,80 @@
-import { existsSync, type FSWatcher, fstatSync, readdirSync, statSync, watch } from 'node:fs'
-import { join, normalize, relative, sep } from 'node:path'
+import { type FSWatcher, fstatSync, readdirSync, statSync, unwatchFile, watch, watchFile } from 'node:fs'
+import { join, relative, sep } from 'node:path'
+import { Mutex } from '@heddle/api/utilities'
 import { goModuleOf, isJavaOutput } from '../chaincode/project.ts'
-import { WATCH_DEBOUNCE_MS } from '../limits.ts'
+import { MAX_WATCH_DELAY_MS, WATCH_DEBOUNCE_MS, WATCH_POLL_INTERVAL_MS } from '../limits.ts'
+import { collectionsFile } from './deployment.ts'
+import { digestOf, IGNORED, inputsOf, isWithin } from './inputs.ts'
 import type { ChaincodeProject } from './project.ts'
 
-/** Like {@link watchSources}, for the files that a project's build reads. */
-export function watchProject({ folder, type, main = '' }: Omit<ChaincodeProject, 'name'>, changed: () => void): () => void {
-  if (type === 'golang') return watchSources(goModuleOf(folder) ?? folder, changed)
-  if (type === 'java') return watchSources(folder, changed, (path) => isJavaOutput(relative(folder, path).split(sep)))
-  // A compiler writes into the top folder of `main`, or else among the sources. Chaincode may log to its working directory.
-  const [top = ''] = normalize(main).split(sep)
-  const output = /^(dist|build|out)$/.test(top) ? join(folder, top) : undefined
-  const isAmongSources = output === undefined && existsSync(join(folder, 'tsconfig.json'))
-  const written = isAmongSources ? /\.([cm]?js|map|d\.[cm]?ts|tsbuildinfo|log)$|\blib[/\\].*\.json$/ : /\.(tsbuildinfo|log)$/
-  return watchSources(folder, changed, (path) => path === output || written.test(relative(folder, path)))
+/**
+ * Calls `deploy` after the content of a file that the chaincode loads has changed. Calls run one at a time.
+ *
+ * @param collections the collections file, if it is not the project's own
+ * @param deploy resolves to whether it succeeded, and never rejects
+ * @returns a function that stops watching
+ */
+export function watchProject(
+  project: ChaincodeProject,
+  collections: string | undefined,
+  deploy: () => Promise<boolean>,
+): () => void {
+  const { folder, type } = project
+  const root = (type === 'golang' ? goModuleOf(folder) : undefined) ?? folder
+  const mutex = new Mutex()
+  const polled = new Set<string>()
+  let [hasFailed, isStopped] = [false, false]
+  let files: readonly string[] = []
+  const scan = (): string => {
+    files = [...inputsOf(project), collectionsFile(project, collections) ?? []].flat().filter((path) => !isOwnOutput(path))
+    // A file outside the project is polled, because its folder may be of any size.
+    for (const path of files.filter((each) => !isWithin(root, each) && !polled.has(each))) {
+      polled.add(path)
+      watchFile(path, { interval: WATCH_POLL_INTERVAL_MS }, onPolled)
+    }
+    return digestOf(files)
+  }
+  const check = (paths: readonly string[]): void =>
+    void mutex.run(async () => {
+      if (isStopped) return
+      const before = digest
+      digest = scan()
+      // The compiler checks the whole project, so the mistake that failed a build may be in a file that the chaincode does not load.
+      // Saving a file again also retries, for a cause outside the project.
+      const mayBeFixed = hasFailed && paths.some((path) => files.includes(path) || /(?<!\.d)\.[cm]?tsx?$/.test(path))
+      if (digest !== before || mayBeFixed) hasFailed = !(await deploy())
+    })
+  const onPolled = (): void => check([])
+  const unwatch = watchSources(root, check, (path) => type === 'java' && isJavaOutput(relative(folder, path).split(sep)))
+  let digest = scan()
+  return () => {
+    isStopped = true
+    unwatch()
+    for (const path of polled) unwatchFile(path, onPolled)
+  }
 }
 
 /**
- * Calls `changed` after files in a folder change, ignoring the output of builds and package managers.
+ * Calls `changed` with their paths after files in a folder change, ignoring the output of builds and package managers.
  *
  * Each directory is watched separately. Where the system has no recursive watch, Node would first scan every file,
  * including thousands in node_modules.
  *
  * @returns a function that stops watching
  */
-export function watchSources(folder: string, changed: () => void, isIgnored = (_path: string) => false): () => void {
+export function watchSources(
+  folder: string,
+  changed: (paths: readonly string[]) => void,
+  isIgnored = (_path: string) => false,
+): () => void {
   let timer: NodeJS.Timeout | undefined
+  const paths = new Set<string>()
+  let firstAt = 0
+  const report = (): void => {
+    const all = [...paths]
+    paths.clear()
+    changed(all)
+  }
   const watchers = new Map<string, FSWatcher>()
   const forget = (folder: string): void => {
     for (const [path, watcher] of watchers) {
@@ -43,8 +92,12 @@ export function watchSources(folder: string, changed: () => void, isIgnored = (_
           forget(join(path, name))
           follow(join(path, name))
         }
+        if (paths.size === 0) firstAt = performance.now()
+        paths.add(join(path, name))
+        // An application that writes a file all the time must not postpone the report forever.
+        if (performance.now() - firstAt > MAX_WATCH_DELAY_MS) return
         clearTimeout(timer)
-        timer = setTimeout(changed, WATCH_DEBOUNCE_MS)
+        timer = setTimeout(report, WATCH_DEBOUNCE_MS)
       })
       watcher.on('error', () => forget(path))
       watchers.set(path, watcher)
@@ -74,5 +127,3 @@ function isOwnOutput(path: string): boolean {
 
 /** The path is a file, no longer exists, or is not readable. */
 const IGNORED_ERRORS = ['ENOTDIR', 'ENOENT', 'EACCES', 'EPERM']
-
-const IGNORED = /^(node_modules|dist|coverage|\..*)$|~$/

@@ -79,13 +79,13 @@ export interface NetworkClient extends Disposable {
  */
 export async function connectTo(options: ClientOptions): Promise<NetworkClient> {
   const config = await loadConfigFile(options.config)
-  return connectAs(config, organizationOf(config, options.organization, options.peer), options)
+  return connectAs(config, organizationOf(config, options.organization, options.peer, options.as), options)
 }
 
 /** Like {@link connectTo}, for calls to a chaincode. The choice of a peer does not change the identity that the chaincode sees. */
 export async function connectAsCaller(options: ClientOptions): Promise<NetworkClient> {
   const config = await loadConfigFile(options.config)
-  return connectAs(config, organizationOf(config, options.organization), options)
+  return connectAs(config, organizationOf(config, options.organization, '', options.as), options)
 }
 
 /** Like {@link connectTo}, for requests that a peer accepts only from its own administrators, which is therefore the default user. */

@@ -1,6 +1,7 @@
-// A migration adds orderers to the process that runs the network, so `heddle channel migrate` asks a running `heddle up` to do it. The
-// socket is in a private temporary folder, because the path of a socket is limited to about 100 bytes, and the data folder names it. Only
-// the user who runs the network, and so has all of its keys, can connect. Each connection carries one request, as lines of JSON.
+// Some commands ask the process that runs the network to do their work: `heddle channel migrate` asks `heddle up`, because a migration adds
+// orderers to that process, and `heddle ca` asks `heddle dev`. The socket is in a private temporary folder, because the path of a socket is
+// limited to about 100 bytes, and the data folder names it. Only the user who runs the network, and so has all of its keys, can connect.
+// Each connection carries one request, as lines of JSON.
 
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
@@ -18,7 +19,7 @@ import { CommandError } from '../errors.ts'
 /** Runs the migration of one channel. */
 export type Migrate = (channel: string, options: MigrateOptions) => Promise<MigrationResult>
 
-interface Request {
+interface MigrationRequest {
   /** The absolute path of the network file that describes the target. */
   readonly file: string
   readonly channel: string
@@ -26,22 +27,43 @@ interface Request {
 }
 
 type Step = Parameters<NonNullable<MigrateOptions['onProgress']>>[0]
-type Reply = { readonly step: Step } | { readonly result: MigrationResult } | { readonly error: Uint8Array }
+type Reply = { readonly step: Step } | { readonly result: unknown } | { readonly error: Uint8Array }
 
 const IS_WINDOWS = process.platform === 'win32'
 
 /** Accepts migrations for the network in a data folder, until the result is disposed of. */
-export async function serveMigrations(
+export function serveMigrations(
   folder: string,
   migrateTo: (file: string, ...call: Parameters<Migrate>) => Promise<MigrationResult>,
+): Promise<AsyncDisposable> {
+  return serveControl(folder, ({ file, channel, options }: MigrationRequest, onProgress) =>
+    migrateTo(file, channel, { ...options, onProgress }),
+  )
+}
+
+/** Returns the migrations of the `heddle up` that runs on a data folder; undefined if there is none. */
+export async function runningMigrations(folder: string, file: string): Promise<Migrate | undefined> {
+  const call = await connectControl<MigrationRequest>(folder, '`heddle up`')
+  if (call === undefined) return undefined
+  return (channel, { onProgress, ...options }) => {
+    const lost = `during the migration of channel ${channel}; run this command again to finish it`
+    return call({ file, channel, options }, { lost, channel, onProgress }) as Promise<MigrationResult>
+  }
+}
+
+/** Answers the requests of commands for the network in a data folder, until the result is disposed of. */
+export async function serveControl<Request>(
+  folder: string,
+  handle: (request: Request, onProgress: (step: Step) => void) => Promise<unknown>,
 ): Promise<AsyncDisposable> {
   const sockets = new Set<Socket>()
   const answer = async (socket: Socket): Promise<void> => {
     const reply = (message: Reply): void => void socket.write(encode(message))
-    // The migration goes on if the command is interrupted, since stopping could leave the channel in maintenance mode.
-    for await (const { file, channel, options } of messagesOf<Request>(socket)) {
-      await migrateTo(file, channel, { ...options, onProgress: (step) => reply({ step }) }).then(
-        (result) => reply({ result }),
+    // The work goes on if the command is interrupted, since stopping a migration could leave the channel in maintenance mode.
+    for await (const request of messagesOf<Request>(socket)) {
+      await handle(request, (step) => reply({ step })).then(
+        // JSON would drop `undefined`.
+        (result = null) => reply({ result }),
         (error: unknown) => reply({ error: encodeError(error) }),
       )
       socket.end()
@@ -70,8 +92,22 @@ export async function serveMigrations(
   return { [Symbol.asyncDispose]: close }
 }
 
-/** Returns the migrations of the `heddle up` that runs on a data folder; undefined if there is none. */
-export async function runningMigrations(folder: string, file: string): Promise<Migrate | undefined> {
+interface CallOptions {
+  /** Completes the sentence "... stopped", for a request that gets no answer. */
+  readonly lost: string
+  readonly channel?: string
+  readonly onProgress?: MigrateOptions['onProgress']
+}
+
+/**
+ * Returns a function that sends a request to the process that runs on a data folder; undefined if there is none.
+ *
+ * @param to names that process in errors
+ */
+export async function connectControl<Request extends object>(
+  folder: string,
+  to: string,
+): Promise<((request: Request, options: CallOptions) => Promise<unknown>) | undefined> {
   const { control } = new DataFolder(folder)
   const open = async (): Promise<Socket> => {
     const path = (await readFile(control, 'utf8')).trimEnd()
@@ -84,26 +120,25 @@ export async function runningMigrations(folder: string, file: string): Promise<M
   const probe = await open().catch(() => undefined)
   if (probe === undefined) return undefined
   probe.destroy()
-  return async (channel, { onProgress, ...options }) => {
+  return async (request, { lost, channel, onProgress }) => {
     const socket = await open().catch((cause: Error) => {
-      throw new CommandError('COMMAND_UNREACHABLE', `\`heddle up\` has stopped: ${cause.message}`, {}, { cause })
+      throw new CommandError('COMMAND_UNREACHABLE', `${to} has stopped: ${cause.message}`, {}, { cause })
     })
     try {
-      socket.write(encode({ file, channel, options } satisfies Request))
+      socket.write(encode(request))
       for await (const reply of messagesOf<Reply>(socket)) {
         if ('result' in reply) return reply.result
-        if ('error' in reply) throw decodeError(reply.error, { to: '`heddle up`', service: 'the migration', channel })
+        if ('error' in reply) throw decodeError(reply.error, { to, service: 'the command', channel: channel ?? '' })
         await onProgress?.(reply.step)
       }
     } finally {
       socket.destroy()
     }
-    const message = `\`heddle up\` stopped during the migration of channel ${channel}; run this command again to finish it`
-    throw new CommandError('COMMAND_OUTCOME_UNKNOWN', message, { channel })
+    throw new CommandError('COMMAND_OUTCOME_UNKNOWN', `${to} stopped ${lost}`, { channel })
   }
 }
 
-function encode(message: Request | Reply): string {
+function encode(message: object): string {
   const replacer = function (this: Record<string, unknown>, key: string, value: unknown): unknown {
     const original = this[key]
     return original instanceof Uint8Array ? { base64: Buffer.from(original).toString('base64') } : value

@@ -22,7 +22,7 @@ export async function openChain(options: ChainOptions): Promise<Chain> {
   if (options.peer !== undefined && options.orderer !== undefined)
     throw new CommandError('COMMAND_BAD_ARGUMENT', 'specify either --peer or --orderer')
   const network = await loadConfigFile(options.config)
-  const organization = organizationOf(network, options.organization)
+  const organization = organizationOf(network, options.organization, '', options.as)
   const all = organizationsOf(network)
   const orderers = all.filter(({ kind }) => kind === 'orderer')
   const own = orderers.find(({ name }) => name === organization.name)

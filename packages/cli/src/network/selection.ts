@@ -1,6 +1,6 @@
 // How the options of a command select an organization and a channel from network.yaml.
 
-import { findOrganization, hasUsers } from '@heddle/fabric/grpc-client'
+import { findOrganization, hasUser, hasUsers } from '@heddle/fabric/grpc-client'
 import type { NetworkConfig } from '@heddle/sdk'
 import type { OrganizationKind } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
@@ -22,16 +22,21 @@ export function organizationsOf({ organizations, orderers }: NetworkConfig): rea
 }
 
 /**
- * Returns the organization with a name or MSP ID. The default is the owner of `node` or else the first one, among those whose users are in
- * the data folder.
+ * Returns the organization with a name or MSP ID. The default is the owner of `node`, or else the first one that has `user`, or else the
+ * first one, among those whose users are in the data folder.
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT
  */
-export function organizationOf(network: NetworkConfig, wanted: string | undefined, node = ''): LocalOrganization {
+export function organizationOf(network: NetworkConfig, wanted: string | undefined, node = '', user?: string): LocalOrganization {
   const all = organizationsOf(network)
   if (wanted === undefined) {
     const usable = all.filter(({ kind, name }) => hasUsers(network, kind, name))
-    return usable.find(({ nodes }) => nodes.includes(node)) ?? usable[0] ?? all[0]!
+    return (
+      usable.find(({ nodes }) => nodes.includes(node)) ??
+      usable.find(({ kind, name }) => hasUser(network, kind, name, user)) ??
+      usable[0] ??
+      all[0]!
+    )
   }
   const found = findOrganization(all, wanted)
   if (found !== undefined) return found

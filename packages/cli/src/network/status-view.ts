@@ -31,7 +31,7 @@ export interface ChannelView {
 export async function viewOf(options: ClientOptions): Promise<ChannelView> {
   const network = await loadConfigFile(options.config)
   const channel = channelOf(network, options.channel)
-  const { kind, mspId, name } = organizationOf(network, options.organization, options.peer)
+  const { kind, mspId, name } = organizationOf(network, options.organization, options.peer, options.as)
   if (options.peer === undefined && network.nodes.length > 0 && kind === 'orderer') {
     const { status, config } = await describeOrderers(await loadNetwork(options.config), channel)
     return { channel, peer: null, status: currentStatus(status, mspId), config }

@@ -20,7 +20,7 @@ import { type Credentials, clientIdentity, identityOf, type Pem, readPem } from 
 import { Failover, type GatewayPeer } from './failover.ts'
 import { GrpcGateway } from './grpc-gateway.ts'
 import type { UserTls } from './listener.ts'
-import { findOrganization, hasUsers, peerOf, unknownName } from './network-files.ts'
+import { findOrganization, hasUser, hasUsers, peerOf, unknownName } from './network-files.ts'
 import { proxyFor } from './proxy.ts'
 
 /** The gateway service of a Heddle or Fabric peer. */
@@ -39,7 +39,7 @@ export type ConnectTarget = Network | string | URL | ConnectionProfile | PeerEnd
 
 /** The options of {@link connect}. */
 export interface ConnectOptions extends GatewayOptions {
-  /** The name or MSP ID of the client's organization. Default: that of `identity`, the profile's client, or the network's first. */
+  /** The name or MSP ID of the client's organization. Default: that of `identity`, the profile's client, or the first whose folder has `user`. */
   readonly organization?: string
   /** A user whose key the network or its data folder has. Default: the organization's first client, or else its administrator. */
   readonly user?: string
@@ -161,11 +161,16 @@ async function serverTlsOf(address: string, tls: Exclude<PeerEndpoint['tls'], fa
   }
 }
 
-function organizationOf(config: NetworkConfig, { identity, organization = identity?.mspId }: ConnectOptions): OrganizationConfig {
+function organizationOf(
+  config: NetworkConfig,
+  { identity, user, organization = identity?.mspId }: ConnectOptions,
+): OrganizationConfig {
   const all = config.organizations
   const found =
     organization === undefined
-      ? (all.find(({ name }) => hasUsers(config, 'peer', name)) ?? all[0])
+      ? (all.find(({ name }) => hasUser(config, 'peer', name, user)) ??
+        all.find(({ name }) => hasUsers(config, 'peer', name)) ??
+        all[0])
       : findOrganization(all, organization)
   const names = all.map(({ name }) => name)
   if (found === undefined) throw unknownName('organization', organization, names)

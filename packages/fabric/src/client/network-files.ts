@@ -31,6 +31,16 @@ export function hasUsers({ folder = '' }: NetworkConfig, kind: OrganizationKind,
   return existsSync(join(organizationPath(folder, kind, organization), 'users'))
 }
 
+/** Returns whether the data folder has a certain user. */
+export function hasUser(
+  { folder = '' }: NetworkConfig,
+  kind: OrganizationKind,
+  organization: string,
+  user: string | undefined,
+): boolean {
+  return user !== undefined && existsSync(mspFolderOf(folder, kind, organization, 'user', user))
+}
+
 export function unknownName(option: string, given: string | undefined, names: readonly string[]): ConnectError {
   const expected = names.length === 0 ? 'there is none' : `expected one of ${names.join(', ')}`
   return new ConnectError('CONNECT_BAD_ARGUMENT', `${option} ${given ?? 'is missing'}: ${expected}`, { [option]: given })

@@ -26,6 +26,7 @@ import type { NetworkCertificates } from './network-certificates.ts'
 import { Orderer, type OrdererStatus, Peer, type PeerStatus } from './node-handles.ts'
 import { Organization } from './organization-handle.ts'
 import type { NetworkImage } from './snapshots.ts'
+import type { StoredCa } from './stored-ca.ts'
 import { unknownName } from './unknown-name.ts'
 
 const IMAGE = Symbol('image')
@@ -258,6 +259,16 @@ export class Network<out N extends NetworkNames = NetworkNames> {
   /** Returns what `@heddle/fabric` needs to connect a node to Fabric's nodes; undefined if the nodes have no addresses. */
   bridgeHost(node: string): BridgeHost | undefined {
     return bridgeHost(this.components, node)
+  }
+
+  /**
+   * Returns an organization's CA as `openStoredCas` does, which cannot open the data folder while the network runs. It renews neither
+   * nodes nor itself.
+   *
+   * @throws NetworkError NETWORK_UNKNOWN_NAME; NETWORK_NOT_PREPARED for an in-memory network
+   */
+  async storedCa(organization: string): Promise<StoredCa> {
+    return (await import('./stored-ca.ts')).runningCa(this.config, this.components.organizations, organization)
   }
 
   /** The service that renews the certificates of this process's nodes before they expire; undefined for an in-memory network. */

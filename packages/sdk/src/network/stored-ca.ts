@@ -21,6 +21,7 @@ import { OrganizationFolder, readJson } from '../pki/organization-folder.ts'
 import { organizationPath } from '../pki/organization-path.ts'
 import { openTlsAuthority } from '../pki/tls-authority.ts'
 import { refuseOldNodes } from './old-nodes.ts'
+import type { OrganizationRegistry } from './organization-registry.ts'
 import { readServiceRegistry } from './service-registry.ts'
 
 /** An organization's CA as stored in a data folder, with its enrolled members. */
@@ -116,6 +117,31 @@ export async function openStoredCas(
     await release()
     throw error
   }
+}
+
+/** Returns a CA of a running network, which holds the lock of its data folder. See `Network.storedCa`. */
+export function runningCa({ folder, orderers }: NetworkConfig, organizations: OrganizationRegistry, name: string): StoredCa {
+  if (folder === undefined)
+    throw new NetworkError('NETWORK_NOT_PREPARED', 'an in-memory network does not store its CAs; set storage.folder', {})
+  const identities = organizations.get(name)
+  const refuse = (what: string) =>
+    Promise.reject(new NetworkError('NETWORK_BAD_ARGUMENT', `${what} cannot be renewed by hand while the network runs`, { name }))
+  const ca = storedCa(
+    organizationPath(folder, orderers.some((each) => each.name === name) ? 'orderer' : 'peer', name),
+    identities,
+    {
+      save: () => organizations.store.save(),
+      replace: (member) => organizations.store.persist(member),
+      distributeRoot: async () => {},
+      runsInOwnProcess: async () => false,
+    },
+  )
+  const { renew } = ca
+  const isNode = (member: string) => ['peer', 'orderer'].includes(identities.find(member)?.role ?? '')
+  return Object.assign(ca, {
+    renew: (member: string) => (isNode(member) ? refuse(`node ${member}`) : renew(member)),
+    renewAuthority: () => refuse(`the CA of ${name}`),
+  })
 }
 
 /** Creates the identity plugin if it holds keys. */

@@ -1,0 +1,40 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { Config } from '@heddle/api/model'
+import { type ChannelConfig, configEdits, type Network } from '@heddle/sdk'
+import { formatAddress, tlsAuthoritiesOf } from '@heddle/sdk/host'
+import type { Address } from '@heddle/sdk/types'
+
+/** The node of an organization, as clients reach it. */
+export interface AdvertisedNode {
+  readonly mspId: string
+  readonly address: Address
+  /** PEM. */
+  readonly tlsRoot: string
+}
+
+/**
+ * Updates a channel whose config lacks the address or the TLS root of a node. Free ports are unknown when the genesis block is
+ * created, and a channel that is kept has those of an earlier run.
+ */
+export async function advertiseNodes(network: Network, name: string, nodes: readonly AdvertisedNode[]): Promise<void> {
+  const channel = network.channel(name)
+  const edit = (config: Config, current: ChannelConfig) => nodes.reduce((each, node) => withNode(each, current, node), config)
+  const current = channel.config
+  if (edit(current.config, current) !== current.config) await channel.update(edit)
+}
+
+/** Replaces only the first address of a list, because Fabric's tools append theirs. */
+function withNode(config: Config, current: ChannelConfig, { mspId, address, tlsRoot }: AdvertisedNode): Config {
+  const [peers, orderers] = [
+    current.organizations.application.find((each) => each.mspId === mspId),
+    current.organizations.orderer.find((each) => each.mspId === mspId),
+  ]
+  let edited = config
+  if (peers !== undefined && !peers.anchorPeers.some((each) => isDeepStrictEqual(each, address)))
+    edited = configEdits.setAnchorPeers(edited, peers.name, [address, ...peers.anchorPeers.slice(1)])
+  if (orderers !== undefined && !orderers.endpoints.includes(formatAddress(address)))
+    edited = configEdits.setEndpoints(edited, orderers.name, [formatAddress(address), ...orderers.endpoints.slice(1)])
+  if ((peers ?? orderers) !== undefined && tlsAuthoritiesOf(current, mspId).length === 0)
+    edited = configEdits.renewAuthorities(edited, mspId, { roots: [], tlsRoots: [Buffer.from(tlsRoot)] })
+  return edited
+}
