@@ -87,7 +87,9 @@ it('has the addresses and TLS roots of its nodes in the channel config, also whe
   for (const flags of [[], ['--advertise', 'dev.example.net']]) {
     const dev = kept.start(['dev', '--no-chaincode', '--no-explorer', '--any-ports', '--keep', ...flags])
     const { endpoints } = (await dev.next('ready')) as unknown as Ready
-    const config = JSON.stringify(JSON.parse(await kept.heddle('channel', 'inspect', '--json')).config)
+    const document = JSON.parse(await kept.heddle('channel', 'inspect', '--json')).config
+    expect(document.values.OrdererAddresses.value).toEqual(document.groups.Orderer.groups.OrdererOrg.values.Endpoints.value)
+    const config = JSON.stringify(document)
     for (const { node, address, tlsAuthority } of endpoints.filter(({ node }) => !node.startsWith('ca.'))) {
       const [host, port] = [flags[1] ?? node, Number(address.split(':')[1])]
       expect(config).toContain(JSON.stringify([node.startsWith('peer') ? { host, port } : `${host}:${port}`]))

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Config } from '@heddle/api/model'
+import { Capabilities, type Config, OrdererAddresses } from '@heddle/api/model'
 import { type ChannelConfig, configEdits, type Network } from '@heddle/sdk'
 import { formatAddress, tlsAuthoritiesOf } from '@heddle/sdk/host'
 import type { Address } from '@heddle/sdk/types'
@@ -34,7 +34,19 @@ function withNode(config: Config, current: ChannelConfig, { mspId, address, tlsR
     edited = configEdits.setAnchorPeers(edited, peers.name, [address, ...peers.anchorPeers.slice(1)])
   if (orderers !== undefined && !orderers.endpoints.includes(formatAddress(address)))
     edited = configEdits.setEndpoints(edited, orderers.name, [formatAddress(address), ...orderers.endpoints.slice(1)])
+  if (orderers !== undefined) edited = withGlobalAddress(edited, formatAddress(address))
   if ((peers ?? orderers) !== undefined && tlsAuthoritiesOf(current, mspId).length === 0)
     edited = configEdits.renewAuthorities(edited, mspId, { roots: [], tlsRoots: [Buffer.from(tlsRoot)] })
   return edited
+}
+
+/** Fabric's SDK for Go reads only this older list of orderers, which the test network also has. The capability V3_0 forbids it. */
+function withGlobalAddress(config: Config, address: string): Config {
+  const root = config.channelGroup!
+  const bytesOf = (name: string) => root.values.get(name)?.value ?? new Uint8Array(0)
+  const { addresses } = OrdererAddresses.decode(bytesOf('OrdererAddresses'))
+  if (addresses.includes(address) || Capabilities.decode(bytesOf('Capabilities')).capabilities.has('V3_0')) return config
+  const entry = root.values.get('OrdererAddresses') ?? { version: 0n, modPolicy: '/Channel/Orderer/Admins' }
+  const value = OrdererAddresses.encode({ addresses: [address, ...addresses.slice(1)] })
+  return { ...config, channelGroup: { ...root, values: new Map(root.values).set('OrdererAddresses', { ...entry, value }) } }
 }

@@ -27,11 +27,11 @@ const CASES: readonly (readonly [title: string, type: ProjectType, inputs: Files
     'node',
     {
       'package.json': { main: 'src/contract.ts', scripts: { start: 'node src/client.ts' } },
-      'src/contract.ts': `// It's so.\nimport a from './a.ts'\nexport * from "../../shared/b.js"\nconst tables = ['data']`,
+      'src/contract.ts': `// It's so.\nimport a from './a.ts'\nexport * from "../../common/b.js"\nconst tables = ['data']`,
       'src/a.ts': "import rates from '../rates.json' with { type: 'json' }\nawait import('./lazy')",
       'src/lazy/index.js': '',
       'rates.json': '',
-      '../shared/b.ts': '',
+      '../common/b.ts': '',
       'META-INF/statedb/couchdb/indexes/a.json': '',
     },
     { 'src/client.ts': "import './contract.ts'", 'events.json': '', 'data/a': '', 'README.md': '' },
