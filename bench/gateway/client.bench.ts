@@ -12,7 +12,7 @@ import { NetworkOfProcesses, THIS_CHECKOUT } from './network-of-processes.ts'
 const USAGE = `usage: npm run bench -- client [OPTION...]
   --against CHECKOUT  alternate with the nodes and the connect() of another built checkout, which becomes the reference
   --rounds N          report the median and the spread of N rounds (default: 1, or 3 with --against)
-  --transactions N    measured transactions of each mode; the other phases scale with it (default: 8000)
+  --transactions N    measured transactions of each mode; the other phases scale with it (default: 20000)
   --json              print one JSON object
 To drive a running network, such as one of Fabric, instead of starting one:
   --profile FILE      its connection profile
@@ -26,9 +26,12 @@ const IN_FLIGHT = 1_000
 const PROFILE_IN_FLIGHT = 400
 /** The number of phases into which each client's transactions are divided. It is even, so that each client goes first equally often. */
 const PHASES = 4
-/** The sizes of the warm-up and of the transactions that run one at a time, as shares of `--transactions`. */
-const WARM_UP_SHARE = 1 / 4
-const SEQUENTIAL_SHARE = 1 / 40
+/**
+ * The sizes of the warm-up and of the transactions that run one at a time, as shares of `--transactions`. The rate of a new network
+ * rises for about 12,000 transactions, while V8 compiles its code.
+ */
+const WARM_UP_SHARE = 3 / 10
+const SEQUENTIAL_SHARE = 1 / 100
 const RUN_TIMEOUT_MS = 600_000
 
 /** What a phase measured. CPU times are microseconds. */
@@ -54,7 +57,7 @@ const { values: options } = parseArgs({
 const check = optionChecks(USAGE, options.help)
 const { against, profile } = options
 const rounds = check.count('rounds', options.rounds ?? (against === undefined ? 1 : 3))
-const transactions = check.count('transactions', options.transactions ?? 8_000)
+const transactions = check.count('transactions', options.transactions ?? 20_000)
 const running = runningNetwork()
 const reference = against === undefined ? undefined : subject(check.checkout(against))
 
