@@ -50,7 +50,7 @@ export interface ConnectOptions extends GatewayOptions {
    * organization. A peer sees transient data and is believed, so name one of another organization only if you trust it.
    */
   readonly peer?: string | readonly string[]
-  /** Whether the calls to a Heddle peer share one stream, which is about twice as fast. Default: true. */
+  /** Whether the calls to a Heddle peer share one stream, which saves most of the client's CPU time. Default: true. */
   readonly session?: boolean
   /** The client's certificate for mutual TLS. Default: the user's in the data folder, if there is one. */
   readonly clientTls?: { readonly certificate: Pem; readonly privateKey: Pem }

@@ -112,7 +112,7 @@ export {
   type InstalledPackage,
   LifecycleClient,
 } from '../admin/chaincode/lifecycle-client.ts'
-export { withReadDefault } from '../admin/chaincode/member-only-read.ts'
+export { type ReadDefaultDeps, withReadDefault } from '../admin/chaincode/member-only-read.ts'
 export {
   describeChange,
   type LedgerSettings,
