@@ -69,7 +69,7 @@ export default {
     },
     'packages/cli': { entry: ['templates/**/*.ts'] },
     'packages/consensus-kafka': { entry: ['sim/subject.ts'] },
-    'packages/contract': { entry: ['test/mistakes.ts', 'test/on-shim.fixture.ts'] },
+    'packages/contract': { entry: ['test/mistakes.ts', 'test/{market,on-shim}.fixture.ts'] },
     'packages/explorer': { entry: page },
     'packages/gossip': { entry: ['sim/{subject,case-process}.ts'] },
     'packages/testkit': {

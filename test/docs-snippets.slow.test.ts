@@ -55,7 +55,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [RUN_NODES]: ['network.yaml', 'regions.yaml', 'behind-a-proxy.yaml'],
   [SERVICE]: ['counter.ts', 'network.yaml'],
   [TEST_CHAINCODE]: ['rent.test.ts'],
-  [CONTRACT]: ['custody.ts', 'client.ts', 'start.ts'],
+  [CONTRACT]: ['custody.ts', 'auctions.ts', 'fill.ts', 'client.ts', 'start.ts'],
   [HOT_KEYS]: ['hot-key.ts'],
   [DEBUG]: ['replay.ts'],
   [FOUNDING]: ['found.ts'],
@@ -79,7 +79,7 @@ function blocksOf(page: string): { language: string; title: string; code: string
 
 /** Returns the code blocks of a page. docs-pages.test.ts checks the excerpts from examples. */
 const snippetsOf = (page: string) =>
-  blocksOf(page).filter(({ language, title }) => language !== 'sh' && language !== 'text' && !title.startsWith('examples/'))
+  blocksOf(page).filter(({ language, title }) => !['sh', 'text', 'mermaid'].includes(language) && !title.startsWith('examples/'))
 
 async function output(page: string, ...args: string[]): Promise<string> {
   return (await run(process.execPath, args, { cwd: folderOf(page), maxBuffer: 1 << 24 })).stdout
@@ -122,6 +122,7 @@ describe('snippets', () => {
     [QUERY, 'indexed.ts'],
     [PRIVATE_DATA, 'prices.ts'],
     [RECOVER, 'verify.ts'],
+    [CONTRACT, 'fill.ts'],
     [CONTRACT, 'client.ts'],
     [HOT_KEYS, 'hot-key.ts'],
     [DEBUG, 'replay.ts'],

@@ -38,6 +38,8 @@ export type FieldRules<D extends TableDefinition, Row = Output<D['value']>> = {
     : {
         readonly [name: string]: {
           readonly fields: readonly { [F in keyof Row]-?: Row[F] extends IndexValue | undefined ? F : never }[keyof Row][]
+          readonly order?: { readonly [F in keyof Row]?: 'asc' | 'desc' }
+          readonly unique?: boolean
         }
       }
 }

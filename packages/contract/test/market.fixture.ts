@@ -116,4 +116,4 @@ const market = defineContract({
 export default market
 
 // Without `invoke`, Heddle runs it on fabric-shim's own stub.
-const onShim = { Init: market.Init, Invoke: market.Invoke }
+export const onShim = { Init: market.Init, Invoke: market.Invoke }

@@ -3,7 +3,7 @@ import { type ChannelClient, type HeddleError, inMemoryCheckpointer } from '@hed
 import type { EventOptions } from '@heddle/sdk/types'
 import { describe, expect, it, vi } from 'vitest'
 import { Status } from '../src/grpc/status.ts'
-import { text, twoPeers } from './two-peers.fixture.ts'
+import { text, twoPeers, withStuckCopy } from './two-peers.fixture.ts'
 
 /** Each kind of listener, as a stream of block numbers. Each transaction of these tests has a block of its own. */
 const KINDS = {
@@ -153,15 +153,15 @@ it('fixes its start and names its ledger although the first peer lacks the chann
 })
 
 it('follows the calls of its gateway to the next peer', async () => {
-  await using peers = await twoPeers({ seed: 'same' })
-  await using stuck = await twoPeers({ seed: 'same' })
+  await using networks = await withStuckCopy()
+  const { peers, stuck } = networks
   const { channel, contract } = await peers.open({ session: false }, [stuck.first.endpoint, peers.first.endpoint])
   const start = peers.network.channel('main').height
-  const next = KINDS.blocks(channel, { startBlock: start })
+  const first = KINDS.blocks(channel, { startBlock: start })()
   await expect.poll(() => stuck.first.calls.filter((method) => method === 'Deliver')).toHaveLength(2)
   stuck.first.statuses.set('Endorse', Status.UNAVAILABLE)
   await contract.submit('put', 'a')
-  expect(await next()).toBe(start)
+  expect(await first).toBe(start)
 })
 
 it('starts at the greatest height of its peers', async () => {

@@ -1,6 +1,6 @@
 import { ChaincodeEventsRequest, SignedChaincodeEventsRequest } from '@heddle/api/model'
 import { expect, it, vi } from 'vitest'
-import { twoPeers } from './two-peers.fixture.ts'
+import { twoPeers, withStuckCopy } from './two-peers.fixture.ts'
 
 // The real intervals would make this test take a minute.
 vi.mock('../src/grpc/limits.ts', async (original) => ({ ...(await original<object>()), HEARTBEAT_INTERVAL_MS: 500 }))
@@ -28,9 +28,8 @@ it('leaves a peer that hangs, and resumes after the blocks that this has searche
 })
 
 it('leaves a peer that answers but gets no more blocks', async () => {
-  // With the same seed, the first network is like a peer that is cut off from the second.
-  await using stuck = await twoPeers({ seed: 'same' })
-  await using peers = await twoPeers({ seed: 'same' })
+  await using networks = await withStuckCopy()
+  const { peers, stuck } = networks
   const { channel } = await peers.open({}, [stuck.first.endpoint, peers.first.endpoint])
   const startBlock = peers.network.channel('main').height
   const blocks = channel.blockEvents({ startBlock })[Symbol.asyncIterator]()

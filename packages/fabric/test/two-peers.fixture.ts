@@ -1,3 +1,6 @@
+import { cp, mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { serveFabric } from '@heddle/fabric'
 import { type ConnectOptions, type ConnectTarget, connect } from '@heddle/fabric/client'
 import { createNetwork, defineChaincode } from '@heddle/sdk'
@@ -21,7 +24,9 @@ export const records = defineChaincode({
 })
 
 /** Starts an organization with two peers, each behind a relay. */
-export async function twoPeers(settings: { readonly seed?: string; readonly channels?: Record<string, object> } = {}) {
+export async function twoPeers(
+  settings: { seed?: string; channels?: Record<string, object>; storage?: { folder: string } } = {},
+) {
   const stack = new AsyncDisposableStack()
   const network = stack.use(
     await createNetwork({
@@ -41,4 +46,15 @@ export async function twoPeers(settings: { readonly seed?: string; readonly chan
   }
   const local = network.gateway('Org1').contract('records')
   return { network, services, first, second, identity, local, open, [Symbol.asyncDispose]: () => stack.disposeAsync() }
+}
+
+/** Starts two networks from copies of one data folder. The second is like a peer that is cut off from the first. */
+export async function withStuckCopy() {
+  const stack = new AsyncDisposableStack()
+  const folder = stack.adopt(await mkdtemp(join(tmpdir(), 'heddle-')), (path) => rm(path, { recursive: true }))
+  const start = (name: string) => twoPeers({ storage: { folder: join(folder, name) } })
+  await (await start('original'))[Symbol.asyncDispose]()
+  await cp(join(folder, 'original'), join(folder, 'copy'), { recursive: true })
+  const [peers, stuck] = [stack.use(await start('original')), stack.use(await start('copy'))]
+  return { peers, stuck, [Symbol.asyncDispose]: () => stack.disposeAsync() }
 }
