@@ -24,7 +24,7 @@ export interface ReadContext<M> {
   }
   /** Creates a declared error, whose data the client receives. The call then fails with it, even if the function does not throw it. */
   readonly errors: { readonly [N in keyof Member<M, 'errors'>]: (data: Input<Member<M, 'errors'>[N]>) => ContractError }
-  /** Lets the call succeed although it has created an error, or caught one from a table's read. A failed write cannot be dismissed. */
+  /** Lets the call succeed although it has created an error, or caught one from a read. A failed write cannot be dismissed. */
   dismiss(error: unknown): void
   readonly caller: Caller
   readonly transactionId: string

@@ -2,7 +2,7 @@ import { type ContractReference, createClient } from './client.ts'
 import type { Model } from './context.ts'
 import { type ContractOptions, checkDefinition, type Definition, type Implementation, type Signature } from './definition.ts'
 import { dispatch } from './dispatch.ts'
-import type { Schemas } from './schema.ts'
+import type { Plain, Schemas } from './schema.ts'
 import type { Stub } from './stub.ts'
 import type { FieldRules } from './table.ts'
 
@@ -38,7 +38,7 @@ export function defineContract<
   Errors extends Schemas = Record<never, never>,
   const Counters extends readonly string[] = [],
 >(
-  definition: ContractOptions & {
+  definition: Plain<ContractOptions> & {
     /** The name of the chaincode that `gateway.contract(definition)` calls. */
     readonly name: Name
     readonly tables?: Tables & NoInfer<{ [N in keyof Tables]: FieldRules<Tables[N]> }>

@@ -1,6 +1,6 @@
 import { endorsementPolicy } from './endorsement-policy.ts'
 import { textOf } from './json.ts'
-import { checkPageSize, type Fields, Records, sha256 } from './records.ts'
+import { type Fields, Records, sha256 } from './records.ts'
 import { collect, dateOf, type Entry, type Stub } from './stub.ts'
 import type { Change, TableDefinition } from './table.ts'
 import { TableIndexes } from './table-indexes.ts'
@@ -25,7 +25,7 @@ export class LedgerTable {
 
   in(collection: string): LedgerTable {
     this.requireKind('private', 'in')
-    if (!collection) throw new TypeError('in() needs the name of a collection')
+    if (!collection) throw this.transaction.refuse(new TypeError('in() needs the name of a collection'))
     return new LedgerTable(this.transaction, this.records.table, this.records.definition, collection)
   }
 
@@ -52,6 +52,18 @@ export class LedgerTable {
     return this.transaction.read(() => this.loadHash(key))
   }
 
+  matches(value: unknown): Promise<boolean> {
+    const { records } = this
+    // The contract may change its object before the operations ahead of this one have ended.
+    const encoded = (async () => records.encode(value))()
+    encoded.catch(() => {})
+    return this.transaction.read(async () => {
+      const { key, record } = await encoded
+      const hash = await this.loadHash(key)
+      return records.formsOf(record).some((json) => sha256(json) === hash)
+    })
+  }
+
   list(prefix: Fields = {}): Promise<unknown[]> {
     const { stub, records, collection, transaction } = this
     const parts = records.prefixOf(prefix)
@@ -69,7 +81,7 @@ export class LedgerTable {
   page({ prefix = {}, size, from }: { prefix?: Fields; size: number; from?: Fields }): Promise<object> {
     const { records, transaction } = this
     this.requireKind('public', 'page')
-    checkPageSize(size)
+    records.checkPageSize(size)
     const parts = records.prefixOf(prefix)
     // The bookmark of a range is its first key. Fabric does not check that it lies in the range.
     const bookmark = from === undefined ? '' : records.keyOf(from)

@@ -10,11 +10,18 @@ const RETRY_CONFLICTS = 20
 
 /** The options of `fillIndexes` and `foldCounters`. */
 export interface MaintenanceOptions {
-  /** The most records or additions in one transaction. Default and maximum: 500. */
+  /** The most records or additions in one transaction. Default and maximum: 500. It is halved when a peer refuses a batch. */
   readonly batchSize?: number
   /** Called after each transaction with the number of records or additions so far. */
   readonly onProgress?: (count: number) => void
   readonly signal?: AbortSignal
+}
+
+/** The result of one transaction of maintenance. */
+export interface Step {
+  /** The number of records, entries or additions that it has handled. */
+  readonly count: number
+  readonly isDone: boolean
 }
 
 /** Calls a function with one argument, and returns its parsed result. */
@@ -23,10 +30,16 @@ type Send = (name: string, args: unknown, options: object) => Promise<unknown>
 /** Returns the methods of a client that repeat a step of maintenance until nothing is left. The ledger keeps the progress. */
 export function maintenanceClient(evaluate: Send, submit: Send) {
   const repeat =
-    (step: (size: number, options: object) => Promise<{ count: number; isDone: boolean }>) =>
+    (step: (size: number, options: object) => Promise<Step>) =>
     async ({ batchSize = MAX_BATCH_SIZE, onProgress, signal }: MaintenanceOptions = {}): Promise<number> => {
-      for (let total = 0; ; ) {
-        const { count, isDone } = await step(batchSize, { ...(signal && { signal }), retryConflicts: RETRY_CONFLICTS })
+      const options = { ...(signal && { signal }), retryConflicts: RETRY_CONFLICTS }
+      for (let [total, size] = [0, batchSize]; ; ) {
+        const { count, isDone } = await step(size, options).catch((error: { code?: string; reason?: unknown }) => {
+          // Only the peers know how much fuel or memory a call may use. An error of the contract has a reason, and is not about the size.
+          if (size === 1 || error.reason !== undefined || !error.code?.endsWith('_REFUSED')) throw error
+          size = Math.ceil(size / 2)
+          return { count: 0, isDone: false }
+        })
         total += count
         onProgress?.(total)
         if (isDone) return total

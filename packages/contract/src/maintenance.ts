@@ -5,9 +5,9 @@ import type { Model } from './context.ts'
 import { type Addition, fold, listAdditions } from './counter.ts'
 import { builtInError } from './errors.ts'
 import { parseJson } from './json.ts'
-import { FILL_INDEXES, FOLD_ADDITIONS, LIST_ADDITIONS, MAX_BATCH_SIZE } from './maintenance-client.ts'
+import { FILL_INDEXES, FOLD_ADDITIONS, LIST_ADDITIONS, MAX_BATCH_SIZE, type Step } from './maintenance-client.ts'
 import { KEY_PART, Records } from './records.ts'
-import { type FillStep, TableIndexes } from './table-indexes.ts'
+import { TableIndexes } from './table-indexes.ts'
 import type { Transaction } from './transaction.ts'
 
 const refuse = (message: string) => builtInError('InvalidArguments', { issues: [{ path: [], message }] })
@@ -15,14 +15,17 @@ const refuse = (message: string) => builtInError('InvalidArguments', { issues: [
 /** By name. Each takes the text of its argument, and returns a value for JSON. */
 export const MAINTENANCE: Readonly<Record<string, (model: Model, transaction: Transaction, text?: string) => Promise<unknown>>> =
   {
-    /** Works on the first table that needs it. */
-    async [FILL_INDEXES]({ tables = {} }, transaction, text): Promise<FillStep> {
+    /** Works on the first table that needs it. Removing comes last, because the key policy of an old entry may hold it up. */
+    async [FILL_INDEXES]({ tables = {} }, transaction, text): Promise<Step> {
       const size = sizeIn(text)
-      const publicTables = Object.entries(tables).filter(([, { collection }]) => collection === undefined)
-      for (const [i, [name, definition]] of publicTables.entries()) {
-        const { count, isDone } = await new TableIndexes(transaction, new Records(transaction, name, definition)).fill(size)
-        if (count > 0 || !isDone) return { count, isDone: isDone && i === publicTables.length - 1 }
-      }
+      const all = Object.entries(tables)
+        .filter(([, { collection }]) => collection === undefined)
+        .map(([name, definition]) => new TableIndexes(transaction, new Records(transaction, name, definition)))
+      for (const work of ['fill', 'removeDropped'] as const)
+        for (const indexes of all) {
+          const count = await indexes[work](size)
+          if (count !== undefined) return { count, isDone: false }
+        }
       return { count: 0, isDone: true }
     },
 

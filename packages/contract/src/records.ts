@@ -16,9 +16,8 @@ const VERSION = '$version'
 
 export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex')
 
-export function checkPageSize(size: number): void {
-  if (!Number.isInteger(size) || size < 1) throw new RangeError('the size of a page must be a positive integer')
-}
+const jsonOf = (record: Fields, version: number): string =>
+  canonicalJson(version === 1 ? record : { ...record, [VERSION]: version })
 
 /** Converts the records of a table to and from keys and JSON. */
 export class Records {
@@ -45,7 +44,7 @@ export class Records {
         if (again !== json) throw refuse('the schema changes its own output')
         const key = this.keyOf(record)
         if (VERSION in record) throw refuse(`the field ${VERSION} is reserved`)
-        return { key, record, json: this.version === 1 ? json : canonicalJson({ ...record, [VERSION]: this.version }) }
+        return { key, record, json: this.version === 1 ? json : jsonOf(record, this.version) }
       })
     })
   }
@@ -58,8 +57,7 @@ export class Records {
   decode(key: string, json: string, isKeySecret: boolean): Awaitable<unknown> {
     if (json === '') return undefined
     const { transaction, definition } = this
-    const refuse = (issues: readonly Issue[]) =>
-      transaction.error('InvalidRecord', { ...this.describe(key, isKeySecret), issues })
+    const refuse = (issues: readonly Issue[]) => this.invalidRecord(key, isKeySecret, issues)
     let record = parseJson(json)
     if (record === undefined) throw refuse([{ path: [], message: 'is not JSON' }])
     const version = (record as Fields | null)?.[VERSION] ?? 1
@@ -101,6 +99,20 @@ export class Records {
   /** A secret key is hidden completely. Its hash, or showing it if it equals an argument, would let a caller test guesses. */
   describe(key: string, isSecret: boolean): KeyDescription {
     return { table: this.table, key: this.split(key).map((part) => (isSecret ? '*' : part.slice(0, MAX_NAME_CHARS))) }
+  }
+
+  checkPageSize(size: number): void {
+    if (!Number.isInteger(size) || size < 1)
+      throw this.transaction.refuse(new RangeError('the size of a page must be a positive integer'))
+  }
+
+  /** Returns each JSON that may store a record: with the table's version, and with every earlier one. */
+  formsOf(record: Fields): string[] {
+    return Array.from({ length: this.version }, (_, i) => jsonOf(record, i + 1))
+  }
+
+  invalidRecord(key: string, isSecret: boolean, issues: readonly Issue[]): ContractError {
+    return this.transaction.error('InvalidRecord', { ...this.describe(key, isSecret), issues })
   }
 
   invalidKey(field: string): ContractError {

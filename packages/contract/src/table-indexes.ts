@@ -1,18 +1,22 @@
-import { ContractError } from './errors.ts'
+import { type BuiltInErrors, ContractError } from './errors.ts'
 import { IndexCatalog, type LiveIndex } from './index-catalog.ts'
 import { AFTER, encodeValue, type KeyRange, rangeWithin } from './index-keys.ts'
 import { canonicalJson, parseJson } from './json.ts'
-import { checkPageSize, type Fields, type Records, sha256 } from './records.ts'
+import { type Fields, type Records, sha256 } from './records.ts'
+import type { Awaitable } from './schema.ts'
 import { collect, compositeRange, type Entry } from './stub.ts'
 import type { IndexDefinition } from './table.ts'
 import type { Transaction } from './transaction.ts'
 
-/** The result of one step of maintenance. */
-export interface FillStep {
-  /** The number of records or entries that it has handled. */
-  readonly count: number
-  readonly isDone: boolean
+interface IndexEntry {
+  readonly key: string
+  readonly isUnique: boolean
 }
+
+/** Heddle's peers refuse a key of more than 64 KiB. An entry has two characters for each byte of its values and of its record's key. */
+const MAX_ENTRY_CHARS = 64_000
+
+const REBUILD = 'records have changed behind the index; append an upgrade to the table, and call fillIndexes() of a client'
 
 /**
  * Maintains and queries the indexes of a public table in one transaction.
@@ -37,17 +41,18 @@ export class TableIndexes {
   /** Moves the entries of a record that is about to be replaced, or deleted if `record` is undefined. */
   async update(key: string, record: Fields | undefined): Promise<void> {
     const indexes = await this.catalog.update()
-    const stored = indexes.length === 0 ? undefined : await this.indexed(key)
-    for (const index of indexes) {
-      const [before, after] = [stored, record].map((each) => each && this.entryOf(index, key, each))
-      if (before?.key === after?.key) continue
+    const stored = await this.storedEntries(indexes, key)
+    for (const [i, index] of indexes.entries()) {
+      const [before, after] = [stored?.[i], record && this.entryOf(index, key, record)]
       // Until a unique index is complete, a record may have the values of another.
-      const holder = before?.isUnique ? await this.recordAt(before.key) : key
-      if (before !== undefined && holder === key) await this.transaction.store(before.key, '')
+      const holder = before && (await this.recordAt(before.key))
+      // Filling adds the entries that are missing. In a complete index, a write restores them.
+      if (before?.key === after?.key && (holder === key || !index.isComplete)) continue
+      if (holder === key) await this.transaction.store(before!.key, '')
       if (after === undefined) continue
-      // New values cannot be checked against the records without entries. Only a duplicate that blocks the filling may change.
-      const isDuplicate = holder !== undefined && holder !== key
-      if (after.isUnique && !index.isComplete && !isDuplicate) throw this.notReady(index.name)
+      // New values cannot be checked against the records without entries. Only a record that blocks the filling may change.
+      const isBlocking = stored === undefined || stored.includes(undefined) || (holder !== undefined && holder !== key)
+      if (after.isUnique && !index.isComplete && !isBlocking) throw this.notReady(index.name)
       await this.add(index, key, after)
     }
   }
@@ -55,12 +60,9 @@ export class TableIndexes {
   /** Gives the entries of a record its new key policy. */
   async setPolicy(key: string, policy: Uint8Array): Promise<void> {
     this.policies.set(key, policy)
-    const indexes = await this.catalog.update()
-    const record = indexes.length === 0 ? undefined : await this.indexed(key)
-    for (const index of record === undefined ? [] : indexes) {
-      const entry = this.entryOf(index, key, record!).key
-      if ((await this.recordAt(entry)) === key) await this.transaction.stub.setStateValidationParameter(entry, policy)
-    }
+    for (const entry of (await this.storedEntries(await this.catalog.update(), key)) ?? [])
+      if (entry !== undefined && (await this.recordAt(entry.key)) === key)
+        await this.transaction.stub.setStateValidationParameter(entry.key, policy)
   }
 
   /** Returns the methods of `Index`. */
@@ -68,7 +70,7 @@ export class TableIndexes {
     const { records, transaction } = this
     if (!Object.hasOwn(records.definition.indexes ?? {}, name)) throw new TypeError(`table ${records.table} has no index ${name}`)
     const page = (where: Fields = {}, size = Number.POSITIVE_INFINITY, from?: string) => {
-      if (size !== Number.POSITIVE_INFINITY) checkPageSize(size)
+      if (size !== Number.POSITIVE_INFINITY) records.checkPageSize(size)
       const range = this.rangeOf(name, where)
       return transaction.read(() => this.query(name, range, size, from))
     }
@@ -79,11 +81,11 @@ export class TableIndexes {
     }
   }
 
-  /** Adds the entries of up to `size` older records to the incomplete indexes, or else removes those of a dropped index. */
-  async fill(size: number): Promise<FillStep> {
+  /** Adds the entries of up to `size` older records to the incomplete indexes, and returns their number. Undefined if all are complete. */
+  async fill(size: number): Promise<number | undefined> {
     const { transaction, records, catalog } = this
     const indexes = (await catalog.update()).filter(({ isComplete }) => !isComplete)
-    if (indexes.length === 0) return this.removeDropped(size)
+    if (indexes.length === 0) return undefined
     // The cursor has a key of its own, because all writes would conflict with each step if it were in the catalog.
     const cursorKey = `heddle/cursor/${records.table}`
     const prefixes = indexes.map(({ prefix }) => prefix).join()
@@ -96,7 +98,9 @@ export class TableIndexes {
       try {
         const record = (await records.decode(key, json, false)) as Fields
         for (const index of indexes) {
-          const entry = this.entryOf(index, key, record)
+          const entry = await this.unless('InvalidKey', () => this.entryOf(index, key, record))
+          if (entry === undefined)
+            throw records.invalidRecord(key, false, [{ path: [], message: `has a value that index ${index.name} cannot hold` }])
           if ((await this.recordAt(entry.key)) !== key) await this.add(index, key, entry)
         }
       } catch (error) {
@@ -108,17 +112,18 @@ export class TableIndexes {
     const next = rows[count]
     await transaction.store(cursorKey, next ? canonicalJson({ prefixes, next: records.split(next[0]) }) : '')
     if (next === undefined) await catalog.markComplete()
-    return { count, isDone: next === undefined && (await catalog.nextDropped()) === undefined }
+    return count
   }
 
-  private async removeDropped(size: number): Promise<FillStep> {
+  /** Removes up to `size` entries of a dropped index, and returns their number. Undefined if there is no such index. */
+  async removeDropped(size: number): Promise<number | undefined> {
     const { catalog } = this
     const prefix = await catalog.nextDropped()
-    if (prefix === undefined) return { count: 0, isDone: true }
+    if (prefix === undefined) return undefined
     const entries = await this.entries({ start: prefix, end: prefix + AFTER }, size)
     for (const [key] of entries) await this.transaction.store(key, '')
     if (entries.length < size) await catalog.forgetNextDropped()
-    return { count: entries.length, isDone: (await catalog.nextDropped()) === undefined }
+    return entries.length
   }
 
   /** @param range relative to the index's prefix */
@@ -142,8 +147,11 @@ export class TableIndexes {
       const keys = entries.map(([, json]) => this.recordKeyIn(json))
       for (const [i, json] of (await Promise.all(keys.map((key) => transaction.load(key)))).entries()) {
         const record = (await records.decode(keys[i]!, json, transaction.hasSecrets)) as Fields | undefined
-        // An entry is stale if its record was written through the stub, or replaced while it was invalid.
-        if (record !== undefined && this.entryOf(index, keys[i]!, record).key === entries[i]![0]) values.push(record)
+        if (record === undefined) continue
+        const { key } = this.entryOf(index, keys[i]!, record)
+        if (key === entries[i]![0]) values.push(record)
+        // A record that was replaced while it was invalid has a stale entry beside its right one. Without that, the index misses records.
+        else if ((await this.recordAt(key)) !== keys[i]) throw this.notReady(name, REBUILD)
       }
       if (next === undefined) return { values }
       start = next[0].slice(prefix.length)
@@ -158,7 +166,9 @@ export class TableIndexes {
     const fields = index.fields.slice(0, given.length)
     const unserved = given.find((field) => !fields.includes(field))
     if (unserved !== undefined)
-      throw new TypeError(`index ${name} cannot select by ${unserved} here; give its fields in order: ${index.fields.join(', ')}`)
+      throw this.transaction.refuse(
+        new TypeError(`index ${name} cannot select by ${unserved} here; give its fields in order: ${index.fields.join(', ')}`),
+      )
     let prefix = ''
     for (const field of fields) {
       const value = where[field]
@@ -175,11 +185,11 @@ export class TableIndexes {
     return { start: prefix, end: prefix + AFTER }
   }
 
-  private async add(index: LiveIndex, key: string, entry: { key: string; isUnique: boolean }): Promise<void> {
+  private async add(index: LiveIndex, key: string, entry: IndexEntry): Promise<void> {
     const { transaction, records } = this
     const holder = entry.isUnique ? await this.recordAt(entry.key) : undefined
-    const held = holder === undefined || holder === key ? undefined : await this.indexed(holder)
-    if (held !== undefined && this.entryOf(index, holder!, held).key === entry.key)
+    const held = holder === undefined || holder === key ? undefined : await this.storedEntries([index], holder)
+    if (held?.[0]?.key === entry.key)
       throw transaction.error('NotUnique', { ...records.describe(key, transaction.hasSecrets), index: index.name })
     // The entry may take the place of another record's, whose key policy would otherwise stay on the key.
     const mayHavePolicy = holder !== undefined || transaction.written().has(entry.key)
@@ -189,11 +199,13 @@ export class TableIndexes {
   }
 
   /** As in SQL, records that lack a value never violate a unique index. */
-  private entryOf(index: LiveIndex, key: string, record: Fields): { key: string; isUnique: boolean } {
+  private entryOf(index: LiveIndex, key: string, record: Fields): IndexEntry {
     const values = index.prefix + index.fields.map((field) => this.encode(index, field, record[field])).join('')
     const isUnique = index.unique === true && index.fields.every((field) => (record[field] ?? null) !== null)
     const parts = isUnique ? [] : this.records.split(key).map((part) => encodeValue(part, false))
-    return { key: `${values}/${parts.join('')}`, isUnique }
+    const entry = `${values}/${parts.join('')}`
+    if (entry.length > MAX_ENTRY_CHARS) throw this.records.invalidKey(index.fields.join(', '))
+    return { key: entry, isUnique }
   }
 
   private encode({ order }: IndexDefinition, field: string, value: unknown): string {
@@ -202,14 +214,27 @@ export class TableIndexes {
     return encoded
   }
 
-  /** Returns a stored record. One that fails its schema counts as having no entries, so that a contract can still replace or delete it. */
-  private async indexed(key: string): Promise<Fields | undefined> {
+  /**
+   * Returns the entries that a stored record should have, in the order of the indexes. An index that cannot hold its values has none.
+   * Returns an empty list if the record is absent, and undefined if it fails its schema. Neither is an error, so that a contract can repair it.
+   */
+  private async storedEntries(indexes: readonly LiveIndex[], key: string): Promise<(IndexEntry | undefined)[] | undefined> {
+    if (indexes.length === 0) return []
     const { transaction } = this
+    const json = await transaction.load(key)
+    if (json === '') return []
+    const record = await this.unless('InvalidRecord', () => this.records.decode(key, json, transaction.hasSecrets))
+    if (record === undefined) return undefined
+    return Promise.all(indexes.map((index) => this.unless('InvalidKey', () => this.entryOf(index, key, record as Fields))))
+  }
+
+  /** Returns undefined in place of one built-in error. */
+  private async unless<T>(name: keyof BuiltInErrors, operation: () => Awaitable<T>): Promise<T | undefined> {
     try {
-      return (await this.records.decode(key, await transaction.load(key), transaction.hasSecrets)) as Fields | undefined
+      return await operation()
     } catch (error) {
-      if (!(error instanceof ContractError) || error.reason.name !== 'InvalidRecord') throw error
-      transaction.refusals.delete(error)
+      if (!(error instanceof ContractError) || error.reason.name !== name) throw error
+      this.transaction.refusals.delete(error)
       return undefined
     }
   }
@@ -229,7 +254,7 @@ export class TableIndexes {
     return this.transaction.scan(this.transaction.stub.getStateByRange(start, end), (key) => key >= start && key < end, { limit })
   }
 
-  private notReady(index: string): ContractError {
-    return this.transaction.error('IndexNotReady', { table: this.records.table, index, advice: 'call fillIndexes() of a client' })
+  private notReady(index: string, advice = 'call fillIndexes() of a client'): ContractError {
+    return this.transaction.error('IndexNotReady', { table: this.records.table, index, advice })
   }
 }

@@ -30,19 +30,22 @@ export interface IndexDefinition {
   readonly unique?: boolean
 }
 
+/** The fields of a record that have a type. If the record's type is unknown, as after another mistake, any name will do. */
+type FieldsWith<Row, Type> = unknown extends Row ? string : { [F in keyof Row]-?: Row[F] extends Type ? F : never }[keyof Row]
+
 /** Restricts the field names in a table's definition to those of its records. */
-export type FieldRules<D extends TableDefinition, Row = Output<D['value']>> = {
-  readonly key: readonly (keyof Row)[]
+export type FieldRules<D extends TableDefinition, Row = Output<D['value']>> = Plain<{
+  readonly key: readonly FieldsWith<Row, string | number>[]
   readonly indexes?: D extends { readonly collection: string }
     ? 'a private table cannot have indexes'
     : {
         readonly [name: string]: {
-          readonly fields: readonly { [F in keyof Row]-?: Row[F] extends IndexValue | undefined ? F : never }[keyof Row][]
+          readonly fields: readonly FieldsWith<Row, IndexValue | undefined>[]
           readonly order?: { readonly [F in keyof Row]?: 'asc' | 'desc' }
           readonly unique?: boolean
         }
       }
-}
+}>
 
 /** The fields that come before `Field` in a list. */
 type Before<Fields, Field> = Fields extends readonly [infer First, ...infer Rest]
@@ -55,18 +58,25 @@ type Before<Fields, Field> = Fields extends readonly [infer First, ...infer Rest
  * The condition of a query with the fields `Given`: values for the first fields of a key or an index. In an index, the last may be a range.
  * A field that cannot be served gets a sentence as its type, which the compiler then shows.
  */
-export type Where<Row, Fields extends readonly string[], Given, Of extends 'index' | 'key' = 'index'> = {
-  readonly [F in keyof Given]: F extends Fields[number] & keyof Row
-    ? [Exclude<Before<Fields, F>, keyof Given>] extends [never]
-      ?
-          | Exclude<Row[F], undefined>
-          | (undefined extends Row[F] ? null : never)
-          | ([Of, Exclude<keyof Given, F | Before<Fields, F>>] extends ['index', never]
-              ? { readonly [Bound in 'gt' | 'gte' | 'lt' | 'lte']?: NonNullable<Row[F]> | undefined }
-              : never)
-      : `to select by ${F}, the ${Of} also needs a value for ${Exclude<Before<Fields, F>, keyof Given> & string}`
-    : `the ${Of} has no field ${F & string}`
-}
+export type Where<
+  Row,
+  Fields extends readonly string[],
+  Given,
+  Of extends 'index' | 'key' = 'index',
+> = 'valueOf' extends keyof Given
+  ? { readonly [F in Fields[0]]: F extends keyof Row ? Row[F] : never }
+  : {
+      readonly [F in keyof Given]: F extends Fields[number] & keyof Row
+        ? [Exclude<Before<Fields, F>, keyof Given>] extends [never]
+          ?
+              | Exclude<Row[F], undefined>
+              | (undefined extends Row[F] ? null : never)
+              | ([Of, Exclude<keyof Given, F | Before<Fields, F>>] extends ['index', never]
+                  ? { readonly [Bound in 'gt' | 'gte' | 'lt' | 'lte']?: NonNullable<Row[F]> | undefined }
+                  : never)
+          : `to select by ${F}, the ${Of} also needs a value for ${Exclude<Before<Fields, F>, keyof Given> & string}`
+        : `the ${Of} has no field ${F & string}`
+    }
 
 /**
  * The queries of an index, whose results are in its order. They see the transaction's own writes, and a transaction is invalid if the part
@@ -105,8 +115,10 @@ export interface ReadTable<D extends TableDefinition> {
   require(key: KeyOf<D>): Promise<Output<D['value']>>
   /** Of a private record it reads only the hash, so it also works outside the collection. */
   has(key: KeyOf<D>): Promise<boolean>
-  /** Returns the SHA-256 of a record's canonical JSON, in hex. Every peer has that of a private record. */
+  /** Returns the SHA-256 of a record's stored JSON, in hex. Every peer has that of a private record. */
   hash(key: KeyOf<D>): Promise<string | undefined>
+  /** Returns whether exactly this record is stored. It compares hashes, so it can check a private record that a client reveals. */
+  matches(value: Input<D['value']>): Promise<boolean>
   /** Returns the records whose keys start with a prefix, in key order. A transaction that lists a private table cannot write. */
   list<Given>(prefix?: Where<KeyOf<D>, D['key'], Given, 'key'>): Promise<Output<D['value']>[]>
   /** Returns up to `size` public records, from the key `from` on, and the key of the next one. The transaction cannot write. */

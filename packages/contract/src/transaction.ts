@@ -43,14 +43,17 @@ export class Transaction {
     this.hasSecrets = true
     this.observedStub ??= observed(this.stub, (call) => {
       const ended = (): void => void this.stubCalls.delete(pending)
-      const pending: Promise<void> = call.then(ended, ended)
+      const pending: Promise<void> = call.then(ended, (error) => {
+        this.refuse(error)
+        ended()
+      })
       this.stubCalls.add(pending)
     })
     return this.observedStub
   }
 
   /** Makes the call fail with an error even if nothing throws it, or if it is lost in a promise that nothing awaits. */
-  refuse(error: ContractError): ContractError {
+  refuse<E>(error: E): E {
     this.refusals.add(error)
     return error
   }
@@ -99,7 +102,10 @@ export class Transaction {
     return merged.sort(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b))).slice(0, limit)
   }
 
-  /** Runs an operation after those that were called before it, so that the result does not depend on how fast the ledger answers. */
+  /**
+   * Runs an operation after those that were called before it, so that the result does not depend on how fast the ledger answers. Its error
+   * is a refusal, because a client that can make the read of an access check fail must not get past a forgotten `await`.
+   */
   async read<T>(operation: () => Awaitable<T>): Promise<T> {
     const previous = this.last
     let end!: () => void
@@ -108,6 +114,8 @@ export class Transaction {
     try {
       if (previous !== undefined) await previous
       return await operation()
+    } catch (error) {
+      throw this.refuse(error)
     } finally {
       if (this.last === ended) this.last = undefined
       end()
@@ -115,7 +123,7 @@ export class Transaction {
   }
 
   /**
-   * Like `read`. If a write fails, so does the transaction, even if the contract forgets to await it.
+   * Like `read`, but its error cannot be dismissed.
    *
    * @param encode runs at once, because the contract may change its object afterward
    */

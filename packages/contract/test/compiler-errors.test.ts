@@ -39,6 +39,15 @@ const MISTAKES: [string, RegExp][] = [
   [inTable("key: ['idd']"), /'"idd"' is not assignable.*$/],
   [inTable("key: ['id'], indexes: { a: { fields: ['cent'] } }"), /Did you mean '"cents"'\?$/],
   [inTable("key: ['id'], collection: 'c', indexes: { a: { fields: ['cents'] } }"), /a private table cannot have indexes"'.$/],
+  [inTable("key: ['id'], indexes: { a: { fields: ['cents'], uniqe: true } }"), /'uniqe' does not exist/],
+  [inTable("key: ['id'], indexes: { a: ['cents'] }"), /Property 'fields' is missing/],
+  [inTable("key: ['id'], indexes: { a: { fields: ['cents'], order: 'desc' } }"), /'string' is not assignable.*"asc" \| "desc"/],
+  [
+    "const typo = { tables: { rows: { key: ['idd'], value: Row } } } as const; defineContract({ name: 'a', ...typo, functions: {} })",
+    /'"idd"' is not assignable.*$/,
+  ],
+  [inQuery("'open'"), /'string' is not assignable to parameter of type '{ readonly status: "closed" \| "open"; }'.$/],
+  [inRun("ctx.tables.rows.list('a')"), /'string' is not assignable to parameter of type '{ readonly id: string; }'.$/],
   [inQuery('{ cents: 1 }'), /to select by cents, the index also needs a value for status/],
   [inQuery("{ id: 'a' }"), /the index has no field id/],
   [inQuery("{ status: { gt: 'open' }, cents: 1 }"), /'{ gt: string; }' is not assignable to type '"closed" \| "open"'/],
@@ -58,7 +67,7 @@ const MISTAKES: [string, RegExp][] = [
 ]
 
 const INTERNAL_TYPES =
-  /KeepLiterals|unattainable|NoInfer|\b(Awaitable|Result|Member|Input|Output|Implementation|FieldRules|KeyOf|TableOf|Where|Plain|TransientValues|CallParameters)</
+  /KeepLiterals|unattainable|ContractOptions|\b(Awaitable|Result|Member|Input|Output|Implementation|FieldRules|FieldsWith|KeyOf|TableOf|Where|Plain|TransientValues|CallParameters)</
 
 it("reports each common mistake by the user's names, and by none of the library's internal types", ({ onTestFinished }) => {
   const folder = mkdtempSync(join(tmpdir(), 'heddle-mistakes-'))

@@ -33,6 +33,8 @@ const CHECKS = {
     throw ctx.errors.Forbidden({})
   },
   require: async (ctx: Context<typeof model>) => void (await ctx.tables.officers.require({ id: 'nobody' })),
+  failedRead: async (ctx: Context<typeof model>) => void (await ctx.tables.officers.has({ id: 'x'.repeat(70_000) })),
+  failedStub: async (ctx: Context<typeof model>) => void (await ctx.stub.getPrivateData('unknown', 'x')),
   unthrown: async (ctx: Context<typeof model>) => void ctx.errors.Forbidden({}),
 }
 
@@ -80,6 +82,7 @@ const market = defineContract({
       returns: z.string().optional(),
       run: async (ctx, code) => (await ctx.tables.items.index('byCode').first({ code }))?.id,
     },
+    matches: { readOnly: true, args: Item, returns: z.boolean(), run: (ctx, item) => ctx.tables.items.matches(item) },
     history: {
       readOnly: true,
       args: ById,
@@ -104,7 +107,10 @@ const market = defineContract({
     },
     votes: { readOnly: true, args: z.string().optional(), returns: z.int(), run: (ctx, id) => ctx.counters.votes.get(id) },
     forgetAwait: {
-      args: z.object({ check: z.enum(['table', 'stub', 'require', 'unthrown']), dismiss: z.boolean().default(false) }),
+      args: z.object({
+        check: z.enum(['table', 'stub', 'require', 'unthrown', 'failedRead', 'failedStub']),
+        dismiss: z.boolean().default(false),
+      }),
       async run(ctx, { check, dismiss }) {
         // The handler only keeps the test runner from seeing an unhandled rejection.
         CHECKS[check](ctx).catch((error) => dismiss && ctx.dismiss(error))

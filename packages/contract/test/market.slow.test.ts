@@ -1,9 +1,9 @@
 import sandbox from '@heddle/chaincode-sandbox'
 import { contractReference, defineContract } from '@heddle/contract'
 import { createNetwork } from '@heddle/sdk'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import * as z from 'zod'
-import type market from './market.fixture.ts'
+import market from './market.fixture.ts'
 
 const MARKET = contractReference<typeof market>('market')
 const refusal = (name: string, data: object = {}) => ({ reason: { name, data } })
@@ -32,9 +32,11 @@ describe.each([
       await expect(app.submit.forgetAwait({ check })).rejects.toMatchObject(
         refusal(check === 'require' ? 'NotFound' : 'Forbidden'),
       )
+    for (const check of ['failedRead', 'failedStub'] as const)
+      await expect(app.submit.forgetAwait({ check })).rejects.toMatchObject({ code: 'ENDORSE_REFUSED' })
     expect(await app.evaluate.votes('unchecked')).toBe(0)
-    for (const check of ['table', 'require'] as const) await app.submit.forgetAwait({ check, dismiss: true })
-    expect(await app.evaluate.votes('unchecked')).toBe(2)
+    for (const check of ['table', 'require', 'failedStub'] as const) await app.submit.forgetAwait({ check, dismiss: true })
+    expect(await app.evaluate.votes('unchecked')).toBe(3)
   })
 
   it('queries an index by value, range and page, and sees its own writes', async () => {
@@ -108,6 +110,43 @@ describe.each([
     await expect(submit.write({ put: [open('i2', 1)] })).rejects.toMatchObject(refusal('NewerRecord'))
   })
 
+  it('names each older record that stops the filling, and lets the contract repair it', async () => {
+    await using app = await start()
+    const { submit, evaluate, client } = app
+    const old = { status: 'open', dollars: 1 }
+    await submit.putOld([
+      { ...old, id: 'cut', code: '\ud83c' },
+      { ...old, id: 'long', code: 'x'.repeat(40_000) },
+      { ...old, id: 'newer', $version: 2 },
+    ])
+    for (const id of ['cut', 'long', 'newer']) {
+      await expect(client.fillIndexes()).rejects.toMatchObject(refusal('InvalidRecord', { key: [id] }))
+      await submit.write({ put: [open(id, 1, id)] })
+    }
+    await client.fillIndexes()
+    expect(ids(await evaluate.page({ status: 'open' }))).toEqual(['cut', 'long', 'newer'])
+  })
+
+  it('fails a query that meets a record which changed behind the index, until the record is written again', async () => {
+    await using app = await start()
+    const { submit, evaluate } = app
+    await submit.write({ put: [open('a', 100)] })
+    expect([await evaluate.matches(open('a', 100)), await evaluate.matches(open('a', 200))]).toEqual([true, false])
+    await submit.putOld([{ id: 'a', status: 'open', dollars: 2 }])
+    await expect(evaluate.page({ status: 'open' })).rejects.toMatchObject(refusal('IndexNotReady'))
+    await submit.write({ put: [open('a', 200)] })
+    expect(await evaluate.page({ status: 'open' })).toEqual({ values: [open('a', 200)] })
+  })
+
+  it('fills more records than one call can handle', async () => {
+    await using app = await start()
+    for (const part of 'abcdef')
+      await app.submit.putOld(
+        Array.from({ length: 100 }, (_, i) => ({ id: part + i, status: 'open', dollars: i, code: part + i })),
+      )
+    expect(await app.client.fillIndexes()).toBe(600)
+  })
+
   it('adds to a counter in parallel, and folds it without changing any sum', async () => {
     await using app = await start()
     const { network, client, evaluate } = app
@@ -169,4 +208,11 @@ it('does not trust an index that a version without it has left behind, and remov
   expect((await client.evaluate.all()).map(({ id }) => id)).toEqual(['b', 'a'])
   await client.raw.evaluate('keys')
   expect(keys).toHaveLength(2)
+})
+
+it('gives no warning about a query of an index after a write, since that sees the write', async () => {
+  using warn = vi.spyOn(process, 'emitWarning')
+  await using network = await createNetwork({ organizations: ['Farm'], chaincodes: { market: { chaincode: market } } })
+  expect(await network.gateway('Farm').contract(market).submit.replaceBest(open('a', 1))).toEqual(['a'])
+  expect(warn).not.toHaveBeenCalled()
 })
