@@ -3,7 +3,7 @@ import type { IndexDefinition, TableDefinition } from './table.ts'
 import type { Transaction } from './transaction.ts'
 
 /** What the ledger knows of a table's indexes. */
-interface Catalog {
+export interface Catalog {
   /** By signature. An ID is never used again, so an index that was dropped and declared again does not find its old entries. */
   indexes: Record<string, { readonly id: number; isComplete: boolean }>
   /** The IDs of dropped indexes that still have entries. */
@@ -29,6 +29,7 @@ export class IndexCatalog {
   private readonly transaction: Transaction
   private readonly table: string
   private readonly definition: TableDefinition
+  private readonly version: number
   private catalog: Catalog | undefined
   private live: readonly LiveIndex[] | undefined
 
@@ -36,20 +37,23 @@ export class IndexCatalog {
     this.transaction = transaction
     this.table = table
     this.definition = definition
+    this.version = (definition.upgrades?.length ?? 0) + 1
   }
 
   /** Returns an index for a query, or undefined if no write has listed it yet. */
   async find(name: string): Promise<LiveIndex | undefined> {
     const index = this.definition.indexes![name]!
-    const listed = (await this.load()).indexes[this.signatureOf(index)]
-    return listed && { ...index, name, prefix: this.prefixOf(listed.id), isComplete: listed.isComplete }
+    const listed = (await this.load()).indexes[signatureOf(index, this.version)]
+    return listed && { ...index, name, prefix: prefixOf(this.table, listed.id), isComplete: listed.isComplete }
   }
 
   /** Returns the indexes for a write, after updating the catalog if the definition has changed. */
   async update(): Promise<readonly LiveIndex[]> {
     if (this.live !== undefined) return this.live
     const catalog = await this.load()
-    const declared = new Map(Object.entries(this.definition.indexes ?? {}).map(([name, each]) => [this.signatureOf(each), name]))
+    const declared = new Map(
+      Object.entries(this.definition.indexes ?? {}).map(([name, each]) => [signatureOf(each, this.version), name]),
+    )
     const added = [...declared.keys()].filter((signature) => catalog.indexes[signature] === undefined)
     const dropped = Object.keys(catalog.indexes).filter((signature) => !declared.has(signature))
     const isComplete = added.length > 0 && (await this.isTableEmpty())
@@ -76,7 +80,7 @@ export class IndexCatalog {
   /** Returns the prefix of a dropped index that still has entries. */
   async nextDropped(): Promise<string | undefined> {
     const [id] = (await this.load()).dropped
-    return id === undefined ? undefined : this.prefixOf(id)
+    return id === undefined ? undefined : prefixOf(this.table, id)
   }
 
   async forgetNextDropped(): Promise<void> {
@@ -85,22 +89,21 @@ export class IndexCatalog {
   }
 
   private async load(): Promise<Catalog> {
-    this.catalog ??= parseJson(await this.transaction.load(`heddle/catalog/${this.table}`)) as Catalog | undefined
+    this.catalog ??= parseJson(await this.transaction.load(catalogKeyOf(this.table))) as Catalog | undefined
     this.catalog ??= { indexes: {}, dropped: [], nextId: 1 }
     return this.catalog
   }
 
   private save(): Promise<void> {
-    return this.transaction.store(`heddle/catalog/${this.table}`, canonicalJson(this.catalog))
-  }
-
-  /** Describes all that determines an index's entries. That includes the table's version, because an upgrade may change any value. */
-  private signatureOf({ fields, order = {}, unique = false }: IndexDefinition): string {
-    const columns = fields.map((field) => `${field} ${order[field] ?? 'asc'}`)
-    return `${unique ? 'unique ' : ''}(${columns.join(', ')}) of version ${(this.definition.upgrades?.length ?? 0) + 1}`
-  }
-
-  private prefixOf(id: number): string {
-    return `heddle/index/${this.table}/${id}/`
+    return this.transaction.store(catalogKeyOf(this.table), canonicalJson(this.catalog))
   }
 }
+
+/** Describes all that determines an index's entries. That includes the table's version, because an upgrade may change any value. */
+export function signatureOf({ fields, order = {}, unique = false }: IndexDefinition, version: number): string {
+  const columns = fields.map((field) => `${field} ${order[field] ?? 'asc'}`)
+  return `${unique ? 'unique ' : ''}(${columns.join(', ')}) of version ${version}`
+}
+
+export const catalogKeyOf = (table: string): string => `heddle/catalog/${table}`
+export const prefixOf = (table: string, id: number): string => `heddle/index/${table}/${id}/`
