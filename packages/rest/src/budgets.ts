@@ -7,7 +7,7 @@ import { RestError } from './errors.ts'
 import { MAX_CONCURRENT_READS, MAX_PENDING_BYTES, MIN_REQUEST_BYTES } from './limits.ts'
 
 /** The GET routes that wait for a commit or for chaincode. All others read the ledger. */
-const WAITING_ROUTE = /\/(?:transactions\/:id\/status|functions|openapi\.json)$/
+const WAITING_ROUTE = /\/(?:transactions\/:id\/status|functions|metadata|openapi\.json)$/
 
 /** Counts a request over a limit, and returns its error. */
 export function overloaded({ peer }: Caller, limit: string, message: string): RestError {

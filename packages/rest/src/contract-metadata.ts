@@ -23,6 +23,8 @@ export interface ContractMetadata {
   readonly functions: readonly ContractFunction[]
   /** The schemas that parameters refer to, by name. */
   readonly schemas: Readonly<Record<string, unknown>>
+  /** The items of the extension `x-tables`, which are not checked. */
+  readonly tables: readonly unknown[]
 }
 
 /** The contract that the contract APIs for Node, Go and Java all add to a chaincode. */
@@ -35,7 +37,13 @@ const MAX_NAME_CHARS = 256
 interface Document {
   readonly contracts: Record<
     string,
-    { default?: boolean; 'x-encoding'?: unknown; contractInstance?: { default?: boolean }; transactions?: readonly Transaction[] }
+    {
+      default?: boolean
+      'x-encoding'?: unknown
+      'x-tables'?: unknown
+      contractInstance?: { default?: boolean }
+      transactions?: readonly Transaction[]
+    }
   >
   readonly components?: { readonly schemas?: Record<string, unknown> }
 }
@@ -99,7 +107,7 @@ function parseMetadata({ contracts, components }: Document): ContractMetadata {
       }),
     )
   })
-  return { functions, schemas: { ...components?.schemas } }
+  return { functions, schemas: { ...components?.schemas }, tables: own.flatMap(([, contract]) => contract['x-tables'] ?? []) }
 }
 
 const schemaOf = (value: unknown): object => (typeof value === 'object' && value !== null && !Array.isArray(value) ? value : {})

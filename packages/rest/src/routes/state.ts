@@ -2,6 +2,7 @@ import type { Height, KeyedValue, QueryStatistics } from '@heddle/api/state-db'
 import { HeddleError } from '@heddle/sdk'
 import {
   historyPage,
+  type InspectedLedger,
   LIST_VALUE_BYTES,
   listState,
   privateNamespace,
@@ -12,7 +13,7 @@ import {
   valueView,
 } from '@heddle/sdk/inspect'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import type { CallerOf } from '../caller.ts'
+import type { Caller, CallerOf } from '../caller.ts'
 import { found, RestError } from '../errors.ts'
 import { CHAINCODE, count, ENTRY, HISTORY_PAGE, route, STATE_PAGE, strict, text } from '../schemas.ts'
 
@@ -66,26 +67,36 @@ const PAGING = {
 const OLDEST_FIRST = { type: 'boolean', default: false, description: 'Start with the first change instead of the last.' }
 const PATH = '/channels/:channel/chaincodes/:chaincode'
 
-/** The raw state. No chaincode runs, so only administrators of the peer's organization may read it. */
+/**
+ * Returns the ledger and the namespace of a chaincode's raw state, or of one of its collections. No chaincode runs, so only administrators of
+ * the peer's organization may read it.
+ *
+ * @throws RestError REST_FORBIDDEN
+ */
+export async function openState(
+  caller: Caller,
+  channel: string,
+  chaincode: string,
+  collection: string | undefined,
+): Promise<{ readonly ledger: InspectedLedger; readonly namespace: string }> {
+  const { ledger } = caller.inspect(channel, 'qscc/GetBlockByNumber')
+  if (!caller.mayReadState())
+    throw new RestError(
+      'REST_FORBIDDEN',
+      `raw state bypasses the chaincode's access control, and needs an administrator of ${caller.peer?.mspId}`,
+    )
+  if (collection === undefined) return { ledger, namespace: chaincode }
+  if (!(await caller.mayReadCollection(channel, chaincode, collection)))
+    throw new RestError(
+      'REST_FORBIDDEN',
+      `only an administrator of a member organization may read collection ${collection.slice(0, 250)}`,
+    )
+  return { ledger, namespace: privateNamespace(chaincode, collection) }
+}
+
 export function stateRoutes(app: FastifyInstance, callerOf: CallerOf): void {
-  const open = async (request: FastifyRequest<StateRoute<unknown>>) => {
-    const caller = callerOf(request)
-    const { channel, chaincode } = request.params
-    const { collection } = request.query
-    const { ledger } = caller.inspect(channel, 'qscc/GetBlockByNumber')
-    if (!caller.mayReadState())
-      throw new RestError(
-        'REST_FORBIDDEN',
-        `raw state bypasses the chaincode's access control, and needs an administrator of ${caller.peer?.mspId}`,
-      )
-    if (collection === undefined) return { ledger, namespace: chaincode }
-    if (!(await caller.mayReadCollection(channel, chaincode, collection)))
-      throw new RestError(
-        'REST_FORBIDDEN',
-        `only an administrator of a member organization may read collection ${collection.slice(0, 250)}`,
-      )
-    return { ledger, namespace: privateNamespace(chaincode, collection) }
-  }
+  const open = (request: FastifyRequest<StateRoute<unknown>>) =>
+    openState(callerOf(request), request.params.channel, request.params.chaincode, request.query.collection)
 
   app.get<StateRoute<Paging & { prefix?: string; parts?: string }>>(
     `${PATH}/state`,
