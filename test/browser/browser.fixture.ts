@@ -9,6 +9,8 @@ import { launchChromium } from './chromium.ts'
 /** It only catches hangs. */
 const STEP_TIMEOUT_MS = 120_000
 
+export const PHONE = { width: 375, height: 720 }
+
 let browser: Promise<Browser> | undefined
 afterAll(async () => (await browser)?.close())
 
@@ -77,4 +79,16 @@ export async function checkPage(page: Page, name: string): Promise<void> {
   expect(
     serious.flatMap(({ id, nodes }) => nodes.map(({ html, failureSummary }) => `${name}: ${id}: ${html} ${failureSummary}`)),
   ).toEqual([])
+}
+
+/** Checks a page on a desktop and on a phone, where no table may scroll sideways. */
+export async function checkWidths(page: Page, name: string): Promise<void> {
+  const desktop = page.viewportSize()!
+  await checkPage(page, name)
+  await page.setViewportSize(PHONE)
+  await checkLayout(page, `${name}-narrow`)
+  expect(await page.evaluate(`[...document.querySelectorAll('.rows')].some((each) => each.scrollWidth > each.clientWidth)`)).toBe(
+    false,
+  )
+  await page.setViewportSize(desktop)
 }

@@ -10,12 +10,10 @@ import type { CallArguments } from '@heddle/sdk/types'
 import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { root } from '../source-tree.ts'
-import { checkLayout, checkPage, openWindow, seeText, type WindowOptions } from './browser.fixture.ts'
+import { checkLayout, checkPage, checkWidths, openWindow, PHONE, seeText, type WindowOptions } from './browser.fixture.ts'
 
 const SCRIPT = '"><img src=x onerror="globalThis.planted=1"><script>globalThis.planted=1</script>'
 const TOKEN = 'a-token-for-the-test'
-
-const PHONE = { width: 375, height: 720 }
 
 const OFFER = {
   name: 'offer',
@@ -94,18 +92,6 @@ const assets = defineChaincode({
 
 const link = (page: Page, name: string | RegExp) => page.getByRole('link', { name }).first()
 const section = (page: Page, name: string) => page.getByRole('region', { name })
-
-/** Checks a page on a desktop and on a phone, where no table may scroll sideways. */
-async function checkWidths(page: Page, name: string): Promise<void> {
-  const desktop = page.viewportSize()!
-  await checkPage(page, name)
-  await page.setViewportSize(PHONE)
-  await checkLayout(page, `${name}-narrow`)
-  expect(await page.evaluate(`[...document.querySelectorAll('.rows')].some((each) => each.scrollWidth > each.clientWidth)`)).toBe(
-    false,
-  )
-  await page.setViewportSize(desktop)
-}
 
 async function search(page: Page, text: string): Promise<void> {
   await page.getByRole('heading', { level: 1 }).click()

@@ -39,6 +39,9 @@ describe('users', () => {
       using gateway = await connect(join(folder.path, '.heddle/dev'), { user, timeouts })
       expect(Buffer.from(await gateway.contract('roles').submit('who')).toString()).toBe(expected)
       expect(users.map(({ id }) => id)).toContain(`${organization}/${user}`)
+      const mspId = expected.split(' ')[0]
+      const session = await fetch(`${ready.explorer}/api/session`, { headers: { 'heddle-user': `${mspId}/${user}` } })
+      expect(await session.json()).toMatchObject({ identity: { mspId, name: user } })
     }
   })
 

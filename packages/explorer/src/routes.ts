@@ -1,8 +1,9 @@
-import type { CallerOf } from '@heddle/rest'
+import { type Caller, type CallerOf, type ContractFunction, contractMetadata, openState } from '@heddle/rest'
 import { type IdentityView, identityView } from '@heddle/sdk/inspect'
 import type { FastifyInstance, FastifySchema } from 'fastify'
 import type { ActivityMeter } from './activity.ts'
 import { search } from './search.ts'
+import { ROW_QUERY, type RowQuery, readRows, type TableView, tableViews } from './tables.ts'
 
 /** What the pages need to know about the server and the caller. */
 export interface Session {
@@ -13,15 +14,29 @@ export interface Session {
   readonly identity: IdentityView | undefined
   readonly mayReadState: boolean
   /** The users that a request may choose to act as, as `ORGANIZATION/NAME`. Empty unless this is a development network. */
-  readonly users: readonly { readonly id: string; readonly role: string; readonly mspId: string }[]
+  readonly users: readonly {
+    readonly id: string
+    readonly name: string
+    readonly role: string
+    readonly mspId: string
+    /** Whether the request acts as this user. */
+    readonly isCaller: boolean
+  }[]
   /** Something that the user must know about the ledger. */
   readonly warning: string | undefined
+}
+
+/** What the pages use of a contract's metadata. All of it is empty if the chaincode has none. */
+export interface MetadataView {
+  readonly functions: readonly ContractFunction[]
+  readonly schemas: Readonly<Record<string, unknown>>
+  readonly tables: readonly TableView[]
 }
 
 export interface RouteDeps {
   readonly callerOf: CallerOf
   readonly activity: ActivityMeter
-  readonly users: () => Session['users']
+  readonly users: (caller: Caller) => Session['users']
   readonly warning: string | undefined
 }
 
@@ -32,6 +47,10 @@ interface InChannel {
   Params: { readonly channel: string }
 }
 
+interface InChaincode {
+  Params: { readonly channel: string; readonly chaincode: string }
+}
+
 /** The routes that the pages need besides those of the REST gateway. They are not a public interface. */
 export function explorerRoutes(app: FastifyInstance, { callerOf, activity, users, warning }: RouteDeps): void {
   const hidden = { schema: HIDDEN }
@@ -40,7 +59,14 @@ export function explorerRoutes(app: FastifyInstance, { callerOf, activity, users
     const caller = callerOf(request)
     const { peer, identity } = caller
     const shown = identity && identityView(identity.identity)
-    return { node: peer?.node, mspId: peer?.mspId, identity: shown, mayReadState: caller.mayReadState(), users: users(), warning }
+    return {
+      node: peer?.node,
+      mspId: peer?.mspId,
+      identity: shown,
+      mayReadState: caller.mayReadState(),
+      users: users(caller),
+      warning,
+    }
   })
 
   app.get<InChannel>('/channels/:channel/network', hidden, async (request) => {
@@ -54,6 +80,26 @@ export function explorerRoutes(app: FastifyInstance, { callerOf, activity, users
 
   app.get<InChannel>('/channels/:channel/conflicts', hidden, async (request) =>
     callerOf(request).inspect(request.params.channel, 'qscc/GetBlockByNumber').conflicts(),
+  )
+
+  app.get<InChaincode>('/channels/:channel/chaincodes/:chaincode/metadata', hidden, async (request): Promise<MetadataView> => {
+    const { channel, chaincode } = request.params
+    const {
+      functions = [],
+      schemas = {},
+      tables = [],
+    } = (await contractMetadata(callerOf(request).gateway(), channel, chaincode)) ?? {}
+    return { functions, schemas, tables: tableViews(tables) }
+  })
+
+  app.post<InChaincode & { Body: RowQuery }>(
+    '/channels/:channel/chaincodes/:chaincode/tables/rows',
+    { schema: { ...HIDDEN, body: ROW_QUERY } },
+    async (request) => {
+      const { params, body } = request
+      const { ledger, namespace } = await openState(callerOf(request), params.channel, params.chaincode, body.collection)
+      return readRows(ledger.state, namespace, body)
+    },
   )
 
   const querystring = { type: 'object', required: ['q'], properties: { q: { type: 'string', minLength: 1, maxLength: 1024 } } }

@@ -66,9 +66,15 @@ export async function serveExplorer(source: ExplorerSource, options: ExplorerOpt
       : 'peer' in source
         ? ((await authenticatorOf(source.peer, options, base)) ?? viewer(source.peer))
         : viewer(source.ledger)
-  const users = (): Session['users'] =>
+  const users = ({ identity: own }: Caller): Session['users'] =>
     'development' in source
-      ? peers[0]!.users().map((user) => ({ id: `${user.organization}/${user.name}`, role: user.role, mspId: user.mspId }))
+      ? peers[0]!.users().map(({ organization, name, role, mspId, identity }) => ({
+          id: `${organization}/${name}`,
+          name,
+          role,
+          mspId,
+          isCaller: own !== undefined && Buffer.compare(own.identity, identity) === 0,
+        }))
       : []
   const warning = 'ledger' in source ? source.ledger.damage : undefined
   const activity = new ActivityMeter(peers)
@@ -107,11 +113,14 @@ function chosenUser(peers: readonly PeerHost[]): Authenticator {
   const callers = new WeakMap<Uint8Array, Caller>()
   return ({ headers }) => {
     const chosen = headers[USER_HEADER]
-    const user = first
-      .users()
-      .find(({ organization, name, role, mspId }) =>
-        chosen === undefined ? role === 'admin' && mspId === first.mspId : chosen === `${organization}/${name}`,
-      )
+    const users = first.users()
+    // As on the command line, an organization can also be named by its MSP ID, with or without the ending MSP.
+    const user =
+      chosen === undefined
+        ? users.find(({ role, mspId }) => role === 'admin' && mspId === first.mspId)
+        : (users.find(({ organization, name }) => chosen === `${organization}/${name}`) ??
+          users.find(({ mspId, name }) => chosen === `${mspId}/${name}`) ??
+          users.find(({ mspId, name }) => chosen === `${mspId.replace(/MSP$/, '')}/${name}`))
     if (user === undefined)
       throw new RestError(
         'REST_UNAUTHENTICATED',

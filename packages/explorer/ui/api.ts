@@ -5,7 +5,7 @@ import type { Problem } from '@heddle/rest'
 import type { KeyView } from '@heddle/sdk/inspect'
 import { QueryClient, useQuery } from '@tanstack/react-query'
 import { useParams } from 'wouter'
-import type { Session } from '../src/routes.ts'
+import type { MetadataView, Session } from '../src/routes.ts'
 
 /** An error response. Any other error of a call means that the server is unreachable. */
 export class ApiError extends Error {
@@ -84,6 +84,10 @@ export function useApi<T>(path: string, { every, isImmutable, body, enabled }: L
 
 export function useSession() {
   return useApi<Session>('/session', { every: 10_000 })
+}
+
+export function useMetadata(chaincode: string) {
+  return useApi<MetadataView>(`${usePaths().chaincode(chaincode)}/metadata`, { every: 5_000 })
 }
 
 export function withQuery(path: string, query: Readonly<Record<string, string | number | null | undefined>>): string {

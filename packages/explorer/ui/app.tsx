@@ -11,6 +11,7 @@ import { KeyPage } from './pages/key.tsx'
 import { OverviewPage } from './pages/overview.tsx'
 import { SearchPage } from './pages/search.tsx'
 import { StatePage } from './pages/state.tsx'
+import { TablesPage } from './pages/tables.tsx'
 import { TransactionPage } from './pages/transaction.tsx'
 import { Shell } from './shell.tsx'
 
@@ -25,6 +26,8 @@ const PAGES = [
   ['/conflicts', ConflictsPage],
   ['/chaincodes', ChaincodesPage],
   ['/chaincodes/:chaincode', ChaincodePage],
+  ['/tables', TablesPage],
+  ['/chaincodes/:chaincode/tables', TablesPage],
   ['/state', StatePage],
   ['/chaincodes/:chaincode/state', StatePage],
   ['/chaincodes/:chaincode/state/value', KeyPage],

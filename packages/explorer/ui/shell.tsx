@@ -20,6 +20,7 @@ import { useDisclosure, useHotkeys } from '@mantine/hooks'
 import { type ReactNode, useEffect, useRef } from 'react'
 import { Link, useLocation, useParams } from 'wouter'
 import { ApiError, credential, queries, setCredential, useApi, usePaths, useSession, withQuery } from './api.ts'
+import { UserSelect } from './components/user-select.tsx'
 import logo from './logo.svg'
 
 const POLL_INTERVAL_MS = 1_000
@@ -120,6 +121,7 @@ function Navigation({ onNavigate }: { readonly onNavigate: () => void }) {
     { label: 'Transactions', path: '/transactions', pattern: /^(\/blocks\/.*)?\/transactions/ },
     { label: 'Conflicts', path: '/conflicts', pattern: /^\/conflicts/ },
     { label: 'Chaincodes', path: '/chaincodes', pattern: /^\/chaincodes(\/[^/]*)?$/ },
+    ...(identity === undefined ? [] : [{ label: 'Tables', path: '/tables', pattern: /^(\/chaincodes\/[^/]*)?\/tables/ }]),
     { label: 'World state', path: '/state', pattern: /^(\/chaincodes\/.*)?\/state/ },
     ...(users.length === 0 ? [] : [{ label: 'Call a contract', path: '/call', pattern: /^\/call/ }]),
   ]
@@ -149,10 +151,9 @@ function Navigation({ onNavigate }: { readonly onNavigate: () => void }) {
         })}
       </div>
       {users.length > 0 ? (
-        <NativeSelect
+        <UserSelect
           label="View as"
-          value={credential('user') ?? users.find(({ role, mspId }) => role === 'admin' && mspId === identity?.mspId)?.id}
-          data={users.map(({ id }) => id)}
+          value={users.find(({ isCaller }) => isCaller)?.id}
           onChange={({ currentTarget }) => setCredential('user', currentTarget.value)}
         />
       ) : (

@@ -76,6 +76,27 @@ export function KeyText({ text }: { readonly text: string }) {
   )
 }
 
+/** The keys that `@heddle/contract` keeps beside the rows of tables, by their start. */
+const LIBRARY_KEYS = Object.entries({
+  'heddle/catalog/': "the list of a table's indexes",
+  'heddle/index/': 'an index entry',
+  'heddle/cursor/': 'how far an index is filled',
+  '\0heddle.total\0': 'the folded total of a counter',
+  '\0heddle.addition\0': 'an addition to a counter',
+})
+
+/** Explains a key that the author of a typed contract did not write. */
+export function KeyPurpose({ text }: { readonly text: string }) {
+  const purpose = LIBRARY_KEYS.find(([start]) => text.startsWith(start))?.[1]
+  return (
+    purpose && (
+      <Text span display="block" c="dimmed" size="xs">
+        Kept by the contract library: {purpose}
+      </Text>
+    )
+  )
+}
+
 /** A key with its chaincode and collection. It links to its value, unless only its hash is known. */
 export function Key({ of: key }: { readonly of: KeyView }) {
   const paths = usePaths()
@@ -91,6 +112,7 @@ export function Key({ of: key }: { readonly of: KeyView }) {
           <KeyText text={key.key} />
         </To>
       )}
+      <KeyPurpose text={key.key} />
     </span>
   )
 }

@@ -152,9 +152,16 @@ function TransactionRows({ transactions }: { readonly transactions: readonly Tra
 }
 
 /** A link to a neighboring page, or a disabled button if there is none. */
-export function Step({ label, href }: { readonly label: string; readonly href: string | false | undefined }) {
+interface StepProps {
+  readonly label: string
+  readonly href: string | false | undefined
+  /** Becomes `history.state` on the next page. */
+  readonly state?: unknown
+}
+
+export function Step({ label, href, state }: StepProps) {
   return href ? (
-    <Button component={Link} href={href} variant="default" size="xs">
+    <Button renderRoot={(props) => <Link {...props} href={href} state={state} />} variant="default" size="xs">
       {label}
     </Button>
   ) : (

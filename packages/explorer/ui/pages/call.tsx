@@ -1,25 +1,15 @@
 import type { ContractFunction, ResultView } from '@heddle/rest'
 import type { ChaincodeView } from '@heddle/sdk/inspect'
-import {
-  Autocomplete,
-  Button,
-  Fieldset,
-  Group,
-  NativeSelect,
-  Paper,
-  SimpleGrid,
-  Stack,
-  Text,
-  Textarea,
-  TextInput,
-} from '@mantine/core'
+import { Autocomplete, Button, Group, NativeSelect, Paper, SimpleGrid, Stack, Text, Textarea, TextInput } from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
-import { type FormEvent, useState } from 'react'
-import { ApiError, request, useApi, usePaths, useSession } from '../api.ts'
+import { type FormEvent, useMemo, useState } from 'react'
+import { ApiError, request, useApi, useMetadata, usePaths, useSession } from '../api.ts'
 import { Data, Status, To } from '../components/fields.tsx'
 import { Empty, ErrorMessage, Facts, Loaded, Page, Section } from '../components/page.tsx'
-import { type Field, MAX_FIELDS, propertiesOf, readFields, SchemaField } from '../components/schema-field.tsx'
+import { readField, readFields, SchemaField } from '../components/schema-field.tsx'
+import { UserSelect } from '../components/user-select.tsx'
 import { Value } from '../components/value.tsx'
+import { type Field, MAX_FIELDS, SchemaReader } from '../schema.ts'
 
 interface Outcome {
   readonly result: ResultView
@@ -48,22 +38,21 @@ export function CallPage() {
 
 function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
   const paths = usePaths()
-  const { users, identity } = useSession().data!
+  const { users } = useSession().data!
+  const viewer = users.find(({ isCaller }) => isCaller)
+  // Contracts are usually called by clients, while the pages start as an administrator.
+  const caller =
+    viewer?.role === 'client' ? viewer : users.find(({ role, mspId }) => role === 'client' && mspId === viewer?.mspId)
   const [chaincode, setChaincode] = useState(chaincodes[0]!)
   const [name, setName] = useState('')
   const [added, setAdded] = useState(0)
-  const functions = useApi<ContractFunction[]>(`${paths.chaincode(chaincode)}/functions`, { every: 5_000 }).data ?? []
+  const { functions = [], schemas } = useMetadata(chaincode).data ?? {}
   const chosen = functions.find((each) => each.name === name)
-  const declared = chosen?.parameters.slice(0, MAX_FIELDS) ?? []
-  const parameters: { label: string; fields?: readonly Field[] | undefined; json?: Field | undefined }[] = [
-    ...declared.map((each) => ({
-      label: each.name,
-      fields: propertiesOf(each.schema),
-      json: chosen?.isJson && { ...each, required: true },
-    })),
-    ...Array.from({ length: added }, (_, index) => ({ label: `Argument ${declared.length + index + 1}` })),
+  const { declared, transientKeys } = useMemo(() => fieldsOf(chosen, schemas), [chosen, schemas])
+  const parameters: readonly Parameter[] = [
+    ...declared,
+    ...Array.from({ length: added }, (_, index) => `Argument ${declared.length + index + 1}`),
   ]
-  const transientKeys = chosen?.transient.slice(0, MAX_FIELDS) ?? []
   const call = useMutation({
     mutationFn: (form: FormData) => {
       const lines = String(form.get('transient')).split('\n').filter(Boolean)
@@ -71,11 +60,10 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
         ...lines.map((line) => [line.split('=', 1)[0], line.replace(/^[^=]*=?/, '')]),
         ...readFields(form, 'transient-key', transientKeys),
       ])
-      const args = parameters.map(({ fields, json }, index) => {
-        const group = `argument-${index}`
-        if (fields) return objectText(readFields(form, group, fields))
-        return json ? readFields(form, group, [json])[0]![1] : form.get(group)
-      })
+      const args = parameters.flatMap(
+        (each, index) =>
+          (typeof each === 'string' ? form.get(`argument-${index}`) : readField(form, `argument-${index}`, each)) ?? [],
+      )
       const path = `${paths.chaincode(chaincode)}/${form.get('verb')}/${encodeURIComponent(name)}`
       return request<Outcome>(path, { args, transient }, String(form.get('user')))
     },
@@ -93,12 +81,7 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
       <Paper component="form" onSubmit={send} withBorder p="md" style={{ wordBreak: 'break-word' }}>
         <Stack>
           <SimpleGrid cols={{ base: 1, md: 3 }}>
-            <NativeSelect
-              name="user"
-              label="User"
-              data={users.map(({ id }) => id)}
-              defaultValue={users.find(({ role, mspId }) => role === 'client' && mspId === identity?.mspId)?.id}
-            />
+            <UserSelect name="user" label="User" defaultValue={(caller ?? viewer)?.id} />
             <NativeSelect
               label="Chaincode"
               data={[...chaincodes]}
@@ -120,21 +103,15 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
               {chosen.description}
             </Text>
           )}
-          {parameters.map(({ label, fields, json }, index) =>
-            fields ? (
-              <Fields
-                key={`${index} ${chaincode} ${name}`}
-                legend={parameters.length === 1 ? 'Arguments' : label}
-                group={`argument-${index}`}
-                fields={fields}
-              />
-            ) : json ? (
-              <SchemaField key={`${index} ${chaincode} ${name}`} group={`argument-${index}`} field={json} />
+          {parameters.map((each, index) =>
+            typeof each === 'string' ? (
+              <TextInput key={`${index} ${each}`} name={`argument-${index}`} label={each} />
             ) : (
-              <TextInput key={`${index} ${label}`} name={`argument-${index}`} label={label} />
+              <SchemaField key={`${index} ${chaincode} ${name}`} path={`argument-${index}`} field={each} />
             ),
           )}
-          <Group gap="xs">
+          {/* A typed contract declares all of its arguments. */}
+          <Group gap="xs" display={chosen?.isJson && added === 0 ? 'none' : undefined}>
             <Button variant="default" size="xs" onClick={() => setAdded(added + 1)}>
               Add an argument
             </Button>
@@ -143,7 +120,11 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
             </Button>
           </Group>
           {transientKeys.length > 0 && (
-            <Fields key={`${chaincode} ${name}`} legend="Transient data" group="transient-key" fields={transientKeys} />
+            <SchemaField
+              key={`${chaincode} ${name}`}
+              path="transient-key"
+              field={{ name: 'Transient data', required: true, shape: { kind: 'object', fields: transientKeys } }}
+            />
           )}
           <Textarea
             name="transient"
@@ -182,27 +163,19 @@ function CallForm({ chaincodes }: { readonly chaincodes: readonly string[] }) {
   )
 }
 
-function Fields({
-  legend,
-  group,
-  fields,
-}: {
-  readonly legend: string
-  readonly group: string
-  readonly fields: readonly Field[]
-}) {
-  return (
-    <Fieldset legend={legend} p="sm" miw={0}>
-      <Stack gap="xs">
-        {fields.map((field, index) => (
-          <SchemaField key={`${index} ${field.name}`} group={group} field={field} />
-        ))}
-      </Stack>
-    </Fieldset>
-  )
-}
+/** A field whose value is passed as JSON, or the label of a text that is passed as it is. */
+type Parameter = Field | string
 
-/** Joins JSON texts without parsing them, which would round large numbers. */
-function objectText(members: readonly [string, string][]): string {
-  return `{${members.map(([name, json]) => `${JSON.stringify(name)}:${json}`).join()}}`
+function fieldsOf(chosen: ContractFunction | undefined, schemas: unknown) {
+  const reader = new SchemaReader(schemas)
+  const { parameters = [], transient = [], isJson } = chosen ?? {}
+  const declared = parameters.slice(0, MAX_FIELDS).map(({ name, schema, isOptional }): Parameter => {
+    // Leaving out one of several arguments would shift the others.
+    const isOnly = parameters.length === 1
+    const field = reader.field(name, schema, !(isJson && isOptional && isOnly))
+    if (field.shape.kind === 'object' && isOnly) return { ...field, name: 'Arguments' }
+    return isJson || field.shape.kind === 'object' || field.shape.kind === 'array' ? field : name
+  })
+  const transientKeys = transient.slice(0, MAX_FIELDS).map(({ name, schema, required }) => reader.field(name, schema, required))
+  return { declared, transientKeys }
 }

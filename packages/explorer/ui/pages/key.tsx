@@ -2,7 +2,7 @@ import type { EntryView, HistoryPageView } from '@heddle/rest'
 import { Group, Stack } from '@mantine/core'
 import { useParams, useSearchParams } from 'wouter'
 import { ApiError, useApi, usePaths, withQuery } from '../api.ts'
-import { Data, KeyText, Time, To, Version } from '../components/fields.tsx'
+import { Data, KeyPurpose, KeyText, Time, To, Version } from '../components/fields.tsx'
 import { Empty, Facts, Loaded, Page, Section } from '../components/page.tsx'
 import { Value, ValueChange } from '../components/value.tsx'
 import { Step } from './blocks.tsx'
@@ -48,7 +48,17 @@ function Current({
   )
   return (
     <Section title="Current value">
-      <Facts facts={{ Key: <KeyText text={name} />, Chaincode: chaincode }} />
+      <Facts
+        facts={{
+          Key: (
+            <>
+              <KeyText text={name} />
+              <KeyPurpose text={name} />
+            </>
+          ),
+          Chaincode: chaincode,
+        }}
+      />
       {isAbsent ? (
         <Empty>The key has no value now.</Empty>
       ) : (

@@ -1,33 +1,74 @@
 import type { StatePageView } from '@heddle/rest'
 import type { ChaincodeView } from '@heddle/sdk/inspect'
 import { Button, Group, NativeSelect, Paper, Stack, Tabs, Textarea, TextInput } from '@mantine/core'
-import type { ReactNode } from 'react'
+import type { ComponentType, ReactNode } from 'react'
 import { Redirect, useLocation, useParams, useSearchParams } from 'wouter'
 import { parsed, useApi, usePaths, useSession, withQuery } from '../api.ts'
-import { KeyText, To, Version } from '../components/fields.tsx'
+import { KeyPurpose, KeyText, To, Version } from '../components/fields.tsx'
 import { Empty, Loaded, Page, Rows } from '../components/page.tsx'
 import { Note, ValuePreview } from '../components/value.tsx'
 import { Step } from './blocks.tsx'
 
 const PAGE_ENTRIES = 25
 
+/** The chaincode in the address, and all those of the channel. */
+export interface Chosen {
+  readonly chaincode: string
+  readonly all: readonly ChaincodeView[]
+}
+
+/** The last part of the path of a page that reads a chaincode's state. */
+type StateView = 'state' | 'tables'
+
 export function StatePage() {
+  return (
+    <Page title="World state">
+      <InChaincode page="state" component={Browser} />
+    </Page>
+  )
+}
+
+/** Shows a page for the chaincode in the address, or else goes to that of the first chaincode. */
+export function InChaincode({
+  page,
+  component: Content,
+}: {
+  readonly page: StateView
+  readonly component: ComponentType<Chosen>
+}) {
   const paths = usePaths()
   const { chaincode } = useParams()
   const chaincodes = useApi<ChaincodeView[]>(`${paths.root}/chaincodes`)
   return (
-    <Page title="World state">
-      <ForAdministrators>
-        <Loaded query={chaincodes}>
-          {(all) => {
-            if (chaincode !== undefined) return <Browser chaincode={chaincode} all={all} />
-            if (all[0] === undefined) return <Empty>No chaincode is defined on this channel yet.</Empty>
-            return <Redirect to={`${paths.chaincode(all[0].name)}/state`} replace />
-          }}
-        </Loaded>
-      </ForAdministrators>
-    </Page>
+    <ForAdministrators>
+      <Loaded query={chaincodes}>
+        {(all) => {
+          if (chaincode !== undefined) return <Content chaincode={chaincode} all={all} />
+          if (all[0] === undefined) return <Empty>No chaincode is defined on this channel yet.</Empty>
+          return <Redirect to={`${paths.chaincode(all[0].name)}/${page}`} replace />
+        }}
+      </Loaded>
+    </ForAdministrators>
   )
+}
+
+export function ChaincodeSelect({ page, chaincode, all }: Chosen & { readonly page: StateView }) {
+  const paths = usePaths()
+  const [, navigate] = useLocation()
+  return (
+    <NativeSelect
+      label="Chaincode"
+      value={chaincode}
+      data={[...new Set([...all.map(({ name }) => name), chaincode])]}
+      onChange={({ currentTarget }) => navigate(`${paths.chaincode(currentTarget.value)}/${page}`)}
+    />
+  )
+}
+
+export function useCollections({ chaincode, all }: Chosen): readonly string[] {
+  const { identity } = useSession().data!
+  const named = all.find(({ name }) => name === chaincode)?.collections ?? []
+  return identity === undefined ? [] : [...named, `_implicit_org_${identity.mspId}`]
 }
 
 export function ForAdministrators({ children }: { readonly children: ReactNode }) {
@@ -40,15 +81,13 @@ export function ForAdministrators({ children }: { readonly children: ReactNode }
 }
 
 /** Everything that selects the entries is in the address. */
-function Browser({ chaincode, all }: { readonly chaincode: string; readonly all: readonly ChaincodeView[] }) {
+function Browser({ chaincode, all }: Chosen) {
   const paths = usePaths()
   const [, navigate] = useLocation()
-  const { identity } = useSession().data!
   const { collection, prefix, parts, query, bookmark } = Object.fromEntries(useSearchParams()[0])
   const path = `${paths.chaincode(chaincode)}/state`
   const show = (selection: Record<string, string | undefined>) => navigate(withQuery(path, { collection, ...selection }))
-  const named = all.find(({ name }) => name === chaincode)?.collections ?? []
-  const collections = identity === undefined ? [] : [...named, `_implicit_org_${identity.mspId}`]
+  const collections = useCollections({ chaincode, all })
   const body = parsed(query)
   const paging = { collection, bookmark, limit: PAGE_ENTRIES }
   const page = useApi<StatePageView>(
@@ -71,12 +110,7 @@ function Browser({ chaincode, all }: { readonly chaincode: string; readonly all:
       <Paper withBorder p="md">
         <Stack>
           <Group>
-            <NativeSelect
-              label="Chaincode"
-              value={chaincode}
-              data={[...new Set([...all.map(({ name }) => name), chaincode])]}
-              onChange={({ currentTarget }) => navigate(`${paths.chaincode(currentTarget.value)}/state`)}
-            />
+            <ChaincodeSelect page="state" chaincode={chaincode} all={all} />
             <NativeSelect
               label="Collection"
               value={collection ?? ''}
@@ -144,9 +178,12 @@ function Browser({ chaincode, all }: { readonly chaincode: string; readonly all:
                   }
                   columns={{
                     Key: ({ key }) => (
-                      <To href={paths.key({ chaincode, collection, key })}>
-                        <KeyText text={key} />
-                      </To>
+                      <>
+                        <To href={paths.key({ chaincode, collection, key })}>
+                          <KeyText text={key} />
+                        </To>
+                        <KeyPurpose text={key} />
+                      </>
                     ),
                     Value: ({ value }) => <ValuePreview value={value} />,
                     Version: ({ version }) => <Version at={version} />,
