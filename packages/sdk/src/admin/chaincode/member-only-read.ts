@@ -6,6 +6,7 @@ import type { DefinitionParameters } from './definition-parameters.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'
 import type { LedgerSettings } from './upgrade.ts'
 
+/** What {@link withReadDefault} needs to know of a deployment. */
 export interface ReadDefaultDeps {
   /** The collections as the deployment names them. */
   readonly named: readonly CollectionDefinition[]
