@@ -143,6 +143,12 @@ it("shows a private table only to its members' administrators, and a public one 
     })
     expect(response.status).toBe(403)
   }
+  const asChaincode = await fetch(`${server.url}/api/channels/main/chaincodes/auction$$psealed/tables/rows`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ table: { name: 'bids', version: 1 }, equal: [], bounds: {} }),
+  })
+  expect(asChaincode.status).toBe(400)
 })
 
 it("explains the library's keys in the raw state", async () => {

@@ -30,7 +30,8 @@ const INTEGER = { type: 'integer' }
 const BOOLEAN = { type: 'boolean' }
 
 export const CHANNEL = { channel: text('The name of the channel.') }
-export const CHAINCODE = { ...CHANNEL, chaincode: text('The name of the chaincode.', { pattern: '^[a-zA-Z0-9_-]+$' }) }
+export const CHAINCODE_NAME = /^[a-zA-Z0-9_-]+$/
+export const CHAINCODE = { ...CHANNEL, chaincode: text('The name of the chaincode.', { pattern: CHAINCODE_NAME.source }) }
 export const TRANSACTION = { ...CHANNEL, id: text('The transaction ID.') }
 
 const POSITION = object({ blockNumber: INTEGER, txNumber: INTEGER })

@@ -203,7 +203,7 @@ function TableRows({ chaincode, table, declared, query }: TableRowsProps) {
         const hasOtherVersions = rows.some((row) => row.fields && versionOf(row) !== `${table.version}`)
         const cell = (name: string, i: number) => (row: RowView) => {
           const text = textOf(row, name) ?? (i < table.key.length ? row.key.split('\0')[i + 2] : undefined)
-          const data = text !== undefined && <Data length={80}>{text || '""'}</Data>
+          const data = text !== undefined && <Data length={40}>{text || '""'}</Data>
           if (i > 0) return data
           return (
             <>
@@ -215,7 +215,7 @@ function TableRows({ chaincode, table, declared, query }: TableRowsProps) {
         const columns: [string, (row: RowView) => ReactNode][] = names
           .slice(0, MAX_COLUMNS)
           .map((name, i) => [name.slice(0, 256), cell(name, i)])
-        if (hasOtherVersions) columns.push([VERSION, (row) => row.fields && <Version of={row} current={table.version} />])
+        if (hasOtherVersions) columns.splice(1, 0, [VERSION, (row) => row.fields && <Version of={row} current={table.version} />])
         return (
           <Stack gap="sm" className="records">
             {hasOtherVersions && (

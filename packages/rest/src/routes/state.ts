@@ -15,7 +15,7 @@ import {
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import type { Caller, CallerOf } from '../caller.ts'
 import { found, RestError } from '../errors.ts'
-import { CHAINCODE, count, ENTRY, HISTORY_PAGE, route, STATE_PAGE, strict, text } from '../schemas.ts'
+import { CHAINCODE, CHAINCODE_NAME, count, ENTRY, HISTORY_PAGE, route, STATE_PAGE, strict, text } from '../schemas.ts'
 
 /** A key of the state with its value. */
 export interface EntryView {
@@ -71,7 +71,7 @@ const PATH = '/channels/:channel/chaincodes/:chaincode'
  * Returns the ledger and the namespace of a chaincode's raw state, or of one of its collections. No chaincode runs, so only administrators of
  * the peer's organization may read it.
  *
- * @throws RestError REST_FORBIDDEN
+ * @throws RestError REST_BAD_REQUEST, REST_FORBIDDEN
  */
 export async function openState(
   caller: Caller,
@@ -79,6 +79,8 @@ export async function openState(
   chaincode: string,
   collection: string | undefined,
 ): Promise<{ readonly ledger: InspectedLedger; readonly namespace: string }> {
+  // The namespace of a collection would otherwise pass for the name of a chaincode.
+  if (!CHAINCODE_NAME.test(chaincode)) throw new RestError('REST_BAD_REQUEST', `chaincode must match ${CHAINCODE_NAME.source}`)
   const { ledger } = caller.inspect(channel, 'qscc/GetBlockByNumber')
   if (!caller.mayReadState())
     throw new RestError(
