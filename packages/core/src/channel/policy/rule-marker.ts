@@ -70,7 +70,8 @@ export function describeLack(rule: RuleView): string {
 
 /** Describes what an unsatisfied rule lacks. */
 export function shortfall({ label, required, rules }: RuleView): string {
-  if (required === undefined || rules === undefined) return label
+  if (required === undefined) return label
+  if (rules === undefined) return `${required} of too many parts to list`
   const open = rules.filter(({ satisfied }) => !satisfied).map(shortfall)
   const count = required - (rules.length - open.length)
   return count === open.length ? open.join(' and ') : `${count} of (${open.join(', ')})`
