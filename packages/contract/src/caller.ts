@@ -35,11 +35,25 @@ const ATTRIBUTES_OID = '2a03040506070801'
 const VERSION_TAG = 0xa0
 const EXTENSIONS_TAG = 0xa3
 
-/** Returns the caller for a stub's creator. The certificate is parsed on first use. */
-export function callerOf({ mspid: mspId, idBytes }: { mspid: string; idBytes: Uint8Array }): Caller {
+/**
+ * Returns the caller for a stub's creator. The certificate is parsed on first use.
+ *
+ * @param refuse gets the error for a certificate that cannot be parsed, and returns what to throw
+ */
+export function callerOf(
+  { mspid: mspId, idBytes }: { mspid: string; idBytes: Uint8Array },
+  refuse: (error: unknown) => unknown,
+): Caller {
   const certificate = textOf(idBytes)
   let parsed: ReturnType<typeof parse> | undefined
-  const fields = () => (parsed ??= parse(certificate))
+  const fields = () => {
+    try {
+      parsed ??= parse(certificate)
+      return parsed
+    } catch (error) {
+      throw refuse(error)
+    }
+  }
   return {
     mspId,
     certificate,

@@ -63,14 +63,16 @@ export function createContext(
   transaction: Transaction,
   transient: object,
 ): object {
+  // A contract without indexes reads no catalog, so its endorsements equal those of release 0.3 during a rolling upgrade.
+  const hasCatalog = Object.values(tables ?? {}).some(({ indexes, upgrades }) => indexes !== undefined || upgrades !== undefined)
   const context = {
     [TRANSACTION]: transaction,
     transient,
     transactionId: transaction.stub.getTxID(),
-    tables: mapValues(tables, (table, name) => new LedgerTable(transaction, name, table)),
+    tables: mapValues(tables, (table, name) => transaction.guard(new LedgerTable(transaction, name, table, hasCatalog))),
     errors: mapValues(errors, (_, name) => (data: unknown) => transaction.refuse(new ContractError(name, data))),
     dismiss: (error: unknown) => void transaction.refusals.delete(error),
-    counters: Object.fromEntries(counters.map((name) => [name, new LedgerCounter(transaction, name)])),
+    counters: Object.fromEntries(counters.map((name) => [name, transaction.guard(new LedgerCounter(transaction, name))])),
     emit: mapValues(events, (schema, name) => (payload: unknown) => {
       void transaction.write(
         () => encode(schema, payload, `event ${name}`),

@@ -34,7 +34,7 @@ export interface Implementation<M, S> {
       readonly transient: { readonly [K in keyof Member<S, 'transient'>]: Output<Member<S, 'transient'>[K]> }
     },
     args: Output<Member<S, 'args'>>,
-  ) => unknown extends S ? KeepLiterals | Promise<KeepLiterals> : Result<Member<S, 'returns'>>
+  ) => unknown extends S ? KeepLiterals | Promise<KeepLiterals> | Result<undefined> : Result<Member<S, 'returns'>>
 }
 
 /** The parts of a definition that do not affect its types. */

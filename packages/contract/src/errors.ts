@@ -28,8 +28,8 @@ export interface BuiltInErrors {
   InvalidOutput: { readonly of: string; readonly issues: readonly Issue[] }
   NotFound: KeyDescription
   AlreadyExists: KeyDescription
-  /** Another record has the same values in a unique index. */
-  NotUnique: KeyDescription & { readonly index: string }
+  /** Another record has the same values in a unique index. While the index is being filled, `otherKey` names that record. */
+  NotUnique: KeyDescription & { readonly index: string; readonly otherKey?: readonly string[] }
   /** Older records have no entries in the index yet. */
   IndexNotReady: { readonly table: string; readonly index: string; readonly advice: string }
   /** A later version of the contract has written the record. */

@@ -1,10 +1,13 @@
 import { endorsementPolicy } from './endorsement-policy.ts'
 import { textOf } from './json.ts'
-import { type Fields, Records, sha256 } from './records.ts'
+import { checkPageSize, type Fields, Records, sha256 } from './records.ts'
 import { collect, dateOf, type Entry, type Stub } from './stub.ts'
 import type { Change, TableDefinition } from './table.ts'
 import { TableIndexes } from './table-indexes.ts'
 import type { Transaction } from './transaction.ts'
+
+/** The start of the name of an organization's implicit collection, before its MSP ID. */
+const IMPLICIT = '_implicit_org_'
 
 /** Implements `Table` for one transaction. */
 export class LedgerTable {
@@ -12,26 +15,29 @@ export class LedgerTable {
   private readonly stub: Stub
   private readonly records: Records
   private readonly collection: string | undefined
-  /** Undefined for a private table. */
+  /** Undefined for a private table, and in a contract without indexes. */
   private readonly indexes: TableIndexes | undefined
 
-  constructor(transaction: Transaction, name: string, definition: TableDefinition, collection = definition.collection) {
+  constructor(transaction: Transaction, name: string, definition: TableDefinition, hasCatalog: boolean) {
     this.transaction = transaction
     this.stub = transaction.stub
     this.records = new Records(transaction, name, definition)
-    this.collection = collection
-    this.indexes = collection === undefined ? new TableIndexes(transaction, this.records) : undefined
+    this.collection = definition.collection
+    this.indexes = hasCatalog && this.collection === undefined ? new TableIndexes(transaction, this.records) : undefined
   }
 
   in(collection: string): LedgerTable {
     this.requireKind('private', 'in')
-    if (!collection) throw this.transaction.refuse(new TypeError('in() needs the name of a collection'))
-    return new LedgerTable(this.transaction, this.records.table, this.records.definition, collection)
+    if (!collection) throw new TypeError('in() needs the name of a collection')
+    const { transaction, records } = this
+    return transaction.guard(new LedgerTable(transaction, records.table, { ...records.definition, collection }, false))
   }
 
   index(name: string): object {
     this.requireKind('public', 'index')
-    return this.indexes!.open(name)
+    const { table, definition } = this.records
+    if (!Object.hasOwn(definition.indexes ?? {}, name)) throw new TypeError(`table ${table} has no index ${name}`)
+    return this.transaction.guard(this.indexes!.open(name))
   }
 
   get(fields: Fields): Promise<unknown> {
@@ -67,7 +73,7 @@ export class LedgerTable {
   list(prefix: Fields = {}): Promise<unknown[]> {
     const { stub, records, collection, transaction } = this
     const parts = records.prefixOf(prefix)
-    transaction.hasSecrets ||= collection !== undefined
+    this.beforeReadingValues()
     return transaction.read(async () => {
       const query =
         collection === undefined
@@ -81,7 +87,7 @@ export class LedgerTable {
   page({ prefix = {}, size, from }: { prefix?: Fields; size: number; from?: Fields }): Promise<object> {
     const { records, transaction } = this
     this.requireKind('public', 'page')
-    records.checkPageSize(size)
+    checkPageSize(size)
     const parts = records.prefixOf(prefix)
     // The bookmark of a range is its first key. Fabric does not check that it lies in the range.
     const bookmark = from === undefined ? '' : records.keyOf(from)
@@ -148,7 +154,7 @@ export class LedgerTable {
     return this.writeKey(fields, async (key) => {
       if (collection !== undefined) return await stub.setPrivateDataValidationParameter(collection, key, policy)
       await stub.setStateValidationParameter(key, policy)
-      await this.indexes!.setPolicy(key, policy)
+      await this.indexes?.setPolicy(key, policy)
     })
   }
 
@@ -157,12 +163,20 @@ export class LedgerTable {
     const key = records.keyOf(fields)
     // A key that was chosen before any private data was read cannot derive from it.
     const { hasSecrets } = transaction
-    transaction.hasSecrets ||= collection !== undefined
+    this.beforeReadingValues()
     return transaction.read(async () => {
       const record = await records.decode(key, await transaction.load(key, collection), hasSecrets)
       if (record === undefined && isRequired) throw transaction.error('NotFound', records.describe(key, hasSecrets))
       return record
     })
+  }
+
+  /** An implicit collection has no `memberOnlyRead`, so the table does that check itself. */
+  private beforeReadingValues(): void {
+    const { collection, transaction } = this
+    transaction.hasSecrets ||= collection !== undefined
+    if (collection?.startsWith(IMPLICIT) && collection !== IMPLICIT + transaction.caller.mspId)
+      throw new Error(`only clients of its own organization may read table ${this.records.table} in an implicit collection`)
   }
 
   private writeKey(fields: Fields, store: (key: string) => Promise<void>): Promise<void> {

@@ -5,12 +5,12 @@ export const FOLD_ADDITIONS = 'heddle:foldAdditions'
 /** The most records or additions of one transaction. It takes a fraction of a second, and its read-write set about 100 KB. */
 export const MAX_BATCH_SIZE = 500
 
-/** A batch conflicts with writes to its records, and with another client that does the same work. */
+/** A batch conflicts with writes to its records, and with another client that does the same work. Only the smallest one waits and retries. */
 const RETRY_CONFLICTS = 20
 
 /** The options of `fillIndexes` and `foldCounters`. */
 export interface MaintenanceOptions {
-  /** The most records or additions in one transaction. Default and maximum: 500. It is halved when a peer refuses a batch. */
+  /** The most records or additions in one transaction. Default and maximum: 500. It is halved while batches conflict or are too costly. */
   readonly batchSize?: number
   /** Called after each transaction with the number of records or additions so far. */
   readonly onProgress?: (count: number) => void
@@ -32,17 +32,24 @@ export function maintenanceClient(evaluate: Send, submit: Send) {
   const repeat =
     (step: (size: number, options: object) => Promise<Step>) =>
     async ({ batchSize = MAX_BATCH_SIZE, onProgress, signal }: MaintenanceOptions = {}): Promise<number> => {
-      const options = { ...(signal && { signal }), retryConflicts: RETRY_CONFLICTS }
-      for (let [total, size] = [0, batchSize]; ; ) {
-        const { count, isDone } = await step(size, options).catch((error: { code?: string; reason?: unknown }) => {
+      for (let [total, size, most] = [0, batchSize, batchSize]; ; ) {
+        const options = { ...(signal && { signal }), retryConflicts: size === 1 ? RETRY_CONFLICTS : 0 }
+        let done: Step
+        try {
+          done = await step(size, options)
+        } catch (error) {
+          const { code, reason } = error as { code?: string; reason?: unknown }
           // Only the peers know how much fuel or memory a call may use. An error of the contract has a reason, and is not about the size.
-          if (size === 1 || error.reason !== undefined || !error.code?.endsWith('_REFUSED')) throw error
+          const isTooLarge = code?.endsWith('_REFUSED') && reason === undefined
+          if (size === 1 || !(isTooLarge || code === 'TRANSACTION_CONFLICT')) throw error
           size = Math.ceil(size / 2)
-          return { count: 0, isDone: false }
-        })
-        total += count
+          if (isTooLarge) most = size
+          continue
+        }
+        size = Math.min(2 * size, most)
+        total += done.count
         onProgress?.(total)
-        if (isDone) return total
+        if (done.isDone) return total
       }
     }
   return {

@@ -16,6 +16,10 @@ const VERSION = '$version'
 
 export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex')
 
+export function checkPageSize(size: number): void {
+  if (!Number.isInteger(size) || size < 1) throw new RangeError('the size of a page must be a positive integer')
+}
+
 const jsonOf = (record: Fields, version: number): string =>
   canonicalJson(version === 1 ? record : { ...record, [VERSION]: version })
 
@@ -99,11 +103,6 @@ export class Records {
   /** A secret key is hidden completely. Its hash, or showing it if it equals an argument, would let a caller test guesses. */
   describe(key: string, isSecret: boolean): KeyDescription {
     return { table: this.table, key: this.split(key).map((part) => (isSecret ? '*' : part.slice(0, MAX_NAME_CHARS))) }
-  }
-
-  checkPageSize(size: number): void {
-    if (!Number.isInteger(size) || size < 1)
-      throw this.transaction.refuse(new RangeError('the size of a page must be a positive integer'))
   }
 
   /** Returns each JSON that may store a record: with the table's version, and with every earlier one. */

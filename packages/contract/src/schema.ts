@@ -39,7 +39,8 @@ export function andThen<T, R>(value: Awaitable<T>, next: (value: T) => Awaitable
  */
 function decode(schema: Schema, text: string | undefined, isSecret: boolean, refuse: Refuse): Awaitable<unknown> {
   const value = text === undefined ? undefined : parseJson(text)
-  if (text !== undefined && value === undefined) throw refuse([{ path: [], message: 'is not JSON' }])
+  if (text !== undefined && value === undefined)
+    throw refuse([{ path: [], message: 'is not JSON; a string needs quotation marks' }])
   return validate(schema, value, isSecret, text === undefined ? () => refuse([{ path: [], message: 'is missing' }]) : refuse)
 }
 

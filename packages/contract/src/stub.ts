@@ -89,21 +89,37 @@ export async function* compositeRange(stub: Stub, start: string, end: string): R
   }
 }
 
-/** Returns a stub that reports each promise that it returns, and each step of a loop over a query. */
-export function observed<T extends object>(target: T, onCall: (call: Promise<unknown>) => void): T {
+/** Learns what happens to the calls of an object. */
+export interface Observer {
+  /** Gets each promise that a method returns, and each step of a loop over a query. */
+  onCall?(call: Promise<unknown>): void
+  /** Gets what a method or getter throws at once. */
+  onThrow(error: unknown): void
+}
+
+/** Returns an object that behaves like the target, and reports to an observer. */
+export function observed<T extends object>(target: T, observer: Observer): T {
+  const attempt = (action: () => unknown): unknown => {
+    try {
+      return action()
+    } catch (error) {
+      observer.onThrow(error)
+      throw error
+    }
+  }
   const report = (result: unknown): unknown => {
-    if (!(result instanceof Promise)) return result
-    onCall(result)
+    if (observer.onCall === undefined || !(result instanceof Promise)) return result
+    observer.onCall(result)
     const query = result as Partial<AsyncIterable<unknown>>
     const iterate = query[Symbol.asyncIterator]?.bind(result)
-    if (iterate !== undefined) query[Symbol.asyncIterator] = () => observed(iterate(), onCall)
+    if (iterate !== undefined) query[Symbol.asyncIterator] = () => observed(iterate(), observer)
     return result
   }
   return new Proxy(target, {
     get(_, name) {
-      const member: unknown = Reflect.get(target, name)
+      const member = attempt(() => Reflect.get(target, name))
       if (typeof member !== 'function' || name === 'constructor') return member
-      return (...args: unknown[]) => report(member.apply(target, args))
+      return (...args: unknown[]) => report(attempt(() => member.apply(target, args)))
     },
   })
 }

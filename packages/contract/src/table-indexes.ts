@@ -2,7 +2,7 @@ import { type BuiltInErrors, ContractError } from './errors.ts'
 import { IndexCatalog, type LiveIndex } from './index-catalog.ts'
 import { AFTER, encodeValue, type KeyRange, rangeWithin } from './index-keys.ts'
 import { canonicalJson, parseJson } from './json.ts'
-import { type Fields, type Records, sha256 } from './records.ts'
+import { checkPageSize, type Fields, type Records, sha256 } from './records.ts'
 import type { Awaitable } from './schema.ts'
 import { collect, compositeRange, type Entry } from './stub.ts'
 import type { IndexDefinition } from './table.ts'
@@ -67,17 +67,17 @@ export class TableIndexes {
 
   /** Returns the methods of `Index`. */
   open(name: string): object {
-    const { records, transaction } = this
-    if (!Object.hasOwn(records.definition.indexes ?? {}, name)) throw new TypeError(`table ${records.table} has no index ${name}`)
+    const { transaction } = this
     const page = (where: Fields = {}, size = Number.POSITIVE_INFINITY, from?: string) => {
-      if (size !== Number.POSITIVE_INFINITY) records.checkPageSize(size)
+      if (size !== Number.POSITIVE_INFINITY) checkPageSize(size)
       const range = this.rangeOf(name, where)
       return transaction.read(() => this.query(name, range, size, from))
     }
+    // No method is async, so that `guard` sees the error of a bad argument.
     return {
       page: (where: Fields, { size, from }: { size: number; from?: string }) => page(where, size ?? 0, from),
-      list: async (where?: Fields, { limit }: { limit?: number } = {}) => (await page(where, limit)).values,
-      first: async (where?: Fields) => (await page(where, 1)).values[0],
+      list: (where?: Fields, { limit }: { limit?: number } = {}) => page(where, limit).then(({ values }) => values),
+      first: (where?: Fields) => page(where, 1).then(({ values }) => values[0]),
     }
   }
 
@@ -166,9 +166,7 @@ export class TableIndexes {
     const fields = index.fields.slice(0, given.length)
     const unserved = given.find((field) => !fields.includes(field))
     if (unserved !== undefined)
-      throw this.transaction.refuse(
-        new TypeError(`index ${name} cannot select by ${unserved} here; give its fields in order: ${index.fields.join(', ')}`),
-      )
+      throw new TypeError(`index ${name} cannot select by ${unserved} here; give its fields in order: ${index.fields.join(', ')}`)
     let prefix = ''
     for (const field of fields) {
       const value = where[field]
@@ -188,9 +186,15 @@ export class TableIndexes {
   private async add(index: LiveIndex, key: string, entry: IndexEntry): Promise<void> {
     const { transaction, records } = this
     const holder = entry.isUnique ? await this.recordAt(entry.key) : undefined
-    const held = holder === undefined || holder === key ? undefined : await this.storedEntries([index], holder)
-    if (held?.[0]?.key === entry.key)
-      throw transaction.error('NotUnique', { ...records.describe(key, transaction.hasSecrets), index: index.name })
+    if (holder !== undefined && holder !== key) {
+      const held = await this.storedEntries([index], holder)
+      // A record that fails its schema keeps its values, because another version of the contract may accept it again.
+      if (held === undefined || held[0]?.key === entry.key) {
+        // During a filling, either record may be the wrong one. At other times, the key of another's record is none of the caller's business.
+        const other = index.isComplete ? {} : { otherKey: records.describe(holder, transaction.hasSecrets).key }
+        throw transaction.error('NotUnique', { ...records.describe(key, transaction.hasSecrets), index: index.name, ...other })
+      }
+    }
     // The entry may take the place of another record's, whose key policy would otherwise stay on the key.
     const mayHavePolicy = holder !== undefined || transaction.written().has(entry.key)
     await transaction.store(entry.key, canonicalJson({ heddleRecord: records.split(key) }))

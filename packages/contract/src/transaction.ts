@@ -34,22 +34,26 @@ export class Transaction {
   }
 
   get caller(): Caller {
-    this.parsedCaller ??= callerOf(this.stub.getCreator())
+    this.parsedCaller ??= callerOf(this.stub.getCreator(), (error) => this.refuse(error))
     return this.parsedCaller
   }
 
   /** Returns the stub for the contract, which can read anything through it. */
   takeStub(): Stub {
     this.hasSecrets = true
-    this.observedStub ??= observed(this.stub, (call) => {
-      const ended = (): void => void this.stubCalls.delete(pending)
-      const pending: Promise<void> = call.then(ended, (error) => {
-        this.refuse(error)
-        ended()
-      })
-      this.stubCalls.add(pending)
+    this.observedStub ??= observed(this.stub, {
+      onThrow: (error) => this.refuse(error),
+      onCall: (call) => {
+        const pending: Promise<unknown> = call.catch((error) => this.refuse(error)).then(() => this.stubCalls.delete(pending))
+        this.stubCalls.add(pending)
+      },
     })
     return this.observedStub
+  }
+
+  /** Returns an object for the contract, whose errors are refusals. A client must not get past a forgotten `await` by making a check fail. */
+  guard<T extends object>(target: T): T {
+    return observed(target, { onThrow: (error) => this.refuse(error) })
   }
 
   /** Makes the call fail with an error even if nothing throws it, or if it is lost in a promise that nothing awaits. */
@@ -104,7 +108,7 @@ export class Transaction {
 
   /**
    * Runs an operation after those that were called before it, so that the result does not depend on how fast the ledger answers. Its error
-   * is a refusal, because a client that can make the read of an access check fail must not get past a forgotten `await`.
+   * is a refusal.
    */
   async read<T>(operation: () => Awaitable<T>): Promise<T> {
     const previous = this.last

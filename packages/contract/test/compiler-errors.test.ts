@@ -19,6 +19,7 @@ const model = {
   counters: ['views'], events: { added: Price }, errors: { Bad: Price },
 } as const
 const called = defineContract({ name: 'a', functions: { set: { args: Price, transient: { price: Price }, run() {} } } })
+defineContract({ name: 'a', ...model, functions: { f: { run: (ctx) => ctx.counters.views.add(1) }, g: { async run(_) {} } } })
 declare const client: ContractClient<NonNullable<typeof called.types>, Host>
 `
 const inFunction = (parts: string) => `defineContract({ name: 'a', ...model, functions: { f: { ${parts} } } })`
@@ -35,6 +36,7 @@ const MISTAKES: [string, RegExp][] = [
   [inFunction("returns: Price, async run(_) { return { id: 'a' } }"), /Property 'cents' is missing.*$/],
   [inFunction("returns: z.enum(['open']), run: () => 'opne'"), /'"opne"' is not assignable to type '"open"/],
   [inFunction('args: Price, run: (_, price) => price'), /not assignable to type 'void/],
+  [inFunction('run: (ctx) => ctx.transactionId'), /not assignable to type 'void/],
   [inFunction('readOnly: true, args: Row, run: (ctx, row) => ctx.tables.rows.put(row)'), /Property 'put' does not exist/],
   [inTable("key: ['idd']"), /'"idd"' is not assignable.*$/],
   [inTable("key: ['id'], indexes: { a: { fields: ['cent'] } }"), /Did you mean '"cents"'\?$/],

@@ -35,6 +35,8 @@ const CHECKS = {
   require: async (ctx: Context<typeof model>) => void (await ctx.tables.officers.require({ id: 'nobody' })),
   failedRead: async (ctx: Context<typeof model>) => void (await ctx.tables.officers.has({ id: 'x'.repeat(70_000) })),
   failedStub: async (ctx: Context<typeof model>) => void (await ctx.stub.getPrivateData('unknown', 'x')),
+  badStubCall: async (ctx: Context<typeof model>) => void ctx.stub.createCompositeKey('acl', ['\0']),
+  badQuery: async (ctx: Context<typeof model>) => void (await ctx.tables.items.index('byPrice').list({}, { limit: -1 })),
   unthrown: async (ctx: Context<typeof model>) => void ctx.errors.Forbidden({}),
 }
 
@@ -108,7 +110,7 @@ const market = defineContract({
     votes: { readOnly: true, args: z.string().optional(), returns: z.int(), run: (ctx, id) => ctx.counters.votes.get(id) },
     forgetAwait: {
       args: z.object({
-        check: z.enum(['table', 'stub', 'require', 'unthrown', 'failedRead', 'failedStub']),
+        check: z.enum(['table', 'stub', 'require', 'unthrown', 'failedRead', 'failedStub', 'badStubCall', 'badQuery']),
         dismiss: z.boolean().default(false),
       }),
       async run(ctx, { check, dismiss }) {

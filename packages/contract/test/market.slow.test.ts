@@ -32,7 +32,12 @@ describe.each([
       await expect(app.submit.forgetAwait({ check })).rejects.toMatchObject(
         refusal(check === 'require' ? 'NotFound' : 'Forbidden'),
       )
-    for (const check of ['failedRead', 'failedStub'] as const)
+    for (const check of [
+      'failedRead',
+      'failedStub',
+      'badQuery',
+      ...(name === 'onShim' ? [] : (['badStubCall'] as const)),
+    ] as const)
       await expect(app.submit.forgetAwait({ check })).rejects.toMatchObject({ code: 'ENDORSE_REFUSED' })
     expect(await app.evaluate.votes('unchecked')).toBe(0)
     for (const check of ['table', 'require', 'failedStub'] as const) await app.submit.forgetAwait({ check, dismiss: true })
@@ -98,7 +103,7 @@ describe.each([
     await expect(filling).rejects.toMatchObject({ code: 'ENDORSE_TIMEOUT' })
     await submit.write({ put: [open('i0', 5000, 'C0'), open('i5', 1, 'C5'), open('new', 250)], remove: ['i1', 'i4'] })
     await expect(submit.write({ put: [open('twin', 1, 'C6')] })).rejects.toMatchObject(refusal('IndexNotReady'))
-    await expect(client.fillIndexes()).rejects.toMatchObject(refusal('NotUnique', { key: ['i8'] }))
+    await expect(client.fillIndexes()).rejects.toMatchObject(refusal('NotUnique', { key: ['i8'], otherKey: ['i7'] }))
     await expect(evaluate.byCode('C0')).rejects.toMatchObject(refusal('IndexNotReady'))
     await submit.write({ put: [open('i8', 800, 'C8')] })
     expect(await client.fillIndexes()).toBe(2)
@@ -136,6 +141,13 @@ describe.each([
     await expect(evaluate.page({ status: 'open' })).rejects.toMatchObject(refusal('IndexNotReady'))
     await submit.write({ put: [open('a', 200)] })
     expect(await evaluate.page({ status: 'open' })).toEqual({ values: [open('a', 200)] })
+  })
+
+  it('keeps the unique values of a record that fails its schema', async () => {
+    await using app = await start()
+    await app.submit.write({ put: [open('a', 1, 'X')] })
+    await app.submit.putOld([{ id: 'a', status: 'open', dollars: 1, code: 'X', $version: 2 }])
+    await expect(app.submit.write({ put: [open('b', 1, 'X')] })).rejects.toMatchObject(refusal('NotUnique'))
   })
 
   it('fills more records than one call can handle', async () => {
@@ -178,7 +190,7 @@ it('does not trust an index that a version without it has left behind, and remov
   const Row = z.object({ id: z.string(), n: z.number() })
   const plain = defineContract({
     name: 'rows',
-    tables: { rows: { key: ['id'], value: Row } },
+    tables: { rows: { key: ['id'], value: Row, indexes: {} } },
     functions: { put: { args: Row, run: (ctx, row) => ctx.tables.rows.put(row) } },
   })
   const indexed = defineContract({
@@ -215,4 +227,55 @@ it('gives no warning about a query of an index after a write, since that sees th
   await using network = await createNetwork({ organizations: ['Farm'], chaincodes: { market: { chaincode: market } } })
   expect(await network.gateway('Farm').contract(market).submit.replaceBest(open('a', 1))).toEqual(['a'])
   expect(warn).not.toHaveBeenCalled()
+})
+
+describe('a contract without indexes', () => {
+  const Row = z.object({ id: z.string() })
+  const notes = defineContract({
+    name: 'notes',
+    tables: { rows: { key: ['id'], value: Row }, own: { key: ['id'], value: Row, collection: '_implicit_org_FarmMSP' } },
+    functions: {
+      put: { args: Row, run: (ctx, row) => ctx.tables.rows.put(row) },
+      keep: { transient: { row: Row }, run: (ctx) => ctx.tables.own.put(ctx.transient.row) },
+      get: { readOnly: true, args: Row, returns: Row, run: (ctx, key) => ctx.tables.own.require(key) },
+      list: { readOnly: true, returns: z.array(Row), run: (ctx) => ctx.tables.own.list() },
+      matches: { readOnly: true, args: Row, returns: z.boolean(), run: (ctx, row) => ctx.tables.own.matches(row) },
+      checkName: { run: (ctx) => void (async () => ctx.caller.name)().catch(() => {}) },
+    },
+  })
+  const start = (chaincode: Pick<typeof notes, 'invoke'> = notes) =>
+    createNetwork({ organizations: ['Farm', 'Mill'], chaincodes: { notes: { chaincode, endorsement: "OR('FarmMSP.peer')" } } })
+
+  it('reads nothing for a put, like release 0.3, with which it must agree during a rolling upgrade', async () => {
+    const reads: unknown[] = []
+    await using network = await start({
+      invoke(stub) {
+        stub.getState = async (key) => Buffer.alloc(reads.push(key) && 0)
+        return notes.invoke(stub)
+      },
+    })
+    await network.gateway('Farm').contract(notes).submit.put({ id: 'a' })
+    expect(reads).toEqual([])
+  })
+
+  it("shows an implicit collection's records only to clients of its organization", async () => {
+    await using network = await start()
+    const [farm, mill] = [network.gateway('Farm').contract(notes), network.gateway('Mill').contract(notes)]
+    const [row, atFarm] = [{ id: 'a' }, { endorsingOrganizations: ['FarmMSP'] }]
+    await farm.submit.keep(undefined, { transient: { row } })
+    expect([await farm.evaluate.get(row), await mill.evaluate.matches(row)]).toEqual([row, true])
+    await expect(mill.evaluate.get(row, atFarm)).rejects.toThrow('only clients of its own organization')
+    await expect(mill.evaluate.list(undefined, atFarm)).rejects.toThrow('only clients of its own organization')
+  })
+
+  it('fails a call whose check of the caller fails unnoticed', async () => {
+    await using network = await start({
+      invoke(stub) {
+        const { mspid, idBytes } = stub.getCreator()
+        stub.getCreator = () => ({ mspid, idBytes: Buffer.concat([idBytes, Buffer.from('x')]) })
+        return notes.invoke(stub)
+      },
+    })
+    await expect(network.gateway('Farm').contract(notes).submit.checkName()).rejects.toThrow('exactly one X.509 certificate')
+  })
 })
