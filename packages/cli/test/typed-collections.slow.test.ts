@@ -43,6 +43,16 @@ it.each([
   expect([await outsiderReads(network), warnings]).toEqual([false, []])
 })
 
+it('closes it even if the metadata of the contract fails', async () => {
+  const invoke: typeof deals.invoke = (stub) =>
+    stub.getStringArgs()[0]!.endsWith('GetMetadata') ? Promise.reject(new Error('out of fuel')) : deals.invoke(stub)
+  await using network = await createNetwork({
+    organizations,
+    chaincodes: { deals: { chaincode: { invoke }, collections: [prices] } },
+  })
+  expect(await outsiderReads(network)).toBe(false)
+})
+
 it('leaves other chaincode and an explicit choice alone', async () => {
   await using network = await createNetwork({
     organizations,

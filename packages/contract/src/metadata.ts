@@ -27,7 +27,7 @@ export async function metadataOf(definition: Definition): Promise<object> {
   const parameter = async ([name, schema]: [string, Schema]) => ({
     name,
     schema: convert(schema, 'input'),
-    required: Boolean((await schema['~standard'].validate(undefined)).issues),
+    required: !(await acceptsNothing(schema)),
   })
   const outputs = (group: Schemas = {}) =>
     Object.entries(group).map(([name, each]) => ({ name, schema: convert(each, 'output') }))
@@ -62,4 +62,13 @@ export async function metadataOf(definition: Definition): Promise<object> {
     'x-errors': outputs(definition.errors),
   }
   return { info, contracts: { [name]: { name, info, default: true, transactions, ...extensions } }, components: { schemas } }
+}
+
+/** Returns whether a value may be left out. A custom check may throw for that. */
+async function acceptsNothing(schema: Schema): Promise<boolean> {
+  try {
+    return !(await schema['~standard'].validate(undefined)).issues
+  } catch {
+    return false
+  }
 }

@@ -47,7 +47,8 @@ export class Records {
       return andThen(encode(schema, record, of), (again) => {
         if (again !== json) throw refuse('the schema changes its own output')
         const key = this.keyOf(record)
-        if (VERSION in record) throw refuse(`the field ${VERSION} is reserved`)
+        if (VERSION in Object(record)) throw refuse(`the field ${VERSION} is reserved`)
+        if (this.version > 1 && !json.startsWith('{')) throw refuse('must be an object, because its table has upgrades')
         return { key, record, json: this.version === 1 ? json : jsonOf(record, this.version) }
       })
     })
@@ -73,8 +74,9 @@ export class Records {
       try {
         record = definition.upgrades![from - 1]!(record)
       } catch (cause) {
-        // The message of the upgrade's error may quote a private value.
-        throw Object.assign(refuse([{ path: [], message: `cannot be upgraded from version ${from}` }]), { cause })
+        const error = refuse([{ path: [], message: `cannot be upgraded from version ${from}` }])
+        // The upgrade's own error may quote a private value.
+        throw definition.collection === undefined ? Object.assign(error, { cause }) : error
       }
     }
     return andThen(validate(definition.value, record, definition.collection !== undefined, refuse), (valid) => {

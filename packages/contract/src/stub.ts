@@ -91,7 +91,7 @@ export async function* compositeRange(stub: Stub, start: string, end: string): R
 
 /** Learns what happens to the calls of an object. */
 export interface Observer {
-  /** Gets each promise that a method returns, and each step of a loop over a query. */
+  /** Gets each promise that a method returns, and each step of a query's iterator. */
   onCall?(call: Promise<unknown>): void
   /** Gets what a method or getter throws at once. */
   onThrow(error: unknown): void
@@ -113,7 +113,19 @@ export function observed<T extends object>(target: T, observer: Observer): T {
     const query = result as Partial<AsyncIterable<unknown>>
     const iterate = query[Symbol.asyncIterator]?.bind(result)
     if (iterate !== undefined) query[Symbol.asyncIterator] = () => observed(iterate(), observer)
+    // `await` on a query gives an iterator, or a page that has one. This handler runs before those of the contract.
+    result.then(
+      (value) => reportSteps(value?.iterator ?? value),
+      () => {},
+    )
     return result
+  }
+  const reportSteps = (iterator: Record<string, unknown> | undefined): void => {
+    if (typeof iterator?.next !== 'function' || typeof iterator.close !== 'function') return
+    for (const name of ['next', 'close']) {
+      const step = (iterator[name] as () => unknown).bind(iterator)
+      iterator[name] = () => report(attempt(step))
+    }
   }
   return new Proxy(target, {
     get(_, name) {

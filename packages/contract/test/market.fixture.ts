@@ -20,6 +20,11 @@ const model = {
   errors: { Forbidden: z.object({}) },
 } as const
 
+interface ShimIterator {
+  next(): Promise<{ done?: boolean }>
+  close(): Promise<unknown>
+}
+
 /** Access checks that refuse. Each takes longer than the write that follows it. */
 const CHECKS = {
   async table(ctx: Context<typeof model>) {
@@ -30,6 +35,12 @@ const CHECKS = {
   async stub(ctx: Context<typeof model>) {
     for (const id of ['a', 'b', 'c']) await ctx.stub.getState(id)
     for await (const _ of ctx.stub.getStateByRange('x', 'y')) return
+    throw ctx.errors.Forbidden({})
+  },
+  async iterator(ctx: Context<typeof model>) {
+    const iterator = await (ctx.stub.getStateByPartialCompositeKey('items', []) as unknown as Promise<ShimIterator>)
+    while (!(await iterator.next()).done);
+    await iterator.close()
     throw ctx.errors.Forbidden({})
   },
   require: async (ctx: Context<typeof model>) => void (await ctx.tables.officers.require({ id: 'nobody' })),
@@ -110,7 +121,17 @@ const market = defineContract({
     votes: { readOnly: true, args: z.string().optional(), returns: z.int(), run: (ctx, id) => ctx.counters.votes.get(id) },
     forgetAwait: {
       args: z.object({
-        check: z.enum(['table', 'stub', 'require', 'unthrown', 'failedRead', 'failedStub', 'badStubCall', 'badQuery']),
+        check: z.enum([
+          'table',
+          'stub',
+          'iterator',
+          'require',
+          'unthrown',
+          'failedRead',
+          'failedStub',
+          'badStubCall',
+          'badQuery',
+        ]),
         dismiss: z.boolean().default(false),
       }),
       async run(ctx, { check, dismiss }) {

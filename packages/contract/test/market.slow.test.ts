@@ -28,7 +28,9 @@ describe.each([
 
   it('fails with an error that is not thrown or not awaited, unless it is dismissed', async () => {
     await using app = await start()
-    for (const check of ['table', 'stub', 'unthrown', 'require'] as const)
+    // A peer sends the results of a query in parts.
+    await app.submit.putOld(Array.from({ length: 250 }, (_, i) => ({ id: `i${i}`, status: 'open', dollars: i })))
+    for (const check of ['table', 'stub', 'iterator', 'unthrown', 'require'] as const)
       await expect(app.submit.forgetAwait({ check })).rejects.toMatchObject(
         refusal(check === 'require' ? 'NotFound' : 'Forbidden'),
       )
@@ -233,9 +235,14 @@ describe('a contract without indexes', () => {
   const Row = z.object({ id: z.string() })
   const notes = defineContract({
     name: 'notes',
-    tables: { rows: { key: ['id'], value: Row }, own: { key: ['id'], value: Row, collection: '_implicit_org_FarmMSP' } },
+    tables: {
+      rows: { key: ['id'], value: Row },
+      own: { key: ['id'], value: Row, collection: '_implicit_org_FarmMSP' },
+      one: { key: [], value: z.int() },
+    },
     functions: {
       put: { args: Row, run: (ctx, row) => ctx.tables.rows.put(row) },
+      set: { args: z.preprocess((text) => (text as string).length, z.int()), run: (ctx, n) => ctx.tables.one.put(n) },
       keep: { transient: { row: Row }, run: (ctx) => ctx.tables.own.put(ctx.transient.row) },
       get: { readOnly: true, args: Row, returns: Row, run: (ctx, key) => ctx.tables.own.require(key) },
       list: { readOnly: true, returns: z.array(Row), run: (ctx) => ctx.tables.own.list() },
@@ -256,6 +263,13 @@ describe('a contract without indexes', () => {
     })
     await network.gateway('Farm').contract(notes).submit.put({ id: 'a' })
     expect(reads).toEqual([])
+  })
+
+  it('stores a value that is not an object, and describes a schema that throws for a missing value', async () => {
+    await using network = await start()
+    const client = network.gateway('Farm').contract(notes)
+    await client.submit.set('abc')
+    expect(String(await client.raw.evaluate('org.hyperledger.fabric:GetMetadata'))).toContain('"name":"set"')
   })
 
   it("shows an implicit collection's records only to clients of its organization", async () => {

@@ -9,6 +9,8 @@ import { withTimeLimit } from './time-limit.ts'
 const GET_METADATA = 'org.hyperledger.fabric:GetMetadata'
 /** An extension of Fabric's contract metadata that only `defineContract` writes. */
 const MARKER = '"x-encoding":"json"'
+/** Metadata runs the contract's own schemas, and so can fail. The answer of `defineContract` to a name that no function can have cannot. */
+const [NO_FUNCTION, NO_FUNCTION_MARKER] = ['heddle:noSuchFunction', '[UnknownFunction] {"functions":']
 /** Enough to start a process, and well below the time for which a client waits. */
 const ANSWER_TIMEOUT_MS = 15_000
 
@@ -34,7 +36,7 @@ export async function isTypedContract(
 ): Promise<boolean> {
   const { notReadyReason } = instance
   if (notReadyReason !== undefined) throw new LifecycleRefusal(notReadyReason)
-  const call = { chaincode, args: [Buffer.from(GET_METADATA)], isInit: false, isEvaluated: true }
+  const call = { chaincode, isInit: false, isEvaluated: true }
   const proposal = {
     channelId,
     txId,
@@ -47,8 +49,10 @@ export async function isTypedContract(
   }
   try {
     const limited = withTimeLimit(instance, chaincode, ANSWER_TIMEOUT_MS, clock)
-    const { status, payload } = await limited.invoke({ ...call, ...proposal }, NO_LEDGER, new AbortController().signal)
-    return status < 400 && Buffer.from(payload).includes(MARKER)
+    const ask = (name: string) =>
+      limited.invoke({ ...call, ...proposal, args: [Buffer.from(name)] }, NO_LEDGER, new AbortController().signal)
+    const { status, payload } = await ask(GET_METADATA)
+    return status < 400 ? Buffer.from(payload).includes(MARKER) : (await ask(NO_FUNCTION)).message.startsWith(NO_FUNCTION_MARKER)
   } catch (error) {
     throw new LifecycleRefusal(messageOf(error))
   }
