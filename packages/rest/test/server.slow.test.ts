@@ -170,10 +170,10 @@ it('answers with the first result if another server commits the key after this o
       body: { args: ['k'] },
       headers: { 'idempotency-key': 'k' },
     })
-  const { submit } = Transaction.prototype
-  using late = vi.spyOn(Transaction.prototype, 'submit').mockImplementationOnce(async function (this: Transaction, ...args) {
+  const { send } = Transaction.prototype
+  using late = vi.spyOn(Transaction.prototype, 'send').mockImplementationOnce(async function (this: Transaction, ...args) {
     await add('peer0.org2')
-    return submit.apply(this, args)
+    return send.apply(this, args)
   })
   expect((await add('peer0.org1')).body).toMatchObject({ result: { text: '1' } })
   expect(late.mock.settledResults[0]).toMatchObject({ type: 'rejected', value: { code: 'SUBMIT_REFUSED' } })

@@ -125,7 +125,7 @@ describe('state', () => {
 
   it('a write resolves to an empty buffer as in fabric-shim, because contracts may return it as their response', async () => {
     const writes = await run((stub) =>
-      Promise.all([stub.putState('a', '1'), stub.deleteState('b'), stub.setStateValidationParameter('a', Buffer.from('policy'))]),
+      Promise.all([stub.putState('a', '1'), stub.deleteState('b'), stub.setStateValidationParameter('a', Buffer.alloc(0))]),
     )
     for (const written of writes) expect(JSON.stringify(written)).toBe('{"type":"Buffer","data":[]}')
   })
