@@ -240,6 +240,6 @@ it('marks rows of an older version, and refuses an index until it is filled', as
   await checkWidths(page, 'table-unfilled')
   await client().fillIndexes()
   await seeRows(page, [1, 58])
-  expect(await page.locator('td:last-child').allTextContents()).toEqual(['2', '1, not upgraded'])
+  expect(await page.locator('td:nth-child(2)').allTextContents()).toEqual(['2', '1, not upgraded'])
   await checkWidths(page, 'table-versions')
 })
