@@ -422,6 +422,11 @@ export interface OrderingService extends Lifecycle {
 /** An ordering plugin on one node. It creates an OrderingService for each of the node's channels. */
 export interface Consenter extends Lifecycle {
   /**
+   * The fault models under which this consenter can order. The host refuses a plugin that declares another one, because a BFT channel
+   * needs a quorum of signatures with each decision, and any other channel allows none. Each engine of `@heddle/consensus-kit` sets this.
+   */
+  readonly faultModels?: readonly OrderingCapabilities['faultModel'][]
+  /**
    * Creates the service for a channel. A migration needs no further code: the host stops the service after the handover block, which
    * looks like any other config block, and calls `join` again if the channel returns to this plugin.
    */

@@ -70,6 +70,7 @@ export function orderingFromLeader<Message = unknown, State = unknown>(
       ? options
       : { validateMetadata: given.isStateless === true ? () => {} : checkMembers, isConsenter: () => true }
   return {
+    faultModels: ['none', 'crash'],
     start,
     stop,
     validateMetadata,

@@ -33,6 +33,7 @@ export function orderingFromLog(options: OrderingFromLogOptions): Consenter {
   const batching = resolveBatching(options)
   const Service = provider.isLocal === true ? LocalLogOrdering : LogOrdering
   return {
+    faultModels: ['none', 'crash'],
     start: () => provider.start(),
     stop: () => provider.stop(),
     join: (host) => new Service({ host, provider, batching, limits: { ...DEFAULT_APPEND_LIMITS, ...append } }),

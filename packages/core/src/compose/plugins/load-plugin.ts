@@ -2,6 +2,7 @@ import { PLUGIN_API, type Plugin, type PluginContext, type PluginKind } from '@h
 import { PORTING_ADVICE } from '@heddle/api/internal/config/porting-hint'
 import { missingMethod } from '@heddle/api/internal/ports/descriptors/descriptor'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
+import type { Consenter } from '@heddle/api/ordering-service'
 import { type PluginKinds, pluginBrand } from '@heddle/api/utilities'
 import { checkShape, pathText } from '../../config/check-shape.ts'
 import type { PluginReference } from '../../config/definition.ts'
@@ -58,9 +59,22 @@ export async function loadFromCatalog<K extends PluginKind>(
         if (missing !== undefined) throw new Error(`the created object has no function '${missing}'`)
         return created
       })
+      if (kind === 'ordering') checkFaultModel(plugin as Plugin<'ordering', never>, product as Consenter)
       return isBuiltin ? product : attributeFaults(product, kind, plugin.name, context.node, (context as HostedContext)[RETRIER])
     },
   }
+}
+
+/** @throws PluginError PLUGIN_NOT_SUITED if the consenter cannot order under the fault model that its plugin declares */
+function checkFaultModel({ name, capabilities: { faultModel } }: Plugin<'ordering', never>, { faultModels }: Consenter): void {
+  if (faultModels === undefined || faultModels.includes(faultModel)) return
+  const served = faultModels.map((each) => `'${each}'`).join(' or ')
+  const engine =
+    faultModel === 'byzantine'
+      ? "orderingFromQuorum from '@heddle/consensus-kit/quorum', which collects the signatures that each block needs"
+      : "orderingFromLeader or orderingFromLog from '@heddle/consensus-kit'"
+  const message = `${name} declares the fault model '${faultModel}', but its consenter serves only ${served}; declare that, or build the plugin on ${engine}`
+  throw new PluginError('PLUGIN_NOT_SUITED', message, { plugin: name, faultModel, faultModels })
 }
 
 function checkMetadata<K extends PluginKind>(kind: K, value: unknown, label: string): Plugin<K, never> {
