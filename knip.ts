@@ -96,6 +96,7 @@ export default {
         '@heddle/consensus-raft',
       ],
     },
+    'examples/byzantine-ordering': { entry: ['src/first-attempt.ts'] },
     'examples/replicated-ordering': { entry: ['src/first-attempt.ts'] },
   },
 } satisfies KnipConfig

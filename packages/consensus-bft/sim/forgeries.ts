@@ -4,12 +4,11 @@ import { blockDataHash, Envelope, EnvelopeView } from '@heddle/api/model'
 import type { ChannelHost } from '@heddle/consensus-kit'
 import { findConsenter } from '@heddle/consensus-kit'
 import { type Attack, type Behavior, type Behaviors, othersOf } from '@heddle/testkit/simulator'
-import { MAX_HEIGHTS_AHEAD } from '../src/core/limits.ts'
-import type { Batch, Certificate, Prepared, Proposal, Report, Signed, Value } from '../src/core/types.ts'
-import { INBOX_MESSAGES } from '../src/limits.ts'
-import { consenterMetadata } from '../src/messages/block-metadata.ts'
-import { encodeMessage, prepareStatement, roundChangeStatement, type WireMessage } from '../src/messages/codec.ts'
-import { read } from './wire.ts'
+import { INBOX_MESSAGES, MAX_HEIGHTS_AHEAD } from '../../consensus-kit/src/quorum/limits.ts'
+import { consenterMetadata } from '../../consensus-kit/src/quorum/replica/block-metadata.ts'
+import { prepareStatement, roundChangeStatement } from '../src/codec.ts'
+import type { Batch, Certificate, Prepared, Proposal, Report, Signed, Value } from '../src/types.ts'
+import { codec, read, type WireMessage } from './wire.ts'
 
 /** Creates and sends messages as a running faulty consenter. */
 class Forger {
@@ -24,7 +23,7 @@ class Forger {
   }
 
   send(message: WireMessage, receivers: readonly string[] = othersOf(this.attack)): void {
-    const bytes = encodeMessage({ genesisHash: this.host.genesisHash, sequence: this.host.config.sequence }, message)
+    const bytes = codec.encodeMessage({ genesisHash: this.host.genesisHash, sequence: this.host.config.sequence }, message)
     for (const to of receivers) this.attack.send(to, bytes)
     this.attack.count()
   }
@@ -279,7 +278,7 @@ export const forgeries: Behaviors = {
               { sequence: Math.max(0, own.sequence - 1) },
             ])
             attack.count()
-            pass(encodeMessage({ ...own, ...change }, decoded.message))
+            pass(codec.encodeMessage({ ...own, ...change }, decoded.message))
           } else pass(bytes)
         },
       }

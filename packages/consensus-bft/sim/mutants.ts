@@ -1,10 +1,11 @@
 import type { Focus, Mutant } from '@heddle/testkit/simulator'
 
 const bft = 'packages/consensus-bft/src'
-const instance = `${bft}/core/instance.ts`
-const justification = `${bft}/core/justification.ts`
-const replica = `${bft}/driver/replica.ts`
-const signer = `${bft}/driver/message-signer.ts`
+const kit = 'packages/consensus-kit/src/quorum'
+const instance = `${bft}/instance.ts`
+const justification = `${bft}/justification.ts`
+const codec = `${bft}/codec.ts`
+const replica = `${kit}/replica/replica.ts`
 const host = 'packages/core/src/flow/order'
 
 /** Twins in partitions that change with each round. */
@@ -13,11 +14,11 @@ const twins = (nodes: number): Focus => ({ nodes, faults: ['twin', 'split'] })
 const crashes: Focus = { nodes: 4, faults: ['honest', 'split', 'power-failure-on-promise'] }
 const attack = (behavior: string): Focus => ({ nodes: 4, faults: ['faulty', behavior] })
 
-/** Each mutant removes one defense against faulty nodes from the BFT plugin or from core. */
+/** Each mutant removes one defense against faulty nodes from the BFT plugin, from its host or from core. */
 export const mutants: readonly Mutant[] = [
   {
     name: 'bft: quorum of 2f+1 at five consenters',
-    file: `${bft}/core/committee.ts`,
+    file: `${kit}/agreement/committee.ts`,
     find: 'Math.ceil((ids.length + this.faults + 1) / 2)',
     replace: '2 * this.faults + 1',
     focus: { nodes: 5 },
@@ -36,17 +37,17 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'bft: seal sent with the commit vote',
     file: instance,
-    find: "output.votes.push({ message: { type: 'commit', height, round, value } })\n  }\n\n  private decide",
+    find: "output.votes.push({ message: { type: 'commit', height, round, value } })\n  }\n\n  private lacksBatchOf",
     replace:
-      "output.votes.push({ message: { type: 'commit', height, round, value } }, { message: { type: 'seal', height, value, nonce: UNSIGNED, signature: UNSIGNED } })\n  }\n\n  private decide",
+      "output.votes.push({ message: { type: 'commit', height, round, value } }, { message: { type: 'seal', height, value, nonce: UNSIGNED, signature: UNSIGNED } })\n  }\n\n  private lacksBatchOf",
     focus: { nodes: 4, faults: ['honest', 'split'] },
     seed: 1,
   },
   {
     name: 'bft: decision on the seals of f consenters',
-    file: instance,
-    find: '.length > this.context.committee.faults) this.decide',
-    replace: '.length >= this.context.committee.faults) this.decide',
+    file: `${kit}/agreement/height.ts`,
+    find: '.length > this.committee.faults) this.decide',
+    replace: '.length >= this.committee.faults) this.decide',
     focus: attack('votes for an invented value'),
     seed: 0,
   },
@@ -68,7 +69,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'bft: vote log not synced',
-    file: `${bft}/driver/vote-log.ts`,
+    file: `${kit}/replica/vote-log.ts`,
     find: 'await file.datasync()\n    } catch',
     replace: '} catch',
     focus: crashes,
@@ -92,15 +93,15 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'bft: reports of a proposal not verified',
-    file: signer,
-    find: '...message.reports.map(',
-    replace: '...message.reports.slice(0, 0).map(',
+    file: codec,
+    find: '...reports, ',
+    replace: '',
     focus: attack('proposal with false reports'),
     seed: 0,
   },
   {
     name: 'bft: certificates not verified',
-    file: signer,
+    file: codec,
     find: 'certificate?.prepares.map(',
     replace: 'certificate?.prepares.slice(0, 0).map(',
     focus: attack('forged certificate'),
@@ -108,7 +109,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'bft: repeated signers counted',
-    file: `${bft}/core/committee.ts`,
+    file: `${kit}/agreement/committee.ts`,
     find: 'signers.size === signed.length && signers.size >= this.quorum',
     replace: 'signed.length >= this.quorum',
     focus: attack('certificate with a repeated signer'),
@@ -116,7 +117,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'bft: votes not bound to their height',
-    file: `${bft}/messages/codec.ts`,
+    file: codec,
     find: "statement('prepare', height,",
     replace: "statement('prepare', 0,",
     focus: attack('certificate of an earlier height'),
@@ -124,9 +125,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'bft: seals not verified',
-    file: signer,
-    find: 'return host.verifyBlockSignature(',
-    replace: 'return true || host.verifyBlockSignature(',
+    file: `${kit}/replica/message-signer.ts`,
+    find: 'return this.host.verifyBlockSignature(',
+    replace: 'return true || this.host.verifyBlockSignature(',
     focus: attack('seal of another encoding'),
     seed: 0,
   },
@@ -156,7 +157,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'bft: early messages not limited',
-    file: `${bft}/ordering/inbox.ts`,
+    file: `${kit}/ordering/inbox.ts`,
     find: 'this.heldCount < INBOX_MESSAGES &&',
     replace: '',
     focus: attack('flood from the future'),

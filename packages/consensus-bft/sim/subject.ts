@@ -1,6 +1,6 @@
 import bft from '@heddle/consensus-bft'
 import { byzantineMinimum, type OrderingSubject, type SimNode } from '@heddle/testkit/simulator'
-import { INBOX_MESSAGES } from '../src/limits.ts'
+import { INBOX_MESSAGES } from '../../consensus-kit/src/quorum/limits.ts'
 import { forgeries } from './forgeries.ts'
 import { mutants } from './mutants.ts'
 import { VoteChecker } from './vote-checker.ts'

@@ -1,5 +1,6 @@
 import type { SimNode, World } from '@heddle/testkit/simulator'
-import type { Message, Value } from '../src/core/types.ts'
+import type { Seal } from '../../consensus-kit/src/quorum/agreement/types.ts'
+import type { Message, Value } from '../src/types.ts'
 
 /** A node's votes at one height, across its restarts. Values are in the form of `keyOf`. */
 interface Votes {
@@ -31,7 +32,7 @@ export class VoteChecker {
     for (const all of this.heights.values()) all.delete(node.name)
   }
 
-  sent(node: SimNode, message: Message): void {
+  sent(node: SimNode, message: Message | Seal): void {
     // A node that loses its disk may vote twice, and counts among the f.
     if (this.world.plan.byzantine!.forgetful.includes(node.index)) return
     const { height } = message

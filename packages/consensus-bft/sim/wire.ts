@@ -1,5 +1,10 @@
 import type { MessagePosition, World } from '@heddle/testkit/simulator'
-import { decodeMessage, type WireMessage } from '../src/messages/codec.ts'
+import { type WireMessage as AnyWireMessage, Codec } from '../../consensus-kit/src/quorum/replica/wire.ts'
+import { format } from '../src/codec.ts'
+import type { Message } from '../src/types.ts'
+
+export type WireMessage = AnyWireMessage<Message>
+export const codec = new Codec(format)
 
 export interface Decoded {
   readonly sequence: number
@@ -12,7 +17,7 @@ const cache = new WeakMap<Uint8Array, Decoded | undefined>()
 /** Decodes a message, or returns undefined if an attack has made it invalid. */
 export function read({ genesis }: World, bytes: Uint8Array): Decoded | undefined {
   if (!cache.has(bytes)) {
-    const decoded = decodeMessage(genesis.hash(), bytes)
+    const decoded = codec.decodeMessage(genesis.hash(), bytes)
     cache.set(bytes, typeof decoded === 'string' ? undefined : decoded)
   }
   return cache.get(bytes)

@@ -1,13 +1,19 @@
-import { definePlugin, findConsenter, resolveBatching } from '@heddle/consensus-kit'
-import { checkConfig } from './config-rules.ts'
-import { VOTES_FOLDER } from './driver/vote-log.ts'
-import { MIN_CONSENTERS } from './limits.ts'
-import { MAX_CONSENTERS } from './messages/codec.ts'
-import { type BftOptions, bftMetadata, optionsSchema, resolveTimeouts } from './options.ts'
-import { BftOrdering } from './ordering/bft-ordering.ts'
+import { definePlugin } from '@heddle/consensus-kit'
+import {
+  type BftOptions,
+  bftMetadata,
+  bftOptionsSchema,
+  MAX_CONSENTERS,
+  MIN_CONSENTERS,
+  orderingFromQuorum,
+} from '@heddle/consensus-kit/quorum'
+import { format } from './codec.ts'
+import { Instance } from './instance.ts'
 
-export { BftError } from './errors.ts'
-export { type BftOptions, type BftTimeouts, bftMetadata, DEFAULT_TIMEOUTS } from './options.ts'
+export { BftError, type BftOptions, type BftTimeouts, bftMetadata, DEFAULT_TIMEOUTS } from '@heddle/consensus-kit/quorum'
+
+/** The folder on an orderer's disk with the vote logs of all its channels. */
+const VOTES_FOLDER = 'bft'
 
 /**
  * Byzantine-fault-tolerant ordering with QBFT, embedded in the ordering nodes. A channel with 3f + 1 consenters keeps one
@@ -22,20 +28,11 @@ export const bft = definePlugin<'ordering', BftOptions>({
     simulable: true,
     nodes: { min: MIN_CONSENTERS, max: MAX_CONSENTERS },
   },
-  options: optionsSchema,
+  options: bftOptionsSchema,
   nodeFolders: () => [VOTES_FOLDER],
   genesisMetadata: (_, options) => bftMetadata(options),
-  create(_, options) {
-    resolveTimeouts(options)
-    const batching = resolveBatching(options)
-    return {
-      async start() {},
-      async stop() {},
-      join: (host) => new BftOrdering(host, batching),
-      validateMetadata: checkConfig,
-      isConsenter: (config, identity) => findConsenter(config, identity) !== undefined,
-    }
-  },
+  create: (_, options) =>
+    orderingFromQuorum({ ...options, driver: { format, folder: VOTES_FOLDER, open: (host) => new Instance(host) } }),
 })
 
 export default bft

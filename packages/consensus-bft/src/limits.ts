@@ -1,41 +1,8 @@
-/** Fewer consenters tolerate no fault. */
-export const MIN_CONSENTERS = 4
+/** A vote that is more rounds ahead than this is dropped. A consenter that lags so far learns the round from complaints. */
+export const MAX_ROUNDS_AHEAD = 64
 
-/** The size in bytes at which the vote log starts a new segment. */
-export const VOTE_SEGMENT_BYTES = 16 * 1024 * 1024
+/** The round timeout doubles with each failed round of a height, at most this many times. */
+export const MAX_TIMEOUT_DOUBLINGS = 6
 
-/** The bytes that a message may have beyond its envelopes: a justification and a certificate of the largest committee. */
-export const MESSAGE_OVERHEAD_BYTES = 128 * 1024
-/** The bytes of framing per envelope that do not count toward the channel's batch size. */
-export const ENVELOPE_OVERHEAD_BYTES = 16
-
-/** The messages of one sender that may wait for verification or for their height, and their bytes beyond one largest message. */
-export const INBOX_MESSAGES = 256
-export const INBOX_BYTES = 16 * 1024 * 1024
-
-/** The total `queueWeight` of the envelopes that one other consenter may have in this node's pool. A single envelope may exceed it. */
-export const FORWARDED_WEIGHT = 64 * 1024 * 1024
-/** After a forwarded config transaction, its sender's next one waits this many times as long as the verification took. */
-export const CONFIG_REST_FACTOR = 9
-/** The longest such wait unless the transaction was invalid. A correct sender must get its updates in well before it complains. */
-export const MAX_CONFIG_REST_MS = 200
-/** The bytes of envelopes that a consenter forwards per heartbeat. A single envelope may exceed them. */
-export const FORWARD_BYTES_PER_TICK = 4 * 1024 * 1024
-
-/** A leader proposes nothing while more of its blocks than this are not durable. */
-export const MAX_PENDING_BLOCKS = 8
-
-/** The heights of this many orderers are remembered. */
-export const MAX_HEIGHT_CLAIMS = 1024
-/** A node whose claimed blocks could not be fetched is ignored for a time that doubles within these bounds. */
-export const FALSE_CLAIM_INITIAL_BACKOFF_MS = 1000
-export const FALSE_CLAIM_MAX_BACKOFF_MS = 60_000
-/** A fetch from all nodes that takes longer than this is accompanied by one from the consenters that claim the blocks. */
-export const DIRECT_FETCH_AFTER_MS = 1000
-
-/**
- * How far a restored consenter may have voted beyond the last block of a correct witness, which the host has fetched. A consenter has at most
- * two heights open. So its votes end two heights after its last block, and whichever consenter sealed that block had stored the one two
- * heights before.
- */
-export const MAX_VOTE_LEAD = 4
+/** A message that carries a batch is resent this many times per round timeout. Other votes are resent on every tick. */
+export const BATCH_RESENDS_PER_TIMEOUT = 3

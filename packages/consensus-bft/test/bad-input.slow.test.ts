@@ -1,12 +1,14 @@
 import { EnvelopeView } from '@heddle/api/model'
 import { seededRandom } from '@heddle/api/utilities'
+import { UNSIGNED } from '@heddle/consensus-kit/quorum'
 import { until } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { type Message, type Proposal, UNSIGNED, type Value } from '../src/core/types.ts'
-import { MessageSigner } from '../src/driver/message-signer.ts'
-import { INBOX_MESSAGES } from '../src/limits.ts'
-import { decodeMessage, encodeMessage, type Scope, type WireMessage } from '../src/messages/codec.ts'
+import { INBOX_MESSAGES } from '../../consensus-kit/src/quorum/limits.ts'
+import type { Scope } from '../../consensus-kit/src/quorum/replica/wire.ts'
+import { codec, type WireMessage } from '../sim/wire.ts'
+import type { Proposal, Value } from '../src/types.ts'
 import { BftNetwork, type Probe, STEADY, WAIT_TIMEOUT_MS } from './support/network.fixture.ts'
+import { type Message, signerOf } from './support/qbft.fixture.ts'
 
 const X: Value = { digest: '11'.repeat(32), proposer: 1, isConfig: false }
 const Y: Value = { ...X, digest: '22'.repeat(32) }
@@ -36,14 +38,14 @@ const prepare = (value: Value, at = height, round = 0): Message => ({
   value,
   signature: UNSIGNED,
 })
-const signed = ({ host }: Probe, message: Message): Promise<Message> => new MessageSigner(host).sign(host.tip, message)
+const signed = ({ host }: Probe, message: Message): Promise<Message> => signerOf(host).sign(host.tip, message)
 const dropped = (reason: string): number =>
   nodes[3].metrics.value('heddle_bft_dropped_messages_total', { channel: 'main', reason }) ?? 0
 
 function deliver({ host }: Probe, message: WireMessage | Uint8Array, scope: Partial<Scope> = {}): void {
   const { genesisHash, config } = host
   const bytes =
-    message instanceof Uint8Array ? message : encodeMessage({ genesisHash, sequence: config.sequence, ...scope }, message)
+    message instanceof Uint8Array ? message : codec.encodeMessage({ genesisHash, sequence: config.sequence, ...scope }, message)
   nodes[3].service.receive(host.node, bytes, host.identity)
 }
 
@@ -56,7 +58,7 @@ async function expectDrop(reason: string, send: () => void): Promise<void> {
 function proposalOf(batch: Uint8Array[], rest: Partial<Proposal> = {}): Proposal {
   const { host } = nodes[0]
   const viewed = { envelopes: batch.map((bytes) => new EnvelopeView(bytes)), isConfig: false }
-  const value = { ...X, digest: new MessageSigner(host).prepareBatch(host.tip, viewed).digest }
+  const value = { ...X, digest: signerOf(host).prepareBatch(host.tip, viewed).digest }
   return { type: 'proposal', height, round: 0, value, batch, reports: [], certificate: undefined, signature: UNSIGNED, ...rest }
 }
 
@@ -110,7 +112,10 @@ describe('a consenter drops and counts', () => {
       deliver({ ...second, host: Object.create(second.host, { identity: { value: identity } }) }, vote),
     )
 
-    const valid = encodeMessage({ genesisHash: second.host.genesisHash, sequence: 0 }, proposalOf([await bft.envelope('a')]))
+    const valid = codec.encodeMessage(
+      { genesisHash: second.host.genesisHash, sequence: 0 },
+      proposalOf([await bft.envelope('a')]),
+    )
     for (let length = 0; length < valid.length; length++) deliver(second, valid.subarray(0, length))
     expect(dropped('malformed')).toBe(valid.length)
     const random = seededRandom('mutations')
@@ -171,8 +176,8 @@ it('logs an equivocation with evidence that another consenter can verify', async
   expect(consenter).toBe(2)
   const digests: string[] = []
   for (const { from, message } of evidence) {
-    const decoded = decodeMessage(third.host.genesisHash, Buffer.from(message, 'base64')) as { message: Proposal }
-    expect(await new MessageSigner(third.host).isAuthentic(third.host.tip, from, decoded.message)).toBe(true)
+    const decoded = codec.decodeMessage(third.host.genesisHash, Buffer.from(message, 'base64')) as { message: Proposal }
+    expect(await signerOf(third.host).isAuthentic(third.host.tip, from, decoded.message)).toBe(true)
     digests.push(decoded.message.value.digest)
   }
   expect(digests.sort()).toEqual([X.digest, Y.digest])

@@ -1,15 +1,9 @@
 import { type Random, seededRandom } from '@heddle/api/utilities'
-import { BftCore, type ChainEnd } from '../../src/core/bft-core.ts'
-import { Committee } from '../../src/core/committee.ts'
-import {
-  type Certificate,
-  type Message,
-  type Outgoing,
-  type Report,
-  UNSIGNED,
-  type Value,
-  type VoteRecord,
-} from '../../src/core/types.ts'
+import { type Outgoing as AnyOutgoing, Committee, UNSIGNED } from '@heddle/consensus-kit/quorum'
+import type { Certificate, Report, Value, VoteRecord } from '../../src/types.ts'
+import { type ChainEnd, type Core, createCore, type Message } from './qbft.fixture.ts'
+
+type Outgoing = AnyOutgoing<Message>
 
 const TIMEOUT_TICKS = 3
 const BATCH = [new Uint8Array(1)]
@@ -17,7 +11,7 @@ const keyOf = ({ digest, proposer }: Value): string => `${digest}/${proposer}`
 
 interface Node {
   readonly id: number
-  core: BftCore
+  core: Core
   tip: ChainEnd
   readonly synced: VoteRecord[]
   /** Records and the votes that wait for them. A crash loses both. */
@@ -91,8 +85,8 @@ export class CoreSimulation {
     }
   }
 
-  private core(self: number, tip: ChainEnd, records: readonly VoteRecord[]): BftCore {
-    return new BftCore({ self, consenters: this.committee.ids, timeoutTicks: TIMEOUT_TICKS, tip, records })
+  private core(self: number, tip: ChainEnd, records: readonly VoteRecord[]): Core {
+    return createCore({ self, consenters: this.committee.ids, timeoutTicks: TIMEOUT_TICKS, tip, records })
   }
 
   private deliver(loss: number): void {

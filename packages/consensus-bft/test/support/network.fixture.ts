@@ -4,8 +4,8 @@ import { type ChannelHost, definePlugin, type OrderingService } from '@heddle/co
 import { createNetwork, type Network } from '@heddle/sdk'
 import { MemoryMetrics } from '@heddle/sdk/testing'
 import { plainEnvelope, until } from '@heddle/testkit'
+import { codec, type WireMessage } from '../../sim/wire.ts'
 import bft, { type BftOptions } from '../../src/index.ts'
-import { decodeMessage, type WireMessage } from '../../src/messages/codec.ts'
 
 export const WAIT_TIMEOUT_MS = 100_000
 /** Short timeouts for tests that wait for a leader change. No envelope expires, however slow the machine is. */
@@ -126,7 +126,7 @@ export class BftNetwork {
     const overrides: Partial<ChannelHost> = {
       environment: { ...host.environment, metrics, logger },
       send: (to, bytes, urgent) => {
-        const decoded = decodeMessage(host.genesisHash, bytes)
+        const decoded = codec.decodeMessage(host.genesisHash, bytes)
         if (typeof decoded === 'string') throw new Error(`the plugin sent a message that is ${decoded}`)
         if (!this.isLost(host.node, to, decoded.message)) host.send(to, bytes, urgent)
       },

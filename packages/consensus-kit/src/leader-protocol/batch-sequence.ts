@@ -1,5 +1,5 @@
 import type { LeaderPipeline } from '../leader/driver.ts'
-import { violation } from '../leader/violation.ts'
+import { violation } from '../violation.ts'
 import { type BatchPosition, metadataOf, positionOf } from './position.ts'
 import { openBatch } from './sealed-batch.ts'
 

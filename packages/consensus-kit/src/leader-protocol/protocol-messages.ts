@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
 import { type PipelineMessage, pipelineMessages } from '../leader/pipeline-messages.ts'
+import { readPlainData, writePlainData } from '../plain-data.ts'
 import { MAX_NAME_BYTES } from './member-list.ts'
-import { readPlainData, writePlainData } from './plain-data.ts'
 import { type BatchPosition, readPosition, writePosition } from './position.ts'
 
 /** A member's response to a node that has no state. See `BootstrapProbe`. */

@@ -5,6 +5,7 @@ import type { Timers } from '@heddle/api/utilities'
 import { microtask } from '@heddle/api/utilities'
 import type { BatchingOptions } from '../batching/batch-pacer.ts'
 import { uniqueNumber } from '../unique-number.ts'
+import { violation } from '../violation.ts'
 import type { LeaderDriver } from './driver.ts'
 import { ForwardReceiver, type Origin } from './forward-receiver.ts'
 import { ForwardSender } from './forward-sender.ts'
@@ -13,7 +14,6 @@ import { EXPIRY_CHECK_INTERVAL_MS } from './limits.ts'
 import type { Forward, ForwardAck, ForwardedEnvelope, Rejection } from './pipeline-messages.ts'
 import { rejectionError } from './rejections.ts'
 import { type PendingSubmission, Submissions, unavailable } from './submissions.ts'
-import { violation } from './violation.ts'
 
 /** How envelopes wait for a leader and for their block. Durations are in milliseconds. */
 export interface RouterOptions {

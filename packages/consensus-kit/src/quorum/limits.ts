@@ -1,0 +1,57 @@
+/** Fewer consenters tolerate no fault. */
+export const MIN_CONSENTERS = 4
+/** Bounds the signatures in a certificate. */
+export const MAX_CONSENTERS = 256
+
+/** A message that is more heights ahead than this is dropped. A consenter that lags so far fetches blocks instead. */
+export const MAX_HEIGHTS_AHEAD = 64
+
+/** Bounds signatures and nonces, and so what a stored vote costs. */
+export const MAX_SIGNATURE_BYTES = 1024
+/** Bounds the name of a protocol's step, which each vote carries. */
+export const MAX_STEP_BYTES = 32
+/** A protocol's votes are repeated, and a missing batch is requested, this many times per round timeout. */
+export const RESENDS_PER_TIMEOUT = 4
+/** The verdicts on this many signatures of votes are remembered. */
+export const VERIFIED_VOTES = 2048
+
+/** The size in bytes at which the vote log starts a new segment. */
+export const VOTE_SEGMENT_BYTES = 16 * 1024 * 1024
+
+/** A message may quote this many votes of each consenter: enough for the reports of a quorum and two certificates. */
+export const QUOTES_PER_CONSENTER = 3
+/** The bytes that a message may have beyond its envelopes, for each consenter. They hold its quoted votes. */
+export const OVERHEAD_BYTES_PER_CONSENTER = 2 * QUOTES_PER_CONSENTER * MAX_SIGNATURE_BYTES
+/** The bytes of framing per envelope that do not count toward the channel's batch size. */
+export const ENVELOPE_OVERHEAD_BYTES = 16
+
+/** The messages of one sender that may wait for verification or for their height, and their bytes beyond one largest message. */
+export const INBOX_MESSAGES = 256
+export const INBOX_BYTES = 16 * 1024 * 1024
+
+/** The total `queueWeight` of the envelopes that one other consenter may have in this node's pool. A single envelope may exceed it. */
+export const FORWARDED_WEIGHT = 64 * 1024 * 1024
+/** After a forwarded config transaction, its sender's next one waits this many times as long as the verification took. */
+export const CONFIG_REST_FACTOR = 9
+/** The longest such wait unless the transaction was invalid. A correct sender must get its updates in well before it complains. */
+export const MAX_CONFIG_REST_MS = 200
+/** The bytes of envelopes that a consenter forwards per heartbeat. A single envelope may exceed them. */
+export const FORWARD_BYTES_PER_TICK = 4 * 1024 * 1024
+
+/** A leader proposes nothing while more of its blocks than this are not durable. */
+export const MAX_PENDING_BLOCKS = 8
+
+/** The heights of this many orderers are remembered. */
+export const MAX_HEIGHT_CLAIMS = 1024
+/** A node whose claimed blocks could not be fetched is ignored for a time that doubles within these bounds. */
+export const FALSE_CLAIM_INITIAL_BACKOFF_MS = 1000
+export const FALSE_CLAIM_MAX_BACKOFF_MS = 60_000
+/** A fetch from all nodes that takes longer than this is accompanied by one from the consenters that claim the blocks. */
+export const DIRECT_FETCH_AFTER_MS = 1000
+
+/**
+ * How far a restored consenter may have voted beyond the last block of a correct witness, which the host has fetched. A consenter has at most
+ * two heights open. So its votes end two heights after its last block, and whichever consenter sealed that block had stored the one two
+ * heights before.
+ */
+export const MAX_VOTE_LEAD = 4

@@ -1,0 +1,71 @@
+import { violation } from '../../violation.ts'
+import { type AgreementHost, UNSIGNED } from '../agreement/types.ts'
+import type { BatchKeeper } from './batch-keeper.ts'
+import { DECISION, type OwnVote, PROPOSAL, type ProtocolMessage, type ProtocolRecord, type VoteMessage } from './vote-format.ts'
+
+interface Entry {
+  readonly vote: OwnVote
+  /** The vote once it is signed and durable. */
+  signed?: VoteMessage
+}
+
+/** This consenter's votes at one height. It casts one for each step of a round, whatever the protocol asks for and however often it restarts. */
+export class OwnVotes {
+  private readonly host: AgreementHost<ProtocolMessage, ProtocolRecord>
+  private readonly batches: BatchKeeper
+  private readonly entries = new Map<string, Entry>()
+  private highestRound = 0
+
+  /** Casts the logged votes again. They may not have been sent, and the host counts a vote only when it has been signed. */
+  constructor(host: AgreementHost<ProtocolMessage, ProtocolRecord>, batches: BatchKeeper) {
+    this.host = host
+    this.batches = batches
+    for (const record of host.records) if (record.type === 'own-vote') this.sign(record)
+  }
+
+  has(step: string, round: number): boolean {
+    return this.entries.has(`${round} ${step}`)
+  }
+
+  /** @throws OrderError ORDER_PROTOCOL_VIOLATION if this consenter has voted otherwise in the step */
+  cast(draft: Omit<OwnVote, 'type' | 'height'>): void {
+    const { step, round, value, lockRound } = draft
+    const earlier = this.entries.get(`${round} ${step}`)?.vote
+    if (earlier === undefined) {
+      const vote: OwnVote = { type: 'own-vote', height: this.host.height, ...draft }
+      if (value !== undefined) this.batches.keep(value)
+      this.host.output.records.push(vote)
+      this.sign(vote)
+    } else if (earlier.value !== value || earlier.lockRound !== lockRound)
+      throw violation('one-vote', `the protocol casts a second, different ${step} in round ${round} of height ${earlier.height}`)
+  }
+
+  signed(message: VoteMessage): void {
+    this.entries.get(`${message.round} ${message.step}`)!.signed = message
+  }
+
+  /**
+   * Repeats the decision and the votes of the last two rounds, since the network may lose them and their receivers may restart.
+   *
+   * @param lacksProposal returns whether a consenter may need the proposal of a round, which is large
+   */
+  resend(currentRound: number, lacksProposal: (consenter: number, round: number) => boolean): void {
+    const { committee, output } = this.host
+    const first = Math.min(currentRound, this.highestRound) - 1
+    for (const { vote, signed } of this.entries.values()) {
+      const { step, round, to } = vote
+      if (signed === undefined || (round < first && step !== DECISION)) continue
+      if (step !== PROPOSAL) output.messages.push({ message: signed, to })
+      else if (round === currentRound)
+        for (const id of committee.ids) if (lacksProposal(id, round)) output.messages.push({ message: signed, to: id })
+    }
+  }
+
+  private sign(vote: OwnVote): void {
+    const { to, ...fields } = vote
+    const batch = vote.step === PROPOSAL ? this.batches.get(vote.value!) : undefined
+    this.entries.set(`${vote.round} ${vote.step}`, { vote })
+    this.highestRound = Math.max(this.highestRound, vote.round)
+    this.host.output.votes.push({ message: { ...fields, type: 'vote', signature: UNSIGNED, batch }, to })
+  }
+}

@@ -1,0 +1,236 @@
+import type { Environment } from '@heddle/api/utilities'
+import type {
+  Agreement,
+  AgreementHost,
+  BlockValue,
+  Candidate,
+  DropReason,
+  Envelopes,
+  ValueWithBatch,
+} from '../agreement/types.ts'
+import { RESENDS_PER_TIMEOUT } from '../limits.ts'
+import { BatchKeeper } from './batch-keeper.ts'
+import { OwnVotes } from './own-votes.ts'
+import type { Proposal, QuorumHost, QuorumProtocol, Value } from './ports.ts'
+import { ProtocolHost } from './protocol-host.ts'
+import {
+  DECISION,
+  fromValue,
+  PROPOSAL,
+  type ProtocolMessage,
+  type ProtocolRecord,
+  toValue,
+  type VoteMessage,
+} from './vote-format.ts'
+import { VoteRules } from './vote-rules.ts'
+import { type HeldVote, VoteStore } from './vote-store.ts'
+
+export interface ProtocolAgreementDeps {
+  readonly steps: readonly string[]
+  readonly join: (host: QuorumHost) => QuorumProtocol
+  readonly environment: Pick<Environment, 'logger' | 'random'>
+}
+
+/** Runs a `QuorumProtocol` for one height: it counts the votes, has proposals validated, repeats messages and fetches missing batches. */
+export class ProtocolAgreement implements Agreement<ProtocolMessage> {
+  private readonly agreement: AgreementHost<ProtocolMessage, ProtocolRecord>
+  private readonly rules: VoteRules
+  private readonly store: VoteStore
+  private readonly batches: BatchKeeper
+  private readonly own: OwnVotes
+  private readonly host: ProtocolHost
+  private readonly protocol: QuorumProtocol
+  /** The leaders' proposals, by round: undefined while one is being validated, and if it was refused. */
+  private readonly proposals = new Map<number, Proposal | undefined>()
+  /** The consenters whose new proposals are refused, and who are not waited for. */
+  private readonly distrusted = new Set<number>()
+  /** The rounds whose proposal was invalid. That may be this node's own failure, so their leaders get another chance. */
+  private readonly invalidRounds = new Set<number>()
+  /** The last round whose leader was reported as failed. */
+  private failedRound = -1
+  private ticks = 0
+
+  constructor(agreement: AgreementHost<ProtocolMessage, ProtocolRecord>, { steps, join, environment }: ProtocolAgreementDeps) {
+    this.agreement = agreement
+    this.rules = new VoteRules(steps, agreement.committee)
+    this.store = new VoteStore(agreement.committee.quorum, () => this.round)
+    this.batches = new BatchKeeper(agreement, this.store)
+    this.own = new OwnVotes(agreement, this.batches)
+    const { rules, store, own } = this
+    const leaderOf = (round: number): number => this.leaderOf(round)
+    this.host = new ProtocolHost({
+      agreement,
+      environment,
+      rules,
+      store,
+      own,
+      leaderOf,
+      proposal: (round) => this.proposals.get(round),
+    })
+    for (const record of agreement.records)
+      if (record.type === 'own-vote' && record.step === DECISION) agreement.decide(fromValue(record.value!), record.round)
+    this.protocol = join(this.host)
+    this.call(() => this.protocol.start())
+  }
+
+  get round(): number {
+    return this.host.round
+  }
+
+  get canPropose(): boolean {
+    return this.host.pending !== undefined && this.host.pending.value === undefined
+  }
+
+  get isActive(): boolean {
+    return this.proposals.get(this.round) !== undefined
+  }
+
+  leaderOf(round: number): number {
+    const leader = this.protocol.leaderOf(round)
+    if (!this.agreement.committee.has(leader))
+      this.host.refuse(
+        'well-formed',
+        `leaderOf(${round}) returns ${leader}, which is not among ${this.host.consenters.join(', ')}`,
+      )
+    return leader
+  }
+
+  status(): Readonly<Record<string, unknown>> | undefined {
+    return this.protocol.status?.()
+  }
+
+  screen(from: number, message: ProtocolMessage): DropReason | undefined {
+    if (message.type === 'batch-request') return undefined
+    if (message.type === 'batch') return message.value === this.missing ? undefined : 'late'
+    const { step, round, value, lockRound } = message
+    const held = this.store.get(from, step, round)
+    if (held !== undefined && held.value === value && held.lockRound === lockRound) return 'duplicate'
+    if (this.store.isSuperseded(from, round) || (step === DECISION && this.agreement.decision !== undefined)) return 'late'
+    if (this.rules.flawOf(message) !== undefined) return 'unjustified'
+    if (step !== PROPOSAL) return undefined
+    // The protocol is not asked for the leader of a round that a faulty consenter may have invented.
+    if (!this.store.isFar(round) && from !== this.leaderOf(round)) return 'wrong-leader'
+    return this.rules.isInFalseName(from, message) ? 'unjustified' : undefined
+  }
+
+  step(from: number, message: ProtocolMessage): DropReason | undefined {
+    const isOwn = from === this.agreement.self
+    const dropped = isOwn ? undefined : this.screen(from, message)
+    if (dropped !== undefined) return dropped
+    if (message.type === 'batch-request') return this.batches.serve(from, message.value) ? undefined : 'late'
+    if (message.type === 'batch') this.batches.keep(message.value, message.batch)
+    else {
+      if (isOwn) this.own.signed(message)
+      if (!this.count(from, message)) return 'equivocation'
+    }
+    this.proceed()
+    return undefined
+  }
+
+  propose({ value, batch }: ValueWithBatch): void {
+    this.batches.keep(toValue(value), batch)
+    this.host.pending = { ...this.host.pending!, value: toValue(value) }
+    this.proceed()
+  }
+
+  validated({ round }: Candidate, isValid: boolean): void {
+    const proposal = this.store.get(this.leaderOf(round), PROPOSAL, round)!
+    if (isValid) this.deliver(proposal)
+    else this.invalidRounds.add(round)
+  }
+
+  batchOf(value: BlockValue): Envelopes | undefined {
+    return this.batches.get(toValue(value))
+  }
+
+  tick(hasWork: boolean, silentTicks: number): void {
+    const { timeoutTicks } = this.agreement
+    if (++this.ticks % Math.ceil(timeoutTicks / RESENDS_PER_TIMEOUT) === 0) this.repeat()
+    if (!hasWork) return
+    const hasFailed =
+      silentTicks > timeoutTicks || this.invalidRounds.has(this.round) || this.distrusted.has(this.leaderOf(this.round))
+    if (hasFailed && this.failedRound < this.round) {
+      this.failedRound = this.round
+      this.call(() => this.protocol.leaderFailed?.())
+    }
+    for (const task of this.host.dueTimers()) this.call(task)
+  }
+
+  oppose(censor: number): void {
+    this.distrusted.add(censor)
+  }
+
+  /** The value whose batch this consenter needs, to store the block or to propose it again. */
+  private get missing(): Value | undefined {
+    const { decision } = this.agreement
+    if (decision === undefined) return this.host.pending?.value
+    return decision.batch === undefined ? toValue(decision.value) : undefined
+  }
+
+  /** Counts a vote and tells the protocol. Returns false if the vote contradicts an earlier one. */
+  private count(signer: number, message: VoteMessage): boolean {
+    const { type, height, ...fields } = message
+    const earlier = this.store.get(signer, message.step, message.round)
+    if (earlier !== undefined) {
+      const evidence = [{ ...earlier, type, height }, message].map((each) => ({ from: signer, message: each }))
+      this.agreement.accuse(signer, evidence)
+      this.distrusted.add(signer)
+      return false
+    }
+    const vote = { ...fields, signer }
+    for (const quoted of this.store.add(vote)) this.call(() => this.protocol.receive({ ...quoted, proof: [] }))
+    if (this.rules.isDeclared(vote.step)) this.call(() => this.protocol.receive(withoutBatch(vote)))
+    else if (vote.step === PROPOSAL) this.consider(vote.round)
+    return true
+  }
+
+  /** Has the proposal of a round validated, unless the round is far ahead. */
+  private consider(round: number): void {
+    if (this.proposals.has(round) || this.store.isFar(round)) return
+    const proposal = this.store.get(this.leaderOf(round), PROPOSAL, round)
+    if (proposal === undefined) return
+    const { self, height, output } = this.agreement
+    this.proposals.set(round, undefined)
+    if (proposal.signer === self) this.deliver(proposal)
+    else if (!this.distrusted.has(proposal.signer) || !this.rules.isNew(proposal))
+      output.validations.push({ height, round, value: fromValue(proposal.value!), batch: proposal.batch! })
+  }
+
+  private deliver(held: HeldVote): void {
+    const proposal = withoutBatch(held) as Proposal
+    this.proposals.set(proposal.round, proposal)
+    this.call(() => this.protocol.receive(proposal))
+  }
+
+  /** Calls the protocol, and then does what has become possible. */
+  private call(task: () => unknown): void {
+    const result = task()
+    if (result instanceof Promise) {
+      result.catch(() => {})
+      this.host.refuse('well-formed', 'a method of the protocol returns a promise')
+    }
+    if (this.host.violation !== undefined) throw this.host.violation
+    this.proceed()
+  }
+
+  private proceed(): void {
+    const { pending } = this.host
+    if (pending?.value !== undefined && this.batches.get(pending.value) !== undefined) {
+      this.host.pending = undefined
+      this.own.cast(pending)
+    }
+    for (const round of [this.round, this.round + 1]) this.consider(round)
+  }
+
+  private repeat(): void {
+    const voters = new Set(
+      this.store.all().flatMap(({ signer, round, value }) => (round === this.round && value ? [signer] : [])),
+    )
+    this.own.resend(this.round, (consenter) => !voters.has(consenter))
+    this.batches.nextPeriod(this.missing)
+  }
+}
+
+function withoutBatch({ batch: _, ...vote }: HeldVote): Omit<HeldVote, 'batch'> {
+  return vote
+}

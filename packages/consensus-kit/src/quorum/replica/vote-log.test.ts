@@ -1,0 +1,103 @@
+import { type Disk, durableMarkPath, seededRandom } from '@heddle/api/utilities'
+import { memoryDisk } from '@heddle/sdk/testing'
+import { faultyDisk } from '@heddle/testkit'
+import { describe, expect, it } from 'vitest'
+import type { Value } from '../protocol/ports.ts'
+import { type ProtocolRecord, voteFormat } from '../protocol/vote-format.ts'
+import { VoteLog } from './vote-log.ts'
+import { Codec } from './wire.ts'
+
+const FIRST_SEGMENT = 'votes/votes-0000000001'
+const round = (height: number, number = 1): ProtocolRecord => ({ type: 'round', height, round: number })
+
+function open(disk: Disk, durableTip = () => 0, segmentBytes = 1 << 20) {
+  return VoteLog.open({
+    codec: new Codec(voteFormat),
+    environment: { disk, random: seededRandom('salt') },
+    folder: 'votes',
+    segmentBytes,
+    durableTip,
+  })
+}
+
+describe('the vote log', () => {
+  it('returns every kind of record for the heights after the durable tip', async () => {
+    const disk = memoryDisk()
+    const value = `${'ab'.repeat(32)}/3/config` as Value
+    const proof = [{ signer: 4, step: 'prevote', round: 0, value, lockRound: undefined, signature: Uint8Array.of(1, 2) }]
+    const records: ProtocolRecord[] = [
+      round(2),
+      { type: 'batch', height: 2, value, batch: [Uint8Array.of(7)] },
+      { type: 'own-vote', height: 2, step: 'precommit', round: 1, value, lockRound: 0, proof, to: 3 },
+      { type: 'state', height: 2, state: Uint8Array.of(9) },
+    ]
+    const { log } = await open(disk)
+    await Promise.all([log.append([round(1)]), log.append(records)])
+    await log.close()
+    const plain = (each: unknown) =>
+      JSON.parse(JSON.stringify(each, (_, field) => (field?.type === 'Buffer' ? { ...field.data } : field)))
+    expect(plain((await open(disk, () => 1)).records)).toEqual(plain(records))
+  })
+
+  it('keeps a segment until its blocks are durable, and reports the heights that it has forgotten', async () => {
+    const disk = memoryDisk()
+    let tip = 0
+    const { log } = await open(disk, () => tip, 1)
+    for (const height of [1, 2, 3]) await log.append([round(height)])
+    // Each segment has a mark.
+    expect(await disk.list('votes')).toHaveLength(6)
+    tip = 2
+    await log.append([round(4)])
+    await log.close()
+    // The chain was restored from a backup.
+    const reopened = await open(disk, () => 0)
+    expect([reopened.log.firstHeight, reopened.records]).toEqual([3, [round(3), round(4)]])
+  })
+
+  it('drops a torn last record, and refuses a corrupt record that was durable', async () => {
+    const disk = faultyDisk({ random: seededRandom(0) })
+    const { log } = await open(disk)
+    for (const height of [1, 2, 3]) await log.append([round(height)])
+    await log.close()
+    disk.flipBit(FIRST_SEGMENT, disk.bytes(FIRST_SEGMENT).length - 1)
+    await expect(open(disk)).rejects.toMatchObject({ code: 'BFT_VOTE_LOG_CORRUPT' })
+    await disk.remove(durableMarkPath(FIRST_SEGMENT))
+    const reopened = await open(disk)
+    await reopened.log.close()
+    expect(reopened.records).toEqual([round(1), round(2)])
+    disk.flipBit(FIRST_SEGMENT, 40)
+    await expect(open(disk)).rejects.toMatchObject({ code: 'BFT_VOTE_LOG_CORRUPT', data: { offset: 32 } })
+  })
+
+  it('keeps its votes through a power failure after a process crash interrupted the creation of a segment', async () => {
+    for (let seed = 0; seed < 20; seed++) {
+      const disk = faultyDisk({ random: seededRandom(seed) })
+      disk.failNext('syncFolder')
+      await expect((await open(disk)).log.append([round(1)])).rejects.toMatchObject({ code: 'DISK_FAILED' })
+      await (await open(disk)).log.append([round(2)])
+      disk.crash()
+      expect((await open(disk)).records).toEqual([round(2)])
+    }
+  })
+
+  it('loses no acknowledged record in a power failure, and never reorders records', async () => {
+    for (let seed = 0; seed < 100; seed++) {
+      const random = seededRandom(seed)
+      const disk = faultyDisk({ random })
+      let acknowledged = 0
+      for (let life = 0; life < 4; life++) {
+        const { log, records } = await open(disk, () => 0, 100)
+        expect(records.length).toBeGreaterThanOrEqual(acknowledged)
+        expect(records).toEqual(records.map((_, i) => round(1, i)))
+        acknowledged = records.length
+        for (let i = Math.floor(random.float() * 5); i > 0; i--) await log.append([round(1, acknowledged++)])
+        disk.failNext(random.float() < 0.8 ? 'datasync' : 'append')
+        await expect(log.append([round(1, acknowledged), round(1, acknowledged + 1)])).rejects.toMatchObject({
+          code: 'DISK_FAILED',
+        })
+        await expect(log.append([round(1, 0)])).rejects.toMatchObject({ code: 'DISK_FAILED' })
+        disk.crash()
+      }
+    }
+  })
+})

@@ -1,0 +1,216 @@
+import { crc32 } from 'node:zlib'
+import {
+  classifyTail,
+  createSegmentFile,
+  displayPath,
+  type Environment,
+  type FrameHeader,
+  type FrameLayout,
+  Mutex,
+  openSegmentFile,
+  removeMarkedFile,
+  repairTail,
+  SEGMENT_HEADER_BYTES,
+  type SegmentFile,
+  type SegmentFormat,
+  scanFrames,
+} from '@heddle/api/utilities'
+import type { AtHeight } from '../agreement/types.ts'
+import { BftError } from '../errors.ts'
+
+/*
+ * A segment is a segment header, whose `base` exceeds every height in earlier segments, followed by frames:
+ *
+ *   "HDLV"  length u32  durable u48  crc32 of the header u32  crc32 of all u32  record
+ *
+ * Numbers are big-endian. `durable` is the size of the segment that was on stable storage when the frame was written.
+ */
+const FRAME_MAGIC = Buffer.from('HDLV')
+const FRAME_HEADER_BYTES = 22
+const FORMAT: SegmentFormat = {
+  magic: Buffer.from('HDLVOTE\0'),
+  version: 1,
+  versionError: (message, data) => new BftError('BFT_VOTE_LOG_FORMAT', message, data),
+}
+const SEGMENT_NAME = /^votes-(\d{10})$/
+
+export interface VoteLogOptions<VoteRecord> {
+  readonly codec: { encodeRecord(record: VoteRecord): Uint8Array; decodeRecord(bytes: Uint8Array): VoteRecord }
+  readonly environment: Pick<Environment, 'disk' | 'random'>
+  readonly folder: string
+  /** The size in bytes at which a new segment starts. */
+  readonly segmentBytes: number
+  /** Returns the number of the last durable block. Records up to that height are no longer needed. */
+  readonly durableTip: () => number
+}
+
+interface Segment {
+  readonly index: number
+  readonly base: number
+}
+
+/** The votes of one consenter on one channel, kept until the blocks that they led to are durable. */
+export class VoteLog<VoteRecord extends AtHeight> {
+  private readonly options: VoteLogOptions<VoteRecord>
+  private readonly mutex = new Mutex()
+  /** The segments, oldest first. `current` is the file of the last one. */
+  private readonly segments: Segment[] = []
+  private current: SegmentFile | undefined
+  /** One more than the highest height of any record. */
+  private nextBase = 0
+  private queued: VoteRecord[] = []
+  private flushed: Promise<void> = Promise.resolve()
+  private failure: { readonly error: unknown } | undefined
+
+  private constructor(options: VoteLogOptions<VoteRecord>) {
+    this.options = options
+  }
+
+  /**
+   * Opens or creates the log, and returns it with the records for the heights after the last durable block.
+   *
+   * @throws BftError BFT_VOTE_LOG_CORRUPT or BFT_VOTE_LOG_FORMAT, or DiskError
+   */
+  static async open<VoteRecord extends AtHeight>(
+    options: VoteLogOptions<VoteRecord>,
+  ): Promise<{ log: VoteLog<VoteRecord>; records: VoteRecord[] }> {
+    const log = new VoteLog(options)
+    const names = await options.environment.disk.list(options.folder)
+    const indexes = names.flatMap((name) => SEGMENT_NAME.exec(name)?.[1] ?? []).map(Number)
+    const records: VoteRecord[] = []
+    try {
+      for (const index of indexes) await log.replay(index, index === indexes.at(-1), records)
+      // A process crash may have left the last segment's name unsynced. A power failure would then remove all its votes.
+      if (indexes.length > 0) await options.environment.disk.syncFolder(options.folder)
+    } catch (error) {
+      await log.close()
+      throw error
+    }
+    return { log, records: records.filter(({ height }) => height >= log.firstHeight) }
+  }
+
+  /** The lowest height for which the log has all votes. It exceeds the next block only after lost blocks or a restore. */
+  get firstHeight(): number {
+    return this.segments[0]?.base ?? 0
+  }
+
+  /** Resolves when these records and all earlier ones are durable. After one failure, every call rejects. */
+  append(records: readonly VoteRecord[]): Promise<void> {
+    if (records.length === 0) return this.flushed
+    // Records that arrive during a sync share the next one.
+    if (this.queued.length === 0) this.flushed = this.mutex.run(() => this.flush())
+    this.queued.push(...records)
+    return this.flushed
+  }
+
+  /** Replaces the log with an empty one that knows nothing below `height`. A crash meanwhile may leave no log at all. */
+  startAt(height: number): Promise<void> {
+    const { disk } = this.options.environment
+    return this.mutex.run(async () => {
+      await this.closeSegment()
+      const old = this.segments.splice(0)
+      for (const { index } of old) await removeMarkedFile(disk, this.path(index))
+      if (old.length > 0) await disk.syncFolder(this.options.folder)
+      this.nextBase = height
+      await this.rotate()
+    })
+  }
+
+  close(): Promise<void> {
+    return this.mutex.run(async () => {
+      this.failure ??= { error: new BftError('BFT_NODE_FAILED', 'the vote log is closed') }
+      await this.closeSegment()
+    })
+  }
+
+  private async flush(): Promise<void> {
+    const records = this.queued.splice(0)
+    if (this.failure !== undefined) throw this.failure.error
+    try {
+      if (this.current === undefined || this.current.file.size >= this.options.segmentBytes) await this.rotate()
+      const { file, salt } = this.current!
+      for (const { height } of records) this.nextBase = Math.max(this.nextBase, height + 1)
+      await file.append(records.flatMap((record) => frame(this.options.codec.encodeRecord(record), file.size, salt)))
+      await file.datasync()
+    } catch (error) {
+      this.failure = { error }
+      throw error
+    }
+  }
+
+  private async rotate(): Promise<void> {
+    const { environment, durableTip } = this.options
+    await this.closeSegment()
+    const index = (this.segments.at(-1)?.index ?? 0) + 1
+    this.current = await createSegmentFile(environment.disk, this.path(index), FORMAT, this.nextBase, environment.random)
+    this.segments.push({ index, base: this.nextBase })
+    while (this.segments.length > 1 && this.segments[1]!.base <= durableTip() + 1) {
+      await removeMarkedFile(environment.disk, this.path(this.segments.shift()!.index))
+    }
+  }
+
+  private async closeSegment(): Promise<void> {
+    const current = this.current
+    this.current = undefined
+    await current?.file.close()
+  }
+
+  private async replay(index: number, isLast: boolean, records: VoteRecord[]): Promise<void> {
+    const { disk } = this.options.environment
+    const path = this.path(index)
+    const corrupt = (offset: number): BftError => {
+      const data = { path: displayPath(disk, path), offset }
+      return new BftError('BFT_VOTE_LOG_CORRUPT', `${data.path} is corrupt at offset ${offset}`, data)
+    }
+    const segment = await openSegmentFile(disk, path, FORMAT, displayPath(disk, path))
+    if (segment === 'torn' && isLast) return disk.remove(path)
+    if (typeof segment === 'string') throw corrupt(0)
+    await this.closeSegment()
+    this.current = segment
+    // After a gap, which an interrupted cleanup can leave, only the later segments are complete.
+    if (this.segments.at(-1)?.index !== index - 1) {
+      for (const old of this.segments.splice(0)) await removeMarkedFile(disk, this.path(old.index))
+    }
+    this.segments.push({ index, base: segment.base })
+    this.nextBase = Math.max(this.nextBase, segment.base)
+    const { file } = segment
+    const layout = frameLayout(segment.salt)
+    let end = SEGMENT_HEADER_BYTES
+    for await (const each of scanFrames(file, layout, end)) {
+      const record = this.options.codec.decodeRecord(each.body)
+      this.nextBase = Math.max(this.nextBase, record.height + 1)
+      if (record.height > this.options.durableTip()) records.push(record)
+      end = each.end
+    }
+    // Earlier segments were synced completely, but may end with reserved space.
+    const isDamaged = !isLast && (await classifyTail(file, layout, end, end)) !== 'unwritten'
+    if (isDamaged || (await repairTail(file, layout, end, end)) === 'corrupt') throw corrupt(end)
+  }
+
+  private path(index: number): string {
+    return `${this.options.folder}/votes-${String(index).padStart(10, '0')}`
+  }
+}
+
+function frame(body: Uint8Array, durable: number, salt: number): Uint8Array[] {
+  const header = Buffer.alloc(FRAME_HEADER_BYTES)
+  FRAME_MAGIC.copy(header)
+  header.writeUInt32BE(body.length, 4)
+  header.writeUIntBE(durable, 8, 6)
+  const checksum = crc32(header.subarray(0, 14), salt)
+  header.writeUInt32BE(checksum, 14)
+  header.writeUInt32BE(crc32(body, checksum), 18)
+  return [header, body]
+}
+
+function frameLayout(salt: number): FrameLayout<FrameHeader> {
+  return {
+    magic: FRAME_MAGIC,
+    headerBytes: FRAME_HEADER_BYTES,
+    decodeHeader: (header) =>
+      header.readUInt32BE(14) === crc32(header.subarray(0, 14), salt)
+        ? { length: header.readUInt32BE(4), durable: header.readUIntBE(8, 6) }
+        : undefined,
+    isIntact: (bytes) => bytes.readUInt32BE(18) === crc32(bytes.subarray(FRAME_HEADER_BYTES), bytes.readUInt32BE(14)),
+  }
+}
