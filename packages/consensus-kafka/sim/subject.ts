@@ -31,7 +31,7 @@ const subject: OrderingSubject = {
     const retryFor = Math.round(draw.magnitude(100, 30_000))
     if (draw.int(1, EMBEDDED_ONE_IN) === 1) {
       // Corruption is detected and rejected; the only recovery is to restore a copy of the files.
-      return { nodes: 1, options: { batching, retryFor }, settleTimeoutMs: 120_000, lostDisks: 1, without: ['new-disk'] }
+      return { nodes: 1, options: { batching, retryFor }, lostDisks: 1 }
     }
     return {
       nodes: draw.pick([1, 2, 3, 3, 3, 5]),
@@ -106,7 +106,6 @@ function prepare(world: World): SubjectHooks {
     }),
     optionsOf: (node) => ({ node }),
     observe: watch,
-    mayLoseDisk: () => true,
     act(action, number) {
       const time = 50 * 400 ** (number / 2 ** 32)
       if (action === 'leader-loss' && number % 2 === 0) topic.loseLeader(Math.round(time))

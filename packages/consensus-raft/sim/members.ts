@@ -51,14 +51,16 @@ export class Members {
     )
   }
 
-  act(action: string, number: number): void {
+  /** Returns whether the change has started. */
+  act(action: string, number: number): boolean {
     const { nodes } = this.world
     this.readmit()
     if (this.busy || nodes.length < 3 || nodes.some((node) => node.impaired || node.state === 'broken') || !this.isComplete())
-      return
+      return false
     const node = nodes[number % nodes.length]!
     if (action === 'membership') this.leaveAndReturn(node)
     else this.rotate(node)
+    return true
   }
 
   /** Follows the documented recovery for a node whose disk was lost. */

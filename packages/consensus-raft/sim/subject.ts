@@ -2,7 +2,7 @@ import raft from '@heddle/consensus-raft'
 import type { OrderingSubject } from '@heddle/testkit/simulator'
 import type { Message } from '../src/core/types.ts'
 import { decodeMessage } from '../src/messages/message.ts'
-import { Members, statusOf } from './members.ts'
+import { Members } from './members.ts'
 import { mutants } from './mutants.ts'
 import { SafetyChecker } from './safety-checker.ts'
 
@@ -44,7 +44,7 @@ const subject: OrderingSubject = {
     const members = new Members(world)
     const restores = world.rng.fork('restores')
     const genesisHash = world.genesis.hash()
-    world.network.probe = {
+    world.network.addProbe({
       sent(node, { service }, bytes): Message | undefined {
         if (service !== 'order') return undefined
         const read = decodeMessage(genesisHash, bytes, MAX_MESSAGE_BYTES)
@@ -57,11 +57,11 @@ const subject: OrderingSubject = {
         if (read.kind !== 'relayed') checker.sent(node, carried.message)
         return read.kind === 'relay' ? undefined : carried.message
       },
-      isRare: (message) => message !== undefined && RARE.includes((message as Message).type),
+      isRare: (message) => message !== undefined && RARE.includes(message.type),
       delivered(_node, message) {
-        if (message !== undefined) checker.delivered(message as Message)
+        if (message !== undefined) checker.delivered(message)
       },
-    }
+    })
     return {
       started: (node) => checker.started(node),
       observe: (node) => checker.observe(node),
@@ -72,7 +72,6 @@ const subject: OrderingSubject = {
         return `${type} term=${term} index=${index} commit=${commit} entries=${entries.length}${reject ? ' rejected' : ''}`
       },
       ended: (node) => checker.ended(node),
-      leader: () => world.nodes.find((node) => statusOf(node)?.role === 'leader')?.name,
       act: (action, number) => members.act(action, number),
       restore: (node) => {
         // Two restored nodes wait for each other, so the documented procedure restores one at a time.

@@ -7,12 +7,9 @@ const subject: OrderingSubject = {
   name: 'solo',
   plugin: solo,
   plan: (draw) => ({
-    nodes: 1,
     options: { batching: draw.pick([{}, { loadThreshold: 1, idleTimeout: 10, maxDelay: 200 }, { loadThreshold: 1000 }]) },
-    settleTimeoutMs: 60_000,
     // Corruption is detected and the node refuses to start; it recovers from a backup.
     lostDisks: 1,
-    without: ['new-disk'],
   }),
   minimum: (seeds) => ({
     crashes: seeds * 5,

@@ -38,7 +38,7 @@ export function subjectNames(): string[] {
 export async function loadSubject(name: string): Promise<Subject> {
   const module = (await import(subjectUrl(name))) as { default?: Subject }
   const subject = module.default
-  if (subject === undefined || typeof subject.name !== 'string' || !('plugin' in subject || 'simulate' in subject))
+  if (subject === undefined || !('plugin' in subject || 'simulate' in subject))
     throw new RangeError(`${name} has no subject as its default export`)
   return subject
 }

@@ -293,7 +293,7 @@ describe('simulated disk', () => {
       assert.throws(() => file.append([new Uint8Array(1_000)]), { code: 'DISK_FAILED' })
       assert.throws(() => file.append([bytes('x')]), { code: 'DISK_FAILED' })
     })
-    expect(faults).toEqual(['disk full', 'a write fails'])
+    expect(faults).toEqual(['disk-full', 'write-failure'])
   })
 
   it('ignores the writes of a dead process', async () => {

@@ -99,7 +99,7 @@ export async function measureLinkCut(subject: OrderingSubject, given: LinkCutOpt
 
 function start(subject: OrderingSubject, { options, nodes = 3, latency = 0.5, syncTime = 1, seed = 1 }: MeasureOptions) {
   const scheduler = new Scheduler()
-  const plan = faultFreePlan(subject.name, nodes, latency, syncTime, options, seed)
+  const plan = faultFreePlan(subject.name ?? subject.plugin.name, nodes, latency, syncTime, options, seed)
   const byzantine = { faulty: [], twins: [], forgetful: [], timeoutMs: TIMEOUT_MS }
   const isBft = subject.plugin.capabilities.faultModel === 'byzantine'
   const world = new SimWorld(subject, isBft ? { ...plan, byzantine } : plan, scheduler, new Rng(`failover ${seed}`))

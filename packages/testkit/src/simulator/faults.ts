@@ -1,86 +1,54 @@
 import { setBatchSize } from '@heddle/sdk/testing'
+import { Ambushes } from './ambushes.ts'
 import type { World } from './hooks.ts'
-import { errorName } from './names.ts'
+import { LostDisks } from './lost-disks.ts'
+import { faultCounter } from './names.ts'
 import { overthrow } from './overthrow.ts'
 import { type Fault, LARGE_LIMIT_BYTES, SMALL_LIMIT_BYTES } from './plan.ts'
+import { promisesFromWrites } from './promises.ts'
 import type { Rng } from './rng.ts'
 import type { SimNode } from './sim-node.ts'
-
-/** The range of time an operator takes to repair a damaged node. */
-const REPAIR_DELAY_MS = [1_000, 20_000] as const
-
-interface Damage {
-  readonly path: string
-  readonly offset: number
-  readonly before: Uint8Array
-  readonly after: Uint8Array
-}
 
 /** Injects the faults of a plan, within the limits that the subject tolerates. */
 export class Faults {
   private readonly world: World
   private readonly rng: Rng
-  /** Corruption that has not been repaired yet. */
-  readonly damages = new Map<SimNode, Damage>()
+  readonly ambushes: Ambushes
+  readonly disks: LostDisks
 
   constructor(world: World) {
     this.world = world
     this.rng = world.rng.fork('faults in use')
+    const cutPower = (node: SimNode, down: number): void => void this.outage(node, true, down)
+    this.ambushes = new Ambushes(world, cutPower)
+    this.disks = new LostDisks(world, this.rng, cutPower)
+    world.network.addProbe(promisesFromWrites(world))
   }
 
   plan(): void {
     const { scheduler, plan } = this.world
     for (const fault of plan.faults)
       scheduler.after(fault.at, undefined, () => {
-        if (!this.world.healed) this.inject(fault)
+        const fired = (): void => this.world.count(faultCounter(fault.kind === 'subject' ? fault.action : fault.kind))
+        if (!this.world.healed && this.inject(fault, fired)) fired()
       })
   }
 
-  /** Returns whether disk damage or loss explains a failure of the node. */
-  isDamaged(node: SimNode): boolean {
-    return this.damages.has(node) || node.impaired
-  }
-
-  /** Checks a node that has started to serve. Any remaining corruption has gone undetected. */
-  serves(node: SimNode): void {
-    const damage = this.damages.get(node)
-    if (damage === undefined) return
-    const { path, offset, after } = damage
-    const now = node.disk.bytes(path)?.subarray(offset, offset + after.length)
-    if (now !== undefined && Buffer.compare(now, after) === 0)
-      this.world.violate('damage is found', `${node.name} serves with ${after.length} damaged bytes at ${offset} of ${path}`)
-    // The corruption was in data that the node has since discarded.
-    this.damages.delete(node)
-    node.impaired = false
-  }
-
-  /** Crashes a node and restarts it after `down` milliseconds. */
-  outage(node: SimNode, power: boolean, down: number): void {
-    if (node.incarnation === undefined) return
+  /** Crashes a node and restarts it after `down` milliseconds. Returns whether it was running. */
+  outage(node: SimNode, power: boolean, down: number): boolean {
+    if (node.incarnation === undefined) return false
     const { scheduler, trace } = this.world
     trace.record(node.name, power ? 'loses power' : 'is killed')
     this.world.count('crashes')
     node.end(power)
     scheduler.after(down, undefined, () => node.start())
+    return true
   }
 
   /** Terminates the process of a node that halted because of a fault, and restarts it later. */
   afterHalt(node: SimNode): void {
     const down = this.rng.between(100, 5_000)
     this.world.scheduler.after(this.rng.between(0, 50), node.incarnation, () => this.outage(node, this.rng.chance(0.5), down))
-  }
-
-  /** Handles a failed start that an injected fault explains. */
-  cannotStart(node: SimNode, error: Error): void {
-    const { scheduler, trace } = this.world
-    const damage = this.damages.get(node)
-    node.end(true)
-    if (damage !== undefined || node.impaired) {
-      this.world.count('damage found at start')
-      node.state = 'broken'
-      trace.record(node.name, `waits for an operator: ${errorName(error)}`)
-      scheduler.after(this.world.healed ? 0 : this.rng.between(...REPAIR_DELAY_MS), undefined, () => this.repair(node))
-    } else scheduler.after(this.rng.between(200, 2_000), undefined, () => node.start())
   }
 
   /** Clears all faults, starts the nodes that are down and repairs the broken ones. */
@@ -95,54 +63,40 @@ export class Faults {
       node.disk.onDirtySync = undefined
       if (node.incarnation !== undefined) node.incarnation.pausedUntil = 0
       if (node.state === 'down') node.start()
-      else if (node.state === 'broken') this.repair(node)
+      else if (node.state === 'broken') this.disks.repair(node)
     }
   }
 
-  private inject(fault: Fault): void {
+  /** Returns whether the fault has had an effect at once. One that waits for its moment calls `fired` then. */
+  private inject(fault: Fault, fired: () => void): boolean {
     const world = this.world
     const { scheduler, nodes } = world
     switch (fault.kind) {
       case 'power-failure':
-        this.outage(nodes[fault.node]!, true, fault.down)
-        return
-      case 'power-failure-in-sync':
-        this.failInSync(nodes[fault.node]!, fault.down)
-        return
-      case 'power-failure-on-promise':
-        this.failOnPromise(nodes[fault.node]!, fault.of, fault.down)
-        return
-      case 'power-failure-of-all':
-        this.failAll(fault.down)
-        return
       case 'kill':
-        this.outage(nodes[fault.node]!, false, fault.down)
-        return
-      case 'kill-leader': {
-        this.killLeader(fault.down)
-        return
-      }
-      case 'orderly-restart': {
-        const node = nodes[fault.node]!
-        const stop = (): void => {
-          if (world.healed) return
-          world.trace.record(node.name, 'is stopped')
-          node.stop(() => {
-            world.count('orderly restarts')
-            scheduler.after(fault.down, undefined, () => node.start())
-          })
-        }
-        if (this.burst(node, false)) scheduler.after(this.rng.magnitude(0.1, 100), undefined, stop)
-        else stop()
-        return
-      }
+        return this.outage(nodes[fault.node]!, fault.kind === 'power-failure', fault.down)
+      case 'power-failure-in-sync':
+        this.failInSync(nodes[fault.node]!, fault.down, fired)
+        return false
+      case 'power-failure-on-promise':
+        this.failOnPromise(nodes[fault.node]!, fault.of, fault.down, fired)
+        return false
+      case 'power-failure-of-all':
+        this.failAll(fault.down, fired)
+        return false
+      case 'kill-leader':
+        this.killLeader(fault.down, fired)
+        return false
+      case 'orderly-restart':
+        this.restart(nodes[fault.node]!, fault.down, fired)
+        return false
       case 'pause': {
         const { incarnation: life } = nodes[fault.node]!
-        if (life === undefined) return
+        if (life === undefined) return false
         world.trace.record(nodes[fault.node]!.name, `pauses for ${fault.time} ms`)
         world.count('pauses')
         life.pausedUntil = scheduler.now + fault.time
-        return
+        return true
       }
       case 'partition':
         this.partition(
@@ -150,43 +104,49 @@ export class Faults {
           fault.oneWay,
           fault.time,
         )
-        return
+        return true
       case 'isolate-leader': {
         const leader = this.leader()
         this.burst(leader, false)
         if (fault.held) this.delayOutgoing(leader, fault.time)
         else this.partition([leader], fault.oneWay, fault.time)
         this.disturbElection(leader)
-        return
+        return this.isLeader(leader)
       }
       case 'overthrow': {
-        const depose = (node: SimNode): void => this.outage(node, false, this.rng.magnitude(20, 300))
+        const depose = (node: SimNode): void => {
+          if (this.outage(node, false, this.rng.magnitude(20, 300))) fired()
+        }
         overthrow(world, { ...fault, first: this.leader(), depose })
-        return
+        return false
       }
+      case 'mute-at-commit':
+      case 'blackout-at-commit':
+      case 'blackout-at-election':
+      case 'succession':
+        this.ambushes.play(fault, this.leader(), fired)
+        return false
       case 'stall':
         world.trace.record('network', `stalls from ${nodes[fault.from]!.name} to ${nodes[fault.to]!.name} for ${fault.time} ms`)
         world.network.stall(nodes[fault.from]!.name, nodes[fault.to]!.name, scheduler.now + fault.time)
-        return
+        return true
       case 'clock-jump':
         world.count('clock jumps')
         world.trace.record(nodes[fault.node]!.name, `its wall clock jumps by ${fault.by} ms`)
         nodes[fault.node]!.clock.jump(fault.by)
-        return
+        return true
       case 'config-update':
         this.configUpdate(fault.limit === 'small' ? SMALL_LIMIT_BYTES : LARGE_LIMIT_BYTES, fault.count)
-        return
+        return true
       case 'subject':
-        world.hooks.act?.(fault.action, fault.number)
-        return
+        return world.hooks.act !== undefined && world.hooks.act(fault.action, fault.number) !== false
       // The adversary injects these.
       case 'attack':
       case 'split':
       case 'reconfigure':
-        return
+        return false
       default:
-        this.injectDiskFault(fault, nodes[fault.node]!)
-        return
+        return this.injectDiskFault(fault, nodes[fault.node]!)
     }
   }
 
@@ -196,19 +156,20 @@ export class Faults {
       { kind: 'slow-disk' | 'sync-failure' | 'write-failure' | 'disk-full' | 'damage' | 'new-disk' | 'amnesia' }
     >,
     node: SimNode,
-  ): void {
+  ): boolean {
     const { scheduler, trace } = this.world
     switch (fault.kind) {
       case 'slow-disk':
         this.slowDisk(node, fault)
-        return
+        return true
+      // These three count when an operation of the disk fails.
       case 'sync-failure':
       case 'write-failure':
-        if (node.incarnation === undefined) return
+        if (node.incarnation === undefined) return false
         this.burst(node, false)
         if (fault.kind === 'sync-failure') node.disk.failSync = true
         else node.disk.failAppend = true
-        return
+        return false
       case 'disk-full':
         trace.record(node.name, 'its disk is full')
         this.world.count('full disks')
@@ -216,37 +177,42 @@ export class Faults {
         scheduler.after(fault.time, undefined, () => {
           node.disk.full = false
         })
-        return
+        return false
       case 'damage':
-        this.damage(node, fault)
-        return
+        return this.disks.damage(node, fault)
       case 'new-disk':
       case 'amnesia':
-        if (!this.mayLoseDisk(node) || node.incarnation === undefined) return
-        this.world.count('disks lost')
-        trace.record(node.name, 'loses its disk')
-        node.end(true)
-        node.state = 'broken'
-        if (fault.kind === 'amnesia') {
-          const others = this.rng.shuffle(this.world.nodes.filter((other) => other !== node))
-          for (const [i, other] of others.entries()) this.outage(other, true, 2 * i < others.length ? 50 : fault.time)
-        }
-        scheduler.after(fault.kind === 'amnesia' ? 0 : fault.down, undefined, () => this.repair(node))
-        return
+        return this.disks.lose(node, fault)
     }
   }
 
+  private restart(node: SimNode, down: number, fired: () => void): void {
+    const world = this.world
+    const stop = (): void => {
+      if (world.healed) return
+      world.trace.record(node.name, 'is stopped')
+      node.stop(() => {
+        fired()
+        world.count('orderly restarts')
+        world.scheduler.after(down, undefined, () => node.start())
+      })
+    }
+    if (this.burst(node, false)) world.scheduler.after(this.rng.magnitude(0.1, 100), undefined, stop)
+    else stop()
+  }
+
   /** Kills the leader, and sometimes its successor soon afterward. */
-  private killLeader(down: number): void {
+  private killLeader(down: number, fired: () => void): void {
     const world = this.world
     const { scheduler } = world
     if (world.healed) return
     const leader = this.leader()
     const kill = (): void => {
       if (world.healed) return
+      if (this.isLeader(leader)) fired()
       this.outage(leader, this.rng.chance(0.5), down)
       this.disturbElection(leader)
-      if (this.rng.chance(0.3)) scheduler.after(this.rng.magnitude(200, 8_000), undefined, () => this.killLeader(down))
+      if (this.rng.chance(0.3)) scheduler.after(this.rng.magnitude(200, 8_000), undefined, () => this.killLeader(down, fired))
     }
     if (this.burst(leader, false)) scheduler.after(this.rng.magnitude(0.1, 100), leader.incarnation, kill)
     else kill()
@@ -283,7 +249,7 @@ export class Faults {
   }
 
   /** Cuts the power right after a node has sent a message that others rely on. */
-  private failOnPromise(node: SimNode, of: 'vote' | 'any', down: number): void {
+  private failOnPromise(node: SimNode, of: 'vote' | 'any', down: number, fired?: () => void): void {
     if (node.incarnation === undefined) return
     node.onPromise = (what) => {
       if (this.world.healed || (of === 'vote' && what !== 'vote')) return
@@ -291,7 +257,7 @@ export class Faults {
       node.onPromise = undefined
       this.world.count('power failures on a promise')
       this.world.scheduler.after(0, life, () => {
-        if (!this.world.healed) this.outage(node, true, down)
+        if (!this.world.healed && this.outage(node, true, down)) fired?.()
       })
     }
   }
@@ -313,11 +279,12 @@ export class Faults {
   }
 
   /** Cuts the power during the node's next sync, or kills only the process then and cuts the power later. */
-  private failInSync(node: SimNode, down: number): void {
+  private failInSync(node: SimNode, down: number, fired?: () => void): void {
     const power = this.rng.chance(0.6)
     // New files are rare, so some failures wait for a folder sync.
     const inFolder = this.rng.chance(0.3)
     this.inSync(node, inFolder, () => {
+      fired?.()
       this.outage(node, power, down)
       if (power) return
       const again = (): void => {
@@ -331,8 +298,9 @@ export class Faults {
   }
 
   /** Cuts the power of all nodes, sometimes while the leader syncs. */
-  private failAll(down: number): void {
+  private failAll(down: number, fired: () => void): void {
     const inject = (): void => {
+      fired()
       for (const node of this.world.nodes) this.outage(node, true, down * this.rng.between(0.1, 1))
     }
     if (this.rng.chance(0.4)) inject()
@@ -398,78 +366,9 @@ export class Faults {
     administrator.change((config) => setBatchSize(config, { absoluteMaxBytes, maxMessageCount, preferredMaxBytes }))
   }
 
-  /** Takes a node down and corrupts some of its stored bytes. */
-  private damage(node: SimNode, { where: [file, byte], folder = '', down }: Extract<Fault, { kind: 'damage' }>): void {
-    if (node.incarnation === undefined || this.isDamaged(node)) return
-    const alone = this.world.nodes.length === 1
-    if (!alone && !this.mayLoseDisk(node)) return
-    const { disk } = node
-    node.end(true)
-    // An operator rebuilds the index of a damaged disk from the block files, which checks all of them.
-    node.blockIndex.clear()
-    // Beyond `sealed`, no checksum can distinguish corruption from a torn tail.
-    const files = disk.files().filter(({ path, sealed }) => sealed > 0 && path.startsWith(folder))
-    const target = files[Math.floor(file * files.length)]
-    if (target !== undefined) {
-      const { path, sealed } = target
-      const offset = Math.floor(byte * sealed)
-      const length = this.rng.chance(0.5) ? 1 : Math.min(512 - (offset % 512), sealed - offset)
-      const before = disk.bytes(path)!.slice(offset, offset + length)
-      const after = length === 1 ? Uint8Array.of(before[0]! ^ (1 << this.rng.int(0, 7))) : new Uint8Array(length)
-      // Overwriting zeros with zeros would change nothing.
-      if (length > 1 && Buffer.compare(before, after) === 0) after.fill(0xa5)
-      disk.damage(path, offset, (bytes) => bytes.set(after), length)
-      this.world.trace.record(node.name, `${length} bytes at ${offset} of ${path} go bad`)
-      this.world.count('files damaged')
-      this.damages.set(node, { path, offset, before, after })
-      if (!alone) {
-        node.impaired = true
-        this.world.checker.resetDurable(node.name)
-      }
-    }
-    this.world.scheduler.after(down, undefined, () => node.start())
-  }
-
-  /** Repairs a node that cannot start: from a backup if it is the only node, otherwise by the plugin's documented procedure. */
-  private repair(node: SimNode): void {
-    if (node.state !== 'broken') return
-    const { trace, checker, hooks: prepared, scheduler } = this.world
-    const damage = this.damages.get(node)
-    this.damages.delete(node)
-    node.state = 'down'
-    if (damage !== undefined && this.world.nodes.length === 1) {
-      trace.record(node.name, 'gets its files back from a copy')
-      node.disk.damage(damage.path, damage.offset, (bytes) => bytes.set(damage.before), damage.before.length)
-      node.start()
-      return
-    }
-    trace.record(node.name, 'gets an empty disk')
-    node.impaired = true
-    node.disk.wipe()
-    node.blockIndex.clear()
-    checker.resetDurable(node.name)
-    // Nodes that restart at the same time lose their in-memory knowledge of this node.
-    if (!this.world.healed && this.rng.chance(0.3))
-      for (const other of this.world.nodes) if (other !== node) this.outage(other, true, this.rng.magnitude(50, 2_000))
-    const height = checker.height
-    if (prepared.restore === undefined) node.start()
-    else prepared.restore(node)
-    const poll = (): void => {
-      if (!node.impaired) return
-      if (node.state === 'up' && checker.durable(node.name) >= height) {
-        node.impaired = false
-        this.world.count('disks restored')
-        trace.record(node.name, 'has again what it had')
-      } else scheduler.after(500, undefined, poll)
-    }
-    scheduler.after(500, undefined, poll)
-  }
-
-  private mayLoseDisk(node: SimNode): boolean {
-    const { nodes } = this.world
-    const impaired = nodes.filter((each) => each !== node && (each.impaired || each.state === 'broken')).length
-    const few = !node.impaired && impaired < Math.floor((nodes.length - 1) / 2)
-    return few && (this.world.hooks.mayLoseDisk?.(node) ?? true)
+  /** A fault that is meant for the leader hits a random node if none is known, which does not count. */
+  private isLeader(node: SimNode): boolean {
+    return this.world.hooks.leader?.() === node.name
   }
 
   private leader(): SimNode {

@@ -16,7 +16,7 @@ export interface MessagePosition {
 
 /** A subject's hooks into the world of one seed. */
 export interface SubjectHooks extends NodeHooks {
-  /** Returns the name of the current leader, if any. Faults that target the leader use it. */
+  /** Returns the name of the current leader, if any. Faults that target the leader use it. Default: the node whose `role` is `leader`. */
   leader?(): string | undefined
   /**
    * For a Byzantine plugin, returns the position of a message that was passed to `ChannelHost.send`, or undefined for
@@ -38,9 +38,12 @@ export interface SubjectHooks extends NodeHooks {
   /** Called when an incarnation of a node has started, and when it ends. */
   started?(node: SimNode): void
   ended?(node: SimNode): void
-  /** Performs a fault of kind `subject`. */
-  act?(action: string, number: number): void
-  /** Restores a node whose disk was lost or damaged, by the plugin's documented procedure. Default: start on an empty disk. */
+  /** Performs a fault of kind `subject`. It returns false if it had no effect. */
+  act?(action: string, number: number): unknown
+  /**
+   * Restores a node whose disk was lost or damaged, by the plugin's documented procedure. By default, the node starts as after
+   * `heddle restore`, or on an empty disk if the plugin is Byzantine or has an external log.
+   */
   restore?(node: SimNode): void
   /** Called when a node's disk was restored from an older backup, so the node has forgotten what it promised since. */
   backupRestored?(node: SimNode): void

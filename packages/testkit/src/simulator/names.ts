@@ -3,7 +3,15 @@ import { HeddleError } from '@heddle/api/utilities'
 /** The channel of every simulation. */
 export const CHANNEL = 'simulation'
 
+/** The folder of a node's block store. */
+export const LEDGERS = 'ledgers'
+
 /** Returns an error's code, or its name if it has no code. */
 export function errorName(error: unknown): string {
   return error instanceof HeddleError ? (error as { code: string }).code : String((error as Error | undefined)?.name ?? error)
+}
+
+/** Returns the name of the counter of a kind of fault, which counts effects rather than attempts. */
+export function faultCounter(kind: string): string {
+  return `faults: ${kind}`
 }

@@ -25,6 +25,7 @@ export type Fault = { readonly at: number } & (
   | { readonly kind: 'isolate-leader'; readonly oneWay: boolean; readonly held: boolean; readonly time: number }
   /** The leader is partitioned with `envelopes` unreplicated entries until two others have led, for at most `time`. */
   | { readonly kind: 'overthrow'; readonly envelopes: number; readonly reign: number; readonly time: number }
+  | AmbushFault
   | { readonly kind: 'stall'; readonly from: number; readonly to: number; readonly time: number }
   | { readonly kind: 'clock-jump'; readonly node: number; readonly by: number }
   /** `part` is a fraction that selects the only folder whose syncs are slow. With `fails`, a power failure follows. */
@@ -70,9 +71,16 @@ export type Fault = { readonly at: number } & (
   | { readonly kind: 'subject'; readonly action: string; readonly number: number }
 )
 
+/** A fault that waits for moments in the protocol, each for at most `time`. `number` seeds its choices. */
+export interface AmbushFault {
+  readonly kind: 'mute-at-commit' | 'blackout-at-commit' | 'blackout-at-election' | 'succession'
+  readonly time: number
+  readonly number: number
+}
+
 export type FaultKind = Fault['kind']
 
-const LASTING_KINDS = [
+export const LASTING_KINDS = [
   'dead',
   'cut off',
   'deaf',
@@ -148,7 +156,7 @@ export interface Plan {
   readonly network: NetworkTraits
   readonly disks: readonly DiskTraits[]
   readonly clocks: readonly ClockFaults[]
-  /** The plugin options that the subject generated. */
+  /** The plugin options that the subject generated, or undefined for the plugin's defaults. */
   readonly options: unknown
   /** Milliseconds after healing within which everything must settle. */
   readonly patience: number
@@ -162,15 +170,19 @@ export interface Plan {
 /** A subject's constraints on the plan of one seed. */
 export interface PlanLimits {
   readonly nodes: number
+  /** They reach the plugin unchecked. Default: the defaults of the plugin's schema. */
   readonly options: unknown
   /** Virtual milliseconds after healing within which everything must settle. */
   readonly settleTimeoutMs: number
   /** For a Byzantine plugin, the milliseconds after which a leader is suspected. The whole plan scales with it. Default: 2,000. */
   readonly roundTimeoutMs?: number
-  /** The number of nodes whose disks may be damaged or lost at the same time. */
+  /** With 0, no disk is lost. With more, disks are also corrupted. By default they are only lost, if the plugin tolerates faults. */
   readonly lostDisks: number
-  /** Whether ordering continues while one node or link stays broken. Default: false. */
-  readonly toleratesLastingFault?: boolean
+  /**
+   * Whether ordering continues while one node or link stays broken. By default it must if the plugin tolerates faults, but not
+   * in a seed that may lose a disk, because the node that has lost it may still be unable to vote.
+   */
+  readonly toleratesLastingFault?: boolean | undefined
   /** The subject's own actions, each with its mean count per ten minutes in the seeds that have it. */
   readonly actions?: Readonly<Record<string, number>>
   /** The faults that the subject does not tolerate. They are never injected. */
@@ -207,6 +219,10 @@ export function drawPlan(subject: string, seed: number, limits: PlanLimits, rng:
   const { nodes } = limits
   const each = <T>(make: (own: Rng) => T, label: string): T[] =>
     Array.from({ length: nodes }, (_, i) => make(rng.fork(`${label}${i}`)))
+  const faults = drawFaults(limits, rng.fork('faults'), focus.faults ?? []).map((fault) =>
+    fault.kind === 'damage' && focus.damaged !== undefined ? { ...fault, folder: focus.damaged } : fault,
+  )
+  const losesDisk = faults.some(({ kind }) => kind === 'new-disk' || kind === 'amnesia' || kind === 'damage')
   return {
     subject,
     seed,
@@ -221,10 +237,8 @@ export function drawPlan(subject: string, seed: number, limits: PlanLimits, rng:
     clocks: each(drawClock, 'clock'),
     options: focus.options === undefined ? limits.options : { ...(limits.options as object), ...focus.options },
     patience: limits.settleTimeoutMs,
-    faults: drawFaults(limits, rng.fork('faults'), focus.faults ?? []).map((fault) =>
-      fault.kind === 'damage' && focus.damaged !== undefined ? { ...fault, folder: focus.damaged } : fault,
-    ),
-    ...(limits.toleratesLastingFault === true && limits.nodes > 2
+    faults,
+    ...((limits.toleratesLastingFault ?? !losesDisk) && nodes > 2
       ? { lasting: drawLastingFault(nodes, rng.fork('lasting fault'), focus.lasting) }
       : {}),
   }
@@ -326,9 +340,12 @@ const FAULT_RATES: Readonly<
   pause: [6, 0.4],
   partition: [5, 0.6],
   'isolate-leader': [4, 0.5],
-  // These two are injected only on request. The situations also arise from other faults, but rarely.
-  overthrow: [4, 0],
-  amnesia: [3, 0],
+  overthrow: [4, 0.15],
+  'mute-at-commit': [4, 0.6],
+  'blackout-at-commit': [4, 0.5],
+  'blackout-at-election': [6, 0.5],
+  succession: [6, 0.6],
+  amnesia: [3, 0.1],
   stall: [4, 0.3],
   'clock-jump': [3, 0.3],
   'slow-disk': [4, 0.5],
@@ -340,9 +357,12 @@ const FAULT_RATES: Readonly<
   'config-update': [4, 0.7],
 }
 
+/** The kinds of fault that any plugin can get. */
+export const ORDINARY_KINDS = Object.keys(FAULT_RATES) as (keyof typeof FAULT_RATES)[]
+
 function drawFaults(limits: PlanLimits, rng: Rng, focused: readonly string[]): Fault[] {
   const faults: Fault[] = []
-  for (const kind of Object.keys(FAULT_RATES) as (keyof typeof FAULT_RATES)[]) {
+  for (const kind of ORDINARY_KINDS) {
     const own = rng.fork(kind)
     const [mean, seeds] = FAULT_RATES[kind]
     const isFocused = focused.includes(kind)
@@ -394,6 +414,11 @@ function drawFault(kind: keyof typeof FAULT_RATES, at: number, { nodes, lostDisk
       return several
         ? { at, kind, envelopes: rng.int(2, 12), reign: Math.round(rng.magnitude(5, 300)), time: Math.max(time, 10_000) }
         : undefined
+    case 'mute-at-commit':
+    case 'blackout-at-commit':
+    case 'blackout-at-election':
+    case 'succession':
+      return nodes > 2 ? { at, kind, time: Math.round(rng.magnitude(3_000, 20_000)), number: rng.next() } : undefined
     case 'stall': {
       const to = rng.int(0, nodes - 1)
       return several && to !== node ? { at, kind, from: node, to, time } : undefined

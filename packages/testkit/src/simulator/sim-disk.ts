@@ -1,6 +1,7 @@
 import { type Disk, DiskError, type DiskFile } from '@heddle/api/utilities'
 import { FolderTree } from '../disk/folder-tree.ts'
 import { contentAfterCrash, type SectorFates } from './crash-content.ts'
+import { LEDGERS } from './names.ts'
 import type { Rng } from './rng.ts'
 import type { Owner, Scheduler } from './scheduler.ts'
 import { type FileHost, newInode, SimFile, type SimInode } from './sim-file.ts'
@@ -49,6 +50,8 @@ export class SimDisk implements FileHost {
     failedWrites: 0,
     damagedFiles: 0,
   }
+  /** The number of writes, syncs, renames and removals that have started outside the block store. */
+  pluginWrites = 0
   /** The factor by which syncs are slowed. */
   slowness = 1
   /** Restricts the slowdown to this folder. */
@@ -63,7 +66,7 @@ export class SimDisk implements FileHost {
   onDirtySync: ((what: 'file' | 'folder', slowness: number) => void) | undefined
 
   /** Called for every injected fault that an operation encounters. */
-  onFault: ((what: string) => void) | undefined
+  onFault: ((kind: 'sync-failure' | 'write-failure' | 'disk-full') => void) | undefined
 
   readonly scheduler: Scheduler
   readonly traits: DiskTraits
@@ -82,6 +85,10 @@ export class SimDisk implements FileHost {
   /** Returns the disk of one incarnation. After the incarnation dies, its pending operations neither run nor settle. */
   mount(user: Owner): Disk {
     const access = <T>(action: () => T): Promise<T> => this.defer(user, this.accessTime(), action)
+    const change = (path: string, action: () => void): Promise<void> => {
+      this.writes(path)
+      return access(action)
+    }
     return {
       open: (path, options = {}) =>
         access((): DiskFile => {
@@ -97,8 +104,8 @@ export class SimDisk implements FileHost {
         }),
       exists: (path) => access(() => this.tree.exists(path)),
       list: (folder) => access(() => this.list(folder)),
-      rename: (from, to) => access(() => this.tree.rename(from, to)),
-      remove: (path) => access(() => this.tree.remove(path)),
+      rename: (from, to) => change(to, () => this.tree.rename(from, to)),
+      remove: (path) => change(path, () => this.tree.remove(path)),
       makeFolder: (path) => access(() => this.tree.makeFolder(path)),
       syncFolder: (path) => {
         if (this.tree.isDirty(path)) this.onDirtySync?.('folder', this.slownessOf(path))
@@ -218,7 +225,13 @@ export class SimDisk implements FileHost {
   }
 
   /** @internal */
+  writes(path: string): void {
+    if (!path.startsWith(LEDGERS)) this.pluginWrites++
+  }
+
+  /** @internal Starts a sync and returns its duration. */
   syncTime(path: string): number {
+    this.writes(path)
     const slow = this.rng.chance(0.02) ? 10 : 1
     return this.traits.syncTime * slow * this.slownessOf(path) * this.rng.between(0.5, 1.5)
   }
@@ -241,13 +254,13 @@ export class SimDisk implements FileHost {
     else this.counts.failedWrites++
     const what = fault === 'failSync' ? 'a sync fails' : 'a write fails'
     this.scheduler.trace.record(this.owner, `disk: ${what}`)
-    this.onFault?.(what)
+    this.onFault?.(fault === 'failSync' ? 'sync-failure' : 'write-failure')
     return true
   }
 
   /** @internal */
   noSpace(path: string): DiskError {
-    this.onFault?.('disk full')
+    this.onFault?.('disk-full')
     return new DiskError('DISK_FULL', `no space left for ${path}`, { path })
   }
 

@@ -46,6 +46,7 @@ export interface FileHost {
   readonly full: boolean
   readonly onDirtySync: ((what: 'file', slowness: number) => void) | undefined
   defer<T>(user: Owner, delay: number, action: () => T): Promise<T>
+  writes(path: string): void
   accessTime(): number
   syncTime(path: string): number
   slownessOf(path: string): number
@@ -80,6 +81,7 @@ export class SimFile implements DiskFile {
     const offset = this.inode.size
     // Writes of a dead process have no effect.
     if (!this.user.alive) return offset
+    this.disk.writes(this.path)
     if (this.disk.full) throw this.disk.noSpace(this.path)
     if (this.disk.fireFault('failAppend')) {
       const all = Buffer.concat(chunks)

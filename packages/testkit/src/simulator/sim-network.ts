@@ -45,12 +45,14 @@ export interface MessageProbe<T = unknown> {
   delivered?(to: string, token: T): void
 }
 
-type SavedMessage = readonly [from: RemoteNode, to: string, key: string, message: Uint8Array, token: unknown]
+type SavedMessage = readonly [from: RemoteNode, to: string, key: string, message: Uint8Array, tokens: readonly unknown[]]
 
 /** One direction of the link between two nodes. */
 interface Direction {
   /** Messages are dropped while this is above zero. */
   cuts: number
+  /** The number of calls of `loseInFlight`. A message is lost if that changes on its way. */
+  losses: number
   /** Messages are delayed until this time. */
   stalledUntil: number
   lastArrival: number
@@ -73,9 +75,9 @@ export class SimNetwork {
   readonly rng: Rng
   /** Called when a one-way message arrives or is dropped on its way. */
   onMessage: ((from: string, to: string, message: Uint8Array, isLost: boolean) => void) | undefined
-  probe: MessageProbe | undefined
   /** The bandwidth of a link for one-way messages, in bytes per millisecond. Urgent messages bypass the limit. */
   bandwidth = Number.POSITIVE_INFINITY
+  private readonly probes: MessageProbe[] = []
   private currentTraits: NetworkTraits
   private readonly nodes = new Map<string, SimTransport>()
   private readonly directions = new Map<string, Map<string, Direction>>()
@@ -98,6 +100,16 @@ export class SimNetwork {
   /** Returns the transport of an incarnation. It is reachable from `start` until `stop` or the incarnation's death. */
   connect(self: RemoteNode, owner: Owner): Transport {
     return new SimTransport(this, self, owner)
+  }
+
+  /** Shows every one-way message to a probe, in addition to the earlier ones. */
+  addProbe<T>(probe: MessageProbe<T>): void {
+    this.probes.push(probe)
+  }
+
+  /** Drops the one-way messages that are on their way from one node to another. */
+  loseInFlight(from: string, to: string): void {
+    this.direction(from, to).losses++
   }
 
   /** Drops all messages from one node to another. Each cut needs its own `heal`. */
@@ -183,7 +195,7 @@ export class SimNetwork {
     }
     let direction = directions.get(to)
     if (direction === undefined) {
-      direction = { cuts: 0, stalledUntil: 0, lastArrival: 0, lastUrgent: 0, busyUntil: 0 }
+      direction = { cuts: 0, losses: 0, stalledUntil: 0, lastArrival: 0, lastUrgent: 0, busyUntil: 0 }
       directions.set(to, direction)
     }
     return direction
@@ -194,7 +206,7 @@ export class SimNetwork {
     const { counts, scheduler, rng } = this
     const traits = this.currentTraits
     counts.sent++
-    const token = this.probe?.sent(from.name, route, message)
+    const tokens = this.probes.map((probe) => probe.sent(from.name, route, message))
     const direction = this.direction(from.name, route.to)
     if (direction.cuts > 0 || rng.chance(traits.loss)) {
       counts.lost++
@@ -215,11 +227,12 @@ export class SimNetwork {
       else counts.overtaken++
     }
     if (arrival > last) direction[urgent ? 'lastUrgent' : 'lastArrival'] = arrival
-    this.deliver(from, route.to, key, copy, arrival - scheduler.now, token)
+    this.deliver(from, route.to, key, copy, arrival - scheduler.now, tokens)
     if (rng.chance(traits.replay)) {
       counts.replayed++
-      this.deliver(from, route.to, key, copy, arrival - scheduler.now + rng.between(0, traits.replayDelay), token)
-      if (rng.chance(this.probe?.isRare?.(token) === true ? 1 : 0.02)) this.save([from, route.to, key, copy, token])
+      this.deliver(from, route.to, key, copy, arrival - scheduler.now + rng.between(0, traits.replayDelay), tokens)
+      const isRare = this.probes.some((probe, i) => probe.isRare?.(tokens[i]))
+      if (rng.chance(isRare ? 1 : 0.02)) this.save([from, route.to, key, copy, tokens])
     }
   }
 
@@ -232,9 +245,9 @@ export class SimNetwork {
   replaySaved(within: number): void {
     const saved = this.saved
     this.saved = []
-    for (const [from, to, key, message, token] of saved) {
+    for (const [from, to, key, message, tokens] of saved) {
       this.counts.replayed++
-      this.deliver(from, to, key, message, this.rng.between(0, within), token)
+      this.deliver(from, to, key, message, this.rng.between(0, within), tokens)
     }
   }
 
@@ -252,17 +265,31 @@ export class SimNetwork {
     return copy
   }
 
-  private deliver(from: RemoteNode, to: string, key: string, message: Uint8Array, delay: number, token: unknown): void {
+  private deliver(
+    from: RemoteNode,
+    to: string,
+    key: string,
+    message: Uint8Array,
+    delay: number,
+    tokens: readonly unknown[],
+  ): void {
+    const direction = this.direction(from.name, to)
+    const { losses } = direction
     const receive = (target: SimTransport): void => {
       this.counts.delivered++
       this.scheduler.trace.mix(message.length)
-      this.probe?.delivered?.(to, token)
+      for (let i = 0; i < tokens.length; i++) this.probes[i]!.delivered?.(to, tokens[i])
       this.onMessage?.(from.name, to, message, false)
       target.receive(from, key, message)
     }
     this.scheduler.after(delay, undefined, () => {
       const target = this.find(to)
       if (target === undefined) return
+      if (direction.losses !== losses) {
+        this.counts.lost++
+        this.onMessage?.(from.name, to, message, true)
+        return
+      }
       this.scheduler.actor = target.owner
       // Use an event of the receiver, so that the message waits while the receiver is paused.
       if (target.owner.pausedUntil > this.scheduler.now) this.scheduler.after(0, target.owner, () => receive(target))

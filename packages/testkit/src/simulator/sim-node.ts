@@ -7,7 +7,7 @@ import type { Consenter } from '@heddle/consensus-kit'
 import { BlockFileStore, type ChannelConfig, type OrderingHost, openOrdererChannel } from '@heddle/sdk/testing'
 import { keyedHashProvider, keyedHashSigner } from '../ordering-conformance/keyed-hash-identity.ts'
 import type { SimContext } from './context.ts'
-import { CHANNEL } from './names.ts'
+import { CHANNEL, faultCounter, LEDGERS } from './names.ts'
 import { NodeClock } from './node-clock.ts'
 import { RecordingStore } from './recording-store.ts'
 import type { Owner } from './scheduler.ts'
@@ -95,8 +95,9 @@ export class SimNode {
     this.isTwin = isTwin
     this.address = isTwin ? `${this.name}'` : this.name
     this.disk = new SimDisk(scheduler, plan.disks[index]!, rng.fork(`disk of ${this.address}`), this.address)
-    this.disk.onFault = (what) => {
-      this.injectedFault = what
+    this.disk.onFault = (kind) => {
+      this.injectedFault = kind
+      world.count(faultCounter(kind))
     }
     this.blockIndex = new SimIndex(rng.fork(`index of ${this.address}`))
     this.clock = new NodeClock(scheduler, plan.clocks[index]!)
@@ -205,7 +206,7 @@ export class SimNode {
     }
     const location = {
       disk: environment.disk,
-      folder: `ledgers/${CHANNEL}/blocks`,
+      folder: `${LEDGERS}/${CHANNEL}/blocks`,
       random,
       logger: environment.logger,
       index: this.blockIndex.mount(incarnation),

@@ -1,8 +1,10 @@
+import { loadPlugin } from '@heddle/sdk'
 import { behaviorsOf } from './byzantine/behaviors.ts'
 import { withAdversary } from './byzantine/plan.ts'
 import type { Violation } from './chain-checker.ts'
+import { type CompleteSubject, completeSubject } from './complete-subject.ts'
 import { errorName } from './names.ts'
-import { drawPlan, type Focus, type Plan } from './plan.ts'
+import { drawPlan, type Focus, type Plan, type PlanLimits } from './plan.ts'
 import { Rng } from './rng.ts'
 import { Scheduler } from './scheduler.ts'
 import type { OrderingSubject } from './subject.ts'
@@ -22,10 +24,16 @@ export interface Outcome {
   readonly time: number
 }
 
+/** Returns what a subject generates for a seed. */
+export function limitsOf(subject: CompleteSubject, seed: number): PlanLimits {
+  return subject.plan(new Rng(`${subject.name} ${seed}`).fork('subject'))
+}
+
 /** Returns the plan of a subject for a seed, optionally biased toward certain faults. */
-export function planOf(subject: OrderingSubject, seed: number, focus?: Focus): Plan {
+export function planOf(given: OrderingSubject, seed: number, focus?: Focus): Plan {
+  const subject = completeSubject(given)
   const rng = new Rng(`${subject.name} ${seed}`)
-  const drawn = subject.plan(rng.fork('subject'))
+  const drawn = limitsOf(subject, seed)
   const limits = { ...drawn, nodes: focus?.nodes ?? drawn.nodes }
   const plan = drawPlan(subject.name, seed, limits, rng.fork('plan'), focus)
   if (subject.plugin.capabilities.faultModel !== 'byzantine') return plan
@@ -44,7 +52,8 @@ export async function simulate(
   { messages = false } = {},
 ): Promise<Outcome> {
   const scheduler = new Scheduler(new Trace(listener))
-  const world = new SimWorld(subject, plan, scheduler, new Rng(`${plan.subject} ${plan.seed} run`))
+  const options = plan.options ?? (await loadPlugin('ordering', { use: subject.plugin, options: {} })).options
+  const world = new SimWorld(subject, { ...plan, options }, scheduler, new Rng(`${plan.subject} ${plan.seed} run`))
   if (messages) world.traceMessages()
   const unhandled = (reason: unknown): void => {
     const text = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason)

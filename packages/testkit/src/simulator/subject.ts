@@ -22,20 +22,24 @@ export interface Mutant {
   readonly seeds?: number
 }
 
-/** An ordering plugin under simulation, as the default export of a module. */
+/**
+ * An ordering plugin under simulation, as the default export of a module. Each member adds to the defaults that the simulator derives
+ * from the plugin's capabilities.
+ */
 export interface OrderingSubject {
-  readonly name: string
+  /** Default: the plugin's name. */
+  readonly name?: string
   // biome-ignore lint/suspicious/noExplicitAny: a simulator takes plugins of all option types
   readonly plugin: Plugin<'ordering', any>
-  /** Generates the node count and plugin options of one seed, as plain data. */
-  plan(rng: Rng): PlanLimits
-  /** Called once for each seed, before its nodes start. */
-  prepare?(world: World): SubjectHooks
+  /** Generates the settings of one seed that differ from the defaults, as plain data. */
+  readonly plan?: ((rng: Rng) => Partial<PlanLimits>) | undefined
+  /** Called once for each seed, before its nodes start. Its hooks run in addition to the default ones. */
+  readonly prepare?: ((world: World) => SubjectHooks) | undefined
   /**
    * Returns the minimum coverage for this many seeds. The keys are names passed to `World.count`, and are the keys of
    * the report.
    */
-  minimum(seeds: number): Readonly<Record<string, number>>
+  readonly minimum?: ((seeds: number) => Readonly<Record<string, number>>) | undefined
   /** For a Byzantine plugin, attacks that need its message format. They are played in addition to the built-in ones. */
   readonly behaviors?: Behaviors
   readonly mutants?: readonly Mutant[]

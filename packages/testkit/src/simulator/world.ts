@@ -7,11 +7,12 @@ import { Adversary } from './byzantine/adversary.ts'
 import { behaviorsOf } from './byzantine/behaviors.ts'
 import { ChainChecker, type Violation } from './chain-checker.ts'
 import { type ClientContext, Clients } from './clients.ts'
+import { type CompleteSubject, completeSubject } from './complete-subject.ts'
 import { ConfigClient } from './config-client.ts'
 import { Faults } from './faults.ts'
 import type { SubjectHooks, World } from './hooks.ts'
 import { injectLastingFault } from './lasting-fault.ts'
-import { CHANNEL, errorName } from './names.ts'
+import { CHANNEL, errorName, faultCounter } from './names.ts'
 import { Peers } from './peers.ts'
 import { LARGE_LIMIT_BYTES, type LastingFault, type Plan } from './plan.ts'
 import type { Rng } from './rng.ts'
@@ -34,7 +35,7 @@ const BUFFER_SAMPLE_EVENTS = 31
 
 /** Runs the orderers, network, clients, faults and checkers of one seed. */
 export class SimWorld implements World, NodeContext, ClientContext {
-  readonly subject: OrderingSubject
+  readonly subject: CompleteSubject
   readonly plan: Plan
   readonly scheduler: Scheduler
   readonly trace: Trace
@@ -62,7 +63,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
   private readonly faults: Faults
 
   constructor(subject: OrderingSubject, plan: Plan, scheduler: Scheduler, rng: Rng) {
-    this.subject = subject
+    this.subject = completeSubject(subject)
     this.plan = plan
     this.scheduler = scheduler
     this.trace = scheduler.trace
@@ -85,8 +86,8 @@ export class SimWorld implements World, NodeContext, ClientContext {
       atMostOnce: plan.byzantine !== undefined,
     })
     this.peers = new Peers(this)
-    this.adversary = plan.byzantine && new Adversary(this, behaviorsOf(subject))
-    this.hooks = subject.prepare?.(this) ?? {}
+    this.adversary = plan.byzantine && new Adversary(this, behaviorsOf(this.subject))
+    this.hooks = this.subject.prepare(this)
     this.faults = new Faults(this)
     scheduler.settled = (actor) => this.settled(actor)
   }
@@ -157,14 +158,14 @@ export class SimWorld implements World, NodeContext, ClientContext {
 
   /** Backs up a node's disk, waiting first until it has no known corruption. */
   private backUp(node: SimNode): void {
-    if (this.faults.damages.has(node)) this.scheduler.after(1_000, undefined, () => this.backUp(node))
+    if (this.faults.disks.damages.has(node)) this.scheduler.after(1_000, undefined, () => this.backUp(node))
     else this.backups.set(node, node.disk.copy())
   }
 
   started(node: SimNode): void {
     node.state = 'up'
     this.trace.record(node.address, `serves from height ${node.host!.height}`)
-    this.faults.serves(node)
+    this.faults.disks.serves(node)
     this.hooks.started?.(node)
   }
 
@@ -178,7 +179,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
       this.restartEmpty(node)
       return
     }
-    const expected = node.injectedFault !== undefined || this.faults.isDamaged(node)
+    const expected = node.injectedFault !== undefined || this.faults.disks.isDamaged(node)
     if (!expected || !(error instanceof HeddleError)) {
       this.violate(
         'starts',
@@ -186,7 +187,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
       )
       return
     }
-    this.faults.cannotStart(node, error)
+    this.faults.disks.cannotStart(node, error)
   }
 
   /** Restarts a faulty node on an empty disk, since its own attacks may have corrupted its files. */
@@ -198,7 +199,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
   }
 
   stopFailed(node: SimNode, error: Error): void {
-    if (!node.faulty && node.injectedFault === undefined && !this.faults.isDamaged(node))
+    if (!node.faulty && node.injectedFault === undefined && !this.faults.disks.isDamaged(node))
       this.violate('stops', `${node.name} does not stop: ${error.message}`)
     else this.faults.outage(node, true, 100)
   }
@@ -218,7 +219,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
 
   halted(node: SimNode, error: Error): void {
     this.trace.record(node.name, `halts: ${errorName(error)}`)
-    if (!node.faulty && node.injectedFault === undefined && !this.faults.isDamaged(node))
+    if (!node.faulty && node.injectedFault === undefined && !this.faults.disks.isDamaged(node))
       this.violate('halts', `${node.name} halted for no fault: ${errorName(error)} ${error.message}`)
     else this.faults.afterHalt(node)
   }
@@ -227,6 +228,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
     const node = actor && this.nodes[actor.id]
     if (node === undefined || node.incarnation !== actor || !actor?.alive || node.faulty) return
     this.hooks.observe?.(node)
+    this.faults.ambushes.observe(node)
     if (this.scheduler.events % BUFFER_SAMPLE_EVENTS !== 0) return
     for (const [buffer, [size, limit]] of Object.entries(this.hooks.buffers?.(node) ?? {}))
       if (size > limit) this.violate('bounded buffers', `${node.name} holds ${size} ${buffer}, at most ${limit} are allowed`)
@@ -245,6 +247,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
   /** Checks that envelopes are still ordered while one node or link stays broken. */
   private async runLastingFault(fault: LastingFault): Promise<void> {
     const { serving: running, end } = injectLastingFault(this, fault, this.backups)
+    this.count(faultCounter(`lasting ${fault.kind}`))
     const serving = running.filter(({ faulty }) => !faulty)
     this.serving = serving
     for (let i = 0; i < fault.envelopes && this.violations.length === 0; i++) {

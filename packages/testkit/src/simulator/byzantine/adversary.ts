@@ -3,7 +3,7 @@ import type { Block } from '@heddle/api/model'
 import type { Route, Transport } from '@heddle/api/transport'
 import type { BlockCutter, ChannelHost, Consenter, OrderingService } from '@heddle/consensus-kit'
 import type { World } from '../hooks.ts'
-import { CHANNEL } from '../names.ts'
+import { CHANNEL, faultCounter } from '../names.ts'
 import type { ByzantinePlan, Fault } from '../plan.ts'
 import { type Incarnation, type Interposer, type NodeContext, SimNode } from '../sim-node.ts'
 import { type Attack, attackCounter, type Behaviors, type FaultyProcess, type Tampering } from './behavior.ts'
@@ -189,6 +189,7 @@ export class Adversary implements Interposer {
     const end = scheduler.now + time
     trace.record('adversary', `splits the first ${rounds + 1} rounds of each height`)
     this.world.count(this.twins.length > 0 ? 'splits with twins' : 'splits without twins')
+    this.world.count(faultCounter('split'))
     this.split = split
     const step = (): void => {
       if (this.split !== split) return

@@ -1,6 +1,7 @@
 import type { Block, Config } from '@heddle/api/model'
 import { addConsenter, readConsenterMapping, removeConsenter, setConsenterIdentity } from '@heddle/sdk/testing'
 import type { World } from '../hooks.ts'
+import { faultCounter } from '../names.ts'
 import type { SimNode } from '../sim-node.ts'
 import { toleratedFaults } from './plan.ts'
 
@@ -78,10 +79,12 @@ export class Reconfiguration {
     this.sequence = after.sequence
     const growth = after.ordering.consenters.length - before.ordering.consenters.length
     if (growth !== 0) world.count(growth > 0 ? 'consenters added' : 'consenters removed')
+    if (growth !== 0) world.count(faultCounter('reconfigure'))
     for (const { host, identity } of after.ordering.consenters) {
       const node = world.node(host)!
       if (Buffer.compare(identity, node.nextIdentity) !== 0) continue
       world.count('certificates rotated')
+      world.count(faultCounter('reconfigure'))
       world.scheduler.after(0, undefined, () => {
         world.trace.record(node.name, 'gets its new certificate')
         const isRunning = node.incarnation !== undefined

@@ -1,6 +1,8 @@
 import process from 'node:process'
 import type { Violation } from '../chain-checker.ts'
-import { planOf } from '../simulate.ts'
+import { completeSubject } from '../complete-subject.ts'
+import { neverFired } from '../never-fired.ts'
+import { limitsOf, planOf } from '../simulate.ts'
 import type { OrderingSubject } from '../subject.ts'
 import { runSeeds } from './process-pool.ts'
 import type { SimulationTarget } from './target.ts'
@@ -25,6 +27,8 @@ export interface CampaignReport {
   readonly simulatedHours: number
   readonly coverage: Readonly<Record<string, number>>
   readonly minimum: Readonly<Record<string, number>>
+  /** The kinds of fault, actions and behaviors that had no effect in any seed. The campaign says nothing about them. */
+  readonly neverFired: readonly string[]
   readonly violations: readonly (Violation & { readonly seed: number; readonly replay: string })[]
   /** All counters, including those without a minimum. */
   readonly counts: Readonly<Record<string, number>>
@@ -42,9 +46,11 @@ const PROGRESS_INTERVAL_MS = 30_000
 
 /** Runs a range of seeds on a pool of processes. */
 export async function campaign(
-  subject: OrderingSubject,
-  { target, seeds: { from, to }, jobs, command, name = subject.name }: CampaignOptions,
+  given: OrderingSubject,
+  { target, seeds: { from, to }, jobs, command, name }: CampaignOptions,
 ): Promise<CampaignReport> {
+  const subject = completeSubject(given)
+  const actions = new Set<string>()
   const started = performance.now()
   const counts: Record<string, number> = {}
   const violations: (Violation & { seed: number; replay: string })[] = []
@@ -59,6 +65,7 @@ export async function campaign(
   const used = Math.min(jobs, to - from)
   await runSeeds(range, { target, jobs: used }, (report) => {
     seeds++
+    for (const action of Object.keys(limitsOf(subject, report.seed).actions ?? {})) actions.add(action)
     time += report.time
     events += report.events
     for (const [what, number] of Object.entries(report.counts)) counts[what] = (counts[what] ?? 0) + number
@@ -79,11 +86,12 @@ export async function campaign(
   const seconds = (performance.now() - started) / 1000
   violations.sort((a, b) => a.seed - b.seed)
   return {
-    plugin: name,
+    plugin: name ?? subject.name,
     seeds,
     simulatedHours: Math.round(time / 36_000) / 100,
     coverage: Object.fromEntries(Object.keys(minimum).map((what) => [what, counts[what] ?? 0])),
     minimum,
+    neverFired: neverFired(subject, [...actions].sort(), counts),
     violations,
     counts: Object.fromEntries(Object.entries(counts).sort(([a], [b]) => (a < b ? -1 : 1))),
     events,
@@ -112,6 +120,7 @@ export function printCampaign(report: CampaignReport, subject: OrderingSubject, 
   }
   for (const [what, number] of Object.entries(counts))
     if (!(what in minimum)) out(`  ${what.padEnd(width)} ${String(number).padStart(9)}\n`)
+  out(`\nfaults that never fired: ${report.neverFired.join(', ') || 'none'}\n`)
   for (const { seed, checker, message, time, replay } of violations) {
     out(`\nVIOLATION in seed ${seed} after ${(time / 1000).toFixed(3)} s: ${checker}: ${message}\n  replay: ${replay}\n`)
     if (seed === violations[0]!.seed) out(`  plan: ${JSON.stringify(planOf(subject, seed))}\n`)

@@ -44,7 +44,7 @@ export async function runSimulation(run: SimulationRun): Promise<number> {
 async function runCampaign(subject: OrderingSubject, run: SimulationRun, seeds: SeedRange): Promise<number> {
   const { json, jobs = availableParallelism() } = run
   const byzantine = subject.plugin.capabilities.faultModel === 'byzantine' ? ', with Byzantine nodes' : ''
-  log(`${subject.name}: running seeds ${seeds.from}..${seeds.to}${byzantine}`)
+  log(`${subject.name ?? subject.plugin.name}: running seeds ${seeds.from}..${seeds.to}${byzantine}`)
   const report = await campaign(subject, { ...run, seeds, jobs })
   if (json) out(`${JSON.stringify(report)}\n`)
   else printCampaign(report, subject, out)
