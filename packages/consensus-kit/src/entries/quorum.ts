@@ -36,5 +36,7 @@ export type {
   VoteDraft,
   VoteWithProof,
 } from '../quorum/protocol/ports.ts'
+export { type QuorumMessage, quorumWire } from '../quorum/protocol/quorum-wire.ts'
+export type { VoteMessage } from '../quorum/protocol/vote-format.ts'
 export type { QuorumDriver } from '../quorum/replica/replica.ts'
 export { type MessageFormat, type SignedStatement, wireFields } from '../quorum/replica/wire.ts'

@@ -83,6 +83,7 @@ function protocolDriver(options: OrderingFromQuorumOptions): (host: ChannelHost)
     const driver: QuorumDriver<ProtocolMessage, ProtocolRecord> = {
       format: voteFormat,
       folder: VOTES_FOLDER,
+      status: { steps },
       open: (host) => new ProtocolAgreement(host, deps),
     }
     return driver as unknown as QuorumDriver

@@ -1,4 +1,5 @@
 import { byzantineMinimum } from './byzantine/coverage.ts'
+import { voteHooks } from './byzantine/votes/hooks.ts'
 import type { SubjectHooks, World } from './hooks.ts'
 import { statusOf } from './node-status.ts'
 import type { PlanLimits } from './plan.ts'
@@ -36,6 +37,7 @@ export function completeSubject(subject: OrderingSubject): CompleteSubject {
       // An external log has all that an orderer had, and a Byzantine plan counts a node without its disk among the faulty ones.
       const { faultModel, externalLog } = plugin.capabilities
       if (own.restore === undefined && faultModel === 'crash' && externalLog !== true) defaults.push(restoreFromBackup(world))
+      if (faultModel === 'byzantine') defaults.push(voteHooks(world))
       return defaults.reduce(mergeHooks, own)
     },
     minimum: (seeds) => ({

@@ -1,5 +1,6 @@
 import { attackCounter } from './byzantine/behavior.ts'
 import { behaviorsOf } from './byzantine/behaviors.ts'
+import { forgeries } from './byzantine/votes/forgeries.ts'
 import type { CompleteSubject } from './complete-subject.ts'
 import { faultCounter } from './names.ts'
 import { LASTING_KINDS, ORDINARY_KINDS } from './plan.ts'
@@ -18,6 +19,6 @@ export function neverFired(
   const isByzantine = subject.plugin.capabilities.faultModel === 'byzantine'
   const lasting = LASTING_KINDS.map((kind) => `lasting ${kind}`)
   const kinds = [...ORDINARY_KINDS, ...lasting, ...actions, ...(isByzantine ? ['split', 'reconfigure'] : [])]
-  const behaviors = isByzantine ? Object.keys(behaviorsOf(subject)) : []
+  const behaviors = isByzantine ? Object.keys({ ...behaviorsOf(subject), ...forgeries }) : []
   return [...kinds.filter((kind) => !counts[faultCounter(kind)]), ...behaviors.filter((name) => !counts[attackCounter(name)])]
 }

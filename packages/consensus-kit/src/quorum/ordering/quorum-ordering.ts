@@ -175,6 +175,7 @@ export class QuorumOrdering implements OrderingService {
       round: state?.round ?? 0,
       quorum: host.config.quorum,
       hasLostState: this.state === 'serving' && this.ownId !== undefined && state === undefined,
+      ...this.driver.status,
       ...(state?.status && { protocol: state.status }),
       pending: this.pool.size,
       buffered: this.link.buffered,

@@ -29,7 +29,7 @@ export interface Proposal<Step extends string = string> extends VoteWithProof<St
   readonly value: Value
 }
 
-/** The votes of a quorum of consenters for one value, or for nil, in one step of one round. */
+/** The votes for one value, or for nil, in one step of one round. They are from a quorum of consenters, or from more. */
 export interface Certificate<Step extends string = string> {
   readonly step: Step
   readonly round: number

@@ -25,6 +25,7 @@ export const DECISION = 'decision'
 /** What a signature covers, besides the height. */
 export type Statement = Pick<Vote, 'step' | 'round' | 'value' | 'lockRound'>
 
+/** A vote on the wire. Its signer is the sender. The step `decision` is the host's, and quotes the votes by which the sender decided. */
 export interface VoteMessage extends Statement {
   readonly type: 'vote'
   readonly height: number

@@ -1,5 +1,5 @@
 import type { Envelopes } from '../agreement/types.ts'
-import type { Certificate, Value, Vote, VoteWithProof } from './ports.ts'
+import type { Certificate, Vote, VoteWithProof } from './ports.ts'
 
 /** A vote that came from its signer. A proposal has a batch. */
 export interface HeldVote extends VoteWithProof {
@@ -67,12 +67,10 @@ export class VoteStore {
 
   /** Two quorums share a correct consenter, which votes once, so at most one value has a certificate. */
   certificate(step: string, round: number): Certificate | undefined {
-    const voters = new Map<Value | undefined, Map<number, Vote>>()
-    for (const vote of this.counted.get(keyOf(step, round)) ?? []) {
-      const votes = (voters.get(vote.value) ?? new Map<number, Vote>()).set(vote.signer, vote)
-      if (votes.size >= this.quorum) return { step, round, value: vote.value, votes: [...votes.values()] }
-      voters.set(vote.value, votes)
-    }
+    const all = this.counted.get(keyOf(step, round)) ?? []
+    if (all.length < this.quorum) return undefined
+    for (const [value, votes] of Map.groupBy(all, (vote) => vote.value))
+      if (votes.length >= this.quorum) return { step, round, value, votes }
     return undefined
   }
 

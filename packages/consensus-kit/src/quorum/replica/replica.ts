@@ -16,6 +16,8 @@ export interface QuorumDriver<Message = AtHeight, VoteRecord = AtHeight>
   extends Pick<OpenHeightsOptions<Message, VoteRecord>, 'open'> {
   readonly format: MessageFormat<Message, VoteRecord>
   readonly folder: string
+  /** JSON data that the host adds to its status. */
+  readonly status?: Readonly<Record<string, unknown>>
 }
 
 /** What a replica reports. The calls are synchronous, and may call the replica again. */

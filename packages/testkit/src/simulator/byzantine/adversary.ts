@@ -10,6 +10,8 @@ import { type Attack, attackCounter, type Behaviors, type FaultyProcess, type Ta
 import { isConsenter, Reconfiguration } from './reconfiguration.ts'
 import { SignatureChecker } from './signature-checker.ts'
 import { Split } from './split.ts'
+import { forgeries } from './votes/forgeries.ts'
+import { stepsOf } from './votes/wire.ts'
 
 /** The transport service that carries the messages of `ChannelHost.send`. */
 const CONSENSUS_SERVICE = 'order'
@@ -57,7 +59,7 @@ export class Adversary implements Interposer {
   constructor(world: World & NodeContext, behaviors: Behaviors) {
     this.world = world
     this.plan = world.plan.byzantine!
-    this.behaviors = behaviors
+    this.behaviors = { ...forgeries, ...behaviors }
     this.signatures = new SignatureChecker(world)
     this.reconfiguration = new Reconfiguration(world)
     this.twins = this.plan.twins.map((index) => new SimNode(world, index, true))
@@ -173,6 +175,9 @@ export class Adversary implements Interposer {
   }
 
   private passes(from: SimNode, to: SimNode, { service }: Route, message: Uint8Array): boolean {
+    const { healed } = this.world
+    const tamperings = service === CONSENSUS_SERVICE && !healed ? [...this.tamperings.values()].flat() : []
+    if (tamperings.some(({ delivers }) => delivers?.(from, to, message) === false)) return false
     if (this.split === undefined) return true
     const position = service === CONSENSUS_SERVICE ? this.world.hooks.describe?.(message) : undefined
     const passes =
@@ -209,10 +214,13 @@ export class Adversary implements Interposer {
 
   /** Starts an attack, after deposing leaders until the faulty node leads if its behavior needs that. */
   private prepareAttack(fault: Extract<Fault, { kind: 'attack' }>): void {
-    const { scheduler, nodes, hooks, healed } = this.world
+    const { scheduler, nodes, hooks, healed, plan } = this.world
     const node = nodes[fault.node]!
     const behavior = this.behaviors[fault.behavior]
     if (behavior === undefined) throw new RangeError(`the plan names the unknown behavior "${fault.behavior}"`)
+    // A node with forgeries plays those instead of its other attacks, if the plugin's messages can be forged.
+    const isForger = plan.faults.some((each) => each.kind === 'attack' && each.node === fault.node && each.behavior in forgeries)
+    if (fault.behavior in forgeries !== (isForger && stepsOf(this.world) !== undefined)) return
     const leader = hooks.leader?.()
     const waits = behavior.leads === true && hooks.leader !== undefined && leader !== node.name && !healed
     if (waits && isConsenter(this.world, node)) {

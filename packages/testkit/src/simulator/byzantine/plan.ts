@@ -12,6 +12,10 @@ const DEFAULT_TIMEOUT_MS = 2_000
 /** The roles of the f nodes that may fail, in their proportions. */
 const ROLES = ['faulty', 'faulty', 'faulty', 'faulty', 'faulty', 'twin', 'twin', 'twin', 'forgetful', 'honest'] as const
 
+/** The names of the attacks in `votes/forgeries.ts`, in their proportions, and the share of the faulty nodes that play them. */
+const FORGERIES = ['contested decisions', 'contested decisions', 'two proposals in a round', 'invented votes'] as const
+const FORGER_SHARE = 0.6
+
 /** Returns f, the number of faulty consenters that Fabric's block validation policy tolerates among `consenters`. */
 export function toleratedFaults(consenters: number): number {
   return Math.floor((consenters - 1) / 3)
@@ -38,6 +42,7 @@ export function withAdversary(base: Plan, limits: PlanLimits, behaviors: readonl
   const faults = [
     ...ordinaryFaults(base, byzantine, duration, rng.fork('ordinary'), focused),
     ...attacks(byzantine, behaviors, duration, rng.fork('attacks'), focused),
+    ...forgedVotes(byzantine, behaviors, duration, rng.fork('forgeries'), focused),
     ...splits(byzantine, duration, rng.fork('splits'), focused.includes('split')),
     ...reconfigurations(duration, rng.fork('reconfigurations'), focused.includes('reconfigure')),
   ]
@@ -115,6 +120,29 @@ function attacks(
       }),
     )
   })
+}
+
+/** In some seeds, one faulty node gets two long attacks with forged votes. Contesting a decision takes several rounds, and finds the most. */
+function forgedVotes(
+  { faulty, twins }: ByzantinePlan,
+  behaviors: readonly string[],
+  duration: number,
+  rng: Rng,
+  focused: readonly string[],
+): Fault[] {
+  const wanted = FORGERIES.filter((name) => focused.includes(name))
+  const share = wanted.length > 0 ? 1 : behaviors.some((name) => focused.includes(name)) ? 0 : FORGER_SHARE
+  const forgers = faulty.filter((node) => !twins.includes(node) && rng.chance(share)).slice(0, 1)
+  return forgers.flatMap((node) =>
+    [0.02, 0.5].map((start, i) => ({
+      at: Math.round(start * duration),
+      kind: 'attack' as const,
+      node,
+      behavior: rng.pick(wanted.length > 0 ? wanted : FORGERIES),
+      time: i === 0 ? Math.round(0.47 * duration) : undefined,
+      number: rng.next(),
+    })),
+  )
 }
 
 function splits({ twins, timeoutMs }: ByzantinePlan, duration: number, rng: Rng, isFocused: boolean): Fault[] {

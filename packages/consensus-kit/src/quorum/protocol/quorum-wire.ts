@@ -1,0 +1,23 @@
+import { Codec, type WireMessage } from '../replica/wire.ts'
+import { fromValue, type ProtocolMessage, toValue, voteFormat, voteStatement } from './vote-format.ts'
+
+/** A message between orderers whose plugin gives `orderingFromQuorum` a protocol. */
+export type QuorumMessage = WireMessage<ProtocolMessage>
+
+const codec = new Codec(voteFormat)
+
+/** The host's message format, for tools that read or forge messages, such as the attacks of a simulation. A protocol does not need it. */
+export const quorumWire = {
+  /** Returns undefined for bytes that are malformed, or belong to another chain. */
+  decode(genesisHash: Uint8Array, bytes: Uint8Array): QuorumMessage | undefined {
+    const decoded = codec.decodeMessage(genesisHash, bytes)
+    return typeof decoded === 'string' ? undefined : decoded.message
+  },
+  /** @param sequence the sequence number of the channel's configuration */
+  encode: (genesisHash: Uint8Array, sequence: number, message: QuorumMessage): Uint8Array =>
+    codec.encodeMessage({ genesisHash, sequence }, message),
+  /** Returns the bytes of a vote to pass to `ChannelHost.signVote`. */
+  statementOf: voteStatement,
+  toValue,
+  fromValue,
+}
