@@ -82,6 +82,8 @@ export class Contest {
     const { height, step, round, value } = vote
     const proof = vote.proof.filter(({ signature }) => !isInvented(signature))
     if (step === 'proposal') {
+      // Only another leader can propose the target, so this one must not get a value decided before.
+      if (this.lockedIn === undefined && !(this.wantsDecoy || value === this.decoy?.value)) return
       if (this.lockedIn !== undefined && round > this.lockedIn) this.challengedIn = Math.min(this.challengedIn, round)
       // A claim that nothing backs may be what a protocol fails to check.
       const isBluff = this.lockedIn !== undefined && round > 0 && (height + round) % 2 === 0
@@ -120,7 +122,9 @@ export class Contest {
       this.decoy = { value: value!, insiders: new Set(attack.rng.pick([[], [leader], others.slice(0, 1)])), heard: new Map() }
     } else if (leader !== attack.node.name) {
       const isLate = (name: string): number => Number(this.decoy?.insiders.has(name) === true)
-      const insiders = [leader, ...others.sort((a, b) => isLate(a) - isLate(b))].slice(0, this.quorum - 1)
+      // A leader's vote for itself is never sent, so the checker may need one more to see that the target is decidable.
+      const size = this.quorum - Number(!this.checker.missesVotes)
+      const insiders = [leader, ...others.sort((a, b) => isLate(a) - isLate(b))].slice(0, size)
       this.target = { value: value!, insiders: new Set(insiders), heard: new Map() }
     }
   }

@@ -1,3 +1,4 @@
+import { findConsenter } from '@heddle/consensus-kit'
 import { quorumWire, type Value, type VoteMessage } from '@heddle/consensus-kit/quorum'
 import type { World } from '../../hooks.ts'
 import type { SimNode } from '../../sim-node.ts'
@@ -37,6 +38,8 @@ export class VoteChecker {
   private readonly margins = new Map<string, number>()
   /** The steps in which honest nodes have voted for a value in round 0. Any other step belongs to a change of rounds. */
   readonly regularSteps = new Set<string>()
+  /** Whether a node has decided by a vote of its own that it never sent, as the leader does if votes go only to it. */
+  missesVotes = false
   /** The nodes that may forget their votes. They count among the f. */
   private readonly forgetful: Set<number>
 
@@ -68,7 +71,7 @@ export class VoteChecker {
     const message = read(this.world, bytes)
     if (message?.type === 'seal') this.seal(node, message.height, quorumWire.toValue(message.value))
     else if (message?.type !== 'vote') return
-    else if (message.step === 'decision') this.learn(message)
+    else if (message.step === 'decision') this.learn(node, message)
     else if (!this.forgetful.has(node.index)) this.count(node, message)
   }
 
@@ -99,7 +102,10 @@ export class VoteChecker {
       )
   }
 
-  private learn({ height, round, proof }: VoteMessage): void {
+  private learn(node: SimNode, { height, round, proof }: VoteMessage): void {
+    const self = findConsenter(this.world.checker.config.ordering, node.identity)?.id
+    const isCounted = this.forgetful.has(node.index) || this.heights.get(height)?.get(`${round} ${proof[0]!.step}`)?.votes.has(node)
+    this.missesVotes ||= isCounted !== true && proof.some(({ signer }) => signer === self)
     const [rule, margin] = [ruleOf(proof[0]!.step, round), proof.length - quorumOf(this.sizeAt(height))]
     if (margin >= (this.margins.get(rule) ?? Number.POSITIVE_INFINITY)) return
     this.margins.set(rule, margin)
