@@ -9,12 +9,11 @@ import { type BftOptions, resolveTimeouts } from './options.ts'
 import { QuorumOrdering } from './ordering/quorum-ordering.ts'
 import type { QuorumHost, QuorumProtocol } from './protocol/ports.ts'
 import { ProtocolAgreement, type ProtocolAgreementDeps } from './protocol/protocol-agreement.ts'
-import { DECISION, PROPOSAL, type ProtocolMessage, type ProtocolRecord, voteFormat } from './protocol/vote-format.ts'
+import { DECISION, PROPOSAL, type ProtocolMessage, type ProtocolRecord, STEP_NAME, voteFormat } from './protocol/vote-format.ts'
 import type { QuorumDriver } from './replica/replica.ts'
 
 /** Backups know this folder, so a plugin need not declare it. */
 const VOTES_FOLDER = 'consensus'
-const STEP = new RegExp(`^[\\w-]{1,${MAX_STEP_BYTES}}$`)
 
 /** Options of `orderingFromQuorum`. The timeouts are only checked here: a channel gets its own from `bftMetadata`. */
 export interface OrderingFromQuorumOptions<Step extends string = string, State = unknown> extends BftOptions {
@@ -68,7 +67,7 @@ export function orderingFromQuorum(
 
 function protocolDriver(options: OrderingFromQuorumOptions): (host: ChannelHost) => QuorumDriver {
   const steps = [...options.steps]
-  const wrong = steps.find((step) => !STEP.test(step) || step === PROPOSAL || step === DECISION)
+  const wrong = steps.find((step) => !STEP_NAME.test(step) || step === PROPOSAL || step === DECISION)
   if (wrong !== undefined)
     throw violation(
       'well-formed',

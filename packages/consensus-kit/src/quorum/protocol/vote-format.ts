@@ -22,6 +22,8 @@ export const PROPOSAL = 'proposal'
 /** The step with which the host passes on the certificate that the protocol has decided by. The protocol sees only the quoted votes. */
 export const DECISION = 'decision'
 
+export const STEP_NAME = new RegExp(`^[\\w-]{1,${MAX_STEP_BYTES}}$`)
+
 /** What a signature covers, besides the height. */
 export type Statement = Pick<Vote, 'step' | 'round' | 'value' | 'lockRound'>
 
@@ -145,6 +147,7 @@ function writeStatement(writer: ByteWriter, { step, round, value, lockRound }: S
 
 function readStatement(reader: ByteReader): Statement {
   const [step, round] = [reader.text(MAX_STEP_BYTES), reader.varint()]
+  if (!STEP_NAME.test(step)) throw new MalformedError('not the name of a step')
   return { step, round, value: readOptional(reader, readId), lockRound: readOptional(reader, readNumber) }
 }
 

@@ -1,0 +1,314 @@
+import { seededRandom, silentLogger } from '@heddle/api/utilities'
+import { describe, expect, it } from 'vitest'
+import { OpenHeights } from '../agreement/open-heights.ts'
+import { UNSIGNED } from '../agreement/types.ts'
+import type { QuorumHost, QuorumProtocol, Value, Vote } from './ports.ts'
+import { ProtocolAgreement } from './protocol-agreement.ts'
+import { fromValue, type ProtocolMessage, type ProtocolRecord, toValue, type VoteMessage } from './vote-format.ts'
+
+const TIMEOUT_TICKS = 4
+const TICK_MS = 100
+const batch = [Uint8Array.of(1)]
+const named = (digit: string, proposer: number): Value => toValue({ digest: digit.repeat(64), proposer, isConfig: false })
+/** Consenter 1 leads round 0, and consenter 2 round 1. */
+const [X, Y] = [named('a', 1), named('b', 1)]
+
+const vote = (step: string, value: Value | undefined, rest: Partial<VoteMessage> = {}): VoteMessage => ({
+  type: 'vote',
+  height: 1,
+  step,
+  round: 0,
+  value,
+  lockRound: undefined,
+  signature: UNSIGNED,
+  proof: [],
+  batch: step === 'proposal' ? batch : undefined,
+  ...rest,
+})
+const quote = (signers: number[], step: string, value: Value | undefined, round = 0): Vote[] =>
+  signers.map((signer) => ({ signer, step, round, value, lockRound: undefined, signature: UNSIGNED }))
+
+/** One of four consenters, with an immediate disk. The test plays its protocol at height 1. */
+class Consenter {
+  readonly records: ProtocolRecord[]
+  readonly received: string[] = []
+  readonly accused: number[] = []
+  readonly core: OpenHeights<ProtocolMessage, ProtocolRecord>
+  readonly id: number
+  host!: QuorumHost
+  isValid = true
+  failures = 0
+  private wakes = 0
+  private task: ((host: QuorumHost) => unknown) | undefined
+
+  constructor(id: number, records: readonly ProtocolRecord[] = [], overrides: Partial<QuorumProtocol> = {}) {
+    this.id = id
+    this.records = [...records]
+    const join = (host: QuorumHost): QuorumProtocol => {
+      if (host.height === 1) this.host = host
+      return {
+        leaderOf: (round) => 1 + (round % 4),
+        start() {},
+        receive: ({ signer, step, round }) => {
+          if (step !== 'wake') this.received.push(`${step} r${round} from ${signer}`)
+          else if (this.task !== undefined) return this.task(host) as undefined
+        },
+        leaderFailed: () => void this.failures++,
+        ...overrides,
+      }
+    }
+    const deps = { steps: ['yes', 'wake'], join, environment: { logger: silentLogger, random: seededRandom('') } }
+    const open = (host: ConstructorParameters<typeof ProtocolAgreement>[0]) => new ProtocolAgreement(host, deps)
+    const tip = { number: 0, proposer: undefined }
+    this.core = new OpenHeights({
+      self: id,
+      consenters: [1, 2, 3, 4],
+      timeoutTicks: TIMEOUT_TICKS,
+      tickMs: TICK_MS,
+      tip,
+      records,
+      open,
+    })
+  }
+
+  /** Runs a task as the protocol, and returns what was sent. */
+  act(task: (host: QuorumHost) => unknown): string[] {
+    this.task = task
+    return this.receive(3, vote('wake', undefined, { round: 100 + this.records.length + this.wakes++ }))
+  }
+
+  receive(senders: number | number[], message: ProtocolMessage): string[] {
+    return [senders].flat().flatMap((from) => {
+      const dropped = this.core.step(from, message)
+      return dropped === undefined ? this.drain() : [`dropped: ${dropped}`, ...this.drain()]
+    })
+  }
+
+  tick(count: number, hasWork = true, hearsLeader = true): string[] {
+    return Array.from({ length: count }, () => {
+      if (hearsLeader) this.core.heard(this.core.leader)
+      this.core.tick(hasWork)
+      return this.drain()
+    }).flat()
+  }
+
+  drain(): string[] {
+    const { records, votes, messages, validations, equivocations } = this.core.takeOutput()
+    this.records.push(...records)
+    this.accused.push(...equivocations.map(({ consenter }) => consenter))
+    for (const { message } of votes) this.core.step(this.id, message)
+    for (const each of validations) this.core.validated(each, this.isValid)
+    const lines = [...messages, ...votes].map(
+      ({ message, to }) =>
+        (message.type === 'vote' ? `${message.step} r${message.round}` : message.type) + (to ? ` to ${to}` : ''),
+    )
+    return votes.length + validations.length > 0 ? [...lines, ...this.drain()] : lines
+  }
+
+  decide(value: Value): string[] {
+    this.receive([1, 2, 3], vote('yes', value))
+    return this.act((host) => host.decide(host.certificate('yes', 0)!))
+  }
+}
+
+describe('a protocol that breaks a rule', () => {
+  const yes = { step: 'yes', value: X }
+  it.each<[rule: string, what: string, consenter: number, (host: QuorumHost) => unknown]>([
+    ['one-vote', 'two new proposals', 1, (host) => [host.propose(), host.propose()]],
+    ['one-vote', 'two proposed values', 1, (host) => [host.propose({ value: X }), host.propose({ value: Y })]],
+    ['one-vote', 'a value and nil', 4, (host) => [host.vote(yes), host.vote({ step: 'yes' })]],
+    ['one-vote', 'two lock rounds', 4, (host) => [host.vote(yes), host.vote({ ...yes, lockRound: 0 })]],
+    ['leader-proposes', 'a proposal by a follower', 4, (host) => host.propose()],
+    ['leader-proposes', "another's value without proof", 1, (host) => host.propose({ value: named('a', 2) })],
+    ['quorum-decides', 'listed votes', 4, (host) => host.decide({ ...yes, round: 0, votes: quote([1, 2, 3], 'yes', X) })],
+    ['quorum-decides', 'nil', 4, (host) => host.decide({ step: 'yes', value: undefined, round: 0, votes: [] })],
+    ['rounds-increase', 'an earlier round', 4, (host) => [host.enterRound(2), host.enterRound(1)]],
+    ['well-formed', 'a fractional round', 4, (host) => host.enterRound(0.5)],
+    ['well-formed', 'an undeclared step', 4, (host) => host.vote({ step: 'decision' })],
+    ['well-formed', 'an invented value', 4, (host) => host.vote({ step: 'yes', value: 'x' as Value })],
+    ['well-formed', 'a later lock round', 4, (host) => host.vote({ ...yes, lockRound: 1 })],
+    ['well-formed', 'an unknown receiver', 4, (host) => host.vote({ ...yes, to: 0 })],
+    ['well-formed', 'a promise', 4, async () => {}],
+  ])('gets %s for %s', (rule, _, id, task) => {
+    const error = expect.objectContaining({ code: 'ORDER_PROTOCOL_VIOLATION', data: { rule } })
+    expect(() => new Consenter(id).act(task)).toThrow(error)
+    const catching = (host: QuorumHost): unknown => {
+      try {
+        return task(host)
+      } catch {
+        return undefined
+      }
+    }
+    expect(() => new Consenter(id).act(catching), 'although it catches the error').toThrow(error)
+  })
+
+  it('cannot decide with one vote too few, nor add up rounds', () => {
+    const node = new Consenter(4)
+    node.receive([1, 2], vote('yes', X))
+    node.receive(3, vote('yes', X, { round: 1 }))
+    expect(() => node.act((host) => host.decide({ ...yes, round: 0, votes: [] }))).toThrow(/quorum-decides/)
+  })
+
+  it('cannot vote otherwise after a restart', () => {
+    const before = new Consenter(4)
+    before.act((host) => host.vote(yes))
+    const node = new Consenter(4, before.records)
+    expect(node.drain()).toEqual(['yes r0'])
+    expect(node.act((host) => host.vote(yes))).toEqual([])
+    expect(() => node.act((host) => host.vote({ step: 'yes', value: Y }))).toThrow(/one-vote/)
+  })
+
+  it('must name a consenter as the leader', () => {
+    expect(() => new Consenter(4, [], { leaderOf: () => 0 })).toThrow(/leaderOf\(0\) returns 0, which is not among 1, 2, 3, 4/)
+  })
+})
+
+describe('a restart', () => {
+  it('keeps the round, the state and the batch of each value that the consenter has voted for', () => {
+    const before = new Consenter(4)
+    before.receive(1, vote('proposal', X))
+    before.act((host) => [host.vote({ step: 'yes', value: X }), host.enterRound(3), host.save({ lock: X, bytes: batch[0] })])
+    const node = new Consenter(4, before.records)
+    node.drain()
+    expect(node.host).toMatchObject({ round: 3, state: { lock: X } })
+    expect(node.receive([2, 2], { type: 'batch-request', height: 1, value: X })).toEqual(['batch to 2', 'dropped: late'])
+  })
+
+  it('keeps the decision, so that the consenter can still show it to others', () => {
+    const before = new Consenter(4)
+    expect(before.decide(X)).toEqual(['decision r0', 'seal'])
+    expect(new Consenter(4, before.records).drain()).toEqual(['decision r0', 'seal'])
+  })
+})
+
+describe('proposals', () => {
+  it('are built when the host has a batch, unless the round has ended', () => {
+    const node = new Consenter(1)
+    expect(node.act((host) => host.propose())).toEqual([])
+    node.core.propose('a'.repeat(64), false, batch)
+    expect(node.drain()).toEqual(['proposal r0'])
+    expect(node.host.proposal(0)?.value).toBe(X)
+    node.act((host) => [host.enterRound(4), host.propose(), host.enterRound(5)])
+    expect(node.core.canPropose).toBe(false)
+  })
+
+  it('of an earlier value wait for its batch, which the host fetches', () => {
+    const node = new Consenter(2)
+    expect(node.act((host) => [host.enterRound(1), host.propose({ value: X, proof: quote([1, 3], 'yes', X) })])).toEqual([])
+    expect(node.tick(2)).toEqual([3, 4, 1, 3].map((id) => `batch-request to ${id}`))
+    expect(node.receive(3, { type: 'batch', height: 1, value: Y, batch })).toEqual(['dropped: late'])
+    expect(node.receive(3, { type: 'batch', height: 1, value: X, batch })).toEqual(['proposal r1'])
+  })
+
+  it('reach the protocol only if they are valid, and otherwise their leader has failed', () => {
+    const node = new Consenter(4)
+    node.isValid = false
+    node.receive(1, vote('proposal', X))
+    node.tick(3)
+    expect([node.received, node.host.proposal(0), node.failures]).toEqual([[], undefined, 1])
+  })
+
+  it('of a censor are refused if they are new, and accepted if a correct consenter has voted for them', () => {
+    const node = new Consenter(4)
+    node.core.suspect(1)
+    node.receive(1, vote('proposal', X))
+    node.act((host) => host.enterRound(4))
+    node.receive(1, vote('proposal', X, { round: 4, proof: quote([2, 3], 'yes', X) }))
+    expect([node.host.proposal(0), node.host.proposal(4)?.value]).toEqual([undefined, X])
+  })
+
+  it('count once: a second one is evidence against its leader', () => {
+    const node = new Consenter(4)
+    node.receive(1, vote('proposal', X))
+    expect(node.receive(1, vote('proposal', Y))).toEqual(['dropped: equivocation'])
+    node.tick(1)
+    expect([node.host.proposal(0)?.value, node.accused, node.failures]).toEqual([X, [1], 1])
+  })
+})
+
+describe('votes', () => {
+  it('that are quoted count, also if their signer has sent another one', () => {
+    const node = new Consenter(4)
+    node.receive(1, vote('yes', Y))
+    node.receive(2, vote('decision', X, { proof: quote([1, 2, 3], 'yes', X) }))
+    expect(node.received).toEqual([1, 1, 2, 3].map((id) => `yes r0 from ${id}`))
+    expect(node.host.certificate('yes', 0)?.value).toBe(X)
+    expect(node.host.votes('yes', 0).map(({ value }) => value)).toEqual([Y, X, X])
+  })
+
+  it('of far rounds are kept for the highest round of each sender only', () => {
+    const node = new Consenter(4)
+    for (let round = 0; round < 1000; round++) node.receive(2, vote('yes', X, { round, proof: quote([1], 'yes', X, round) }))
+    const kept = Array.from({ length: 1000 }, (_, round) => round).filter((round) => node.host.votes('yes', round).length > 0)
+    expect(kept).toEqual([0, 1, 999])
+    expect(node.receive(2, vote('yes', X, { round: 500 }))).toEqual(['dropped: late'])
+    expect([1, 2, 3].map((count) => node.host.roundOf(count))).toEqual([999, 999, -1])
+  })
+
+  it('are repeated for the last two rounds, and a proposal only to those that have not voted for a value', () => {
+    const node = new Consenter(1)
+    for (const round of [2, 3, 4]) node.act((host) => [host.enterRound(round), host.vote({ step: 'yes' })])
+    node.act((host) => host.propose())
+    node.core.propose('a'.repeat(64), false, batch)
+    node.drain()
+    node.receive(2, vote('yes', X, { round: 4 }))
+    expect(node.tick(1)).toEqual(['yes r3', 'yes r4', 'proposal r4 to 3', 'proposal r4 to 4'])
+  })
+
+  it.each<[string, string, number, VoteMessage]>([
+    ['wrong-leader', 'a proposal of a follower', 2, vote('proposal', named('a', 2))],
+    [
+      'unjustified',
+      "a new value in another's name",
+      1,
+      vote('proposal', named('a', 2), { proof: quote([1], 'yes', named('a', 2)) }),
+    ],
+    ['unjustified', 'an unknown step', 2, vote('no', X)],
+    ['unjustified', 'a huge round', 2, vote('yes', X, { round: 2 ** 32 })],
+    ['unjustified', 'a later lock round', 2, vote('yes', X, { lockRound: 1 })],
+    ['unjustified', 'a quote of a later round', 2, vote('yes', X, { proof: quote([1], 'yes', X, 1) })],
+    ['unjustified', 'a quote of an outsider', 2, vote('yes', X, { proof: quote([9], 'yes', X) })],
+    ['unjustified', 'a quoted proposal', 2, vote('yes', X, { proof: quote([1], 'proposal', X) })],
+    ['unjustified', 'a repeated signer', 2, vote('yes', X, { proof: quote([1, 1, 1], 'yes', X) })],
+    [
+      'unjustified',
+      'too many quotes',
+      2,
+      vote('yes', X, { round: 9, proof: [0, 1, 2, 3].flatMap((round) => quote([1, 2, 3, 4], 'yes', X, round)) }),
+    ],
+  ])('are dropped as %s: %s', (reason, _, from, message) => {
+    const node = new Consenter(4)
+    expect([node.receive(from, message), node.received]).toEqual([[`dropped: ${reason}`], []])
+  })
+})
+
+describe('time', () => {
+  it('passes only while envelopes wait, and a new round cancels the timers', () => {
+    const node = new Consenter(4)
+    const fired: string[] = []
+    node.act((host) => host.setTimer('a', 2 * TICK_MS, () => fired.push('a')))
+    node.tick(100, false, false)
+    node.tick(2)
+    expect([fired, node.failures]).toEqual([[], 0])
+    node.tick(1)
+    node.act((host) => [host.setTimer('b', 0, () => fired.push('b')), host.enterRound(1)])
+    node.tick(10)
+    expect(fired).toEqual(['a'])
+  })
+
+  it('reports a silent leader once per round', () => {
+    const node = new Consenter(4)
+    node.tick(3 * TIMEOUT_TICKS, true, false)
+    expect(node.failures).toBe(1)
+  })
+})
+
+it('a decided block is complete once its batch has been fetched and a quorum has sealed it', () => {
+  const node = new Consenter(4)
+  node.decide(X)
+  for (const from of [1, 2])
+    node.core.step(from, { type: 'seal', height: 1, value: fromValue(X), nonce: UNSIGNED, signature: UNSIGNED })
+  expect([node.core.sealed, node.tick(1, false)]).toEqual([undefined, expect.arrayContaining(['batch-request to 1'])])
+  node.receive(1, { type: 'batch', height: 1, value: X, batch })
+  expect(node.core.sealed).toMatchObject({ height: 1, batch, seals: { length: 3 } })
+})

@@ -1,0 +1,62 @@
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { quorumWire } from './quorum-wire.ts'
+import type { VoteMessage } from './vote-format.ts'
+
+const GENESIS = new Uint8Array(32).fill(7)
+const number = fc.oneof(fc.nat(3), fc.maxSafeNat())
+const optional = <T>(arbitrary: fc.Arbitrary<T>) => fc.option(arbitrary, { nil: undefined })
+const bytes = fc.uint8Array({ maxLength: 80 })
+const value = fc
+  .record({ digest: fc.uint8Array({ minLength: 32, maxLength: 32 }), proposer: number, isConfig: fc.boolean() })
+  .map(({ digest, ...rest }) => quorumWire.toValue({ digest: Buffer.from(digest).toString('hex'), ...rest }))
+const statement = { step: fc.constantFrom('a', 'prevote'), round: number, value: optional(value), lockRound: optional(number) }
+const votes = fc.record({
+  ...statement,
+  type: fc.constant('vote' as const),
+  height: number,
+  signature: bytes,
+  proof: fc.array(fc.record({ ...statement, signer: number, signature: bytes }), { maxLength: 3 }),
+  batch: fc.constant(undefined),
+})
+const proposals = fc
+  .tuple(votes, value, fc.array(bytes))
+  .map(([vote, value, batch]) => ({ ...vote, step: 'proposal', value, batch }))
+const messages: fc.Arbitrary<VoteMessage> = fc.oneof(votes, proposals)
+const plain = (each: unknown): string =>
+  JSON.stringify(each, (_, inner) => (inner instanceof Uint8Array ? [...inner] : (inner?.data ?? inner)))
+const encode = (message: VoteMessage): Uint8Array => quorumWire.encode(GENESIS, 0, message)
+
+it('a vote is decoded as it was encoded', () => {
+  fc.assert(
+    fc.property(messages, (message) => {
+      expect(JSON.parse(plain(quorumWire.decode(GENESIS, encode(message))))).toEqual(JSON.parse(plain(message)))
+    }),
+  )
+})
+
+it('damaged bytes are refused, or are the only encoding of another message', () => {
+  fc.assert(
+    fc.property(messages, fc.nat(), fc.nat(255), (message, at, byte) => {
+      const valid = encode(message)
+      // Byte 9 is the config sequence, which `decode` leaves out.
+      fc.pre(at % valid.length !== 9)
+      const damaged = Uint8Array.from(valid).with(at % valid.length, byte)
+      const decoded = quorumWire.decode(GENESIS, damaged)
+      if (decoded !== undefined) expect([...quorumWire.encode(GENESIS, 0, decoded)]).toEqual([...damaged])
+      expect(quorumWire.decode(GENESIS, valid.subarray(0, at % valid.length))).toBeUndefined()
+    }),
+    { numRuns: 500 },
+  )
+})
+
+it('a signature covers the height and every field of the statement', () => {
+  const signed = ({ height, step, round, value, lockRound }: VoteMessage) => ({ height, step, round, value, lockRound })
+  fc.assert(
+    fc.property(messages, messages, fc.constantFrom('height', 'step', 'round', 'value', 'lockRound'), (a, other, field) => {
+      const b = { ...a, [field]: other[field] }
+      const isSame = Buffer.compare(quorumWire.statementOf(a.height, a), quorumWire.statementOf(b.height, b)) === 0
+      expect(isSame).toBe(plain(signed(a)) === plain(signed(b)))
+    }),
+  )
+})
