@@ -37,7 +37,8 @@ export async function timeline(subject: OrderingSubject, plan: Plan): Promise<st
   if (violation === undefined) return ''
   const start = startOf(violation, lines)
   const earlier = lines.filter(({ time, kind }) => time < start && kind === 'event').slice(-EARLIER_FAULTS)
-  const shown = withoutRepeats(lines.filter(({ time }) => time >= start && time <= violation.time))
+  const distinct = withoutRepeats(lines.filter(({ time }) => time >= start && time <= violation.time))
+  const shown = plan.byzantine === undefined ? distinct : bySender(distinct)
   const format = (some: readonly Line[]): string =>
     some.map(({ time, actor, text }) => transcriptLine(time, actor, text)).join('')
   const omitted = shown.length - HEAD_LINES - TAIL_LINES
@@ -57,4 +58,25 @@ function startOf({ message, time }: Violation, lines: readonly Line[]): number {
 function withoutRepeats(lines: readonly Line[]): readonly Line[] {
   const seen = new Set<string>()
   return lines.filter(({ actor, text, kind }) => kind !== 'message' || seen.size < seen.add(`${actor} ${text}`).size)
+}
+
+/** Makes one line of each message and all who get it. In a Byzantine protocol, most messages go from every node to every other. */
+function bySender(lines: readonly Line[]): Line[] {
+  const receivers = new Map<string, string[]>()
+  const firsts = lines.flatMap((line) => {
+    if (line.kind !== 'message') return [{ line, to: undefined }]
+    const [, sender, text] = /^gets from (\S+): (.*)/s.exec(line.text) ?? []
+    if (sender === undefined) return []
+    const known = receivers.get(`${sender} ${text}`)
+    const to = known ?? []
+    to.push(line.actor)
+    receivers.set(`${sender} ${text}`, to)
+    return known === undefined ? [{ line: { ...line, actor: sender, text: text! }, to }] : []
+  })
+  const numbers = (names: readonly string[]): string =>
+    names
+      .map((name) => name.replace('orderer', ''))
+      .sort()
+      .join(',')
+  return firsts.map(({ line, to }) => (to === undefined ? line : { ...line, text: `to ${numbers(to)}: ${line.text}` }))
 }

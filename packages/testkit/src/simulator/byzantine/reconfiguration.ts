@@ -18,15 +18,22 @@ export function isConsenter({ checker }: World, { name }: SimNode): boolean {
   return checker.config.ordering.consenters.some(({ host }) => host === name)
 }
 
+function isCorrupt({ plan }: World, { index }: SimNode): boolean {
+  return plan.byzantine!.faulty.includes(index) || plan.byzantine!.forgetful.includes(index)
+}
+
+/** Returns whether these consenters tolerate the faulty nodes among them. */
+function areSafe(world: World, consenters: readonly SimNode[]): boolean {
+  const corrupt = consenters.filter((node) => isCorrupt(world, node))
+  return consenters.length >= MIN_CONSENTERS && corrupt.length <= toleratedFaults(consenters.length)
+}
+
 /** Removes a consenter, unless the others would then have more faulty nodes among them than they tolerate. */
 export function remove(world: World, node: SimNode): void {
-  const { faulty, forgetful } = world.plan.byzantine!
   world.administrator.change((config) => {
     const id = idOf(config, node)
     const rest = world.nodes.filter((each) => each !== node && idOf(config, each) !== undefined)
-    const corrupt = rest.filter(({ index }) => faulty.includes(index) || forgetful.includes(index))
-    const isSafe = rest.length >= MIN_CONSENTERS && corrupt.length <= toleratedFaults(rest.length)
-    return id !== undefined && isSafe && !world.healed ? removeConsenter(config, id) : undefined
+    return id !== undefined && areSafe(world, rest) && !world.healed ? removeConsenter(config, id) : undefined
   })
 }
 
@@ -95,15 +102,19 @@ export class Reconfiguration {
     }
   }
 
+  /** The honest nodes return first, because a smaller committee may not tolerate another faulty one. */
   private absent(): SimNode | undefined {
-    return this.world.nodes.find((node) => !isConsenter(this.world, node))
+    const absent = this.world.nodes.filter((node) => !isConsenter(this.world, node))
+    return absent.find((node) => !isCorrupt(this.world, node)) ?? absent[0]
   }
 
   private add(node: SimNode): void {
-    this.world.administrator.change((config) =>
-      idOf(config, node) === undefined
+    const { world } = this
+    world.administrator.change((config) => {
+      const all = world.nodes.filter((each) => each === node || idOf(config, each) !== undefined)
+      return idOf(config, node) === undefined && areSafe(world, all)
         ? addConsenter(config, { name: node.name, mspId: 'OrdererMSP', identity: node.identity })
-        : undefined,
-    )
+        : undefined
+    })
   }
 }
