@@ -27,7 +27,8 @@ export class PluginError extends errorFamily('PluginError', {
   },
   PLUGIN_NOT_SUITED: {
     duty: 'fix-config',
-    meaning: "The plugin's capabilities do not meet the network's requirements, such as the number of orderers.",
+    meaning:
+      'The plugin cannot serve this network: for example, it does not run on this number of orderers, cannot order under the fault model that it declares, or refuses the configuration that it would get.',
   },
   PLUGIN_CREATE_FAILED: {
     duty: 'fix-config',

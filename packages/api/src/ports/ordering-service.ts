@@ -426,6 +426,8 @@ export interface Consenter extends Lifecycle {
    * needs a quorum of signatures with each decision, and any other channel allows none. Each engine of `@heddle/consensus-kit` sets this.
    */
   readonly faultModels?: readonly OrderingCapabilities['faultModel'][]
+  /** The most orderers on which this consenter keeps one chain, whatever its plugin declares. Default: no limit. */
+  readonly maxNodes?: number
   /**
    * Creates the service for a channel. A migration needs no further code: the host stops the service after the handover block, which
    * looks like any other config block, and calls `join` again if the channel returns to this plugin.
@@ -439,7 +441,8 @@ export interface Consenter extends Lifecycle {
    */
   preflight?(channel: Pick<ChannelHost, 'channel' | 'config' | 'members'>, signal: AbortSignal): Promise<void>
   /**
-   * Checks a config update before it is ordered.
+   * Checks a config update before it is ordered. Without `previous`, it checks the config from which the plugin would start to order a
+   * channel, and may be called before `start`.
    *
    * @throws OrderError if the transition is unsafe, for example if it changes several consenters
    */

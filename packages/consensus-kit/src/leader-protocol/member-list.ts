@@ -3,7 +3,7 @@
 
 import type { GenesisNode } from '@heddle/api/internal/ports/plugin'
 import { bytes, message } from '@heddle/api/model'
-import type { OrderingConfig } from '@heddle/api/ordering-service'
+import type { ChannelHost, OrderingConfig } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import { ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
 
@@ -50,4 +50,16 @@ export function checkMembers(previous: OrderingConfig | undefined, next: Orderin
       'ORDER_CONFIG_REFUSED',
       `the members of ${next.consensusType} are fixed; migrate the channel to change them`,
     )
+}
+
+/**
+ * A protocol first starts once all its members have answered each other, so one that does not run the plugin would stop the channel.
+ *
+ * @throws OrderError ORDER_CONFIG_REFUSED
+ */
+export function checkMembersRun({ config, members }: Pick<ChannelHost, 'config' | 'members'>): void {
+  const absent = [...membersOf(config).keys()].filter((name) => !members.includes(name))
+  if (absent.length === 0) return
+  const message = `the consensus metadata lists ${absent.join(', ')}, but the orderers that would run the plugin are ${members.join(', ')}`
+  throw new OrderError('ORDER_CONFIG_REFUSED', message, { absent })
 }

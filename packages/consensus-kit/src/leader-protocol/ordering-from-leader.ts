@@ -6,7 +6,7 @@ import type { LeaderDriver, LeaderPipeline, LeaderTiming } from '../leader/drive
 import type { RouterOptions } from '../leader/envelope-router.ts'
 import { LeaderOrdering } from '../leader/leader-ordering.ts'
 import { LEADER_DEFAULTS } from '../leader/limits.ts'
-import { checkMembers } from './member-list.ts'
+import { checkMembers, checkMembersRun } from './member-list.ts'
 import { ProtocolDriver } from './protocol-driver.ts'
 
 /** The options that both forms of `orderingFromLeader` have. Members of Consenter replace defaults that do nothing. */
@@ -69,14 +69,19 @@ export function orderingFromLeader<Message = unknown, State = unknown>(
     'driver' in options
       ? options
       : { validateMetadata: given.isStateless === true ? () => {} : checkMembers, isConsenter: () => true }
+  const hasMembers = validateMetadata === checkMembers
   return {
     faultModels: ['none', 'crash'],
+    ...(given.isStateless === true && { maxNodes: 1 }),
     start,
     stop,
     validateMetadata,
     isConsenter,
     ...(forget && { forget }),
-    ...(preflight && { preflight }),
+    async preflight(channel, signal) {
+      if (hasMembers) checkMembersRun(channel)
+      await preflight?.(channel, signal)
+    },
     ...('generationOf' in options && { generationOf: options.generationOf }),
     // No leader would be elected under a manual clock. The order of envelopes does not depend on time.
     join: (host) => new LeaderOrdering(host, realClock(host.environment.clock), routing, createDriver),

@@ -34,6 +34,7 @@ export function orderingFromLog(options: OrderingFromLogOptions): Consenter {
   const Service = provider.isLocal === true ? LocalLogOrdering : LogOrdering
   return {
     faultModels: ['none', 'crash'],
+    ...(provider.isLocal === true && { maxNodes: 1 }),
     start: () => provider.start(),
     stop: () => provider.stop(),
     join: (host) => new Service({ host, provider, batching, limits: { ...DEFAULT_APPEND_LIMITS, ...append } }),

@@ -194,6 +194,12 @@ export class NetworkDirectory {
     return nodesOf(config).flatMap((node) => (node.isConsenter ? this.nameOf(node) : []))
   }
 
+  /** Returns the names of the nodes that order a channel now: its consenters, or all its orderers if the consensus has no consenter set. */
+  orderingNodes(channel: string): readonly string[] {
+    const consenters = this.consenters(this.config(channel)!)
+    return consenters.length > 0 ? consenters : this.orderers(channel).map(({ name }) => name)
+  }
+
   get(name: string): DirectoryNode | undefined {
     return this.entry(name)
   }

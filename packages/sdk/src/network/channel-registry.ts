@@ -12,6 +12,7 @@ import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-pl
 import type { ChannelMembers, NetworkConfig } from '@heddle/core/internal/config/definition'
 import type { FabricChannelConfig } from '@heddle/core/internal/config/fabric-channel'
 import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
+import { checkCanOrder } from '../compose/plugins/check-consenter.ts'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
 import { nodesOnChannel } from '../config/channel-nodes.ts'
 import type { NetworkDirectory } from '../directory/network-directory.ts'
@@ -115,7 +116,11 @@ export class ChannelRegistry {
 
   private async createGenesis(channel: ChannelMembers): Promise<Block> {
     const { configured: config, ordering, organizations, clock } = this
-    return createGenesis(config, channel, ordering, organizations.byName, await organizations.tlsRoots(config), clock)
+    const genesis = createGenesis(config, channel, ordering, organizations.byName, await organizations.tlsRoots(config), clock)
+    // A stored genesis block stays, even after the plugin has been corrected.
+    const orderers = ordererNames(nodesOnChannel(config, channel.name))
+    await checkCanOrder(ordering, channelConfigFromBlock(genesis, organizations.provider), orderers)
+    return genesis
   }
 
   /** Reads the blocks of a channel that the organization of a consortium has joined. */

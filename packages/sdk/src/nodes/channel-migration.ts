@@ -10,6 +10,7 @@ import type { MigrationSupport } from '@heddle/core/internal/flow/order/migratio
 import type { TakeoverEndpoint } from '@heddle/core/internal/flow/order/migration/takeover-check'
 import { checkTakeover } from '@heddle/core/internal/flow/order/migration/takeover-check'
 import { remoteTakeover } from '@heddle/core/internal/node/orderer/takeover'
+import { checkNodeCount } from '../compose/plugins/check-consenter.ts'
 import type { OrderingSetup } from '../compose/plugins/ordering-setup.ts'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
 import type { OrderingSetups } from '../compose/plugins/ordering-setups.ts'
@@ -68,12 +69,23 @@ export class ChannelMigration implements MigrationSupport {
     await checkTakeover(next, endpoints, { clock: environment.clock, timeoutMs: TAKEOVER_CHECK_TIMEOUT_MS, preflight: false })
   }
 
-  /** Opens the plugin that a config names, and returns it with the orderers that would run it. */
+  /**
+   * Opens the plugin that a config names, and returns it with the orderers that would run it.
+   *
+   * @throws PluginError or OrderError if this orderer cannot or would not run it with them
+   */
   async openPlugin(next: ChannelConfig) {
+    const { consenters, setups } = this.deps
     const type = next.ordering.consensusType
-    const consenter = await this.deps.consenters.open(type)
-    const setup = this.deps.setups.get(type)!
-    return { consenter, members: this.takingOver(setup, next), isByzantine: setup.faultModel === 'byzantine' }
+    const consenter = await consenters.open(type)
+    const setup = setups.get(type)!
+    const members = this.takingOver(setup, next)
+    checkNodeCount({ name: setup.name, capabilities: consenters.capabilitiesOf(type)! }, consenter, next.channel, members)
+    if (this.wouldFork(type)) {
+      const message = `${setup.name} has the fault model 'none', so in a consortium it runs only on a channel with a single orderer; remove the others first`
+      throw new OrderError('ORDER_CONFIG_REFUSED', message, { to: type })
+    }
+    return { consenter, members, isByzantine: setup.faultModel === 'byzantine' }
   }
 
   /**
@@ -88,10 +100,15 @@ export class ChannelMigration implements MigrationSupport {
     return nodesOf(config).some(({ role, name, mspId }) => role === 'orderer' && (name !== deps.node || mspId !== deps.mspId))
   }
 
-  /** Returns the orderers that run a plugin once a config is in effect: its consenters, or else the channel's configured ones. */
+  /**
+   * Returns the orderers that run a plugin once a config is in effect: its consenters, or else the channel's configured ones. The
+   * configuration of a consortium member lacks those of the other members, so there it is the nodes that order the channel now.
+   */
   private takingOver(setup: OrderingSetup, next: ChannelConfig): readonly string[] {
-    const configured = ordererNames(nodesOnChannel({ ...this.deps.config, orderers: setup.orderers }, next.channel))
-    const consenters = this.deps.directory.consenters(next)
-    return consenters.length > 0 ? consenters : configured
+    const { config, directory } = this.deps
+    const consenters = directory.consenters(next)
+    if (consenters.length > 0) return consenters
+    if (config.consortium) return directory.orderingNodes(next.channel)
+    return ordererNames(nodesOnChannel({ ...config, orderers: setup.orderers }, next.channel))
   }
 }

@@ -81,7 +81,8 @@ describe('a plugin factory', () => {
     })
     await using network = await createNetwork({ organizations: ['Org1'], ordering: spy({ batching: { maxDelay: 7 } }) })
     expect(network.config.ordering.use).toBe(spy)
-    expect(received).toMatchObject([{ batching: { maxDelay: 7 } }])
+    // Once to check the plugin, and once for the orderer.
+    expect(received).toMatchObject([{ batching: { maxDelay: 7 } }, { batching: { maxDelay: 7 } }])
   })
 
   it('has its options checked at run time too', async () => {

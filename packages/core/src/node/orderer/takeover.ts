@@ -36,6 +36,9 @@ export interface LocalTakeoverDeps {
 
 /** The takeover endpoint of an orderer in this process. */
 export class LocalTakeover implements TakeoverEndpoint {
+  /** The config for which the plugin's preflight last passed. Repeating it at the handover would lengthen the pause of writes. */
+  private tried: Uint8Array | undefined
+
   constructor(private readonly deps: LocalTakeoverDeps) {}
 
   async status(): Promise<OrdererChainStatus> {
@@ -64,7 +67,11 @@ export class LocalTakeover implements TakeoverEndpoint {
     if (isByzantine !== ordering.quorum > 0)
       throw refused(`the configuration must ${isByzantine ? '' : 'not '}have a consenter mapping and its quorum policy`)
     if (!isByzantine) this.authorize(next, identity, BLOCK_VALIDATION)
-    if (preflight) await consenter.preflight?.({ channel, config: ordering, members }, signal)
+    // No preflight precedes a handover that was written by hand.
+    if (!preflight && this.tried !== undefined && Buffer.compare(this.tried, encoded) === 0) return
+    this.tried = undefined
+    await consenter.preflight?.({ channel, config: ordering, members }, signal)
+    this.tried = Uint8Array.from(encoded)
   }
 
   /** Serves the members of orderer organizations until the returned function is called. */

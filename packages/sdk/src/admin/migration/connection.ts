@@ -41,6 +41,13 @@ export interface MigrationTarget {
   readonly goal: MigrationGoal
   /** The goal that undoes the steps before the handover. */
   readonly abortGoal: MigrationGoal
+  /**
+   * Checks what can be known of the new plugin without asking an orderer.
+   *
+   * @param next the configuration that the handover writes
+   * @throws PluginError PLUGIN_NOT_SUITED
+   */
+  check(next: ChannelConfig): Promise<void>
   /** Starts those new orderers that are the host's. Returns whether the plugin is new to it. */
   start(): Promise<boolean>
   /** Stops the orderers that no channel needs, and returns their names. */

@@ -57,6 +57,8 @@ export class Migration {
     const target = await targetFrom(current, isJustHandedOver)
     const { from, to, goal } = target
     const steps = planSteps(current, goal, connection.provider)
+    // The preflight comes too late for this, because the new orderers may need a config update before they can respond.
+    for (const { step, after } of steps) if (step === 'hand-over') await target.check(after)
     const plan = await this.describe(target, steps)
     if (options.dryRun === true) return { plan, retired: [] }
     if (plan.isWeaker && options.allowWeakerFaultModel !== true) {

@@ -50,7 +50,7 @@ export async function loadPlugins(
 /** @throws PluginError PLUGIN_NOT_SUITED if the plugin cannot run on this number of orderers */
 export function checkOrderers(
   config: { readonly orderers: readonly { readonly nodes: readonly string[] }[] },
-  { name, capabilities }: NetworkPlugins['ordering'],
+  { name, capabilities }: Pick<NetworkPlugins['ordering'], 'name' | 'capabilities'>,
   owner = 'the network',
 ): void {
   const count = config.orderers.reduce((sum, { nodes }) => sum + nodes.length, 0)

@@ -8,7 +8,9 @@ import type { ChannelDefinition, NetworkDefinition, PluginChoice } from '@heddle
 import { ConsortiumError } from '@heddle/core/internal/node/consortium-errors'
 import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
 import { loadPlugin } from '../../compose/plugins/builtin-plugins.ts'
+import { checkCanOrder } from '../../compose/plugins/check-consenter.ts'
 import { checkOrderers } from '../../compose/plugins/load-plugins.ts'
+import { ordererNames } from '../../compose/plugins/ordering-setup.ts'
 import { resolveConfig } from '../../config/resolve-config.ts'
 import { checkBundles, type OrganizationBundle, parseBundle } from '../../pki/bundle.ts'
 import { OrganizationIdentities } from '../../pki/identities.ts'
@@ -22,7 +24,7 @@ export interface FoundChannelOptions extends Pick<ChannelDefinition, 'batch' | '
   readonly name: string
   /** The founding members. At least one must have orderers, and at least one must be in the application section. */
   readonly bundles: readonly OrganizationBundle[]
-  /** The ordering plugin, which is loaded but not started. Default: `raft`. */
+  /** The ordering plugin, which is checked but not started. Default: `raft`. */
   readonly ordering?: PluginChoice<'ordering'>
   /** The location from which a plugin's name is resolved: pass `import.meta.url`. Default: the working directory. */
   readonly base?: string | URL
@@ -33,7 +35,7 @@ export interface FoundChannelOptions extends Pick<ChannelDefinition, 'batch' | '
  * different block: all members must join with the same one.
  *
  * @throws ConsortiumError BUNDLE_INVALID, BUNDLE_PRIVATE_KEY, BUNDLE_CONFLICT; ConfigError for invalid options; PluginError, also if the
- * plugin cannot run on this number of orderers
+ * plugin cannot order this channel
  */
 export async function foundChannel(options: FoundChannelOptions): Promise<Block> {
   // Bundles from code may never have been validated.
@@ -44,8 +46,8 @@ export async function foundChannel(options: FoundChannelOptions): Promise<Block>
   checkOrderers(config, ordering)
   const organizations = new Map(bundles.map((bundle) => [bundle.name, identitiesOf(bundle)]))
   const genesis = createGenesis(config, config.channels[0]!, ordering, organizations, new Map(), systemClock)
-  // A block that no member could load must not be sent around.
-  validateConfigBlock(genesis)
+  // A block that no member could load or order must not be sent around.
+  await checkCanOrder(ordering, validateConfigBlock(genesis), ordererNames(config))
   return genesis
 }
 

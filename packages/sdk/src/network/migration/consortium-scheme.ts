@@ -22,9 +22,7 @@ export class ConsortiumScheme implements MigrationScheme {
   }
 
   allOrderers(channel: string): readonly string[] {
-    const { directory } = this.deps
-    const consenters = directory.consenters(directory.config(channel)!)
-    return consenters.length > 0 ? consenters : directory.orderers(channel).map(({ name }) => name)
+    return this.deps.directory.orderingNodes(channel)
   }
 
   /** Returns the setup that the options name, or else the one that the signed updates hand over to, or else the configured one. */

@@ -3,6 +3,7 @@ import type { MigrationTarget } from '../../admin/migration/connection.ts'
 import { migrationRefused } from '../../admin/migration/connection.ts'
 import { Migration } from '../../admin/migration/migration.ts'
 import type { MigrateOptions, MigrationEnd, MigrationResult } from '../../admin/migration/types.ts'
+import { checkCanOrder } from '../../compose/plugins/check-consenter.ts'
 import type { OrderingSetup } from '../../compose/plugins/ordering-setup.ts'
 import { waitForHeight } from '../channel-peers.ts'
 import { ChannelOrderers } from './channel-orderers.ts'
@@ -47,6 +48,7 @@ export async function migrateChannel(deps: MigrationDeps, channel: string, optio
       to: endOf(to),
       goal: { consensus: to === from ? undefined : await scheme.consensusOf(to, current), leaving: scheme.leaving(to, to) },
       abortGoal: { consensus: undefined, leaving: scheme.leaving(from, to) },
+      check: async (next) => checkCanOrder(await setups.load(to), next, scheme.orderersOf(to, channel)),
       start: () => scheme.start(to),
       retire: () => scheme.retire(),
     }

@@ -102,6 +102,24 @@ export class Member {
   }
 }
 
+/** Returns the envelope of a config update that the administrators of some members have signed. */
+export async function signedUpdate(
+  config: Config,
+  edit: (config: Config) => Config,
+  signers: readonly Member[],
+): Promise<Uint8Array> {
+  const update = ConfigUpdate.encode(computeConfigUpdate(CHANNEL, config, edit(Config.decode(Config.encode(config)))))
+  const admins = signers.map(({ name, network }): Signer => {
+    const { mspId, identity, signer } = network.organization(name).identity('admin')
+    return { mspId, identity, sign: async (message) => signer!.sign(message) }
+  })
+  const signatures = await Promise.all(admins.map((admin) => signConfigUpdate(update, admin, randomBytes(24))))
+  return configUpdateEnvelope(update, signatures, admins[0]!, {
+    timestamp: Date.now(),
+    nonce: randomBytes(24),
+  })
+}
+
 export class Consortium implements AsyncDisposable {
   genesis!: Block
   private readonly members: Member[] = []
@@ -141,16 +159,7 @@ export class Consortium implements AsyncDisposable {
   async update(edit: (config: Config) => Config, signers: readonly Member[], through = signers[0]!): Promise<Block> {
     const channel = through.network.channel(CHANNEL)
     const { config, sequence } = channel.config
-    const update = ConfigUpdate.encode(computeConfigUpdate(CHANNEL, config, edit(Config.decode(Config.encode(config)))))
-    const admins = signers.map(({ name, network }): Signer => {
-      const { mspId, identity, signer } = network.organization(name).identity('admin')
-      return { mspId, identity, sign: async (message) => signer!.sign(message) }
-    })
-    const signatures = await Promise.all(admins.map((admin) => signConfigUpdate(update, admin, randomBytes(24))))
-    const bytes = await configUpdateEnvelope(update, signatures, admins[0]!, {
-      timestamp: Date.now(),
-      nonce: randomBytes(24),
-    })
+    const bytes = await signedUpdate(config, edit, signers)
     const peer = through.network.peers[0]!
     await eventually(async () => {
       if (channel.config.sequence > sequence) return

@@ -22,7 +22,7 @@ export interface TakeoverEndpoint {
   /**
    * Checks that the orderer could order the channel under the encoded Config `next`.
    *
-   * @param preflight also tries the plugin's external systems, which may take as long as `signal` allows
+   * @param preflight tries the plugin's external systems even if they have passed for this config, which may take as long as `signal` allows
    * @throws OrderError ORDER_CONFIG_REFUSED, or the error of the plugin
    */
   check(next: Uint8Array, preflight: boolean, signal: AbortSignal): Promise<void>
@@ -41,6 +41,11 @@ export async function checkTakeover(
   { clock, timeoutMs, preflight }: { readonly clock: Clock; readonly timeoutMs: number; readonly preflight: boolean },
 ): Promise<void> {
   const { channel, ordering, configBytes } = next
+  if (orderers.size === 0)
+    throw new OrderError(
+      'ORDER_CONFIG_REFUSED',
+      `no orderer of channel ${channel} is configured to run ${ordering.consensusType}`,
+    )
   for (const [node, endpoint] of orderers) {
     const check = (signal: AbortSignal): Promise<void> =>
       endpoint.check(configBytes, preflight, signal).catch((cause: unknown) => {
