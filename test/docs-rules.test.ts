@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { PluginKind } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
@@ -61,4 +61,28 @@ it.each(Object.entries(PAGES))('the guide lists every %s rule', async (kind, pag
   const section = new RegExp(`(<!-- rules: ${kind} -->\n).*(<!-- end of rules -->)`, 's')
   expect(text).toMatch(section)
   await expect(text.replace(section, (_, start, end) => `${start}\n${list}${end}`)).toMatchFileSnapshot(path)
+})
+
+/** The files of the testkit that have the rules for each kind of plugin. */
+const SOURCES: Readonly<Record<PluginKind, string>> = {
+  ordering: '{order*/*,conformance/log-disk-rules.ts}',
+  stateDb: 'state-db-conformance/*',
+  blockStore: '{block-store-conformance/*,conformance/provider-rules.ts}',
+  identity: 'identity-conformance/*',
+  chaincodeRuntime: 'chaincode-runtime-conformance/*',
+  dissemination: 'dissemination-conformance/*',
+  transport: '{transport-conformance/*,conformance/transport-suite.ts}',
+  certificateAuthority: 'conformance/authority-suite.ts',
+  service: 'conformance/service-suite.ts',
+}
+
+it.each(Object.entries(SOURCES))('the guide names every error code that a %s rule expects', (kind, pattern) => {
+  const files = globSync(join(root, 'packages/testkit/src', pattern))
+  const catalog = readFileSync(join(root, 'docs/errors.md'), 'utf8')
+  expect(files).not.toEqual([])
+  // The code of an error that the suite creates is an input for the plugin.
+  const source = files.map((path) => readFileSync(path, 'utf8').replaceAll(/Error\(\s*'\w+'/g, '')).join()
+  const codes = new Set(source.match(/(?<=')[A-Z]+_[A-Z_]+(?=')/g)?.filter((code) => catalog.includes(`\`${code}\``)))
+  const guide = readFileSync(join(root, `docs/guides/${PAGES[kind as PluginKind]}.md`), 'utf8')
+  expect([...codes].filter((code) => !guide.includes(code))).toEqual([])
 })

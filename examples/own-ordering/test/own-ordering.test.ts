@@ -20,7 +20,12 @@ orderedLogConformance(
     name: 'a file',
     create: async () => {
       const disk = memoryDisk()
-      return { provider: logsOn(disk), reopen: async () => logsOn(disk), dispose: async () => {} }
+      return {
+        provider: logsOn(disk),
+        reopen: async () => logsOn(disk),
+        otherNetwork: async () => logsOn(memoryDisk()),
+        dispose: async () => {},
+      }
     },
   },
 )

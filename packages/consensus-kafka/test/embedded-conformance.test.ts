@@ -37,6 +37,14 @@ orderedLogConformance(
       return {
         provider: provider(),
         another: async () => provider(),
+        otherNetwork: async () => {
+          const empty = memoryDisk()
+          local = localNodes(
+            () => ['conformance'],
+            async () => empty,
+          )
+          return provider()
+        },
         reopen: async () => {
           await stop()
           local = localNodes(

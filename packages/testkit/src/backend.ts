@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Grace } from './faults/grace.ts'
 import type { TcpProxy } from './faults/tcp-proxy.ts'
+import { awaiting } from './wait.ts'
 
 /** Injects faults into the external system behind a plugin. A rule that needs a missing hook is reported as not tested. */
 export interface BackendHooks {
@@ -39,7 +40,7 @@ export async function retrying<T>(call: () => Promise<T> | T): Promise<T> {
     } catch (error) {
       assertTransient(error)
       if (attempt === MAX_RETRIES) throw error
-      await sleep(RETRY_DELAY_MS)
+      await awaiting(`a call to succeed again; the last attempt failed with ${String(error)}`, sleep(RETRY_DELAY_MS))
     }
   }
 }

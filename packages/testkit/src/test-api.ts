@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { inspect } from 'node:util'
-import { unlessStalled, within } from './wait.ts'
+import { unlessStalled, withWaits } from './wait.ts'
+import { watched } from './watched.ts'
 
 /** The body of a test. */
 export type TestBody = () => Promise<void> | void
@@ -37,6 +38,7 @@ const MISSING = {
   issued: 'the service has no issued',
   build: 'the runtime has no build',
   adopt: 'the transport has no adopt',
+  javascript: 'the specimen is not in JavaScript',
   forget: 'the consenter has no forget',
   externalKeys: 'the provider has no external keys',
   contents: 'no contents hook was given',
@@ -81,8 +83,6 @@ export interface Suite<S> {
   readonly rules: Rules<S>
   create(): Promise<S> | S
   dispose(subject: S): Promise<void> | void
-  /** Returns what a rule that has timed out was waiting for, if that is known. */
-  awaited?(subject: S): string | undefined
   /** Returns which features a subject has. A feature that is omitted counts as missing. */
   features?(subject: S): Partial<Record<Feature, unknown>>
 }
@@ -139,7 +139,7 @@ export function registerSuite<S>(api: TestApi, suite: Suite<S>, options: SuiteOp
       // The parameters are a rest list because Jest would take a declared parameter for a `done` callback.
       const body = async (...[context]: { skip?(note: string): void }[]): Promise<void> => {
         try {
-          await runRule(suite, rule, timeoutMs)
+          await withWaits((awaited) => runRule(suite, rule, timeoutMs, awaited))
         } catch (cause) {
           if (!(cause instanceof NotTested)) throw new Error(`broken rule (${name}): ${title}\n${explain(cause)}`, { cause })
           // A runner that cannot skip a running test, such as Jest, would count it as passed.
@@ -161,26 +161,32 @@ export function reportNotTested({ it }: TestApi, title: string, reason: string):
 
 const explain = (error: unknown): string => (error instanceof Error ? error.message : inspect(error))
 
-async function runRule<S>(suite: Suite<S>, rule: Rule<S>, timeoutMs: number): Promise<void> {
-  const subject = await within(timeoutMs, (async () => suite.create())(), 'the plugin to start')
-  const dispose = async (): Promise<void> => suite.dispose(subject)
+async function runRule<S>(suite: Suite<S>, rule: Rule<S>, timeoutMs: number, awaited: () => string | undefined): Promise<void> {
+  const step = <T>(milliseconds: number, task: () => Promise<T> | T, what: string): Promise<T> =>
+    unlessStalled(
+      milliseconds,
+      async () => task(),
+      () => [what, awaited()].filter(Boolean).join(', and so for '),
+    )
+  const subject = await step(timeoutMs, () => suite.create(), 'the plugin to start')
+  const dispose = () => suite.dispose(subject)
   const test = async (): Promise<void> => {
     const missing = rule.needs?.find((feature) => !suite.features?.(subject)[feature])
     if (missing !== undefined) throw NotTested.without(missing)
     const reasons: string[] = []
-    await untested.run(reasons, rule, subject)
+    await untested.run(reasons, rule, subject instanceof Object ? watched(subject) : subject)
     if (reasons.length > 0) throw new NotTested(reasons[0])
   }
   try {
     await unlessStalled(
       timeoutMs,
       test,
-      () => suite.awaited?.(subject) ?? 'the plugin: a call never returned, or an expected result never arrived',
+      () => awaited() ?? 'the effect that the rule names; every call to the plugin has returned',
     )
   } catch (error) {
     // A failure of the cleanup is a consequence, and must not replace the first error.
-    await within(error instanceof NotTested ? timeoutMs : CLEANUP_AFTER_FAILURE_MS, dispose(), 'cleanup').catch(() => {})
+    await step(error instanceof NotTested ? timeoutMs : CLEANUP_AFTER_FAILURE_MS, dispose, 'cleanup').catch(() => {})
     throw error
   }
-  await within(timeoutMs, dispose(), 'the plugin to stop')
+  await step(timeoutMs, dispose, 'the plugin to stop')
 }

@@ -37,17 +37,13 @@ import {
   type TestApi,
 } from '../src/index.ts'
 import { folderContains } from './collect.fixture.ts'
-import { TESTED, UNTESTABLE } from './documented-rules.fixture.ts'
-import { claimsOf, reachable, recorded, surfaceOf } from './port-coverage.fixture.ts'
+import { ASSERTED_INPUTS, CONSTANT_INPUTS, TESTED, UNTESTABLE } from './documented-rules.fixture.ts'
+import { claimsOf, reachable, recorded, surfaceOf, Usage } from './port-coverage.fixture.ts'
 import { type AnyPlugin, builtIn, changed } from './remote-plugins.fixture.ts'
 
-const used = new Set<string>()
-let isPortSuite = false
+const usage = new Usage()
 // A running network calls most members, but no rule of the network is about them.
-beforeEach(({ task }) => {
-  isPortSuite = !task.suite?.name.startsWith('network: ')
-})
-const onUse = (member: string): void => void (isPortSuite && used.add(member))
+beforeEach(({ task }) => usage.begin(!task.suite?.name.startsWith('network: ')))
 
 const titles: string[] = []
 
@@ -66,7 +62,7 @@ const withoutNetwork: TestApi['describe'] = (name, body) => name.startsWith('net
 
 function test(plugin: AnyPlugin<PluginKind>, options: ConformanceOptions = {}): void {
   const create: typeof plugin.create = async (...args) =>
-    recorded(PLUGIN_KINDS[plugin.provides].product.name, await plugin.create(...args), onUse)
+    recorded(PLUGIN_KINDS[plugin.provides].product.name, await plugin.create(...args), usage)
   conformance({ ...plugin, create }, { ...api, ...options })
 }
 
@@ -98,11 +94,11 @@ test({ ...withKeys, capabilities: { verifies: true, externalKeys: true } })
 // The host calls a log and a protocol directly, so they are recorded behind it. Both get the optional methods that they lack.
 const recordedLog: typeof fileLog.create = async (...args) => {
   const provider = { ...(await fileLog.create(...args)).logProvider!, startsAfterBlock: () => 0 }
-  return orderingFromLog({ provider: recorded('OrderedLogProvider', provider, onUse) })
+  return orderingFromLog({ provider: recorded('OrderedLogProvider', provider, usage) })
 }
 const recordedPaxos = () =>
   orderingFromLeader<Message, State>({
-    join: (host) => recorded('LeaderProtocol', Object.assign(new Paxos(host), { status: () => ({}), stop() {} }), onUse),
+    join: (host) => recorded('LeaderProtocol', Object.assign(new Paxos(host), { status: () => ({}), stop() {} }), usage),
   })
 test({ ...fileLog, name: 'file-log', create: recordedLog }, { describe: withoutNetwork })
 test(
@@ -112,16 +108,16 @@ test(
 
 environmentConformance(api, {
   name: 'system',
-  clock: () => ({ clock: recorded('Clock', systemClock, onUse) }),
-  random: () => ({ random: recorded('Random', systemRandom(), onUse), isSeeded: false }),
+  clock: () => ({ clock: recorded('Clock', systemClock, usage) }),
+  random: () => ({ random: recorded('Random', systemRandom(), usage), isSeeded: false }),
   async logger() {
     const lines: Record<string, unknown>[] = []
     const logger = await pinoLogger({ destination: { write: (line) => lines.push(JSON.parse(line)) } })
-    return { logger: recorded('Logger', logger, onUse), lines: () => lines }
+    return { logger: recorded('Logger', logger, usage), lines: () => lines }
   },
   async metrics() {
     const metrics = await prometheusMetrics()
-    return { metrics: recorded('Metrics', metrics, onUse), text: metrics.text }
+    return { metrics: recorded('Metrics', metrics, usage), text: metrics.text }
   },
 })
 environmentConformance(api, {
@@ -137,19 +133,19 @@ historyConformance(api, {
   name: 'LevelDB',
   async create() {
     const folder = await mkdtemp(join(tmpdir(), 'heddle-history-'))
-    const reopen = async () => recorded('HistoryStore', await LevelHistory.open(folder), onUse)
+    const reopen = async () => recorded('HistoryStore', await LevelHistory.open(folder), usage)
     return { store: await reopen(), reopen, dispose: () => rm(folder, { recursive: true }) }
   },
 })
 diskConformance(api, {
   name: 'memory',
-  create: async () => ({ disk: recorded('Disk', memoryDisk(), onUse), dispose: async () => {} }),
+  create: async () => ({ disk: recorded('Disk', memoryDisk(), usage), dispose: async () => {} }),
 })
 
 signaturePoolConformance(api, {
   name: 'inline',
   create: () => ({
-    pool: recorded('SignaturePool', new InlineSignaturePool(), onUse),
+    pool: recorded('SignaturePool', new InlineSignaturePool(), usage),
     crypto: opensslCrypto,
     dispose: async () => {},
   }),
@@ -158,7 +154,7 @@ privateDataConformance(api, {
   name: 'files',
   async create() {
     const disk = memoryDisk()
-    const store = recorded('PrivateDataStore', new PrivateFileStore(disk, 'private', seededRandom('salt')), onUse)
+    const store = recorded('PrivateDataStore', new PrivateFileStore(disk, 'private', seededRandom('salt')), usage)
     return { store, contains: (bytes) => folderContains(disk, 'private', bytes), dispose: () => store.close() }
   },
 })
@@ -175,6 +171,7 @@ const ports = reachable([
 /** What no rule above uses, each with the reason. */
 const EXEMPT: Readonly<Record<string, string>> = {
   'IdentityProvider.name': 'any text is valid',
+  'Consenter.maxNodes': 'the host checks it before it stores a genesis block',
   'ChaincodeRuntime.name': 'any text is valid',
   'ChaincodeInstance.usesSignal': 'a hint that only saves the host work',
   'ChaincodeInstance.notReadyReason': 'any text is valid, and only status shows it',
@@ -183,9 +180,15 @@ const EXEMPT: Readonly<Record<string, string>> = {
 }
 
 // This depends on all tests above.
-it('every member, parameter and optional field of every port is used by a rule, or exempt', () => {
-  const unused = new Set(ports.flatMap(surfaceOf).filter((id) => !used.has(id)))
+it('every member, parameter and field of every port is used by a rule, or exempt', () => {
+  const unused = new Set(ports.flatMap(surfaceOf).filter((id) => !usage.used.has(id)))
   expect([...unused].sort()).toEqual(Object.keys(EXEMPT).sort())
+})
+
+it('every parameter and field gets two values from one rule, or says why one is enough', () => {
+  const constant = new Set(ports.flatMap(surfaceOf).filter((id) => !usage.varied.has(id) && !(id in EXEMPT)))
+  expect([...constant].sort()).toEqual([ASSERTED_INPUTS, CONSTANT_INPUTS].flatMap((each) => Object.values(each).flat()).sort())
+  expect(Object.keys(ASSERTED_INPUTS).filter((start) => !titles.some((title) => title.startsWith(start)))).toEqual([])
 })
 
 it('every documented rule of every port names the rule that tests it, or says why none can', () => {

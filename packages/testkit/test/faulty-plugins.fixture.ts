@@ -7,7 +7,8 @@ type Body = (context?: { skip(note: string): void }) => Promise<void> | void
 /** The bug, the start of the rule that must report it, the plugin, and the expected explanation. */
 export type Fault = readonly [bug: string, rule: string, plugin: Plugin<PluginKind, never>, explanation: RegExp]
 
-export const HANG = /timed out/
+/** Returns the explanation of a rule that times out while it waits for `what`. */
+export const hang = (what: RegExp): RegExp => new RegExp(`^timed out .*${what.source}`)
 
 /** Returns the tests and the skipped titles that `conformance` registers. */
 export function collect(plugin: Plugin<PluginKind, never>, options: ConformanceOptions) {
@@ -25,7 +26,7 @@ export function testFaults(kind: string, faults: readonly Fault[], options: Conf
   describe(`conformance reports ${kind} that`, () => {
     for (const [bug, rule, plugin, explanation] of faults) {
       it(bug, async () => {
-        const { tests } = collect(plugin, explanation === HANG ? { ...options, timeoutMs: 500 } : options)
+        const { tests } = collect(plugin, explanation.source.startsWith('^timed out') ? { ...options, timeoutMs: 500 } : options)
         const [title, body] = [...tests].find(([each]) => each.startsWith(rule))!
         const { message } = await Promise.resolve(body()).then(
           () => expect.unreachable('the rule passed'),

@@ -10,9 +10,10 @@ import { type ChannelHost, LogError, OrderError, type OrderedLog, type OrderingS
 import solo from '@heddle/consensus-solo'
 import { describe, expect, it, vi } from 'vitest'
 import { conformance } from '../src/index.ts'
+import { channelInfo } from '../src/ordered-log-conformance/subject.ts'
 import { drain } from '../src/state-db-conformance/subject.ts'
 import { like } from './collect.fixture.ts'
-import { collect, type Fault, HANG, testFaults } from './faulty-plugins.fixture.ts'
+import { collect, type Fault, hang, testFaults } from './faulty-plugins.fixture.ts'
 import { type AnyPlugin, builtIn, changed, remoteBlocks, remoteLog, remoteState, Server } from './remote-plugins.fixture.ts'
 
 let server: Server
@@ -138,7 +139,7 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
         let free = 100
         return { snapshot: () => (free-- > 0 ? db.snapshot() : never()) }
       }),
-      HANG,
+      hang(/db\.snapshot\(\) to return/),
     ],
     [
       'has no isolation and cannot close',
@@ -154,6 +155,12 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
       'during an outage a read',
       state((db) => ({ get: (...args) => (server.isDown ? undefined : db.get(...args)) })),
       /get\(/,
+    ],
+    [
+      'does so only on a snapshot',
+      'during an outage a read',
+      snapshots((view) => ({ getMany: (...args) => (server.isDown ? [undefined] : view.getMany(...args)) })),
+      /getMany of a snapshot must fail or return/,
     ],
     [
       'skips the write of an unchanged value',
@@ -194,6 +201,12 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
       /differs/,
     ],
     [
+      'ignores the namespace of a query',
+      'a query finds the values of its own namespace',
+      state((db) => ({ query: (_, ...rest) => db.query!('cc', ...rest) })),
+      /a query of cc2 has other results/,
+    ],
+    [
       'shares a store between channels',
       'each node and each channel',
       changed(remoteState(current), (good) => ({ open: (name) => good.open(name.replace(/\W/g, '_')) })),
@@ -231,8 +244,28 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
       blocks((store) => ({ knownTransactions: (ids) => (server.isDown ? new Set() : store.knownTransactions(ids)) })),
       /missed/,
     ],
+    [
+      'finds no block by its hash in an outage',
+      'during an outage a lookup',
+      blocks((store) => ({ byHash: async (hash) => (server.isDown ? undefined : store.byHash(hash)) })),
+      /byHash must fail or return/,
+    ],
   ],
   'a log': [
+    [
+      'ignores the genesis hash',
+      'gives a chain with the same name',
+      changed(remoteLog(current), ({ logProvider }) => ({
+        logProvider: like(logProvider!, { open: (name) => logProvider!.open(name, channelInfo) }),
+      })),
+      /got the records of an earlier one/,
+    ],
+    [
+      'never shows a record to its readers',
+      'reads records in the order',
+      log(() => ({ read: () => ({ [Symbol.asyncIterator]: () => ({ next: never }) }) })),
+      hang(/a reader to yield every record .* it has yielded 0/),
+    ],
     [
       'skips trimmed records',
       'a reader whose next record',
@@ -288,7 +321,7 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
       'ignores the signal of an idle reader',
       'an idle reader',
       log((good) => ({ read: (after) => good.read(after, new AbortController().signal) })),
-      HANG,
+      hang(/the reader to finish after its signal has aborted/),
     ],
     [
       'reports retry for an append that took effect',
@@ -296,7 +329,7 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
       log((good) => ({
         async append(records) {
           if (!server.isDown) return good.append(records)
-          await (await server.logs.provider().open('conformance', undefined as never)).append(records)
+          await (await server.logs.provider().open('conformance', channelInfo)).append(records)
           throw new LogError('LOG_UNAVAILABLE', 'the connection was lost')
         },
       })),
@@ -339,7 +372,13 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
       withHost(() => ({ recheck: () => Promise.reject(new OrderError('ORDER_FORBIDDEN', 'stale')) })),
       /still valid/,
     ],
-    ['never stops', 'resumes at the same height', ordering(() => ({ stop: never })), HANG],
+    ['never answers', 'an acknowledgment identifies', ordering(() => ({ submit: never })), hang(/orderer0 to acknowledge/)],
+    [
+      'never stops',
+      'resumes at the same height',
+      ordering(() => ({ stop: never })),
+      hang(/plugin\.join\(\)\.stop\(\) to return/),
+    ],
   ],
   'an identity provider': [
     ['caches memberships by MSP ID', 'a revocation takes effect', staleMembership, /revoked identity was accepted/],
@@ -381,6 +420,17 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
       /./,
     ],
     [
+      'ignores the nonce',
+      'derives the binding',
+      changed(inline, (good) => ({
+        async load(...args) {
+          const instance = await good.load(...args)
+          return like(instance, { invoke: (call, ...rest) => instance.invoke({ ...call, nonce: new Uint8Array(24) }, ...rest) })
+        },
+      })),
+      /the same binding/,
+    ],
+    [
       'keeps running after stop',
       'rejects invocations after stop',
       changed(inline, () => ({ stop: async () => {} })),
@@ -398,7 +448,13 @@ const faults: Readonly<Record<string, readonly Fault[]>> = {
       'uses only the first orderer',
       'fails over when an orderer closes',
       changed(deliver, (good) => ({ join: (host) => good.join(like(host, { orderers: () => host.orderers().slice(0, 1) })) })),
-      HANG,
+      hang(/the whole chain/),
+    ],
+    [
+      'leaves all channels at once',
+      'leaving one channel',
+      changed(deliver, (good) => ({ leave: () => good.stop() })),
+      hang(/the channel that was not left/),
     ],
     [
       'has a status that is not data',

@@ -2,6 +2,7 @@ import { seededRandom } from '@heddle/api/utilities'
 import { definePlugin, type LogChannel, LogError, type LogRecord, type OrderedLog, orderingFromLog } from '@heddle/consensus-kit'
 import { describe, expect, it } from 'vitest'
 import { type MemoryLogFaults, MemoryLogs } from '../src/ordered-log-conformance/memory-log.ts'
+import { channelInfo } from '../src/ordered-log-conformance/subject.ts'
 import { orderedLogConformance } from '../src/ordered-log-conformance/suite.ts'
 import { CHANNEL, Cluster } from '../src/ordering-conformance/cluster.ts'
 import { textsOf } from '../src/ordering-conformance/plain-envelope.ts'
@@ -90,7 +91,7 @@ describe('a log that lost the records after the last block', () => {
       start: async () => {},
       stop: async () => {},
       startsAfterBlock: () => begins,
-      open: (channel: string) => logs.provider().open(channel, undefined as never),
+      open: (channel: string) => logs.provider().open(channel, channelInfo),
     }
     const plugin = definePlugin<'ordering', { logs: MemoryLogs }>({ ...overLogs, create: () => orderingFromLog({ provider }) })
     const cluster = new Cluster({ plugin, options: {}, nodes: 2, metadata: new Uint8Array(0) })
@@ -270,7 +271,7 @@ describe('foreign records written to the log by mistake', () => {
     const cluster = new Cluster({ plugin: overLogs, options: { logs }, nodes: 2, metadata: new Uint8Array(0) })
     await cluster.start()
     await cluster.node(0).submit(await cluster.envelope('before'))
-    const log = await logs.provider().open(CHANNEL, undefined as never)
+    const log = await logs.provider().open(CHANNEL, { ...channelInfo, genesisHash: cluster.genesis.hash() })
     await log.append(records)
     const { blockNumber } = await cluster.node(1).submit(await cluster.envelope('after'))
     for (const node of [0, 1]) {
@@ -289,7 +290,7 @@ describe('foreign records written to the log by mistake', () => {
       const cluster = new Cluster({ plugin: overLogs, options: { logs }, nodes: 1, metadata: new Uint8Array(0) })
       await cluster.start()
       await cluster.node(0).submit(await cluster.envelope('before'))
-      const log = await logs.provider().open(CHANNEL, undefined as never)
+      const log = await logs.provider().open(CHANNEL, { ...channelInfo, genesisHash: cluster.genesis.hash() })
       for await (const [first] of log.read(new Uint8Array(0), new AbortController().signal)) {
         await log.append([damage(Buffer.from(first!.data))])
         break
@@ -302,7 +303,8 @@ describe('foreign records written to the log by mistake', () => {
 
 describe('two chains that share a log by mistake', () => {
   it("skip each other's records", async () => {
-    const logs = new MemoryLogs(seededRandom('shared'))
+    const provider = new MemoryLogs(seededRandom('shared')).provider()
+    const logs = { provider: () => ({ ...provider, open: (name: string) => provider.open(name, channelInfo) }) }
     const clusters = ['one', 'two'].map((name) => {
       return new Cluster({ plugin: overLogs, options: { logs }, nodes: 2, metadata: Buffer.from(name) })
     })

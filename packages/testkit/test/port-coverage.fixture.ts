@@ -1,6 +1,7 @@
 // Reads the ports from their source, because optional members, parameters and docstrings do not exist at run time.
 import { globSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { inspect } from 'node:util'
 import { parseAst } from 'vitest/node'
 
 /** The parts of the TypeScript syntax tree that are used here. */
@@ -53,21 +54,72 @@ function portOf(member: Syntax): string | undefined {
   return membersOf(name).some(({ params }) => params !== undefined) ? name : undefined
 }
 
-/**
- * Returns what a call can pass or leave out: each parameter, and each optional field of one. The compiler demands the other fields. Each
- * comes with the test of whether a list of arguments has it.
- */
-function inputsOf(port: string, method: Syntax): [string, (args: readonly unknown[]) => boolean][] {
-  return (method.params ?? []).flatMap((parameter, i) => {
+/** A parameter, or a field of one. */
+interface Input {
+  readonly id: string
+  readonly index: number
+  readonly field?: string
+}
+
+function inputsOf(port: string, method: Syntax): Input[] {
+  return (method.params ?? []).flatMap((parameter, index) => {
     const id = `${port}.${method.key!.name}(${parameter.name})`
     const type = unwrapped(parameter.typeAnnotation)!
-    const fields = (type.members ?? membersOf(type.typeName?.name)).flatMap(({ optional, key }) => (optional ? key!.name! : []))
-    return [undefined, ...fields].map((field): [string, (args: readonly unknown[]) => boolean] =>
-      field === undefined
-        ? [id, (args) => args[i] !== undefined]
-        : [`${type.typeName?.name ?? id}.${field}`, (args) => [args[i]].flat().some((each) => Object(each)[field] !== undefined)],
-    )
+    const members = type.members ?? membersOf(type.typeName?.name)
+    // The host's own ports are not data. Only what is optional in them can be left out.
+    const isData = members.filter(({ params, optional }) => params !== undefined && !optional).length === 0
+    const fields = members.flatMap(({ optional, key }) => (optional || isData ? (key?.name ?? []) : []))
+    return [{ id, index }, ...fields.map((field) => ({ id: `${type.typeName?.name ?? id}.${field}`, index, field }))]
   })
+}
+
+/** Returns whether a value is a function, a signal, a socket or a port, which a rule can pass but not vary. */
+const isOpaque = (value: unknown): boolean =>
+  typeof value === 'function' ||
+  value instanceof EventTarget ||
+  (value instanceof Object &&
+    !ArrayBuffer.isView(value) &&
+    Object.values(value)
+      .slice(0, 30)
+      .some((each) => typeof each === 'function'))
+
+const print = (value: unknown): string =>
+  isOpaque(value) ? '' : inspect(value, { depth: 3, maxArrayLength: 64, maxStringLength: 200 })
+
+/** What the rules have done with the ports. */
+export class Usage {
+  readonly used = new Set<string>()
+  readonly varied = new Set<string>()
+  /** The value that each input had in the current rule, by its ID and the parameters that identify the subject of the call. */
+  private values: Map<string, string> | undefined
+
+  /** Call it before each rule. */
+  begin(isCounted: boolean): void {
+    this.values = isCounted ? new Map() : undefined
+  }
+
+  member(id: string): void {
+    if (this.values !== undefined) for (const each of [this.used, this.varied]) each.add(id)
+  }
+
+  /**
+   * A plugin can ignore an input that is always the same, or that changes only together with a name. So an input counts as varied once
+   * a single rule has given it two values, and for a field, while the call's parameters of type string were the same.
+   */
+  call(inputs: readonly Input[], args: readonly unknown[]): void {
+    const { used, varied, values } = this
+    for (const { id, index, field } of values === undefined ? [] : inputs) {
+      if (varied.has(id)) continue
+      const names = field === undefined ? [] : args.filter((each) => typeof each === 'string')
+      const key = [id, ...names].join()
+      for (const value of field === undefined ? [args[index]] : [args[index]].flat().map((each) => Object(each)[field])) {
+        const printed = print(value)
+        if (isOpaque(value) || (values!.get(key) ?? printed) !== printed) varied.add(id)
+        if (value !== undefined || varied.has(id)) used.add(id)
+        values!.set(key, printed)
+      }
+    }
+  }
 }
 
 /** Returns some ports, and all that they return. */
@@ -79,10 +131,10 @@ export function reachable(roots: readonly string[]): string[] {
 
 /** Returns `Port.member`, `Port.member(parameter)` and `Options.field` for all that a port has. */
 export const surfaceOf = (port: string): string[] =>
-  membersOf(port).flatMap((member) => [`${port}.${member.key!.name}`, ...inputsOf(port, member).map(([id]) => id)])
+  membersOf(port).flatMap((member) => [`${port}.${member.key!.name}`, ...inputsOf(port, member).map(({ id }) => id)])
 
 /** Returns a view of an implementation that reports each part of the port's surface that is used. */
-export function recorded<T>(port: string, implementation: T, onUse: (id: string) => void): T {
+export function recorded<T>(port: string, implementation: T, usage: Usage): T {
   const members = new Map(
     membersOf(port).map((each) => [each.key!.name, { returns: portOf(each), inputs: inputsOf(port, each) }]),
   )
@@ -92,16 +144,16 @@ export function recorded<T>(port: string, implementation: T, onUse: (id: string)
       const { returns, inputs = [] } = members.get(key) ?? {}
       const wrap = (result: unknown): unknown => {
         if (returns === undefined || result === undefined) return result
-        return result instanceof Promise ? result.then(wrap) : recorded(returns, result, onUse)
+        return result instanceof Promise ? result.then(wrap) : recorded(returns, result, usage)
       }
       if (typeof member !== 'function') {
         // A method that is missing was only looked for.
-        if (!membersOf(port).some((each) => each.key!.name === key && each.params)) onUse(`${port}.${String(key)}`)
+        if (!membersOf(port).some((each) => each.key!.name === key && each.params)) usage.member(`${port}.${String(key)}`)
         return wrap(member)
       }
       return (...args: unknown[]) => {
-        onUse(`${port}.${String(key)}`)
-        for (const [id, isGiven] of inputs) if (isGiven(args)) onUse(id)
+        usage.member(`${port}.${String(key)}`)
+        usage.call(inputs, args)
         return wrap(member.apply(implementation, args))
       }
     },

@@ -1,14 +1,16 @@
+import type { Disk } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../api/src/environment/random.ts'
 import { PrivateFileStore } from '../../storage/src/private-data/private-file-store.ts'
-import { type FaultyDisk, faultyDisk } from '../src/disk/faulty-disk.ts'
+import { faultyDisk } from '../src/disk/faulty-disk.ts'
+import { withErrors } from '../src/faults/io-errors.ts'
 import { privateDataConformance } from '../src/private-data-conformance/suite.ts'
 import { folderContains } from './collect.fixture.ts'
 
 const FOLDER = 'ledgers/c/private'
 const FILE = `${FOLDER}/000000000000.private`
 const newDisk = (seed = 0) => faultyDisk({ random: seededRandom(seed) })
-const open = (disk: FaultyDisk) => new PrivateFileStore(disk, FOLDER, seededRandom('salt'))
+const open = (disk: Disk) => new PrivateFileStore(disk, FOLDER, seededRandom('salt'))
 const sets = (text: string) => [{ txNumber: 1, namespace: 'cc', collection: 'c', rwset: Buffer.from(text.repeat(700)) }]
 const letterIn = async (store: PrivateFileStore, block: number) =>
   (await store.get(block)).map(({ rwset }) => String.fromCharCode(rwset[0]!)).join()
@@ -19,13 +21,19 @@ privateDataConformance(
     name: 'files on a disk that loses unsynced writes',
     async create() {
       const disk = newDisk()
-      let store = open(disk)
+      let isFailing = false
+      const failing = withErrors(disk, 'read', () => isFailing)
+      let store = open(failing)
       return {
         store,
         async reopen() {
           disk.crash()
-          store = open(disk)
+          store = open(failing)
           return store
+        },
+        failReads() {
+          isFailing = true
+          return () => (isFailing = false)
         },
         contains: (bytes) => folderContains(disk, FOLDER, bytes),
         dispose: () => store.close(),

@@ -188,6 +188,15 @@ testSuiteDetects<Ends>(
       })),
     ],
     [
+      'withdraws a service from all channels',
+      /routes messages and streams/,
+      atB((b) => ({
+        withdraw(service) {
+          for (const channel of ['c', 'd']) b.withdraw(service, channel)
+        },
+      })),
+    ],
+    [
       'does not authenticate the caller',
       /passes the caller's name/,
       atB((b) => ({

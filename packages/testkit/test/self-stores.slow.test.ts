@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { HistoryStore, PrivateDataStore } from '@heddle/core'
 import { afterAll } from 'vitest'
 import { seededRandom } from '../../api/src/environment/random.ts'
 import { silentLogger } from '../../api/src/environment/silent-logger.ts'
@@ -10,11 +11,16 @@ import type { LogRecord, OrderedLog } from '../../api/src/ports/ordered-log.ts'
 import { BlockFileStore } from '../../storage/src/block-store/block-file-store.ts'
 import { fileDisk } from '../../storage/src/disk/file-disk.ts'
 import { memoryDisk } from '../../storage/src/disk/memory-disk.ts'
+import { LevelHistory } from '../../storage/src/history/level-history.ts'
+import { PrivateFileStore } from '../../storage/src/private-data/private-file-store.ts'
 import { blockStoreConformance } from '../src/block-store-conformance/suite.ts'
 import { diskConformance } from '../src/disk-conformance/suite.ts'
+import { withErrors } from '../src/faults/io-errors.ts'
+import { historyConformance } from '../src/history-conformance/suite.ts'
 import { MemoryLogs } from '../src/ordered-log-conformance/memory-log.ts'
 import { orderedLogConformance } from '../src/ordered-log-conformance/suite.ts'
-import { like } from './collect.fixture.ts'
+import { privateDataConformance } from '../src/private-data-conformance/suite.ts'
+import { folderContains, like } from './collect.fixture.ts'
 import { testSuiteDetects } from './suite-mutants.fixture.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'heddle-mutants-'))
@@ -290,7 +296,9 @@ testSuiteDetects<MemoryLogs>(
         like(good, {
           provider: () => {
             const provider = good.provider()
-            return like(provider, { open: (_channel, about) => provider.open('one', about) })
+            return like(provider, {
+              open: (_channel, about) => provider.open('one', { ...about, genesisHash: new Uint8Array(32) }),
+            })
           },
         }),
     ],
@@ -308,6 +316,62 @@ testSuiteDetects<MemoryLogs>(
       'occasionally loses a record',
       /reads records in the order|reads only the records/,
       reading((records) => records.filter((_, i) => i % 3 !== 1)),
+    ],
+  ],
+)
+
+testSuiteDetects<PrivateDataStore>(
+  'private data stores',
+  (api, broken) =>
+    privateDataConformance(api, {
+      name: 'mutant',
+      async create() {
+        let isFailing = false
+        const disk = memoryDisk()
+        const reopen = async () =>
+          broken(
+            new PrivateFileStore(
+              withErrors(disk, 'read', () => isFailing),
+              'private',
+              seededRandom('salt'),
+            ),
+          )
+        const failReads = () => {
+          isFailing = true
+          return () => (isFailing = false)
+        }
+        const contains = (bytes: Uint8Array) => folderContains(disk, 'private', bytes)
+        return { store: await reopen(), reopen, failReads, contains, dispose: async () => {} }
+      },
+    }),
+  [
+    [
+      'takes a file that it cannot read for an absent one',
+      /a read that fails/,
+      (good) =>
+        like(good, {
+          get: (block) => good.get(block).catch((error) => (error.code === 'DISK_FAILED' ? [] : Promise.reject(error))),
+        }),
+    ],
+  ],
+)
+
+testSuiteDetects<HistoryStore>(
+  'history stores',
+  (api, broken) =>
+    historyConformance(api, {
+      name: 'mutant',
+      async create() {
+        const folder = mkdtempSync(join(root, 'history-'))
+        const reopen = async () => broken(await LevelHistory.open(folder))
+        return { store: await reopen(), reopen }
+      },
+    }),
+  [
+    [
+      'takes any error for an empty history',
+      /a read that fails/,
+      (good) => like(good, { writes: (...args) => Promise.resolve(good.writes(...args)).catch(() => []) }),
     ],
   ],
 )

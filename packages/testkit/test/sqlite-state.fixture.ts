@@ -12,6 +12,7 @@ export type Bug =
   | 'commits after an error'
   | 'commits every 1,000 writes'
   | 'ignores its checksums'
+  | 'starts empty if it cannot read its rows'
 
 const capabilities = { durable: true, snapshot: true, richQuery: true, checksums: true }
 
@@ -25,7 +26,12 @@ export default definePlugin<'stateDb', { bug?: Bug }>({
     async open(channel) {
       const sql = new DatabaseSync(disk.realPath(`${channel}.db`)!)
       sql.exec('PRAGMA journal_mode = wal; PRAGMA synchronous = off; CREATE TABLE IF NOT EXISTS log (data, checksum)')
-      const rows = sql.prepare('SELECT * FROM log ORDER BY rowid').all() as { data: Uint8Array; checksum: number }[]
+      let rows: { data: Uint8Array; checksum: number }[] = []
+      try {
+        rows = sql.prepare('SELECT * FROM log ORDER BY rowid').all() as typeof rows
+      } catch (error) {
+        if (bug !== 'starts empty if it cannot read its rows') throw error
+      }
       if (bug !== 'ignores its checksums' && rows.some(({ data, checksum }) => crc32(data) !== checksum))
         throw new StateError('STATE_DB_CORRUPT', 'a row is damaged')
       const stored = rows.map(({ data }) => deserialize(data) as StateWrite | Height)

@@ -49,7 +49,10 @@ export interface OrderedLog extends Lifecycle {
 export interface LogChannel {
   /** The name of the channel. It differs from the name of the log after a migration. */
   readonly channel?: string
-  /** The hash of the genesis block header, or after a migration of the handover block. Use it to keep two chains with the same channel name out of one log. */
+  /**
+   * The hash of the genesis block header, or after a migration of the handover block. A log outside the data folder outlives its network,
+   * so it must keep two chains with the same channel name apart by this hash.
+   */
   readonly genesisHash: Uint8Array
   /**
    * The size in bytes of the largest record that the channel's configuration allows. A log with a lower limit should

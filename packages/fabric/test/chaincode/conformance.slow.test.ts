@@ -39,6 +39,10 @@ chaincodeRuntimeConformance(
         reason: 'all peers share one process',
       },
       {
+        test: 'rejects an export that is missing, is no chaincode or cannot be constructed with CHAINCODE_LOAD_FAILED',
+        reason: 'nothing is loaded',
+      },
+      {
         test: 'rejects unloadable chaincode with CHAINCODE_LOAD_FAILED and keeps serving',
         reason: 'nothing is loaded; a separate test covers sources that are not servers',
       },

@@ -3,6 +3,7 @@ import type { BlockStore, TransactionLocation } from '@heddle/api/block-store'
 import { Block } from '@heddle/api/model'
 import { type BackendHooks, duringOutage, retrying } from '../backend.ts'
 import { graceOf } from '../faults/grace.ts'
+import { assertCorrectOrFailing, type Reads } from '../faults/io-errors.ts'
 import { cutAtEachPoint } from '../faults/points.ts'
 import { fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules } from '../test-api.ts'
@@ -59,6 +60,27 @@ export async function compare(store: BlockStore, chain: readonly Block[], height
   assert.deepEqual([...(await store.knownTransactions(txIds))].sort(), txIds.filter((txId) => locations.get(txId)).sort())
 }
 
+/** Returns each way to read the first block of a chain that a store holds. */
+export function blockReads(store: BlockStore, chain: readonly Block[]): Reads {
+  const block = chain[0]!
+  const { txId } = block.envelope(0)
+  return {
+    height: async () => assert.equal(store.height, chain.length),
+    get: async () => assert.equal(summary(await store.get(0)), summary(block)),
+    byHash: async () => assert.equal(summary(await store.byHash(block.hash())), summary(block)),
+    transaction: async () => assert.equal((await store.transaction(txId))?.blockNumber, 0),
+    knownTransactions: async () => assert.ok((await store.knownTransactions([txId])).has(txId), 'it missed a stored ID'),
+    async envelope() {
+      if (store.envelope !== undefined) assert.equal((await store.envelope(0, 0))?.length, block.data[0]!.length)
+    },
+    async read() {
+      const read: unknown[] = []
+      for await (const each of store.read(0)) if (read.push(summary(each)) > chain.length) break
+      assert.deepEqual(read, chain.map(summary))
+    },
+  }
+}
+
 /** The rules that compare a block store with a model on random data. */
 export const modelRules: Rules<BlockStoreSubject> = {
   'every lookup matches a model on a random chain of incompressible blocks': async ({ store }) => {
@@ -112,6 +134,11 @@ export const modelRules: Rules<BlockStoreSubject> = {
         async () => assert.equal(summary(await store.get(1)), summary(chain[1])),
         async () => assert.ok(await store.transaction(txId), 'transaction missed a stored ID'),
         async () => assert.ok((await store.knownTransactions([txId])).has(txId), 'knownTransactions missed a stored ID'),
+        ...Object.entries(blockReads(store, chain)).map(
+          ([name, read]) =>
+            () =>
+              assertCorrectOrFailing({ [name]: read }),
+        ),
       )
       await retrying(() => store.get(0))
       await compare(store, chain, 4)

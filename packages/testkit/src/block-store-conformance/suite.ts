@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { BlockStore, ChainStart } from '@heddle/api/block-store'
 import { Block } from '@heddle/api/model'
-import { cutWrite, interruptedWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
+import { cutWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { longChain, sampleChain } from './chain.ts'
 import { type BlockStoreSubject, modelRules } from './model.ts'
@@ -245,7 +245,6 @@ const tests: Rules<BlockStoreSubject> = {
 }
 
 const faultRules = {
-  'an append that is interrupted at any point leaves only whole blocks, each with its index': interruptedWrite(blockWorkload()),
   'an append whose connection is cut at any point can be repeated from the height': cutWrite(blockWorkload()),
   'a failed append can be repeated although its request arrives after the height was read': lateWrite(blockWorkload(), 'a read'),
   'a request of a failed append that arrives after later appends changes nothing': lateWrite(blockWorkload(), 'writes'),

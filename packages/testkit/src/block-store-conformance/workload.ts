@@ -4,7 +4,7 @@ import type { Workload } from '../faults/store-rules.ts'
 import { observed } from '../intercepted.ts'
 import { RandomData } from '../random-data.ts'
 import { sampleEnvelope } from './chain.ts'
-import { compare } from './model.ts'
+import { blockReads, compare } from './model.ts'
 
 /** Returns appends that add, in turn, one block and two. */
 export function blockWorkload(isLarge = false): Workload<BlockStore> {
@@ -37,6 +37,7 @@ export function blockWorkload(isLarge = false): Workload<BlockStore> {
       await compare(store, chain(isInDoubt ? height : height + 2), height, Math.max(height - 3, 0))
       return height
     },
+    reads: (store, at) => blockReads(store, chain(at)),
     // Damage to the last write cannot be told from an interrupted write.
     sample: () => content(0),
   }

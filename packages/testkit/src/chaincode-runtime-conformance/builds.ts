@@ -27,7 +27,7 @@ function build({ runtime }: Harness, id: string, manifest = MANIFEST) {
 
 export const buildTests: Rules<Harness> = {
   'builds each package without starting it, and keeps its files until every build of it is released': needs(
-    'build',
+    ['build', 'javascript'],
     async (harness) => {
       const ids = ['a', 'b', 'a']
       for (const [i, built] of (await Promise.all(ids.map((id) => build(harness, id)))).entries()) {
@@ -38,7 +38,7 @@ export const buildTests: Rules<Harness> = {
     },
   ),
 
-  'rejects a package that cannot be built with CHAINCODE_LOAD_FAILED': needs('build', (harness) =>
+  'rejects a package that cannot be built with CHAINCODE_LOAD_FAILED': needs(['build', 'javascript'], (harness) =>
     assert.rejects(build(harness, 'c', 'not JSON'), { code: 'CHAINCODE_LOAD_FAILED' }),
   ),
 }

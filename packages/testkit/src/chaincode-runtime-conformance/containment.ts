@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { needs, type Rules } from '../test-api.ts'
 import { FakeLedgerError } from './fake-ledger.ts'
 import type { Harness } from './harness.ts'
 
@@ -24,7 +25,7 @@ async function assertBystander(harness: Harness, { abort, outcome }: Awaited<Ret
 }
 
 /** Tests unresponsive chaincode and the shutdown of a runtime. */
-export const containmentTests: Record<string, (harness: Harness) => Promise<void>> = {
+export const containmentTests: Rules<Harness> = {
   'a hanging invocation does not block others, before or after its timeout': async (harness) => {
     const specimen = await harness.load()
     const { abort } = await harness.start(specimen, 'hangs')
@@ -57,7 +58,7 @@ export const containmentTests: Record<string, (harness: Harness) => Promise<void
     await assertAlive(harness, specimen)
   },
 
-  'isolated: an uncaught exception is not blamed on other invocations': async (harness) => {
+  'isolated: an uncaught exception is not blamed on other invocations': needs('javascript', async (harness) => {
     const specimen = await harness.load()
     const other = await harness.start(specimen, 'hangs')
     const { outcome } = await harness.start(specimen, 'throwsOutside')
@@ -66,9 +67,9 @@ export const containmentTests: Record<string, (harness: Harness) => Promise<void
     assert.ok(code === 'CHAINCODE_CRASHED' || code === 'CHAINCODE_INTERRUPTED', `code ${String(code)}`)
     await assertAlive(harness, specimen)
     await assertBystander(harness, other)
-  },
+  }),
 
-  'isolated: an unhandled rejection fails no other invocation': async (harness) => {
+  'isolated: an unhandled rejection fails no other invocation': needs('javascript', async (harness) => {
     const specimen = await harness.load()
     const other = await harness.start(specimen, 'hangs')
     await harness.start(specimen, 'rejectsOutside')
@@ -77,7 +78,7 @@ export const containmentTests: Record<string, (harness: Harness) => Promise<void
     await assertAlive(harness, specimen)
     other.abort.abort(timeoutError())
     assert.equal(await harness.settled(errorCode(other.outcome), 'the other invocation to settle'), 'CHAINCODE_TIMEOUT')
-  },
+  }),
 
   'isolated: tells the other invocations to retry after a crash': async (harness) => {
     const specimen = await harness.load()

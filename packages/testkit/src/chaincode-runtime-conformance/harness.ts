@@ -24,8 +24,8 @@ import { FakeLedger } from './fake-ledger.ts'
 export interface ChaincodeRuntimeSubject {
   readonly runtime: ChaincodeRuntime
   /**
-   * Returns the specimen chaincode, for a runtime that cannot load JavaScript modules. Default: the testkit's
-   * `specimen` module.
+   * Returns an export of the testkit's JavaScript specimen, for a runtime that cannot load it as a module. A runtime for another language
+   * gives `specimen` to the suite instead.
    */
   source?(exported?: string): ChaincodeSource
   dispose(): Promise<void>
@@ -86,10 +86,11 @@ export class Harness {
   readonly timeoutMs: number
   private readonly onDispose: () => Promise<void>
 
-  private constructor(subject: ChaincodeRuntimeSubject, timeoutMs: number) {
+  private constructor(subject: ChaincodeRuntimeSubject, timeoutMs: number, specimen: ChaincodeSource | undefined) {
     this.runtime = subject.runtime
     this.timeoutMs = timeoutMs
     this.source = (exported) =>
+      specimen ??
       subject.source?.(exported) ?? {
         kind: 'module',
         url: specimenUrl(),
@@ -98,8 +99,8 @@ export class Harness {
     this.onDispose = () => subject.dispose()
   }
 
-  static async open(subject: ChaincodeRuntimeSubject, timeoutMs: number): Promise<Harness> {
-    const harness = new Harness(subject, timeoutMs)
+  static async open(subject: ChaincodeRuntimeSubject, timeoutMs: number, specimen?: ChaincodeSource): Promise<Harness> {
+    const harness = new Harness(subject, timeoutMs, specimen)
     await harness.settled(subject.runtime.start(), 'the runtime to start')
     return harness
   }

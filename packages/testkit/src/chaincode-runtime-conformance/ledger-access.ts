@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
-import { FakeLedger } from './fake-ledger.ts'
+import { needs, type Rules } from '../test-api.ts'
+import { FakeLedger, FakeLedgerError } from './fake-ledger.ts'
 import type { Harness } from './harness.ts'
 
 const text = (bytes: Uint8Array | undefined): string => new TextDecoder().decode(bytes)
@@ -13,12 +14,16 @@ function onBothLedgers(body: (harness: Harness, ledger: FakeLedger) => Promise<v
 }
 
 /** Tests that stub calls reach the ledger, and that results and errors come back. */
-export const ledgerTests: Record<string, (harness: Harness) => Promise<void>> = {
+export const ledgerTests: Rules<Harness> = {
   'passes reads and writes to the ledger with their exact bytes': onBothLedgers(async (harness, ledger) => {
     const specimen = await harness.load()
     assert.equal(text((await harness.invoke(specimen, ['get', 'a1'], ledger)).payload), '1')
     assert.equal((await harness.invoke(specimen, ['get', 'absent'], ledger)).payload.length, 0)
-    assert.equal(text((await harness.invoke(specimen, ['many', 'a2', 'absent', 'b1'], ledger)).payload), '["2","","3"]')
+    assert.deepEqual(JSON.parse(text((await harness.invoke(specimen, ['many', 'a2', 'absent', 'b1'], ledger)).payload)), [
+      '2',
+      '',
+      '3',
+    ])
     await harness.invoke(specimen, ['put', 'é\u{10FFFF}', 'grüße'], ledger)
     assert.equal(text(ledger.state.get('é\u{10FFFF}')), 'grüße')
     await harness.invoke(specimen, ['del', 'a1'], ledger)
@@ -30,7 +35,9 @@ export const ledgerTests: Record<string, (harness: Harness) => Promise<void>> = 
     const ledger = new FakeLedger()
     await harness.invoke(specimen, ['put', 'key', 'value'], ledger, { maxValueBytes: 5 })
     assert.equal(text(ledger.state.get('key')), 'value')
-    ledger.putState = () => assert.fail('the caller has forbidden writes')
+    ledger.putState = () => {
+      throw new FakeLedgerError('CHAINCODE_PAGED_QUERY_AND_WRITE', 'the caller has forbidden writes')
+    }
     const { payload } = await harness.invoke(specimen, ['tryPut'], ledger, { isCalled: true })
     assert.equal(text(payload), 'caught')
   },
@@ -41,25 +48,26 @@ export const ledgerTests: Record<string, (harness: Harness) => Promise<void>> = 
       assert.equal(text((await harness.invoke(specimen, ['get', 'a1'], new FakeLedger(LETTERS), hint)).payload), '1')
   },
 
-  'copies a value when it is written': async (harness) => {
+  'copies a value when it is written': needs('javascript', async (harness) => {
     const ledger = new FakeLedger()
     await harness.invoke(await harness.load(), ['putBytes'], ledger)
     assert.deepEqual([...ledger.state.get('bytes')!], new Array(8).fill(1))
-  },
-
-  'delivers an unawaited write before the response': onBothLedgers(async (harness, ledger) => {
-    await harness.invoke(await harness.load(), ['putWithoutWaiting', 'k', 'v'], ledger)
-    assert.equal(text(ledger.state.get('k')), 'v')
   }),
+
+  'delivers an unawaited write before the response': needs(
+    'javascript',
+    onBothLedgers(async (harness, ledger) => {
+      await harness.invoke(await harness.load(), ['putWithoutWaiting', 'k', 'v'], ledger)
+      assert.equal(text(ledger.state.get('k')), 'v')
+    }),
+  ),
 
   'passes key policies, private data hashes, chaincode calls and events through': onBothLedgers(async (harness, ledger) => {
     const specimen = await harness.load()
     assert.equal(text((await harness.invoke(specimen, ['policy', 'a1', 'AND'], ledger)).payload), 'AND')
-    // Endorsers with different runtimes must agree. Unlike state values, these are plain bytes in Fabric's shim.
-    assert.equal(text((await harness.invoke(specimen, ['policyAsText', 'a1'], ledger)).payload), '65,78,68')
     assert.equal((await harness.invoke(specimen, ['hash', 'secrets', 'a1'], ledger)).payload.length, 32)
     const called = await harness.invoke(specimen, ['call', 'other', 'elsewhere', 'x', 'y'], ledger)
-    assert.equal(text(called.payload), '[201,"called","x+y"]')
+    assert.deepEqual(JSON.parse(text(called.payload)), [201, 'called', 'x+y'])
     await harness.invoke(specimen, ['event', 'issued'], ledger)
     assert.deepEqual(
       ledger.events.map(([name, payload]) => [name, [...payload]]),
@@ -68,6 +76,16 @@ export const ledgerTests: Record<string, (harness: Harness) => Promise<void>> = 
     assert.ok(ledger.calls.includes('getPrivateDataHash secrets a1'))
     assert.ok(ledger.calls.includes('invokeChaincode other x,y elsewhere'))
   }),
+
+  // Endorsers with different runtimes must agree. Unlike state values, these are plain bytes in Fabric's shim.
+  'gives the chaincode a key policy as a Uint8Array that is no Buffer': needs(
+    'javascript',
+    onBothLedgers(async (harness, ledger) => {
+      const specimen = await harness.load()
+      await harness.invoke(specimen, ['policy', 'a1', 'AND'], ledger)
+      assert.equal(text((await harness.invoke(specimen, ['policyAsText', 'a1'], ledger)).payload), '65,78,68')
+    }),
+  ),
 
   'passes private reads, writes and queries to their collection': onBothLedgers(async (harness, ledger) => {
     const specimen = await harness.load()

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
-import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import type { ChaincodeResponse, ChaincodeSource } from '@heddle/api/chaincode-runtime'
+import { SerializedIdentity } from '@heddle/api/model'
+import { needs, type Rules } from '../test-api.ts'
 import { FakeLedger } from './fake-ledger.ts'
 import type { Harness } from './harness.ts'
 
@@ -16,13 +18,18 @@ function assertSuccess(response: ChaincodeResponse, payload: string): void {
   assert.deepEqual([response.status, response.message, text(response.payload)], [200, '', payload])
 }
 
+async function assertUnloadable(harness: Harness, sources: readonly ChaincodeSource[]): Promise<void> {
+  for (const source of sources)
+    await assert.rejects(harness.settled(harness.runtime.load('bad', source), 'the rejection'), hasCode('CHAINCODE_LOAD_FAILED'))
+  assertSuccess(await harness.invoke(await harness.load(), ['text']), 'grüße')
+}
+
 /** Tests the input that a chaincode receives, and how its return values and errors become responses. */
-export const responseTests: Record<string, (harness: Harness) => Promise<void>> = {
-  'turns bytes, strings, undefined and promises of them into success responses': async (harness) => {
+export const responseTests: Rules<Harness> = {
+  'turns bytes, text and no result into success responses': async (harness) => {
     const specimen = await harness.load()
     assertSuccess(await harness.invoke(specimen, ['text']), 'grüße')
     assertSuccess(await harness.invoke(specimen, ['nothing']), '')
-    assertSuccess(await harness.invoke(specimen, ['later']), 'later')
     const every = Uint8Array.from({ length: 256 }, (_, i) => i)
     const { status, payload } = await harness.invoke(specimen, ['bytes', every])
     assert.equal(status, 200)
@@ -34,26 +41,32 @@ export const responseTests: Record<string, (harness: Harness) => Promise<void>> 
     assert.deepEqual([status, message, [...payload]], [404, 'no such letter', [1, 2, 3]])
   },
 
-  'turns a throw or rejection into a response with status 500': async (harness) => {
+  'turns an exception into a response with status 500 and its message': async (harness) => {
     const specimen = await harness.load()
-    for (const fn of ['throws', 'rejects']) {
-      const { status, message, payload } = await harness.invoke(specimen, [fn])
-      assert.deepEqual([status, payload.length], [500, 0], fn)
-      assert.match(message, /no letter without a bank/)
-    }
-    assert.match((await harness.invoke(specimen, ['throwsText'])).message, /a text/)
-    for (const fn of ['throwsNothing', 'throwsTrap', 'unknown function'])
-      assert.equal((await harness.invoke(specimen, [fn])).status, 500, fn)
+    const { status, message, payload } = await harness.invoke(specimen, ['throws'])
+    assert.deepEqual([status, payload.length], [500, 0])
+    assert.match(message, /no letter without a bank/)
+    assert.equal((await harness.invoke(specimen, ['unknown function'])).status, 500)
     assertSuccess(await harness.invoke(specimen, ['text']), 'grüße')
   },
 
-  'rejects an invalid return value with CHAINCODE_BAD_RESPONSE and keeps serving': async (harness) => {
+  'turns a throw or rejection of any value into status 500, and awaits a promise': needs('javascript', async (harness) => {
+    const specimen = await harness.load()
+    const { status, message, payload } = await harness.invoke(specimen, ['rejects'])
+    assert.deepEqual([status, payload.length], [500, 0])
+    assert.match(message, /no letter without a bank/)
+    assert.match((await harness.invoke(specimen, ['throwsText'])).message, /a text/)
+    for (const fn of ['throwsNothing', 'throwsTrap']) assert.equal((await harness.invoke(specimen, [fn])).status, 500, fn)
+    assertSuccess(await harness.invoke(specimen, ['later']), 'later')
+  }),
+
+  'rejects an invalid return value with CHAINCODE_BAD_RESPONSE and keeps serving': needs('javascript', async (harness) => {
     const specimen = await harness.load()
     for (const fn of ['number', 'plainObject', 'statusNaN', 'statusText', 'payloadNumber', 'cyclic', 'uncloneable']) {
       await assert.rejects(harness.invoke(specimen, [fn]), hasCode('CHAINCODE_BAD_RESPONSE'), fn)
       assertSuccess(await harness.invoke(specimen, ['text']), 'grüße')
     }
-  },
+  }),
 
   'returns a megabyte intact and rejects an oversized response with a coded error': async (harness) => {
     const specimen = await harness.load()
@@ -96,6 +109,15 @@ export const responseTests: Record<string, (harness: Harness) => Promise<void>> 
     })
   },
 
+  'derives the binding of a proposal from its nonce and its creator': needs('javascript', async (harness) => {
+    const specimen = await harness.load()
+    const creator = SerializedIdentity.encode({ mspid: 'Org2MSP', idBytes: Uint8Array.of(4) })
+    const bindings = new Set<string>()
+    for (const given of [{}, { nonce: new Uint8Array(24).fill(2) }, { creator }])
+      bindings.add(text((await harness.invoke(specimen, ['binding'], new FakeLedger(), given)).payload))
+    assert.equal(bindings.size, 3, 'proposals with different nonces or creators have the same binding')
+  }),
+
   'calls init for an invocation with isInit': async (harness) => {
     const specimen = await harness.load()
     assertSuccess(await harness.invoke(specimen, ['text'], new FakeLedger(), { isInit: true, txId: 'first' }), 'init first')
@@ -109,14 +131,15 @@ export const responseTests: Record<string, (harness: Harness) => Promise<void>> 
     assertSuccess(await harness.invoke(other, ['count']), '1')
   },
 
-  'rejects unloadable chaincode with CHAINCODE_LOAD_FAILED and keeps serving': async (harness) => {
-    const sources = ['noChaincode', 'Unbuildable', 'absent'].map((name) => harness.source(name))
-    const missing = { kind: 'module' as const, url: new URL('./no-such-module.mjs', import.meta.url).href }
-    for (const source of [...sources, missing])
-      await assert.rejects(
-        harness.settled(harness.runtime.load('bad', source), 'the rejection'),
-        hasCode('CHAINCODE_LOAD_FAILED'),
-      )
-    assertSuccess(await harness.invoke(await harness.load(), ['text']), 'grüße')
-  },
+  'rejects unloadable chaincode with CHAINCODE_LOAD_FAILED and keeps serving': (harness) =>
+    assertUnloadable(harness, [{ kind: 'module', url: new URL('./no-such-module.mjs', import.meta.url).href }]),
+
+  'rejects an export that is missing, is no chaincode or cannot be constructed with CHAINCODE_LOAD_FAILED': needs(
+    'javascript',
+    (harness) =>
+      assertUnloadable(
+        harness,
+        ['noChaincode', 'Unbuildable', 'absent'].map((name) => harness.source(name)),
+      ),
+  ),
 }

@@ -1,6 +1,6 @@
 /**
  * The chaincode that the conformance suite loads, with both correct and faulty functions. It has no imports, so it runs
- * wherever a module can be loaded. A runtime for another language needs a chaincode with the same functions.
+ * wherever a module can be loaded. The guide for chaincode runtimes lists the functions that a specimen in another language needs.
  */
 
 interface Stub {
@@ -8,6 +8,7 @@ interface Stub {
   getStringArgs(): string[]
   getTxID(): string
   getChannelID(): string
+  getBinding(): string
   getCreator(): { mspid: string; idBytes: Uint8Array }
   getTransient(): Map<string, Uint8Array>
   getTxTimestamp(): { seconds: unknown; nanos: number }
@@ -77,6 +78,7 @@ const handlers: Readonly<Record<string, Handler>> = {
   count: (_stub, _args, self) => `${++self.calls}`,
 
   // Invocation details
+  binding: (stub) => stub.getBinding(),
   facts: (stub) => {
     const { mspid, idBytes } = stub.getCreator()
     const { seconds, nanos } = stub.getTxTimestamp()

@@ -1,3 +1,4 @@
+import type { ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import { registerSuite, ruleTimeout, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { buildTests } from './builds.ts'
 import { containmentTests } from './containment.ts'
@@ -12,6 +13,8 @@ export interface ChaincodeRuntimeSuite extends SuiteOptions {
   readonly name: string
   /** The plugin's `isolated` capability. An isolated runtime survives infinite loops, exits and errors outside invocations. */
   readonly isolated: boolean
+  /** The specimen chaincode in the runtime's own language. The rules that are about JavaScript are then skipped. */
+  readonly specimen?: ChaincodeSource
   /** Creates a runtime that has not been started. */
   create(): Promise<ChaincodeRuntimeSubject> | ChaincodeRuntimeSubject
 }
@@ -30,8 +33,9 @@ export function chaincodeRuntimeConformance(api: TestApi, suite: ChaincodeRuntim
     for (const test of Object.keys(tests).filter((name) => ONLY_ISOLATED.test(name)))
       skips.push({ test, reason: 'the runtime is not isolated' })
   }
+  const without = [...(suite.without ?? []), ...(suite.specimen === undefined ? [] : ['javascript' as const])]
   const timeoutMs = ruleTimeout(suite)
-  const create = async (): Promise<Harness> => Harness.open(await suite.create(), timeoutMs)
+  const create = async (): Promise<Harness> => Harness.open(await suite.create(), timeoutMs, suite.specimen)
   const name = `ChaincodeRuntime: ${suite.name}`
   // The harness's own timeout comes first, because its message says what it waited for.
   registerSuite(
@@ -41,8 +45,8 @@ export function chaincodeRuntimeConformance(api: TestApi, suite: ChaincodeRuntim
       rules: tests,
       create,
       dispose: (harness) => harness.dispose(),
-      features: ({ runtime }) => ({ build: runtime.build }),
+      features: ({ runtime }) => ({ build: runtime.build, javascript: true }),
     },
-    { ...suite, skips, timeoutMs: 2 * timeoutMs },
+    { ...suite, skips, without, timeoutMs: 2 * timeoutMs },
   )
 }

@@ -1,3 +1,4 @@
+import type { ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import type { Service } from '@heddle/api/service'
 import type { Plugin, PluginKind } from '@heddle/api/utilities'
 import { type Feature, registerSuite, reportNotTested, type SuiteOptions, type TestApi } from '../test-api.ts'
@@ -21,6 +22,8 @@ export interface ConformanceOptions extends Partial<TestApi>, SuiteOptions {
   readonly module?: string | URL
   /** For a transport, a message size in bytes that exceeds its limit. Without it, the limit is not tested. */
   readonly tooLarge?: number
+  /** For a chaincode runtime of another language, the specimen chaincode in that language. The runtime's guide lists its functions. */
+  readonly specimen?: ChaincodeSource
   /** For a service, returns or resolves with what it has stored on a peer, as plain data that depends only on the blocks. */
   readonly contents?: (service: Service, peer: string) => unknown
 }
@@ -96,7 +99,7 @@ function missingFeatures(
 
 function networkSuite(api: TestApi, { plugin, open, nodes, suite }: Target): void {
   const inMemory = is(plugin, 'blockStore') && !plugin.capabilities.durable
-  const start = async (fixture: Fixture) => ({ test: await TestNetwork.start(fixture, plugin, nodes, inMemory) })
+  const start = async (fixture: Fixture) => ({ test: await TestNetwork.start(fixture, plugin, nodes, inMemory, suite.specimen) })
   registerSuite<TestNetwork>(
     api,
     {
@@ -104,7 +107,6 @@ function networkSuite(api: TestApi, { plugin, open, nodes, suite }: Target): voi
       rules: networkRules,
       create: async () => (await subjectOn(open, start)).test,
       dispose: ({ fixture }) => fixture.dispose(),
-      awaited: ({ awaited }) => awaited,
       features: ({ fixture }) => ({ ...fixture.hooks, restart: true, durable: true }),
     },
     // A peer rebuilds a state database that is not durable from its blocks.

@@ -2,6 +2,7 @@ import { mkdtempSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import type { Service } from '@heddle/api/service'
 import type { Environment, Plugin, PluginContext, PluginKind, PluginKinds } from '@heddle/api/utilities'
 import { noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
@@ -10,6 +11,7 @@ import { createSignaturePool, fileDisk, InProcessHub, localNodes, memoryDisk } f
 import { type BackendHooks, boundHooks } from '../backend.ts'
 import { keyedHashSigner } from '../ordering-conformance/keyed-hash-identity.ts'
 import type { SuiteOptions } from '../test-api.ts'
+import { watched } from '../watched.ts'
 
 /** The options of a plugin. */
 export type PluginOptions = Readonly<Record<string, unknown>>
@@ -34,7 +36,7 @@ export interface Target<K extends PluginKind = PluginKind> {
   readonly module: string | undefined
   /** Reads what a service has stored. */
   readonly contents: ((service: Service, peer: string) => unknown) | undefined
-  readonly suite: SuiteOptions & { readonly name: string }
+  readonly suite: SuiteOptions & { readonly name: string; readonly specimen?: ChaincodeSource }
 }
 
 /**
@@ -48,7 +50,7 @@ export function checked<K extends PluginKind>(plugin: Plugin<K, never>): Plugin<
       let product: PluginKinds[K]['product'] | undefined
       const create: Plugin<K, never>['create'] = async (...args) => (product = await plugin.create(...args))
       await (await loadPlugin(plugin.provides, { use: { ...plugin, create }, options })).create(context)
-      return product!
+      return watched(product!, 'plugin.')
     },
   }
 }

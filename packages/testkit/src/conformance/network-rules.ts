@@ -6,7 +6,7 @@ import { CHANNEL, type TestNetwork } from './test-network.ts'
 
 async function assertRevoked(test: TestNetwork): Promise<void> {
   await assert.rejects(
-    test.contract('eve').submit('put', 'eve', 'revoked'),
+    test.contract('eve').submit('record', 'eve', 'revoked'),
     /revoked/i,
     'a revoked client committed a transaction',
   )
@@ -14,7 +14,7 @@ async function assertRevoked(test: TestNetwork): Promise<void> {
 
 /** Revokes a client that every node has already seen, and so may have cached. */
 async function revokeEve(test: TestNetwork): Promise<void> {
-  await test.contract('eve').submit('put', 'eve', '')
+  await test.contract('eve').submit('record', 'eve', '')
   await test.network.channel(CHANNEL).revoke('Org1', 'eve')
   await test.verify()
   await assertRevoked(test)

@@ -83,8 +83,8 @@ function ordering(api: TestApi, { plugin, open, nodes, suite }: Target<'ordering
     subjectOn(open, async (fixture) => {
       const contexts = fixture.contexts('orderer', members)
       const stops: (() => Promise<void>)[] = []
-      const connect = async (node: number): Promise<OrderedLogProvider> => {
-        const { logProvider } = await fixture.create(plugin, contexts[node]!)
+      const connect = async (node: number, network = contexts): Promise<OrderedLogProvider> => {
+        const { logProvider } = await fixture.create(plugin, network[node]!)
         if (logProvider === undefined) throw NotTested.without('log')
         const opened: { stop(): Promise<void> }[] = []
         const stop = async (): Promise<void> => {
@@ -105,7 +105,8 @@ function ordering(api: TestApi, { plugin, open, nodes, suite }: Target<'ordering
         for (const stop of stops) await stop()
         return connect(0)
       }
-      return { provider: await connect(0), reopen, ...(nodes > 1 && { another: () => connect(1) }) }
+      const otherNetwork = () => connect(0, fixture.contexts('orderer', members))
+      return { provider: await connect(0), reopen, otherNetwork, ...(nodes > 1 && { another: () => connect(1) }) }
     })
   if (!suite.without?.includes('log')) {
     orderedLogConformance(api, { ...suite, create })

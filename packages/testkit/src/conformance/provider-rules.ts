@@ -70,8 +70,10 @@ export const stateProviderRules = (plugin: Plugin<'stateDb', never>): Rules<Fixt
       await advance(provider.openStaging('trade'), 0, 2, 'a staging store must be empty')
       await advance(provider.openStaging('trade'), 0, 1, 'openStaging must discard an interrupted rebuild')
       await advance(provider.open('trade'), 3, 0, "a staging store must not change the channel's own")
-      await provider.promoteStaging('trade')
+      await advance(provider.openStaging('other'), 0, 2, 'a staging store must be empty')
+      for (const channel of ['trade', 'other']) await provider.promoteStaging(channel)
       await advance(provider.open('trade'), 1, 1, 'open must return the promoted store')
+      await advance(provider.open('other'), 2, 0, 'each channel must have its own staging store')
     },
   ),
 

@@ -2,11 +2,11 @@
 
 import type { ChaincodeStub } from '@heddle/chaincode-node'
 
-/** `put KEY VALUE` writes a key, or deletes it if the value is empty. `list` returns all entries as JSON, and `peer` the peer's MSP ID. */
+/** `record KEY VALUE` writes a key, or deletes it if the value is empty. `records` returns all entries as JSON, and `peer` the peer's MSP ID. */
 export default {
   async invoke(stub: ChaincodeStub): Promise<string> {
     const [name, key = '', value = ''] = stub.getStringArgs()
-    if (name === 'put') {
+    if (name === 'record') {
       // The read makes concurrent writes of one key conflict.
       await stub.getState(key)
       await (value === '' ? stub.deleteState(key) : stub.putState(key, Buffer.from(value)))

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import { type Plugin, type PluginKind, seededRandom, silentLogger } from '@heddle/api/utilities'
 import { definePlugin, orderingFromLog } from '@heddle/consensus-kit'
 import { type Contract, createNetwork, type Network, type NetworkOptions } from '@heddle/sdk'
@@ -8,6 +9,9 @@ import { assertTransient } from '../backend.ts'
 import { freePorts } from '../free-ports.ts'
 import { MemoryLogs } from '../ordered-log-conformance/memory-log.ts'
 import { byUtf8, RandomData } from '../random-data.ts'
+import { NotTested } from '../test-api.ts'
+import { awaiting } from '../wait.ts'
+import { watched } from '../watched.ts'
 import type { Fixture } from './fixture.ts'
 
 export const CHANNEL = 'main'
@@ -30,8 +34,6 @@ function memoryOrdering(): Plugin<'ordering', never> {
 /** A network of two organizations that uses the plugin under test, and a model of what its ledger must contain. */
 export class TestNetwork {
   readonly fixture: Fixture
-  /** What the last retry waited for. It explains a timeout. */
-  awaited: string | undefined
   private readonly options: NetworkOptions
   private readonly random = new RandomData('network')
   private readonly model = new Map<string, string>()
@@ -47,14 +49,20 @@ export class TestNetwork {
     })
   }
 
-  /** @param inMemory whether the network has no data folder, which requires a durable block store */
+  /**
+   * @param inMemory whether the network has no data folder, which requires a durable block store
+   * @param source a chaincode with the functions of `records-chaincode.ts`
+   */
   static async start(
     fixture: Fixture,
     plugin: Plugin<PluginKind, never>,
     orderers: number,
     inMemory: boolean,
+    source: ChaincodeSource = { kind: 'module', url: CHAINCODE },
   ): Promise<TestNetwork> {
-    const choice = { use: plugin, options: fixture.options }
+    if (source.kind !== 'module') throw new NotTested('a network gives only modules to the runtime that `chaincodeRuntime` names')
+    const create: typeof plugin.create = async (context, options) => watched(await plugin.create(context, options), 'plugin.')
+    const choice = { use: { ...plugin, create }, options: fixture.options }
     const kind: string = plugin.provides
     // A network loads a CA plugin only if it serves a CA.
     const ports = kind === 'certificateAuthority' ? await freePorts(ORGANIZATIONS.length) : []
@@ -73,7 +81,7 @@ export class TestNetwork {
       ordering: memoryOrdering(),
       stateDb: 'memory',
       chaincodeRuntime: 'inline',
-      chaincodes: { records: { module: CHAINCODE } },
+      chaincodes: { records: { module: source.url, ...(source.export !== undefined && { export: source.export }) } },
       storage: inMemory ? 'memory' : { folder: fixture.folder() },
       logger: silentLogger,
       ...(kind === 'service' ? { peerServices: { tested: choice as PeerServiceDefinition } } : { [kind]: choice }),
@@ -89,7 +97,10 @@ export class TestNetwork {
   /** Starts the network, or stops it and starts a new one on the same data folder. */
   async open(): Promise<void> {
     await this.running?.stop()
-    this.running = await createNetwork({ ...this.options, debug: false })
+    this.running = await awaiting(
+      'the network to start and deploy its chaincode',
+      createNetwork({ ...this.options, debug: false }),
+    )
     if (this.isDisposed) await this.running.stop()
   }
 
@@ -109,7 +120,7 @@ export class TestNetwork {
   async put(key: string, value: string): Promise<void> {
     for (;;) {
       try {
-        await this.contract().submit('put', key, value)
+        await awaiting('a transaction to commit', this.contract().submit('record', key, value))
         break
       } catch (error) {
         assertTransient(error)
@@ -131,7 +142,7 @@ export class TestNetwork {
   /** Commits a transaction with a stale read, and asserts that it is invalid. */
   async conflict(): Promise<void> {
     const stale = await this.contract()
-      .newProposal('put', { arguments: ['contested', 'stale'], avoidConflicts: false })
+      .newProposal('record', { arguments: ['contested', 'stale'], avoidConflicts: false })
       .endorse()
     await this.put('contested', 'current')
     assert.equal((await (await stale.submit()).getStatus()).successful, false, 'a transaction with a stale read was valid')
@@ -151,15 +162,14 @@ export class TestNetwork {
     const brief = (entries: readonly string[][]): unknown =>
       entries.map(([key, value]) => [key, value!.length, value!.slice(-12)])
     for (const organization of ORGANIZATIONS) {
-      const listed = await this.contract('alice', organization).evaluate('list')
+      const listed = await this.contract('alice', organization).evaluate('records')
       assert.deepEqual(brief(JSON.parse(Buffer.from(listed).toString())), brief(expected))
     }
   }
 
   /** Waits before the next attempt, and ends the attempts of a test that has timed out. */
   private async pause(awaited: string): Promise<void> {
-    this.awaited = awaited
-    await sleep(POLL_MS)
+    await awaiting(awaited, sleep(POLL_MS))
     assert.ok(!this.isDisposed, 'the test has ended')
   }
 }

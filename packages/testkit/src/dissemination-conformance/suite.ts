@@ -241,6 +241,18 @@ const tests: Record<string, (harness: Harness) => Promise<void>> = {
     assert.equal(orderer.open, 0, 'the stream to the orderer is still open')
   },
 
+  'leaving one channel does not affect another': async (harness) => {
+    const chain = longChain(4)
+    const orderer = new FakeOrderer('orderer0', chain.slice(0, 2))
+    const left = await joined(harness, [new FakeOrderer('orderer0', chain)])
+    const other = new FakePeer(harness.environment, [orderer], [], 'other')
+    await harness.dissemination.join(other)
+    await harness.dissemination.leave(left.channel)
+    orderer.append(...chain.slice(2))
+    await harness.until(() => other.height === 4, 'the blocks of the channel that was not left')
+    await harness.dissemination.leave(other.channel)
+  },
+
   "resumes at the peer's height when a channel is joined again": async (harness) => {
     const chain = longChain(20)
     const orderer = new FakeOrderer('orderer0', chain.slice(0, 10))

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Clock, Logger, Metrics, Random } from '@heddle/api/utilities'
 import { type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { awaiting } from '../wait.ts'
 
 /** The options of {@link environmentConformance}. Each factory that is given adds the suite of its port. */
 export interface EnvironmentSuite extends SuiteOptions {
@@ -35,10 +36,13 @@ const clockRules: Rules<Factory<'clock'>> = {
     const timers = [2 ** 32, 0, 5, 10].map(set)
     timers[2]!.cancel()
     assert.equal(ran.length, 0, 'a timer ran within setTimer')
-    await new Promise<void>((resolve) => {
-      clock.setTimer(40, resolve, true)
-      advance?.(40)
-    })
+    await awaiting(
+      'the last timer to run',
+      new Promise<void>((resolve) => {
+        clock.setTimer(40, resolve, true)
+        advance?.(40)
+      }),
+    )
     for (const timer of timers) timer.cancel()
     assert.deepEqual(ran, [0, 10])
     assert.deepEqual(

@@ -1,8 +1,8 @@
 import fs from 'node:fs'
-import { syncBuiltinESMExports } from 'node:module'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { promiseHooks } from 'node:v8'
+import { interceptBuiltins } from './builtins.ts'
 
 /** The files of a folder at one moment, by path. An entry without content is a folder. */
 export type Image = ReadonlyMap<string, Buffer | undefined>
@@ -53,29 +53,21 @@ function notify(): void {
 /** Wraps the functions with which Node writes synchronously, and returns the function that restores them. */
 function listen(): () => void {
   const sqlite = process.getBuiltinModule('node:sqlite')
-  const writers = [
-    [fs, /^(write|append|rename|unlink|rm|f?truncate|copy|open).*Sync$/],
-    [sqlite?.DatabaseSync.prototype ?? {}, /^exec$/],
-    [sqlite?.StatementSync.prototype ?? {}, /^(run|get|all)$/],
-  ] as unknown as [Record<string, (...args: unknown[]) => unknown>, RegExp][]
-  const restores = writers.flatMap(([owner, pattern]) =>
-    Object.getOwnPropertyNames(owner)
-      .filter((name) => pattern.test(name))
-      .map((name) => {
-        const original = owner[name]!
-        owner[name] = function (this: unknown, ...args) {
-          notify()
-          return original.apply(this, args)
-        }
-        return () => (owner[name] = original)
-      }),
+  const restore = interceptBuiltins(
+    [
+      [fs, /^(write|append|rename|unlink|rm|f?truncate|copy|open).*Sync$/],
+      [sqlite?.DatabaseSync.prototype, /^exec$/],
+      [sqlite?.StatementSync.prototype, /^(run|get|all)$/],
+    ],
+    (call) => {
+      notify()
+      return call()
+    },
   )
-  syncBuiltinESMExports()
   const stopHook = promiseHooks.onBefore(notify)
   return () => {
     stopHook()
-    for (const restore of restores) restore()
-    syncBuiltinESMExports()
+    restore()
   }
 }
 

@@ -1,4 +1,4 @@
-// The rules on interrupted writes, which are the same for state databases and block stores.
+// The rules on failed writes, which are the same for state databases and block stores.
 
 import assert from 'node:assert/strict'
 import { type BackendHooks, boundHooks, retrying } from '../backend.ts'
@@ -6,7 +6,8 @@ import { observed } from '../intercepted.ts'
 import { needs, type Rule } from '../test-api.ts'
 import { progress } from '../wait.ts'
 import { graceOf } from './grace.ts'
-import { atEachPoint, cutAtEachPoint, holdAtEachPoint } from './points.ts'
+import type { Reads } from './io-errors.ts'
+import { cutAtEachPoint, holdAtEachPoint } from './points.ts'
 
 /** A fixed series of writes, and the model of a store after each. The position of a store is the number of steps that it holds. */
 export interface Workload<S> {
@@ -21,6 +22,8 @@ export interface Workload<S> {
    * @param isInDoubt whether the store has lost the response to a write, and has not been reopened since
    */
   verify(store: S, isInDoubt?: boolean): Promise<number>
+  /** Returns each way to read what a store at this position holds. */
+  reads(store: S, position: number): Reads
   /** Returns incompressible bytes that a store at this position holds, and that `verify` reads. */
   sample(position: number): Uint8Array
 }
@@ -52,28 +55,6 @@ export async function assertRecovered<S>(workload: Workload<S>, store: S, acknow
   const next = await workload.write(store, position)
   assert.equal(await workload.verify(store), next, 'the next write was not applied')
   return next
-}
-
-/** Returns the rule that throws an error at each point at which a write reads its argument, and reopens the store. */
-export function interruptedWrite<S>(workload: Workload<S>): Rule<StoreSubject<S>> {
-  return needs('durable', async ({ store, reopen }) => {
-    assert.ok(reopen, 'a durable store must provide reopen')
-    let position = await workload.write(store, 0)
-    await atEachPoint('an interruption', async (point) => {
-      let reads = 0
-      let isWriting = true
-      const interrupt = (): void => {
-        if (isWriting && reads++ === point) throw new Error('the conformance suite interrupts this write')
-      }
-      const [outcome] = await Promise.allSettled([workload.write(store, position, interrupt)])
-      isWriting = false
-      if (outcome.status === 'rejected' && reads <= point) throw outcome.reason
-      store = await reopen()
-      position = await workload.verify(store)
-      if (outcome.status === 'fulfilled') assert.equal(position, outcome.value, 'a write was acknowledged, but not applied')
-      return reads > point
-    })
-  })
 }
 
 /** Follows a store through failed writes in the way that a node does. */

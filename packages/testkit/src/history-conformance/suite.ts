@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict'
 import type { Height } from '@heddle/api/state-db'
 import type { HistoryStore } from '@heddle/core'
+import { assertNeverAbsent, type ReadErrorHook } from '../faults/io-errors.ts'
 import { RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { progress } from '../wait.ts'
 
 /** An empty history store under test. The suite closes it. */
-export interface HistorySubject {
+export interface HistorySubject extends ReadErrorHook {
   readonly store: HistoryStore
   /** Opens the store again after it was closed. Only durable stores provide it. */
   reopen?(): Promise<HistoryStore>
@@ -48,8 +49,9 @@ async function matchModel(store: HistoryStore, next: (store: HistoryStore) => Pr
         for (const [i, height] of heights.entries()) {
           assert.deepEqual(await read(2, height), heights.slice(i + 1, i + 3))
           assert.deepEqual(await read(1, { ...height, txNumber: height.txNumber + 1 }), [height])
-          const later = (await store.writesAfter?.(namespace, key, 2, height))?.map((each) => ({ ...each }))
-          if (store.writesAfter !== undefined) assert.deepEqual(later, heights.slice(Math.max(0, i - 2), i).reverse())
+          const count = 1 + (i % 3)
+          const later = (await store.writesAfter?.(namespace, key, count, height))?.map((each) => ({ ...each }))
+          if (store.writesAfter !== undefined) assert.deepEqual(later, heights.slice(Math.max(0, i - count), i).reverse())
         }
         progress()
       }
@@ -65,6 +67,19 @@ const rules: Rules<HistorySubject> = {
   'the history matches the model after each restart': needs('durable', (subject) =>
     matchModel(subject.store, (store) => store.close().then(() => subject.reopen!())),
   ),
+
+  'a read that fails, or follows close, never reports a write as absent': needs('durable', async (subject) => {
+    await subject.store.commit(1, [{ namespace: 'cc', key: 'k', txNumber: 0 }])
+    await subject.store.close()
+    const store = await subject.reopen!()
+    await assertNeverAbsent(subject, store, {
+      savePoint: async () => assert.equal(await store.savePoint(), 1),
+      writes: async () => assert.equal((await store.writes('cc', 'k', 9)).length, 1),
+      async writesAfter() {
+        assert.equal((await store.writesAfter?.('cc', 'k', 9, { blockNumber: 0, txNumber: 0 }))?.length ?? 1, 1)
+      },
+    })
+  }),
 }
 
 /** Registers the conformance tests of the HistoryStore port. */

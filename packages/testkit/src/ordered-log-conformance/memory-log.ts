@@ -44,23 +44,30 @@ export class MemoryLogs {
 
   /** Returns a provider for one node. */
   provider(): OrderedLogProvider {
-    return { start: async () => {}, stop: async () => {}, open: async (channel) => this.log(this.channelLog(channel)) }
+    return {
+      start: async () => {},
+      stop: async () => {},
+      open: async (channel, { genesisHash }) =>
+        this.log(this.channelLog(`${channel}/${Buffer.from(genesisHash).toString('hex')}`)),
+    }
   }
 
   /** Drops all but the last `keep` records of a channel, as misconfigured retention would. */
   truncate(channel: string, keep: number): void {
-    const channelLog = this.channelLog(channel)
-    const cut = Math.max(0, channelLog.records.length - keep)
-    channelLog.records.splice(0, cut)
-    channelLog.visible -= cut
-    channelLog.truncated += cut
+    for (const [key, channelLog] of this.channels) {
+      if (!key.startsWith(`${channel}/`)) continue
+      const cut = Math.max(0, channelLog.records.length - keep)
+      channelLog.records.splice(0, cut)
+      channelLog.visible -= cut
+      channelLog.truncated += cut
+    }
   }
 
-  private channelLog(channel: string): ChannelLog {
-    let channelLog = this.channels.get(channel)
+  private channelLog(key: string): ChannelLog {
+    let channelLog = this.channels.get(key)
     if (channelLog === undefined) {
       channelLog = { records: [], visible: 0, truncated: 0, last: 0, waiting: new Set() }
-      this.channels.set(channel, channelLog)
+      this.channels.set(key, channelLog)
     }
     return channelLog
   }

@@ -9,7 +9,7 @@ import {
 } from '@heddle/consensus-kit'
 import type { BackendHooks } from '../backend.ts'
 import { observed } from '../intercepted.ts'
-import { progress, turn } from '../wait.ts'
+import { awaiting, progress, turn } from '../wait.ts'
 
 /** An ordered log under test. */
 export interface OrderedLogSubject extends BackendHooks {
@@ -18,6 +18,11 @@ export interface OrderedLogSubject extends BackendHooks {
   another?(): Promise<OrderedLogProvider>
   /** Stops everything and reconnects, as after a restart. Only logs that outlive the process provide it. */
   reopen?(): Promise<OrderedLogProvider>
+  /**
+   * Connects as an orderer of a new network would: to the same backend, but with an empty data folder. Only logs that are kept in that
+   * folder need it. Default: `another`.
+   */
+  otherNetwork?(): Promise<OrderedLogProvider>
   dispose(): Promise<void>
 }
 
@@ -28,9 +33,15 @@ export const text = (data: Uint8Array): string => Buffer.from(data).toString()
 
 export const channelInfo: LogChannel = { genesisHash: new Uint8Array(32), members: ['conformance'], largestRecord: 1024 * 1024 }
 
-export async function open(provider: OrderedLogProvider, channel = LOG_NAME): Promise<OrderedLog> {
+/** @param chain tells chains apart. No two have the same genesis hash, even if their channels differ. */
+export async function open(provider: OrderedLogProvider, channel = LOG_NAME, chain = 0): Promise<OrderedLog> {
   await provider.start()
-  const log = await provider.open(channel, channelInfo)
+  return openOn(provider, channel, chain)
+}
+
+/** Like `open`, on a provider that has been started. The host starts each only once. */
+export async function openOn(provider: OrderedLogProvider, channel: string, chain: number): Promise<OrderedLog> {
+  const log = await provider.open(channel, { ...channelInfo, genesisHash: new Uint8Array(32).fill(chain) })
   await log.start()
   return observed(log, progress)
 }
@@ -42,8 +53,11 @@ export async function take(
   enough: (records: readonly LogRecord[]) => boolean,
   abort = new AbortController(),
 ): Promise<LogRecord[]> {
+  const taken: LogRecord[] = []
   try {
-    return await read(log, after, enough, abort.signal)
+    const what = (): string =>
+      `a reader to yield every record that was appended after its position; it has yielded ${taken.length}`
+    return await awaiting(what, read(log, after, enough, abort.signal, taken))
   } finally {
     abort.abort()
   }
@@ -54,8 +68,8 @@ async function read(
   after: Position,
   enough: (records: readonly LogRecord[]) => boolean,
   signal: AbortSignal,
+  taken: LogRecord[],
 ): Promise<LogRecord[]> {
-  const taken: LogRecord[] = []
   for await (const records of log.read(after, signal)) {
     for (const record of records) {
       progress()

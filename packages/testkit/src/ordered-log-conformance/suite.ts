@@ -1,14 +1,26 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { compareBytes, type LogRecord, type Position } from '@heddle/consensus-kit'
-import { boundHooks } from '../backend.ts'
+import { compareBytes, type LogRecord, type OrderedLog, type Position } from '@heddle/consensus-kit'
+import { boundHooks, dutyOf } from '../backend.ts'
 import { graceOf } from '../faults/grace.ts'
 import { fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
-import { turn } from '../wait.ts'
+import { awaiting, turn } from '../wait.ts'
 import { faultRules } from './faults.ts'
-import { bytes, channelInfo, distinct, LOG_NAME, type OrderedLogSubject, open, START, take, text, upTo } from './subject.ts'
+import {
+  bytes,
+  channelInfo,
+  distinct,
+  LOG_NAME,
+  type OrderedLogSubject,
+  open,
+  openOn,
+  START,
+  take,
+  text,
+  upTo,
+} from './subject.ts'
 
 export type { OrderedLogSubject }
 
@@ -83,7 +95,7 @@ const tests: Rules<Subject> = {
       for await (const _ of log.read(START, abort.signal)) assert.fail('nothing was appended')
     })()
     abort.abort()
-    await reading
+    await awaiting('the reader to finish after its signal has aborted', reading)
   },
 
   'all readers see the same records at the same positions': async ({ provider, another }) => {
@@ -127,11 +139,25 @@ const tests: Rules<Subject> = {
   },
 
   'keeps channels separate': async ({ provider }) => {
-    const one = await open(provider, 'one')
-    const two = await open(provider, 'two')
+    const one = await open(provider, 'one', 1)
+    const two = await openOn(provider, 'two', 2)
     await one.append([bytes('a')])
     const last = await two.append([bytes('b')])
     assert.deepEqual(distinct(await take(two, START, upTo(last))), ['b'])
+  },
+
+  'gives a chain with the same name and another genesis hash its own log, or refuses it': async (subject) => {
+    const log = await open(subject.provider)
+    await log.append([bytes('first chain')])
+    const provider = await (subject.otherNetwork ?? subject.another)?.call(subject)
+    await provider?.start()
+    const other = await openOn(provider ?? subject.provider, LOG_NAME, 1).catch((error: unknown) => {
+      if (dutyOf(error) !== 'fix-config' && dutyOf(error) !== 'tell-operator') throw error
+    })
+    const all = async (of: OrderedLog, last: string) => distinct(await take(of, START, upTo(await of.append([bytes(last)]))))
+    if (other !== undefined)
+      assert.deepEqual(await all(other, 'second chain'), ['second chain'], 'a new chain got the records of an earlier one')
+    assert.deepEqual(await all(log, 'last'), ['first chain', 'last'], 'a new chain changed the log of an earlier one')
   },
 
   'stores arbitrary bytes up to the maximum record size': async ({ provider, largest }) => {
@@ -168,7 +194,7 @@ const tests: Rules<Subject> = {
     await log.append([bytes('b')])
     await Promise.race([reading, sleep(grace.responseMs)])
     abort.abort()
-    await reading
+    await awaiting('the reader to finish after its signal has aborted', reading)
   },
 
   'a reader can resume at any position of a long log of random records': async ({ provider }) => {

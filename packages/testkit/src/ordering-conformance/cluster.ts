@@ -23,6 +23,8 @@ import {
 } from '@heddle/sdk/testing'
 import { intercepted } from '../intercepted.ts'
 import { MemoryLogs } from '../ordered-log-conformance/memory-log.ts'
+import { awaiting } from '../wait.ts'
+import { watched } from '../watched.ts'
 import { CrashDisk } from './crash-disk.ts'
 import { keyedHashMsp, keyedHashProvider, keyedHashSigner } from './keyed-hash-identity.ts'
 import { plainEnvelope } from './plain-envelope.ts'
@@ -110,7 +112,7 @@ export class ClusterNode {
       signatures: undefined as never,
       ...(this.cluster.local === undefined ? {} : { local: this.cluster.local }),
     }
-    const consenter = this.gated(await plugin.create(context, options as never))
+    const consenter = this.gated(watched(await plugin.create(context, options as never), 'plugin.'))
     await consenter.start()
     const host = await openOrdererChannel({
       channel: CHANNEL,
@@ -154,8 +156,11 @@ export class ClusterNode {
   /** Returns the durable blocks from the genesis block to `to`, waiting for them if necessary. */
   async blocks(to: number): Promise<Block[]> {
     const blocks: Block[] = []
-    for await (const block of this.host.deliver(0, undefined, to)) blocks.push(block)
-    return blocks
+    const read = async (): Promise<Block[]> => {
+      for await (const block of this.host.deliver(0, undefined, to)) blocks.push(block)
+      return blocks
+    }
+    return awaiting(() => `${this.name} to store block ${to}; it has ${blocks.length} blocks`, read())
   }
 
   /** Runs the checks that precede a migration to the plugin under test. */
@@ -167,7 +172,11 @@ export class ClusterNode {
   }
 
   submit(envelope: Uint8Array, signal?: AbortSignal): Promise<Ordered> {
-    return this.host.broadcast(envelope, signal)
+    const reason = (): string => this.service?.notReadyReason ?? 'the plugin says that it is ready'
+    return awaiting(
+      () => `${this.name} to acknowledge or reject an envelope (${reason()})`,
+      this.host.broadcast(envelope, signal),
+    )
   }
 
   /**

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { OrderError } from '@heddle/consensus-kit'
 import { graceOf } from '../faults/grace.ts'
 import { RandomData } from '../random-data.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'
-import { progress } from '../wait.ts'
+import { awaiting, progress } from '../wait.ts'
 import { CHANNEL, type Cluster, type ClusterNode, genesisNodes } from './cluster.ts'
 import { textsOf } from './plain-envelope.ts'
 
@@ -37,9 +38,9 @@ class Submissions {
 
   /** Submits new envelopes until one is ordered. */
   async order(node: ClusterNode): Promise<void> {
-    while (typeof (await this.attempt(node)) !== 'number') {
+    for (let outcome = await this.attempt(node); typeof outcome !== 'number'; outcome = await this.attempt(node)) {
       assert.equal(node.host.status().halted, undefined)
-      await new Promise((resolve) => setTimeout(resolve, RETRY_INTERVAL_MS))
+      await awaiting(`${node.name} to order an envelope; the last attempt failed with ${outcome}`, sleep(RETRY_INTERVAL_MS))
     }
     progress()
   }
@@ -132,7 +133,11 @@ export const memberTests: Rules<Subject> = {
     for (const { identity } of genesisNodes(running.names))
       assert.equal(node.consenter.isConsenter(node.host.config.ordering, identity), true)
     // The reason may lag, as until the next heartbeat.
-    while (node.service!.notReadyReason !== undefined) await node.submit(await running.envelope('again'))
+    while (node.service!.notReadyReason !== undefined)
+      await awaiting(
+        'notReadyReason to be undefined',
+        running.envelope('again').then((each) => node.submit(each)),
+      )
   },
 
   'receive does not throw, and ordering goes on, whatever a stranger sends': async ({ cluster }) => {

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { OrderError } from '@heddle/consensus-kit'
+import { awaiting } from '../wait.ts'
 import type { Cluster, ClusterNode, ClusterOptions } from './cluster.ts'
 import { textsOf } from './plain-envelope.ts'
 
@@ -14,7 +16,7 @@ async function submit(node: ClusterNode, envelope: Uint8Array): Promise<number> 
       return (await node.submit(envelope)).blockNumber
     } catch (error) {
       if (!(error instanceof OrderError) || error.duty !== 'retry' || node.host.status().halted !== undefined) throw error
-      await new Promise((resolve) => setTimeout(resolve, RETRY_INTERVAL_MS))
+      await awaiting(`${node.name} to order an envelope; the last attempt failed with ${error}`, sleep(RETRY_INTERVAL_MS))
     }
   }
 }

@@ -4,6 +4,8 @@ import type { Plugin } from '@heddle/api/utilities'
 import { OrderError, type OrderingCapabilities } from '@heddle/consensus-kit'
 import { retrying } from '../backend.ts'
 import { registerSuite, type Skip, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { awaiting } from '../wait.ts'
+import { unwatched } from '../watched.ts'
 import { Cluster, type ClusterNode, type ClusterOptions, genesisNodes } from './cluster.ts'
 import { failoverTests, memberTests } from './member-tests.ts'
 import { migrationTests, multiNodeMigrationTests } from './migration-tests.ts'
@@ -138,7 +140,7 @@ const commonTests: Readonly<Record<string, Test>> = {
           }),
       ),
     )
-    await half.promise
+    await awaiting(() => `60 envelopes to be acknowledged; ${acknowledged.length} are`, half.promise)
     const promised = [...acknowledged]
     await Promise.all(running.nodes.map((node) => node.crash()))
     await Promise.all(outcomes)
@@ -386,7 +388,7 @@ export function orderingConformance(api: TestApi, suite: OrderingSuite): void {
               suite.metadata?.(names) ??
               plugin.genesisMetadata?.(genesisNodes(names), prepared.options as never) ??
               new Uint8Array(0)
-            const cluster = new Cluster({ plugin, options: prepared.options, nodes, metadata, ...given })
+            const cluster = unwatched(new Cluster({ plugin, options: prepared.options, nodes, metadata, ...given }))
             cleanups.push(() => cluster.stop())
             await cluster.start()
             return cluster

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import type { BlockWriteSet, PrivateDataStore } from '@heddle/core'
+import { assertNeverAbsent, type ReadErrorHook } from '../faults/io-errors.ts'
 import { fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 
 /** A private data store under test. */
-export interface PrivateDataSubject {
+export interface PrivateDataSubject extends ReadErrorHook {
   readonly store: PrivateDataStore
   /** Opens the same data again, after a crash if the backend can simulate one. Omit it if the store is not durable. */
   reopen?(): Promise<PrivateDataStore>
@@ -79,6 +80,20 @@ const rules: Rules<PrivateDataSubject> = {
   'replaces the write sets of blocks in any order': ({ store }) => randomCalls(store, async (same) => same),
 
   'loses nothing that a call has acknowledged': needs('durable', ({ store, reopen }) => randomCalls(store, () => reopen!())),
+
+  'a read that fails never reports write sets as absent': needs('durable', async (subject) => {
+    const sets = writeSets(new RandomData('reads'), 2)
+    await subject.store.put(7, sets)
+    const store = await subject.reopen!()
+    await assertNeverAbsent(
+      subject,
+      { close: () => subject.reopen!() },
+      {
+        get: () => assertHas(store, 7, sets),
+        blockNumbers: async () => assert.deepEqual([...(await store.blockNumbers())], [7]),
+      },
+    )
+  }),
 
   'applies overlapping calls in call order': async ({ store }) => {
     const data = new RandomData('overlap')

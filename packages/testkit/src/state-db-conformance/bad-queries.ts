@@ -129,6 +129,31 @@ export const badQueryRules: Rules<StateDbSubject> = {
     assert.equal(bookmarks[4], bookmarks[3], 'an empty page must keep the bookmark')
   }),
 
+  'a query finds the values of its own namespace only, whatever indexes another has': needs('richQuery', async ({ db }) => {
+    const version = { blockNumber: 1, txNumber: 0 }
+    const namespaces = ['cc', 'cc2']
+    const value = Buffer.from('{"a":1}')
+    await db.commit(
+      namespaces.map((namespace) => ({ namespace, key: `of ${namespace}`, value, metadata: undefined, version })),
+      version,
+    )
+    await db.setIndexes?.('cc', [{ name: 'index', fields: ['a'] }])
+    await db.setIndexes?.('cc2', [])
+    const snapshot = await db.snapshot()
+    for (const reader of [db, snapshot])
+      for (const namespace of namespaces) {
+        const found = await drain(reader.query!(namespace, where('{"a":1}'))).catch((error: unknown) => {
+          throw dutyOf(error) === 'fix-input' ? new NotTested("the query language is not CouchDB's") : error
+        })
+        assert.deepEqual(
+          found.map(({ key }) => key),
+          [`of ${namespace}`],
+          `a query of ${namespace} has other results`,
+        )
+      }
+    await snapshot.release()
+  }),
+
   'a query finds the current values, whether an index is added, repeated, redefined or dropped': needs(
     'richQuery',
     async ({ db }) => {

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
-import type { Height, StateDB, StateReader, StateWrite, VersionedValue } from '@heddle/api/state-db'
+import type { Height, StateDB, StateReader, StateSnapshot, StateWrite, VersionedValue } from '@heddle/api/state-db'
 import { assertTransient, duringOutage, retrying } from '../backend.ts'
 import { graceOf } from '../faults/grace.ts'
+import { assertCorrectOrFailing, type Reads } from '../faults/io-errors.ts'
 import { cutAtEachPoint } from '../faults/points.ts'
 import { byUtf8, fingerprint, RandomData } from '../random-data.ts'
 import { needs, type Rules } from '../test-api.ts'
@@ -145,6 +146,34 @@ async function filled(db: StateDB, blocks: number): Promise<Model> {
   return model
 }
 
+/**
+ * Returns each way to read an entry that a store holds.
+ *
+ * @param given the snapshot to read. Default: a new one for each read.
+ */
+export function stateReads(db: StateDB, { namespace, key, value, ...rest }: StateWrite, given?: StateSnapshot): Reads {
+  const expected = summary({ value: value!, ...rest })
+  const ways: Record<string, (reader: StateReader) => Promise<VersionedValue | undefined>> = {
+    get: async (reader) => reader.get(namespace, key),
+    getMany: async (reader) => (await reader.getMany(namespace, [key]))[0],
+    range: async (reader) => (await drain(reader.range(namespace, key, ''))).find((each) => each.key === key),
+  }
+  const reads: Record<string, () => Promise<void>> = {}
+  for (const [name, read] of Object.entries(ways)) {
+    reads[name] = async () => assert.equal(summary(await read(db)), expected)
+    reads[`${name} of a snapshot`] = async () => {
+      const snapshot = given ?? (await db.snapshot())
+      assert.equal(summary(await read(snapshot).finally(() => given ?? snapshot.release())), expected)
+    }
+  }
+  reads.entries = async () => {
+    for await (const entry of db.entries())
+      if (entry.namespace === namespace && entry.key === key) return assert.equal(summary(entry), expected)
+    assert.fail('it ended before a stored key')
+  }
+  return reads
+}
+
 /** The rules that compare a store with a model on random data. */
 export const modelRules: Rules<StateDbSubject> = {
   'every read matches a model under random commits of incompressible data': async ({ db }) => {
@@ -243,7 +272,11 @@ export const modelRules: Rules<StateDbSubject> = {
       const { db } = subject
       const model = await filled(db, 5)
       const grace = await graceOf(subject.proxy, () => db.commit(...model.next()))
-      const present = (await drain(db.range('cc', '', '')))[0]!.key
+      const entry = (await drain(db.range('cc', '', '')))[0]!
+      const present = entry.key
+      // A snapshot from before the outage reaches the backend only when it is read.
+      const snapshot = await db.snapshot()
+      const reads = stateReads(db, { namespace: 'cc', ...entry }, snapshot)
       await duringOutage(
         subject,
         grace,
@@ -251,7 +284,13 @@ export const modelRules: Rules<StateDbSubject> = {
         () => model.compareMany(db, 6, 'cc'),
         () => model.compareRange(db, 6, 'cc'),
         async () => assert.equal((await db.savePoint())?.blockNumber, 6, 'the save point is wrong'),
+        ...Object.entries(reads).map(
+          ([name, read]) =>
+            () =>
+              assertCorrectOrFailing({ [name]: read }),
+        ),
       )
+      await snapshot.release()
       await retrying(() => db.savePoint())
       await model.compareStore(db)
     },

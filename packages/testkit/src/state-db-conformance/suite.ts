@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import type { Height, KeyedValue, StateDB, StateReader, StateWrite } from '@heddle/api/state-db'
-import { cutWrite, interruptedWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
+import { assertCorrectOrFailing } from '../faults/io-errors.ts'
+import { cutWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
 import { RandomData } from '../random-data.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { badQueryRules } from './bad-queries.ts'
@@ -337,9 +338,17 @@ const tests: Rules<StateDbSubject> = {
 }
 
 const faultRules = {
-  'a commit that is interrupted at any point is applied completely or not at all': interruptedWrite(stateWorkload()),
-  'a large commit that is interrupted at its last write is applied completely or not at all': interruptedWrite(
-    stateWorkload(true),
+  'a read after close fails or is correct, and never reports a key as absent': needs<StateDbSubject>(
+    'durable',
+    async ({ db, reopen }) => {
+      const workload = stateWorkload()
+      const position = await workload.write(db, 0)
+      // A store that was just opened has nothing in its cache.
+      const closed = await reopen!()
+      // The next reopening closes it. A store need not allow a second `close`.
+      await reopen!()
+      await assertCorrectOrFailing(workload.reads(closed, position))
+    },
   ),
   'a commit whose connection is cut at any point is applied completely or not at all, and the save point says which': cutWrite(
     stateWorkload(),

@@ -1,7 +1,8 @@
+import assert from 'node:assert/strict'
 import type { StateDB, StateWrite } from '@heddle/api/state-db'
 import type { Workload } from '../faults/store-rules.ts'
 import { RandomData } from '../random-data.ts'
-import { assertSame, summary } from './model.ts'
+import { assertSame, stateReads, summary } from './model.ts'
 
 const VALUE_BYTES = 48
 /** More than the chunks into which a store is likely to divide a batch. */
@@ -56,6 +57,10 @@ export function stateWorkload(isLarge = false): Workload<StateDB> {
         `getMany at the save point ${at}`,
       )
       return at
+    },
+    reads(db, at) {
+      const write = batch(at)[0]!
+      return { ...stateReads(db, write), savePoint: async () => assert.equal(await position(db), at) }
     },
     sample: (at) => batch(at)[0]!.value!,
   }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { buffer } from 'node:stream/consumers'
 import type { Rules } from '../test-api.ts'
-import { progress } from '../wait.ts'
+import { awaiting, progress } from '../wait.ts'
 import type { TransportSubject } from './subject.ts'
 
 const route = { to: 'b', service: 'echo', channel: 'c' }
@@ -33,10 +33,13 @@ export const enduranceRules: Rules<TransportSubject> = {
     const isOrdinary = (i: number): boolean => i % 3 !== 0
     for (let burst = 0; burst < 3; burst++) {
       const got: number[] = []
-      await new Promise<void>((resolve) => {
-        b.onMessage('echo', 'c', (_from, [i]) => got.push(i!) === sent.length && resolve())
-        for (const i of sent) a.send({ ...route, urgent: !isOrdinary(i) }, Uint8Array.of(i))
-      })
+      await awaiting(
+        'the handler to get every message of a burst',
+        new Promise<void>((resolve) => {
+          b.onMessage('echo', 'c', (_from, [i]) => got.push(i!) === sent.length && resolve())
+          for (const i of sent) a.send({ ...route, urgent: !isOrdinary(i) }, Uint8Array.of(i))
+        }),
+      )
       b.withdraw('echo', 'c')
       assert.deepEqual(new Set(got), new Set(sent))
       assert.deepEqual(got.filter(isOrdinary), sent.filter(isOrdinary))
@@ -53,7 +56,7 @@ export const enduranceRules: Rules<TransportSubject> = {
       }
     })
     for await (const _ of a.stream(route, EMPTY)) break
-    await finished.promise
+    await awaiting("the handler's iterator to be finished", finished.promise)
   },
 
   'a node that stops fails its own calls, aborts their handlers, and sends nothing more': async ({ a, b }) => {

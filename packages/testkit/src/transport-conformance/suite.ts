@@ -3,6 +3,7 @@ import type { RemoteNode } from '@heddle/api/transport'
 import { HeddleError } from '@heddle/api/utilities'
 import { OrderError } from '@heddle/consensus-kit'
 import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { awaiting } from '../wait.ts'
 import { enduranceRules } from './endurance.ts'
 import type { TransportSubject } from './subject.ts'
 
@@ -36,7 +37,7 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
       b.onMessage('echo', 'c', (from, message) => resolve({ from, message }))
     })
     a.send(route, bytes('hello'))
-    const { from, message } = await got
+    const { from, message } = await awaiting('the handler to get the message', got)
     assert.deepEqual([from.name, a.self], ['a', 'a'])
     assert.deepEqual(Buffer.from(from.identity), Buffer.from(identity))
     assert.equal(string(message), 'hello')
@@ -68,7 +69,7 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
       })
     })
     for (const sample of samples) a.send(route, sample)
-    await all
+    await awaiting('the handler to get every message', all)
     samples.forEach((sample, i) => void assert.deepEqual(Buffer.from(messages[i]!), Buffer.from(sample)))
     b.onRequest('echo', 'c', async (_from, message) => message)
     const responses = await Promise.all(samples.map((sample) => a.request(route, sample)))
@@ -146,7 +147,7 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
     })
     for (let i = 0; i < 1000; i++) a.send(route, bytes(`${i}`))
     assert.equal(got.length, 0)
-    await all
+    await awaiting('the handler to get every message', all)
     assert.deepEqual(
       got,
       Array.from({ length: 1000 }, (_, i) => `${i}`),
@@ -254,10 +255,10 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
     const controller = new AbortController()
     const waiting = a.request(route, bytes(''), controller.signal)
     const failed = assert.rejects(waiting, hasCode('TRANSPORT_ABORTED'))
-    await started
+    await awaiting('the handler to get the request', started)
     controller.abort()
     await failed
-    await aborted
+    await awaiting("the handler's signal to abort", aborted)
   },
 
   'a stream delivers all items in order and then ends': async ({ a, b }) => {
@@ -294,7 +295,7 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
       })
     })
     for await (const message of a.stream(route, bytes(''))) if (string(message) === '3') break
-    await ended
+    await awaiting('the handler of the stream to be aborted', ended)
   },
 
   'an aborted stream rejects and aborts its handler': async ({ a, b }) => {
@@ -311,7 +312,7 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
     const next = reader.next()
     controller.abort()
     await assert.rejects(next, hasCode('TRANSPORT_ABORTED'))
-    await ended
+    await awaiting('the handler of the stream to be aborted', ended)
   },
 
   'a stream error arrives after the items before it': async ({ a, b }) => {
@@ -331,6 +332,28 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
     await assert.rejects(a.request(route, bytes('')), hasCode('TRANSPORT_NO_SERVICE'))
     b.onRequest('echo', 'c', async () => bytes('second'))
     assert.equal(string(await a.request(route, bytes(''))), 'second')
+  },
+
+  'routes messages and streams by service and channel, and withdraws only the pair that is named': async ({ a, b }) => {
+    const routes = [route, { ...route, service: 'other' }, { ...route, channel: 'd' }]
+    const received = routes.map(() => Promise.withResolvers<string>())
+    for (const [i, { service, channel }] of routes.entries()) {
+      b.onMessage(service, channel, (_from, message) => received[i]!.resolve(string(message)))
+      b.onStream(service, channel, async function* () {
+        yield bytes(`${i}`)
+      })
+    }
+    for (const [i, each] of routes.entries()) {
+      a.send(each, bytes(`${i}`))
+      assert.equal(
+        await awaiting(`the handler of ${each.service} on ${each.channel} to get its message`, received[i]!.promise),
+        `${i}`,
+      )
+    }
+    for (const [i, each] of routes.entries()) {
+      assert.deepEqual(await drain(a.stream(each, bytes(''))), [`${i}`])
+      b.withdraw(each.service, each.channel)
+    }
   },
 
   'stop rejects the pending requests of other nodes and is idempotent': async ({ a, b }) => {
