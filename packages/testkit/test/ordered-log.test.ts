@@ -325,3 +325,10 @@ describe('two chains that share a log by mistake', () => {
     }
   })
 })
+
+it('the suite refuses a Byzantine plugin on a log, as a network does', async () => {
+  const plugin = { ...overLogs, capabilities: { ...overLogs.capabilities, faultModel: 'byzantine' as const } }
+  const options = { logs: new MemoryLogs(seededRandom('byzantine')) }
+  const cluster = new Cluster({ plugin, options, nodes: 1, metadata: new Uint8Array(0) })
+  await expect(cluster.start()).rejects.toMatchObject({ code: 'PLUGIN_NOT_SUITED' })
+})

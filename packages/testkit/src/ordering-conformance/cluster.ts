@@ -3,6 +3,7 @@ import type { Environment, LocalNodes, Plugin } from '@heddle/api/utilities'
 import { noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
 import type { Consenter, Ordered, OrderingConfig, OrderingService } from '@heddle/consensus-kit'
 import { consenterMapping, type GenesisNode, orderingFromLog } from '@heddle/consensus-kit'
+import { loadPlugin } from '@heddle/sdk'
 import {
   type BatchLimits,
   BlockFileStore,
@@ -112,7 +113,13 @@ export class ClusterNode {
       signatures: undefined as never,
       ...(this.cluster.local === undefined ? {} : { local: this.cluster.local }),
     }
-    const consenter = this.gated(watched(await plugin.create(context, options as never), 'plugin.'))
+    const created = await plugin.create(context, options as never)
+    // A network refuses a consenter that cannot serve its plugin's fault model. The options of a test need not fit a schema.
+    const { name, provides, api, capabilities } = plugin
+    await (
+      await loadPlugin('ordering', { use: { name, provides, api, capabilities, create: () => created }, options: {} })
+    ).create(context)
+    const consenter = this.gated(watched(created, 'plugin.'))
     await consenter.start()
     const host = await openOrdererChannel({
       channel: CHANNEL,
