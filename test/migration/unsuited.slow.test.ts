@@ -24,6 +24,11 @@ const refuse = (): never => {
 const UNSUITED: readonly (readonly [string, Ordering, RegExp])[] = [
   ['is Byzantine on a leader', declaring(paxos, { faultModel: 'byzantine' }), /orderingFromQuorum/],
   ['is Byzantine on a log', declaring(fileLog as Ordering, { faultModel: 'byzantine' }), /orderingFromQuorum/],
+  [
+    'only claims to be Byzantine',
+    declaring(paxosWith({ faultModels: undefined as never }), { faultModel: 'byzantine' }),
+    /sets `faultModels/,
+  ],
   ['tolerates crashes on a Byzantine engine', paxosWith({ faultModels: ['byzantine'] }), /serves only 'byzantine'/],
   ['does not list its members', definePlugin(withoutMembers), /genesisMetadata: listMembers/],
   ['refuses its own metadata', paxosWith({ validateMetadata: refuse }), /not with me/],

@@ -424,6 +424,7 @@ export interface Consenter extends Lifecycle {
   /**
    * The fault models under which this consenter can order. The host refuses a plugin that declares another one, because a BFT channel
    * needs a quorum of signatures with each decision, and any other channel allows none. Each engine of `@heddle/consensus-kit` sets this.
+   * Default: `none` and `crash`.
    */
   readonly faultModels?: readonly OrderingCapabilities['faultModel'][]
   /** The most orderers on which this consenter keeps one chain, whatever its plugin declares. Default: no limit. */

@@ -66,12 +66,13 @@ export async function loadFromCatalog<K extends PluginKind>(
 }
 
 /** @throws PluginError PLUGIN_NOT_SUITED if the consenter cannot order under the fault model that its plugin declares */
-function checkFaultModel({ name, capabilities: { faultModel } }: Plugin<'ordering', never>, { faultModels }: Consenter): void {
-  if (faultModels === undefined || faultModels.includes(faultModel)) return
+function checkFaultModel({ name, capabilities: { faultModel } }: Plugin<'ordering', never>, consenter: Consenter): void {
+  const { faultModels = ['none', 'crash'] } = consenter
+  if (faultModels.includes(faultModel)) return
   const served = faultModels.map((each) => `'${each}'`).join(' or ')
   const engine =
     faultModel === 'byzantine'
-      ? "orderingFromQuorum from '@heddle/consensus-kit/quorum', which collects the signatures that each block needs"
+      ? "orderingFromQuorum from '@heddle/consensus-kit/quorum', which collects the signatures that each block needs. A consenter that collects them itself sets `faultModels: ['byzantine']`"
       : "orderingFromLeader or orderingFromLog from '@heddle/consensus-kit'"
   const message = `${name} declares the fault model '${faultModel}', but its consenter serves only ${served}; declare that, or build the plugin on ${engine}`
   throw new PluginError('PLUGIN_NOT_SUITED', message, { plugin: name, faultModel, faultModels })

@@ -7,6 +7,7 @@ export const singleConsenter = definePlugin<'ordering'>({
   provides: 'ordering',
   capabilities: { consensusType: 'BFT', faultModel: 'byzantine', simulable: false, nodes: { min: 1, max: 1 } },
   create: () => ({
+    faultModels: ['byzantine'],
     async start() {},
     async stop() {},
     join,
