@@ -1,5 +1,6 @@
 import { toleratedFaults } from './byzantine/plan.ts'
 import type { World } from './hooks.ts'
+import type { LostDisks } from './lost-disks.ts'
 import { statusOf } from './node-status.ts'
 import type { AmbushFault } from './plan.ts'
 import type { Rng } from './rng.ts'
@@ -29,10 +30,11 @@ const namesOf = (group: Group): string => group.map(({ name }) => name).join(' '
 
 /**
  * Plays the faults that wait for a moment in the protocol, such as a decision or an election, which a fault at a random time rarely
- * hits. They see only what any host sees, and use only lost messages, slow disks and power losses, all of which end.
+ * hits. They see only what any host sees, and use only lost messages, slow disks and power losses, and lost disks where the plan has them.
  */
 export class Ambushes {
   private readonly world: World
+  private readonly disks: LostDisks
   private readonly outage: (node: SimNode, down: number) => void
   /** The number of nodes that a quorum can do without. */
   private readonly spare: number
@@ -42,8 +44,9 @@ export class Ambushes {
   private slowed: Group = []
 
   /** @param outage cuts a node's power for `down` milliseconds */
-  constructor(world: World, outage: (node: SimNode, down: number) => void) {
+  constructor(world: World, disks: LostDisks, outage: (node: SimNode, down: number) => void) {
     this.world = world
+    this.disks = disks
     this.outage = outage
     const { nodes, byzantine } = world.plan
     this.spare = byzantine === undefined ? Math.floor((nodes - 1) / 2) : toleratedFaults(nodes)
@@ -79,17 +82,19 @@ export class Ambushes {
 
   /**
    * When one node decides a block, it is cut off and all others lose power. They must decide the same block from what is on their disks,
-   * which fails if one of them has acknowledged it before the sync.
+   * which fails if one of them has acknowledged it before the sync, or votes although it has lost its disk.
    */
   private *blackoutAtCommit(leader: SimNode, time: number, rng: Rng, fired: () => void): Script {
     const witness = rng.chance(0.6) ? leader : rng.pick(this.world.nodes)
     const others = this.except([witness])
-    if (rng.chance(0.6)) this.isolate(rng.shuffle(this.except([leader, witness])).slice(0, this.spare))
+    const absent = rng.chance(0.6) ? rng.shuffle(this.except([leader, witness])).slice(0, this.spare) : []
+    if (absent.length > 0) this.isolate(absent)
     this.slow(others, rng)
     if (!(yield* this.decision(leader, [witness], time))) return
     fired()
     this.record(`${witness.name} has just decided block ${tipOf(witness)}`)
     this.isolate([witness])
+    if (absent.length > 0) this.loseDisk(this.except([witness, ...absent]))
     this.blackout(others)
     yield* this.rivalBlock(others, tipOf(witness), time)
   }
@@ -128,7 +133,7 @@ export class Ambushes {
     let [leader, previous] = [first, [] as Group]
     for (let left = rng.int(2, 5); left > 0; left--) {
       // Half of an even number of nodes is no quorum either, although the other half then elects no leader.
-      const size = rng.chance(0.1) ? Math.floor(nodes.length / 2) : rng.pick([1, this.spare, this.spare])
+      const size = rng.chance(0.3) ? Math.floor(nodes.length / 2) : rng.pick([1, this.spare, this.spare])
       const side = [leader, ...rng.shuffle(this.except([leader, ...previous]))].slice(0, size)
       const others = this.except(side)
       this.isolate(side)
@@ -214,6 +219,15 @@ export class Ambushes {
     for (const node of group) this.outage(node, latency + jitter)
   }
 
+  /** Destroys the disk of one of these nodes, if the plan lets it lose its disk at some other time too. */
+  private loseDisk(group: Group): void {
+    for (const fault of this.world.plan.faults) {
+      if (fault.kind !== 'new-disk') continue
+      const node = this.world.nodes[fault.node]!
+      if (group.includes(node) && this.disks.lose(node, { ...fault, down: 0 })) return
+    }
+  }
+
   /** Slows the syncs of this group instead of the previous one. A power loss ends that too. */
   private slow(group: Group, rng: Rng | undefined): void {
     for (const { disk } of this.slowed) [disk.slowness, disk.slowFolder] = [1, undefined]
@@ -233,7 +247,7 @@ export class Ambushes {
   /** Replaces the earlier cuts of this fault. */
   private separate(some: Group, others: Group): void {
     this.reconnect()
-    this.record(`only ${namesOf(some)} and ${namesOf(others)} are cut off from each other`)
+    this.record(`is now split between ${namesOf(some)} and ${namesOf(others)}`)
     this.cut(some, others)
     this.cut(others, some)
   }

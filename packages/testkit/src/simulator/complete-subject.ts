@@ -1,3 +1,4 @@
+import { listMembers } from '@heddle/consensus-kit'
 import { byzantineMinimum } from './byzantine/coverage.ts'
 import { voteHooks } from './byzantine/votes/hooks.ts'
 import type { SubjectHooks, World } from './hooks.ts'
@@ -36,7 +37,8 @@ export function completeSubject(subject: OrderingSubject): CompleteSubject {
       const defaults = [leaderFromStatus(world)]
       // An external log has all that an orderer had, and a Byzantine plan counts a node without its disk among the faulty ones.
       const { faultModel, externalLog } = plugin.capabilities
-      if (own.restore === undefined && faultModel === 'crash' && externalLog !== true) defaults.push(restoreFromBackup(world))
+      if (own.restore === undefined && faultModel === 'crash' && externalLog !== true)
+        defaults.push(replaceDisk(world, plugin.genesisMetadata === listMembers))
       if (faultModel === 'byzantine') defaults.push(voteHooks(world))
       return defaults.reduce(mergeHooks, own)
     },
@@ -109,8 +111,11 @@ function leaderFromStatus(world: World): SubjectHooks {
 /**
  * Replaces a lost disk as `heddle restore` does, from a backup that has only the genesis block. Every crash-tolerant plugin must then make
  * up for its forgotten votes. It need not say when it has, so only one node of a seed ever loses its disk.
+ *
+ * @param detectsLoss whether a node may also just start on an empty disk, because `orderingFromLeader` then sets `hasLostState`
  */
-function restoreFromBackup(world: World): SubjectHooks {
+function replaceDisk(world: World, detectsLoss: boolean): SubjectHooks {
+  const rng = world.rng.fork('replaced disks')
   let forgetful: SimNode | undefined
   // A member that has never stored a block may not have joined yet, and then cannot stand in for another.
   const hasJoined = (node: SimNode): boolean => world.checker.durable(node.name) > 1 && statusOf(node).needsReadmission !== true
@@ -118,7 +123,7 @@ function restoreFromBackup(world: World): SubjectHooks {
     mayLoseDisk: (node) => (forgetful ?? node) === node && world.nodes.every(hasJoined),
     restore(node) {
       forgetful = node
-      node.isRestored = true
+      node.isRestored = !detectsLoss || rng.chance(0.3)
       node.start()
     },
   }

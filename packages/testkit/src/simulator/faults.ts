@@ -20,8 +20,8 @@ export class Faults {
     this.world = world
     this.rng = world.rng.fork('faults in use')
     const cutPower = (node: SimNode, down: number): void => void this.outage(node, true, down)
-    this.ambushes = new Ambushes(world, cutPower)
     this.disks = new LostDisks(world, this.rng, cutPower)
+    this.ambushes = new Ambushes(world, this.disks, cutPower)
     world.network.addProbe(promisesFromWrites(world))
   }
 

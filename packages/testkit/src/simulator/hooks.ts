@@ -42,7 +42,7 @@ export interface SubjectHooks extends NodeHooks {
   act?(action: string, number: number): unknown
   /**
    * Restores a node whose disk was lost or damaged, by the plugin's documented procedure. By default, the node starts as after
-   * `heddle restore`, or on an empty disk if the plugin is Byzantine or has an external log.
+   * `heddle restore`, or on an empty disk if the plugin's contract covers that.
    */
   restore?(node: SimNode): void
   /** Called when a node's disk was restored from an older backup, so the node has forgotten what it promised since. */

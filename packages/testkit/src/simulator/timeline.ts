@@ -63,7 +63,7 @@ function withoutRepeats(lines: readonly Line[]): readonly Line[] {
 /** Makes one line of each message and all who get it. In a Byzantine protocol, most messages go from every node to every other. */
 function bySender(lines: readonly Line[]): Line[] {
   const receivers = new Map<string, string[]>()
-  const firsts = lines.flatMap((line) => {
+  const firsts = lines.flatMap((line): { line: Line; to: string[] | undefined }[] => {
     if (line.kind !== 'message') return [{ line, to: undefined }]
     const [, sender, text] = /^gets from (\S+): (.*)/s.exec(line.text) ?? []
     if (sender === undefined) return []
