@@ -1,0 +1,85 @@
+// What the simulator and the host catch in protocols of which they know nothing.
+import process from 'node:process'
+import { type QuorumHost, quorumWire } from '@heddle/consensus-kit/quorum'
+import { type OrderingSubject, planOf, simulate, type Violation } from '@heddle/testkit/simulator'
+import { describe, expect, it } from 'vitest'
+import tendermint from '../src/index.ts'
+import { STEPS, type State, type Step, Tendermint } from '../src/tendermint.ts'
+import { correctHotStuff, overlay, plantedBugs, pluginOf } from './planted-bugs.fixture.ts'
+
+const isFull = process.env.HEDDLE_TEST_FULL === '1'
+const TIMEOUT_MS = 1_800_000
+const [CONTEST, TWO_PROPOSALS, INVENTED] = ['contested decisions', 'two proposals in a round', 'invented votes']
+
+/** Returns the first violation in a range of seeds. With `attack`, every seed has four nodes, and one of them plays that attack. */
+async function firstViolation(subject: OrderingSubject, seeds: number, attack?: string): Promise<Violation | undefined> {
+  for (let seed = 0; seed < seeds; seed++) {
+    const focus = attack === undefined ? undefined : { nodes: 4, faults: ['faulty', attack] }
+    const [violation] = (await simulate(subject, planOf(subject, seed, focus))).violations
+    if (violation !== undefined) return violation
+  }
+  return undefined
+}
+
+describe.each<[keyof typeof plantedBugs, attack: string, rule: string]>([
+  ['Tendermint ignores its lock', CONTEST, 'one decision'],
+  ['Tendermint does not save its lock', CONTEST, 'one decision'],
+  ['Tendermint unlocks for an older certificate', CONTEST, 'one decision'],
+  ['Tendermint counts one prevote too few', TWO_PROPOSALS, 'one value per round'],
+  ['Tendermint follows f consenters to a later round', INVENTED, 'halts'],
+  ['HotStuff ignores its lock', CONTEST, 'one decision'],
+  ['HotStuff unlocks for an older certificate', CONTEST, 'one decision'],
+  ['HotStuff believes an unbacked lockRound', CONTEST, 'one decision'],
+])('if %s', (bug, attack, rule) => {
+  const subject = { plugin: plantedBugs[bug] }
+
+  it(`the attack "${attack}" finds it`, { timeout: TIMEOUT_MS }, async () => {
+    expect((await firstViolation(subject, 40, attack))?.checker).toBe(rule)
+  })
+
+  it('100 seeds with default settings find it', { timeout: TIMEOUT_MS }, async ({ skip }) => {
+    skip(!isFull, 'it takes minutes, so it needs --full')
+    expect(await firstViolation(subject, 100)).toBeDefined()
+  })
+})
+
+describe.each([tendermint, correctHotStuff])('the correct $name', (plugin) => {
+  it.each([CONTEST, TWO_PROPOSALS, INVENTED])('withstands "%s"', { timeout: TIMEOUT_MS }, async (attack) => {
+    expect(await firstViolation({ plugin }, isFull ? 20 : 1, attack)).toBeUndefined()
+  })
+})
+
+type Host = QuorumHost<Step, State>
+
+it.each<[what: string, rule: string, forbidden: string, tamper: (host: Host) => Partial<Host>]>([
+  ['proposes twice in a round', 'one-vote', 'proposal', (host) => ({ propose: () => [host.propose(), host.propose()] })],
+  [
+    'decides on its own precommit',
+    'quorum-decides',
+    'seal',
+    (host) => ({ vote: (draft) => (draft.step === 'precommit' && draft.value ? host.decide({ ...draft, value: draft.value, round: host.round, votes: draft.proof! }) : host.vote(draft)) }),
+  ],
+  [
+    'passes prevotes off as precommits',
+    'genuine-proof',
+    'precommit',
+    (host) => ({
+      vote: (draft) => host.vote({ ...draft, proof: draft.proof?.map((vote) => ({ ...vote, step: 'precommit' })) }),
+    }),
+  ],
+])('a protocol that %s halts with the rule %s, and no %s leaves its node', async (_, rule, forbidden, tamper) => {
+  const sent: string[] = []
+  const subject: OrderingSubject = {
+    plugin: pluginOf('misuse', STEPS, (host: Host) => new Tendermint(overlay(host, tamper(host)))),
+    prepare: ({ genesis }) => ({
+      sent(_node, bytes) {
+        const message = quorumWire.decode(genesis.hash(), bytes)!
+        sent.push(message.type === 'vote' ? message.step : message.type)
+      },
+    }),
+  }
+  const plan = planOf(subject, 0, { nodes: 4, faults: ['honest'] })
+  const { violations } = await simulate(subject, { ...plan, faults: [], network: { ...plan.network, loss: 0 } })
+  expect(violations[0]?.message).toMatch(new RegExp(`ORDER_PROTOCOL_VIOLATION.*rule ${rule}`))
+  expect(sent).not.toContain(forbidden)
+})
