@@ -13,7 +13,7 @@ import { chaincodeRuntimeConformance, identityConformance, type TestApi } from '
 import { root } from './source-tree.ts'
 
 const folder = join(root, '.cache', 'docs-plugins')
-const kinds = ['ordering', 'state-database', 'identity', 'chaincode-runtime', 'dissemination']
+const kinds = ['ordering', 'bft-ordering', 'state-database', 'identity', 'chaincode-runtime', 'dissemination']
 const page = ['write-a-plugin', 'test-a-plugin', ...kinds.map((kind) => `plugins/${kind}`)]
   .map((name) => readFileSync(join(root, `docs/guides/${name}.md`), 'utf8'))
   .join('')
@@ -38,6 +38,7 @@ describe('the plugin guide', () => {
       'ordering.ts',
       'leader-ordering.ts',
       'direct-ordering.ts',
+      'quorum-ordering.ts',
       'state-db.ts',
       'identity.ts',
       'banning-identity.ts',
@@ -74,6 +75,15 @@ it('has an identity plugin on top of X.509 that rejects only the banned identiti
   const contractOf = async (name: string) => network.gateway(await network.organization('Org1').enroll(name)).contract('notes')
   await (await contractOf('alice')).submit('write', 'n1', 'hello')
   await expect((await contractOf('mallory')).submit('write', 'n1', 'hello')).rejects.toThrow('mallory is banned')
+})
+
+it('has a Byzantine protocol of one round that orders on four nodes', async () => {
+  const ordering = (await load('quorum-ordering.ts')).default as Plugin<'ordering'>
+  const notes = defineChaincode({ write: (stub, key, text) => stub.putState(key, Buffer.from(text)) })
+  const chaincodes = { notes: { chaincode: notes } }
+  await using network = await createNetwork({ organizations: ['Org1'], ordering, orderers: 4, chaincodes })
+  await network.gateway('Org1').contract('notes').submit('write', 'n1', 'hello')
+  expect(network.status().ordering).toBe('example-quorum')
 })
 
 const api: TestApi = { describe, it }
