@@ -62,7 +62,9 @@ describe('heddle plugin simulate', () => {
   it('plays Byzantine nodes against a plugin that declares that fault model', async () => {
     const { stdout, stderr } = await plugin('simulate', '@heddle/consensus-bft', '--seeds', '0..2', '--jobs', '1', '--json')
     expect(stderr).toContain('with Byzantine nodes')
-    const { seeds, violations, counts } = JSON.parse(stdout)
+    const { seeds, violations, counts, neverFired } = JSON.parse(stdout)
+    expect(neverFired).toContain('damage')
+    expect(neverFired).not.toContain('power-failure')
     expect({ seeds, violations }).toEqual({ seeds: 2, violations: [] })
     expect(Object.keys(counts)).toContainEqual(expect.stringMatching(/^attacks: /))
   })
