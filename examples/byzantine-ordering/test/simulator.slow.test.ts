@@ -43,7 +43,7 @@ describe.each<[keyof typeof plantedBugs, attack: string, rule: string]>([
   })
 })
 
-describe.each([tendermint, correctHotStuff])('the correct $name', (plugin) => {
+describe.each(Object.entries({ Tendermint: tendermint, HotStuff: correctHotStuff }))('the correct %s', (_, plugin) => {
   it.each([CONTEST, TWO_PROPOSALS, INVENTED])('withstands "%s"', { timeout: TIMEOUT_MS }, async (attack) => {
     expect(await firstViolation({ plugin }, isFull ? 20 : 1, attack)).toBeUndefined()
   })
@@ -57,7 +57,12 @@ it.each<[what: string, rule: string, forbidden: string, tamper: (host: Host) => 
     'decides on its own precommit',
     'quorum-decides',
     'seal',
-    (host) => ({ vote: (draft) => (draft.step === 'precommit' && draft.value ? host.decide({ ...draft, value: draft.value, round: host.round, votes: draft.proof! }) : host.vote(draft)) }),
+    (host) => ({
+      vote: (draft) =>
+        draft.step === 'precommit' && draft.value
+          ? host.decide({ ...draft, value: draft.value, round: host.round, votes: draft.proof! })
+          : host.vote(draft),
+    }),
   ],
   [
     'passes prevotes off as precommits',

@@ -28,10 +28,14 @@ async function temporaryFolder(): Promise<string> {
 
 it('the first attempt can fork, and the timeline shows a node that precommits both values', async () => {
   const { status, stdout } = await simulate('dist/first-attempt.js', '--seeds', '0..4', '--jobs', '1')
-  const [, block, first, second] = /one decision: for block (\d+), f faulty votes would decide both (\S+) .* and (\S+) /.exec(stdout)!
+  const [, block, first, second] = /one decision: for block (\d+), f faulty votes would decide both (\S+) .* and (\S+) /.exec(
+    stdout,
+  )!
   const precommit = (value: string | undefined): string => `to \\S+ precommit height=${block} round=\\d ${value} proof=`
   expect(status).toBe(1)
-  expect(stdout.slice(stdout.indexOf('timeline, '))).toMatch(new RegExp(`(orderer\\d) +${precommit(first)}[^]*\\1 +${precommit(second)}`))
+  expect(stdout.slice(stdout.indexOf('timeline, '))).toMatch(
+    new RegExp(`(orderer\\d) +${precommit(first)}[^]*\\1 +${precommit(second)}`),
+  )
 })
 
 it('the protocol has at most 400 lines', async () => {
