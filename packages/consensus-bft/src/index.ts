@@ -32,7 +32,10 @@ export const bft = definePlugin<'ordering', BftOptions>({
   nodeFolders: () => [VOTES_FOLDER],
   genesisMetadata: (_, options) => bftMetadata(options),
   create: (_, options) =>
-    orderingFromQuorum({ ...options, driver: { format, folder: VOTES_FOLDER, open: (host) => new Instance(host) } }),
+    orderingFromQuorum({
+      ...options,
+      driver: { format, folder: VOTES_FOLDER, subsystem: 'bft', open: (host) => new Instance(host) },
+    }),
 })
 
 export default bft

@@ -9,7 +9,7 @@ import { type BftOptions, resolveTimeouts } from './options.ts'
 import { QuorumOrdering } from './ordering/quorum-ordering.ts'
 import type { QuorumHost, QuorumProtocol } from './protocol/ports.ts'
 import { ProtocolAgreement, type ProtocolAgreementDeps } from './protocol/protocol-agreement.ts'
-import { DECISION, PROPOSAL, type ProtocolMessage, type ProtocolRecord, STEP_NAME, voteFormat } from './protocol/vote-format.ts'
+import { DECISION, PROPOSAL, STEP_NAME, type VotingMessage, type VotingRecord, voteFormat } from './protocol/vote-format.ts'
 import type { QuorumDriver } from './replica/replica.ts'
 
 /** Backups know this folder, so a plugin need not declare it. */
@@ -79,9 +79,10 @@ function protocolDriver(options: OrderingFromQuorumOptions): (host: ChannelHost)
       join: (host) => options.join(host),
       environment: { random, logger: logger.child({ subsystem: 'consensus', channel }) },
     }
-    const driver: QuorumDriver<ProtocolMessage, ProtocolRecord> = {
+    const driver: QuorumDriver<VotingMessage, VotingRecord> = {
       format: voteFormat,
       folder: VOTES_FOLDER,
+      subsystem: 'consensus',
       status: { steps },
       open: (host) => new ProtocolAgreement(host, deps),
     }

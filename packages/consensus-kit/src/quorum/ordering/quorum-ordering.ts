@@ -59,7 +59,7 @@ export class QuorumOrdering implements OrderingService {
     const { environment, channel } = host
     // No leader could be replaced under a manual clock. The order of envelopes does not depend on time.
     const clock = realClock(environment.clock)
-    const logger = environment.logger.child({ subsystem: 'bft', channel })
+    const logger = environment.logger.child({ subsystem: driver.subsystem, channel })
     const metrics = new BftMetrics(environment.metrics, channel)
     const pool = new EnvelopePool(host, clock, (envelope) => this.proposer.arrived(envelope))
     const intake = new ForwardIntake({ host, clock, pool, signal: this.stopping.signal })

@@ -1,6 +1,6 @@
 import type { AgreementHost, Envelopes } from '../agreement/types.ts'
 import type { Value } from './ports.ts'
-import type { ProtocolMessage, ProtocolRecord } from './vote-format.ts'
+import type { VotingMessage, VotingRecord } from './vote-format.ts'
 import type { VoteStore } from './vote-store.ts'
 
 /**
@@ -8,14 +8,14 @@ import type { VoteStore } from './vote-store.ts'
  * correct consenter, even if a faulty leader has proposed it to only some and they have restarted since.
  */
 export class BatchKeeper {
-  private readonly host: AgreementHost<ProtocolMessage, ProtocolRecord>
+  private readonly host: AgreementHost<VotingMessage, VotingRecord>
   private readonly store: VoteStore
   private readonly logged = new Map<Value, Envelopes>()
   /** The consenters that have had a batch in this period. A request is small, and its answer is large. */
   private readonly served = new Set<number>()
   private lastAsked: number
 
-  constructor(host: AgreementHost<ProtocolMessage, ProtocolRecord>, store: VoteStore) {
+  constructor(host: AgreementHost<VotingMessage, VotingRecord>, store: VoteStore) {
     this.host = host
     this.store = store
     this.lastAsked = host.self

@@ -1,7 +1,7 @@
 import { violation } from '../../violation.ts'
 import { type AgreementHost, UNSIGNED } from '../agreement/types.ts'
 import type { BatchKeeper } from './batch-keeper.ts'
-import { DECISION, type OwnVote, PROPOSAL, type ProtocolMessage, type ProtocolRecord, type VoteMessage } from './vote-format.ts'
+import { DECISION, type OwnVote, PROPOSAL, type VoteMessage, type VotingMessage, type VotingRecord } from './vote-format.ts'
 
 interface Entry {
   readonly vote: OwnVote
@@ -11,13 +11,13 @@ interface Entry {
 
 /** This consenter's votes at one height. It casts one for each step of a round, whatever the protocol asks for and however often it restarts. */
 export class OwnVotes {
-  private readonly host: AgreementHost<ProtocolMessage, ProtocolRecord>
+  private readonly host: AgreementHost<VotingMessage, VotingRecord>
   private readonly batches: BatchKeeper
   private readonly entries = new Map<string, Entry>()
   private highestRound = 0
 
   /** Casts the logged votes again. They may not have been sent, and the host counts a vote only when it has been signed. */
-  constructor(host: AgreementHost<ProtocolMessage, ProtocolRecord>, batches: BatchKeeper) {
+  constructor(host: AgreementHost<VotingMessage, VotingRecord>, batches: BatchKeeper) {
     this.host = host
     this.batches = batches
     for (const record of host.records) if (record.type === 'own-vote') this.sign(record)

@@ -130,7 +130,7 @@ export interface QuorumHost<Step extends string = string, State = unknown> {
 }
 
 /**
- * A Byzantine agreement protocol for one block. The host creates it anew for each height and after each restart. Its methods are
+ * A Byzantine agreement protocol for one block. The host creates a new one for each height and after each restart. Its methods are
  * synchronous, and an error from any of them, or from a timer, halts the channel on this node.
  */
 export interface QuorumProtocol<Step extends string = string> {

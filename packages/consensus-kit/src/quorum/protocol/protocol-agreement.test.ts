@@ -4,7 +4,7 @@ import { OpenHeights } from '../agreement/open-heights.ts'
 import { UNSIGNED } from '../agreement/types.ts'
 import type { QuorumHost, QuorumProtocol, Value, Vote } from './ports.ts'
 import { ProtocolAgreement } from './protocol-agreement.ts'
-import { fromValue, type ProtocolMessage, type ProtocolRecord, toValue, type VoteMessage } from './vote-format.ts'
+import { fromValue, toValue, type VoteMessage, type VotingMessage, type VotingRecord } from './vote-format.ts'
 
 const TIMEOUT_TICKS = 4
 const TICK_MS = 100
@@ -30,10 +30,10 @@ const quote = (signers: number[], step: string, value: Value | undefined, round 
 
 /** One of four consenters, with an immediate disk. The test plays its protocol at height 1. */
 class Consenter {
-  readonly records: ProtocolRecord[]
+  readonly records: VotingRecord[]
   readonly received: string[] = []
   readonly accused: number[] = []
-  readonly core: OpenHeights<ProtocolMessage, ProtocolRecord>
+  readonly core: OpenHeights<VotingMessage, VotingRecord>
   readonly id: number
   host!: QuorumHost
   isValid = true
@@ -41,7 +41,7 @@ class Consenter {
   private wakes = 0
   private task: ((host: QuorumHost) => unknown) | undefined
 
-  constructor(id: number, records: readonly ProtocolRecord[] = [], overrides: Partial<QuorumProtocol> = {}) {
+  constructor(id: number, records: readonly VotingRecord[] = [], overrides: Partial<QuorumProtocol> = {}) {
     this.id = id
     this.records = [...records]
     const join = (host: QuorumHost): QuorumProtocol => {
@@ -77,7 +77,7 @@ class Consenter {
     return this.receive(3, vote('wake', undefined, { round: 100 + this.records.length + this.wakes++ }))
   }
 
-  receive(senders: number | number[], message: ProtocolMessage): string[] {
+  receive(senders: number | number[], message: VotingMessage): string[] {
     return [senders].flat().flatMap((from) => {
       const dropped = this.core.step(from, message)
       return dropped === undefined ? this.drain() : [`dropped: ${dropped}`, ...this.drain()]

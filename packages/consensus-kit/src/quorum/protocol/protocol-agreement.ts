@@ -13,15 +13,7 @@ import { BatchKeeper } from './batch-keeper.ts'
 import { OwnVotes } from './own-votes.ts'
 import type { Proposal, QuorumHost, QuorumProtocol, Value } from './ports.ts'
 import { ProtocolHost } from './protocol-host.ts'
-import {
-  DECISION,
-  fromValue,
-  PROPOSAL,
-  type ProtocolMessage,
-  type ProtocolRecord,
-  toValue,
-  type VoteMessage,
-} from './vote-format.ts'
+import { DECISION, fromValue, PROPOSAL, toValue, type VoteMessage, type VotingMessage, type VotingRecord } from './vote-format.ts'
 import { VoteRules } from './vote-rules.ts'
 import { type HeldVote, VoteStore } from './vote-store.ts'
 
@@ -32,8 +24,8 @@ export interface ProtocolAgreementDeps {
 }
 
 /** Runs a `QuorumProtocol` for one height: it counts the votes, has proposals validated, repeats messages and fetches missing batches. */
-export class ProtocolAgreement implements Agreement<ProtocolMessage> {
-  private readonly agreement: AgreementHost<ProtocolMessage, ProtocolRecord>
+export class ProtocolAgreement implements Agreement<VotingMessage> {
+  private readonly agreement: AgreementHost<VotingMessage, VotingRecord>
   private readonly rules: VoteRules
   private readonly store: VoteStore
   private readonly batches: BatchKeeper
@@ -50,7 +42,7 @@ export class ProtocolAgreement implements Agreement<ProtocolMessage> {
   private failedRound = -1
   private ticks = 0
 
-  constructor(agreement: AgreementHost<ProtocolMessage, ProtocolRecord>, { steps, join, environment }: ProtocolAgreementDeps) {
+  constructor(agreement: AgreementHost<VotingMessage, VotingRecord>, { steps, join, environment }: ProtocolAgreementDeps) {
     this.agreement = agreement
     this.rules = new VoteRules(steps, agreement.committee)
     this.store = new VoteStore(agreement.committee.quorum, () => this.round)
@@ -99,7 +91,7 @@ export class ProtocolAgreement implements Agreement<ProtocolMessage> {
     return this.protocol.status?.()
   }
 
-  screen(from: number, message: ProtocolMessage): DropReason | undefined {
+  screen(from: number, message: VotingMessage): DropReason | undefined {
     if (message.type === 'batch-request') return undefined
     if (message.type === 'batch') return message.value === this.missing ? undefined : 'late'
     const { step, round, value, lockRound } = message
@@ -113,7 +105,7 @@ export class ProtocolAgreement implements Agreement<ProtocolMessage> {
     return this.rules.isInFalseName(from, message) ? 'unjustified' : undefined
   }
 
-  step(from: number, message: ProtocolMessage): DropReason | undefined {
+  step(from: number, message: VotingMessage): DropReason | undefined {
     const isOwn = from === this.agreement.self
     const dropped = isOwn ? undefined : this.screen(from, message)
     if (dropped !== undefined) return dropped

@@ -4,12 +4,12 @@ import { violation } from '../../violation.ts'
 import type { AgreementHost } from '../agreement/types.ts'
 import type { OwnVotes } from './own-votes.ts'
 import type { Certificate, Proposal, ProposalDraft, QuorumHost, Value, Vote, VoteDraft } from './ports.ts'
-import { DECISION, fromValue, type OwnVote, PROPOSAL, type ProtocolMessage, type ProtocolRecord, toValue } from './vote-format.ts'
+import { DECISION, fromValue, type OwnVote, PROPOSAL, toValue, type VotingMessage, type VotingRecord } from './vote-format.ts'
 import { isRound, type VoteRules } from './vote-rules.ts'
 import type { VoteStore } from './vote-store.ts'
 
 export interface ProtocolHostDeps {
-  readonly agreement: AgreementHost<ProtocolMessage, ProtocolRecord>
+  readonly agreement: AgreementHost<VotingMessage, VotingRecord>
   readonly environment: Pick<Environment, 'logger' | 'random'>
   readonly rules: VoteRules
   readonly store: VoteStore

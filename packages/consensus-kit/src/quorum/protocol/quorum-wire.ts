@@ -1,8 +1,8 @@
 import { Codec, type WireMessage } from '../replica/wire.ts'
-import { fromValue, type ProtocolMessage, toValue, voteFormat, voteStatement } from './vote-format.ts'
+import { fromValue, toValue, type VotingMessage, voteFormat, voteStatement } from './vote-format.ts'
 
 /** A message between orderers whose plugin gives `orderingFromQuorum` a protocol. */
-export type QuorumMessage = WireMessage<ProtocolMessage>
+export type QuorumMessage = WireMessage<VotingMessage>
 
 const codec = new Codec(voteFormat)
 

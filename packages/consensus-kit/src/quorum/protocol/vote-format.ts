@@ -52,7 +52,7 @@ interface BatchOfValue {
   readonly batch: Envelopes
 }
 
-export type ProtocolMessage = VoteMessage | BatchRequest | BatchOfValue
+export type VotingMessage = VoteMessage | BatchRequest | BatchOfValue
 
 /** A vote of this consenter, without its signature and batch. */
 export interface OwnVote extends Statement {
@@ -62,7 +62,7 @@ export interface OwnVote extends Statement {
   readonly to: number | undefined
 }
 
-export type ProtocolRecord =
+export type VotingRecord =
   | BatchOfValue
   | OwnVote
   | { readonly type: 'round'; readonly height: number; readonly round: number }
@@ -91,7 +91,7 @@ export function voteStatement(height: number, vote: Statement): Uint8Array {
   return writeStatement(new ByteWriter().text('heddle-quorum/1').varint(height), vote).done()
 }
 
-export const voteFormat: MessageFormat<ProtocolMessage, ProtocolRecord> = {
+export const voteFormat: MessageFormat<VotingMessage, VotingRecord> = {
   write(writer, body) {
     writer.u8(FIRST_CODE + TYPES.indexOf(body.type)).varint(body.height)
     switch (body.type) {

@@ -15,18 +15,18 @@ export interface ViewedBatch extends Batch {
   readonly envelopes: readonly EnvelopeView[]
 }
 
-type SignedParts<Message> = Pick<MessageFormat<Message, never>, 'statementOf' | 'quotedIn' | 'payloadOf'>
+type SignatureFormat<Message> = Pick<MessageFormat<Message, never>, 'statementOf' | 'quotedIn' | 'payloadOf'>
 
 /** Signs this consenter's messages and authenticates those of others, under one channel configuration. */
 export class MessageSigner<Message extends AtHeight & { readonly signature?: Uint8Array }> {
   private readonly host: QuorumSupport
-  private readonly format: SignedParts<Message>
+  private readonly format: SignatureFormat<Message>
   /** The host hashes a batch once if it is given the same object each time. */
   private readonly views = new WeakMap<Envelopes, ViewedBatch>()
   /** A certificate mostly quotes votes that have also arrived on their own. */
   private readonly verdicts = new BoundedMap<string, Promise<boolean>>(VERIFIED_VOTES)
 
-  constructor(host: QuorumSupport, format: SignedParts<Message>) {
+  constructor(host: QuorumSupport, format: SignatureFormat<Message>) {
     this.host = host
     this.format = format
   }

@@ -16,6 +16,8 @@ export interface QuorumDriver<Message = AtHeight, VoteRecord = AtHeight>
   extends Pick<OpenHeightsOptions<Message, VoteRecord>, 'open'> {
   readonly format: MessageFormat<Message, VoteRecord>
   readonly folder: string
+  /** The `subsystem` of the host's log lines. */
+  readonly subsystem: string
   /** JSON data that the host adds to its status. */
   readonly status?: Readonly<Record<string, unknown>>
 }

@@ -40,12 +40,12 @@ export interface Heartbeat {
 }
 
 /** Envelopes that have been waiting at the sender. */
-export interface Forward {
+export interface ForwardedEnvelopes {
   readonly type: 'forward'
   readonly envelopes: Envelopes
 }
 
-export type WireMessage<Message> = Message | Seal | Heartbeat | Forward
+export type WireMessage<Message> = Message | Seal | Heartbeat | ForwardedEnvelopes
 
 /** The chain and the configuration to which a message belongs. */
 export interface Scope {
@@ -59,7 +59,7 @@ const [SEAL, HEARTBEAT, FORWARD] = [3, 6, 7]
 const CHAIN_TAG_BYTES = 8
 const DIGEST_BYTES = 32
 
-export const isForward = (message: { readonly type: string }): message is Forward => message.type === 'forward'
+export const isForward = (message: { readonly type: string }): message is ForwardedEnvelopes => message.type === 'forward'
 export const isHeartbeat = (message: { readonly type: string }): message is Heartbeat => message.type === 'heartbeat'
 
 /** Encodes and decodes the messages and records of one protocol. */

@@ -2,34 +2,28 @@ import { type Disk, durableMarkPath, seededRandom } from '@heddle/api/utilities'
 import { memoryDisk } from '@heddle/sdk/testing'
 import { faultyDisk } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
-import type { Value } from '../protocol/ports.ts'
-import { type ProtocolRecord, voteFormat } from '../protocol/vote-format.ts'
-import { VoteLog } from './vote-log.ts'
-import { Codec } from './wire.ts'
+import { VoteLog } from '../../consensus-kit/src/quorum/replica/vote-log.ts'
+import { codec } from '../sim/wire.ts'
+import type { VoteRecord } from '../src/types.ts'
 
 const FIRST_SEGMENT = 'votes/votes-0000000001'
-const round = (height: number, number = 1): ProtocolRecord => ({ type: 'round', height, round: number })
+const round = (height: number, number = 1): VoteRecord => ({ type: 'round', height, round: number })
 
 function open(disk: Disk, durableTip = () => 0, segmentBytes = 1 << 20) {
-  return VoteLog.open({
-    codec: new Codec(voteFormat),
-    environment: { disk, random: seededRandom('salt') },
-    folder: 'votes',
-    segmentBytes,
-    durableTip,
-  })
+  return VoteLog.open({ codec, environment: { disk, random: seededRandom('salt') }, folder: 'votes', segmentBytes, durableTip })
 }
 
 describe('the vote log', () => {
   it('returns every kind of record for the heights after the durable tip', async () => {
     const disk = memoryDisk()
-    const value = `${'ab'.repeat(32)}/3/config` as Value
-    const proof = [{ signer: 4, step: 'prevote', round: 0, value, lockRound: undefined, signature: Uint8Array.of(1, 2) }]
-    const records: ProtocolRecord[] = [
+    const value = { digest: 'ab'.repeat(32), proposer: 3, isConfig: true }
+    const signature = Uint8Array.of(1, 2)
+    const certificate = { round: 0, value, prepares: [{ signer: 4, signature }] }
+    const reports = [{ signer: 2, lock: { round: 0, value }, signature }]
+    const records: VoteRecord[] = [
       round(2),
-      { type: 'batch', height: 2, value, batch: [Uint8Array.of(7)] },
-      { type: 'own-vote', height: 2, step: 'precommit', round: 1, value, lockRound: 0, proof, to: 3 },
-      { type: 'state', height: 2, state: Uint8Array.of(9) },
+      { type: 'proposal', height: 2, round: 1, value, batch: [Uint8Array.of(7)], reports, certificate, signature },
+      { type: 'lock', height: 2, certificate },
     ]
     const { log } = await open(disk)
     await Promise.all([log.append([round(1)]), log.append(records)])
