@@ -10,7 +10,7 @@ export interface ChainEnd {
   readonly proposer: number | undefined
 }
 
-export interface OpenHeightsOptions<Message, VoteRecord>
+interface OpenHeightsOptions<Message, VoteRecord>
   extends Pick<HeightDeps<Message, VoteRecord>, 'self' | 'timeoutTicks' | 'tickMs' | 'open'> {
   /** The consenter ids, in the order of the consenter mapping. */
   readonly consenters: readonly number[]

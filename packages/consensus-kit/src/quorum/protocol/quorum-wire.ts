@@ -1,8 +1,15 @@
-import { Codec, type WireMessage } from '../replica/wire.ts'
-import { fromValue, toValue, type VotingMessage, voteFormat, voteStatement } from './vote-format.ts'
+import type { BlockValue } from '../agreement/types.ts'
+import { Codec } from '../replica/wire.ts'
+import type { Value } from './ports.ts'
+import { fromValue, toValue, type VoteMessage, voteFormat, voteStatement } from './vote-format.ts'
 
-/** A message between orderers whose plugin gives `orderingFromQuorum` a protocol. */
-export type QuorumMessage = WireMessage<VotingMessage>
+/** A message between orderers whose plugin gives `orderingFromQuorum` a protocol. All but the votes are the host's own. */
+export type QuorumMessage =
+  | VoteMessage
+  | { readonly type: 'batch-request' | 'batch'; readonly height: number; readonly value: Value }
+  | { readonly type: 'seal'; readonly height: number; readonly value: BlockValue }
+  | { readonly type: 'heartbeat' }
+  | { readonly type: 'forward' }
 
 const codec = new Codec(voteFormat)
 
@@ -14,7 +21,7 @@ export const quorumWire = {
     return typeof decoded === 'string' ? undefined : decoded.message
   },
   /** @param sequence the sequence number of the channel's configuration */
-  encode: (genesisHash: Uint8Array, sequence: number, message: QuorumMessage): Uint8Array =>
+  encode: (genesisHash: Uint8Array, sequence: number, message: VoteMessage): Uint8Array =>
     codec.encodeMessage({ genesisHash, sequence }, message),
   /** Returns the bytes of a vote to pass to `ChannelHost.signVote`. */
   statementOf: voteStatement,

@@ -43,7 +43,7 @@ it('damaged bytes are refused, or are the only encoding of another message', () 
       fc.pre(at % valid.length !== 9)
       const damaged = Uint8Array.from(valid).with(at % valid.length, byte)
       const decoded = quorumWire.decode(GENESIS, damaged)
-      if (decoded !== undefined) expect([...quorumWire.encode(GENESIS, 0, decoded)]).toEqual([...damaged])
+      if (decoded !== undefined) expect([...quorumWire.encode(GENESIS, 0, decoded as VoteMessage)]).toEqual([...damaged])
       expect(quorumWire.decode(GENESIS, valid.subarray(0, at % valid.length))).toBeUndefined()
     }),
     { numRuns: 500 },

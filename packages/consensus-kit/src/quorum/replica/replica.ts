@@ -1,20 +1,28 @@
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
 import { type ChannelHost, type Decided, OrderError, type Tip } from '@heddle/api/ordering-service'
 import { isSeal, type SealedBlock } from '../agreement/height.ts'
-import { OpenHeights, type OpenHeightsOptions } from '../agreement/open-heights.ts'
-import type { AtHeight, Candidate, DropReason, Envelopes, Equivocation, Outgoing } from '../agreement/types.ts'
+import { OpenHeights } from '../agreement/open-heights.ts'
+import type {
+  Agreement,
+  AgreementHost,
+  AtHeight,
+  Candidate,
+  DropReason,
+  Envelopes,
+  Equivocation,
+  Outgoing,
+} from '../agreement/types.ts'
 import { consenterMetadata, proposerOf } from './block-metadata.ts'
 import { MessageSigner, type Parent, type ViewedBatch } from './message-signer.ts'
 import type { VoteLog } from './vote-log.ts'
 import type { MessageFormat } from './wire.ts'
 
-/**
- * How a protocol with formats of its own plugs into the host: `open` creates the agreement for each height, and `folder` is the folder on
- * an orderer's disk for the vote logs of all its channels. The plugin must list that folder in `nodeFolders`.
- */
-export interface QuorumDriver<Message = AtHeight, VoteRecord = AtHeight>
-  extends Pick<OpenHeightsOptions<Message, VoteRecord>, 'open'> {
+/** How a protocol with formats of its own plugs into the host. */
+export interface QuorumDriver<Message = AtHeight, VoteRecord = AtHeight> {
+  /** Creates the agreement for a height. */
+  open(host: AgreementHost<Message, VoteRecord>): Agreement<Message>
   readonly format: MessageFormat<Message, VoteRecord>
+  /** The folder on an orderer's disk for the vote logs of all its channels. The plugin must list it in `nodeFolders`. */
   readonly folder: string
   /** The `subsystem` of the host's log lines. */
   readonly subsystem: string
