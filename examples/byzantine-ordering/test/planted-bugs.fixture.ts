@@ -3,6 +3,7 @@ import { definePlugin } from '@heddle/consensus-kit'
 import { orderingFromQuorum, type QuorumHost, type QuorumProtocol } from '@heddle/consensus-kit/quorum'
 import { STEPS, type State, type Step, Tendermint } from '../src/tendermint.ts'
 import { HOTSTUFF_STEPS, HotStuff, type HotStuffBug } from './hotstuff.fixture.ts'
+import { IBFT_STEPS, Ibft, type IbftBug, type IbftHost } from './ibft.fixture.ts'
 
 type Host = QuorumHost<Step, State>
 
@@ -39,6 +40,8 @@ const hotStuff = (bug?: HotStuffBug) =>
     (host: ConstructorParameters<typeof HotStuff>[0]) => new HotStuff(host, bug),
   )
 
+const ibft = (bug?: IbftBug) => pluginOf('ibft', IBFT_STEPS, (host: IbftHost) => new Ibft(host, bug))
+
 const lockedBy = (name: string, accepts: (state: State, value: string, backedIn: number) => boolean) =>
   pluginOf(
     name,
@@ -52,6 +55,7 @@ const lockedBy = (name: string, accepts: (state: State, value: string, backedIn:
   )
 
 export const correctHotStuff = hotStuff()
+export const correctIbft = ibft()
 
 export const plantedBugs = {
   'Tendermint ignores its lock': lockedBy('no-lock', () => true),
@@ -71,6 +75,8 @@ export const plantedBugs = {
   'Tendermint follows f consenters to a later round': tendermint('f-rounds', (host) => ({
     roundOf: (count) => host.roundOf(count - 1),
   })),
+  'IBFT does not check the value of a justified proposal': ibft('value not checked'),
+  'IBFT counts one round change too few': ibft('small round change quorum'),
   'HotStuff ignores its lock': hotStuff('no lock'),
   'HotStuff unlocks for an older certificate': hotStuff('any older certificate unlocks'),
   'HotStuff believes an unbacked lockRound': hotStuff('unbacked lockRound'),

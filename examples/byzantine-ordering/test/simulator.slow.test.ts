@@ -5,7 +5,7 @@ import { type OrderingSubject, planOf, simulate, type Violation } from '@heddle/
 import { describe, expect, it } from 'vitest'
 import tendermint from '../src/index.ts'
 import { STEPS, type State, type Step, Tendermint } from '../src/tendermint.ts'
-import { correctHotStuff, overlay, plantedBugs, pluginOf } from './planted-bugs.fixture.ts'
+import { correctHotStuff, correctIbft, overlay, plantedBugs, pluginOf } from './planted-bugs.fixture.ts'
 
 const isFull = process.env.HEDDLE_TEST_FULL === '1'
 const TIMEOUT_MS = 1_800_000
@@ -27,6 +27,8 @@ describe.each<[keyof typeof plantedBugs, attack: string, rule: string]>([
   ['Tendermint unlocks for an older certificate', CONTEST, 'one decision'],
   ['Tendermint counts one prevote too few', TWO_PROPOSALS, 'one value per round'],
   ['Tendermint follows f consenters to a later round', INVENTED, 'halts'],
+  ['IBFT does not check the value of a justified proposal', CONTEST, 'one decision'],
+  ['IBFT counts one round change too few', CONTEST, 'one decision'],
   ['HotStuff ignores its lock', CONTEST, 'one decision'],
   ['HotStuff unlocks for an older certificate', CONTEST, 'one decision'],
   ['HotStuff believes an unbacked lockRound', CONTEST, 'one decision'],
@@ -43,11 +45,14 @@ describe.each<[keyof typeof plantedBugs, attack: string, rule: string]>([
   })
 })
 
-describe.each(Object.entries({ Tendermint: tendermint, HotStuff: correctHotStuff }))('the correct %s', (_, plugin) => {
-  it.each([CONTEST, TWO_PROPOSALS, INVENTED])('withstands "%s"', { timeout: TIMEOUT_MS }, async (attack) => {
-    expect(await firstViolation({ plugin }, isFull ? 20 : 1, attack)).toBeUndefined()
-  })
-})
+describe.each(Object.entries({ Tendermint: tendermint, HotStuff: correctHotStuff, IBFT: correctIbft }))(
+  'the correct %s',
+  (_, plugin) => {
+    it.each([CONTEST, TWO_PROPOSALS, INVENTED])('withstands "%s"', { timeout: TIMEOUT_MS }, async (attack) => {
+      expect(await firstViolation({ plugin }, isFull ? 20 : 1, attack)).toBeUndefined()
+    })
+  },
+)
 
 type Host = QuorumHost<Step, State>
 
@@ -66,7 +71,7 @@ it.each<[what: string, rule: string, forbidden: string, tamper: (host: Host) => 
   ],
   [
     'passes prevotes off as precommits',
-    'genuine-proof',
+    'genuine',
     'precommit',
     (host) => ({
       vote: (draft) => host.vote({ ...draft, proof: draft.proof?.map((vote) => ({ ...vote, step: 'precommit' })) }),

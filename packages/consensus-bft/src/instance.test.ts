@@ -339,6 +339,12 @@ describe('bad input', () => {
     expect(node.accused).toEqual([1])
   })
 
+  it('complains about a leader that seals two values', () => {
+    const node = new Consenter(4)
+    node.receive(1, seal(X))
+    expect([node.receive(1, seal(Y)), node.accused]).toEqual([['dropped: equivocation', 'complaint r1'], [1]])
+  })
+
   it('reports a vote that a certificate contradicts', () => {
     const node = new Consenter(2)
     node.receive(3, prepare(Y))

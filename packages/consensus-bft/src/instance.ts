@@ -131,6 +131,10 @@ export class Instance implements Agreement<Message> {
     if (censor === this.firstLeader) this.skipTo(1)
   }
 
+  accused(consenter: number): void {
+    if (consenter === this.leader) this.complain(this.round + 1)
+  }
+
   resign(): void {
     if (this.leader === this.host.self) this.skipTo(this.round + 1)
   }
@@ -228,7 +232,7 @@ export class Instance implements Agreement<Message> {
 
   private accuse(consenter: number, votes: readonly [from: number, vote: Prepare | Commit][]): void {
     const evidence = votes.map(([from, message]) => ({ from, message }))
-    if (this.host.accuse(consenter, evidence) && consenter === this.leader) this.complain(this.round + 1)
+    this.host.accuse(consenter, evidence)
   }
 
   /** Applies the rules that depend on several messages. */

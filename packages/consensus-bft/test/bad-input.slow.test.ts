@@ -6,7 +6,6 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { INBOX_MESSAGES } from '../../consensus-kit/src/quorum/limits.ts'
 import type { Scope } from '../../consensus-kit/src/quorum/replica/wire.ts'
 import { codec, type WireMessage } from '../sim/wire.ts'
-import { format } from '../src/codec.ts'
 import type { Proposal, Value } from '../src/types.ts'
 import { BftNetwork, type Probe, STEADY, WAIT_TIMEOUT_MS } from './support/network.fixture.ts'
 import { type Message, signerOf } from './support/qbft.fixture.ts'
@@ -39,9 +38,7 @@ const prepare = (value: Value, at = height, round = 0): Message => ({
   value,
   signature: UNSIGNED,
 })
-/** Signs a message whatever it quotes, as a faulty consenter would. */
-const signed = ({ host }: Probe, message: Message): Promise<Message> =>
-  signerOf(host, { ...format, quotedIn: () => [] }).sign(host.tip, message)
+const signed = ({ host }: Probe, message: Message): Promise<Message> => signerOf(host).sign(host.tip, message)
 const dropped = (reason: string): number =>
   nodes[3].metrics.value('heddle_bft_dropped_messages_total', { channel: 'main', reason }) ?? 0
 

@@ -10,9 +10,10 @@ const RULES = {
   'one-vote': 'sign one vote for each step of a round, and one proposal for each round',
   'leader-proposes': 'propose only in a round that this consenter leads, and justify a value that another one proposed first',
   'quorum-decides': 'decide one value, for which a quorum has voted in one step of one round',
-  'genuine-proof': 'quote only votes that the host has delivered',
+  genuine: 'use only votes and values that the host has delivered at this height',
   'rounds-increase': 'never return to an earlier round',
-  'well-formed': 'use declared steps, consenters of the channel, whole rounds and values from the host, and return no promise',
+  'well-formed': 'use declared steps, consenters of the channel, whole rounds, proofs within their limits and plain data',
+  synchronous: 'act only within a method or timer that the host has called, and return no promise',
 } as const
 
 /** Returns the error for a protocol that has broken a rule. */

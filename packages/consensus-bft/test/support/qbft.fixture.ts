@@ -21,4 +21,4 @@ export function createCore(options: {
   return new OpenHeights({ ...options, tickMs: 1, open: (host) => new Instance(host) })
 }
 
-export const signerOf = (host: QuorumSupport, parts = format): MessageSigner<QbftMessage> => new MessageSigner<QbftMessage>(host, parts)
+export const signerOf = (host: QuorumSupport): MessageSigner<QbftMessage> => new MessageSigner<QbftMessage>(host, format)

@@ -73,11 +73,13 @@ function protocolDriver(options: OrderingFromQuorumOptions): (host: ChannelHost)
       'well-formed',
       `'${wrong}' cannot be a step: use up to ${MAX_STEP_BYTES} letters, other than ${PROPOSAL} and ${DECISION}`,
     )
-  return ({ environment: { logger, random }, channel }) => {
+  return (channelHost) => {
+    const { channel, environment } = channelHost
     const deps: ProtocolAgreementDeps = {
       steps,
       join: (host) => options.join(host),
-      environment: { random, logger: logger.child({ subsystem: 'consensus', channel }) },
+      halt: (error) => channelHost.halt(error),
+      environment: { random: environment.random, logger: environment.logger.child({ subsystem: 'consensus', channel }) },
     }
     const driver: QuorumDriver<VotingMessage, VotingRecord> = {
       format: voteFormat,

@@ -130,10 +130,10 @@ export class Height<Message extends AtHeight, VoteRecord> {
     this.output.votes.push({ message: { type: 'seal', height: this.number, value, nonce: UNSIGNED, signature: UNSIGNED } })
   }
 
-  private accuse(consenter: number, evidence: readonly Evidence<Message | Seal>[]): boolean {
-    if (this.accused.has(consenter)) return false
+  private accuse(consenter: number, evidence: readonly Evidence<Message | Seal>[]): void {
+    if (this.accused.has(consenter)) return
     this.accused.add(consenter)
     this.output.equivocations.push({ consenter, evidence })
-    return true
+    this.agreement.accused(consenter)
   }
 }

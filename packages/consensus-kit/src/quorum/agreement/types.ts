@@ -116,8 +116,8 @@ export interface AgreementHost<Message, VoteRecord> {
   readonly decision: HeightDecision | undefined
   /** Signs the block of this value, which cannot be withdrawn. Calls after the first do nothing. */
   decide(value: BlockValue, round: number): void
-  /** Logs proof that a consenter is faulty, once per height. Returns whether this was the first proof. */
-  accuse(consenter: number, evidence: readonly Evidence<Message>[]): boolean
+  /** Logs proof that a consenter is faulty, once per height, and then calls `accused`. */
+  accuse(consenter: number, evidence: readonly Evidence<Message>[]): void
 }
 
 /**
@@ -147,6 +147,8 @@ export interface Agreement<Message> {
   tick(hasWork: boolean, silentTicks: number): void
   /** Names a consenter that keeps leaving out a valid envelope. Its new proposals must be refused. */
   oppose(censor: number): void
+  /** Names a consenter that is proven faulty, by this agreement or by its two different seals. */
+  accused(consenter: number): void
   /** Called before the node stops, so that a leader can spare the others a timeout. */
   resign?(): void
   /** Returns JSON data for operators, which the host adds to its status as `protocol`. */

@@ -11,8 +11,8 @@ export class BatchKeeper {
   private readonly host: AgreementHost<VotingMessage, VotingRecord>
   private readonly store: VoteStore
   private readonly logged = new Map<Value, Envelopes>()
-  /** The consenters that have had a batch in this period. A request is small, and its answer is large. */
-  private readonly served = new Set<number>()
+  /** The answers of this period, by receiver and type. A request is small, and its answer is large. */
+  private readonly served = new Set<string>()
   private lastAsked: number
 
   constructor(host: AgreementHost<VotingMessage, VotingRecord>, store: VoteStore) {
@@ -33,13 +33,18 @@ export class BatchKeeper {
     this.host.output.records.push({ type: 'batch', height: this.host.height, value, batch })
   }
 
-  /** Answers a request, and returns whether it did. */
-  serve(to: number, value: Value): boolean {
-    const batch = this.logged.get(value)
-    if (batch === undefined || this.served.has(to)) return false
-    this.served.add(to)
-    this.host.output.messages.push({ message: { type: 'batch', height: this.host.height, value, batch }, to })
+  /** Sends the answer to a request for a batch or a proposal, and returns whether it did. */
+  serve(to: number, message: VotingMessage | undefined): boolean {
+    if (message === undefined || this.served.has(`${to} ${message.type}`)) return false
+    this.served.add(`${to} ${message.type}`)
+    this.host.output.messages.push({ message, to })
     return true
+  }
+
+  /** Returns a logged batch as a message. */
+  answerFor(value: Value): VotingMessage | undefined {
+    const batch = this.logged.get(value)
+    return batch && { type: 'batch', height: this.host.height, value, batch }
   }
 
   /** Begins a new period, in which the next f + 1 consenters are asked for the batch of `missing`. */

@@ -1,4 +1,3 @@
-import { violation } from '../../violation.ts'
 import { type AgreementHost, UNSIGNED } from '../agreement/types.ts'
 import type { BatchKeeper } from './batch-keeper.ts'
 import { DECISION, type OwnVote, PROPOSAL, type VoteMessage, type VotingMessage, type VotingRecord } from './vote-format.ts'
@@ -27,37 +26,33 @@ export class OwnVotes {
     return this.entries.has(`${round} ${step}`)
   }
 
-  /** @throws OrderError ORDER_PROTOCOL_VIOLATION if this consenter has voted otherwise in the step */
-  cast(draft: Omit<OwnVote, 'type' | 'height'>): void {
+  /** Casts a vote, unless this consenter has voted in the step. Returns false if it has voted otherwise. */
+  cast(draft: Omit<OwnVote, 'type' | 'height'>): boolean {
     const { step, round, value, lockRound } = draft
     const earlier = this.entries.get(`${round} ${step}`)?.vote
-    if (earlier === undefined) {
-      const vote: OwnVote = { type: 'own-vote', height: this.host.height, ...draft }
-      if (value !== undefined) this.batches.keep(value)
-      this.host.output.records.push(vote)
-      this.sign(vote)
-    } else if (earlier.value !== value || earlier.lockRound !== lockRound)
-      throw violation('one-vote', `the protocol casts a second, different ${step} in round ${round} of height ${earlier.height}`)
+    if (earlier !== undefined) return earlier.value === value && earlier.lockRound === lockRound
+    const vote: OwnVote = { type: 'own-vote', height: this.host.height, ...draft }
+    if (value !== undefined) this.batches.keep(value)
+    this.host.output.records.push(vote)
+    this.sign(vote)
+    return true
   }
 
   signed(message: VoteMessage): void {
     this.entries.get(`${message.round} ${message.step}`)!.signed = message
   }
 
-  /**
-   * Repeats the decision and the votes of the last two rounds, since the network may lose them and their receivers may restart.
-   *
-   * @param lacksProposal returns whether a consenter may need the proposal of a round, which is large
-   */
-  resend(currentRound: number, lacksProposal: (consenter: number, round: number) => boolean): void {
-    const { committee, output } = this.host
+  /** Returns this consenter's proposal for a round, once it is signed. */
+  proposal(round: number): VoteMessage | undefined {
+    return this.entries.get(`${round} ${PROPOSAL}`)?.signed
+  }
+
+  /** Repeats the decision and the votes of the last two rounds, since the network may lose them and their receivers may restart. */
+  resend(currentRound: number): void {
     const first = Math.min(currentRound, this.highestRound) - 1
     for (const { vote, signed } of this.entries.values()) {
-      const { step, round, to } = vote
-      if (signed === undefined || (round < first && step !== DECISION)) continue
-      if (step !== PROPOSAL) output.messages.push({ message: signed, to })
-      else if (round === currentRound)
-        for (const id of committee.ids) if (lacksProposal(id, round)) output.messages.push({ message: signed, to: id })
+      const isDue = vote.step === DECISION || (vote.round >= first && vote.step !== PROPOSAL)
+      if (signed !== undefined && isDue) this.host.output.messages.push({ message: signed, to: vote.to })
     }
   }
 

@@ -20,7 +20,7 @@ export interface Vote<Step extends string = string> {
 
 /** A vote as its signer sent it, with the votes that it quotes. */
 export interface VoteWithProof<Step extends string = string> extends Vote<Step> {
-  /** Genuine votes of this height, of no later round, and at most one of each signer for a step of a round. They may prove nothing. */
+  /** Genuine votes of this height other than proposals, of no later round, and at most one of each signer for a step of a round. They may prove nothing. */
   readonly proof: readonly Vote<Step>[]
 }
 
@@ -66,7 +66,8 @@ export interface VoteDraft<Step extends string = string> {
 /**
  * What the host gives a Byzantine protocol, for the agreement on one block. The consenters do not change within it.
  *
- * The host never calls the protocol from within one of these methods. A call that breaks a rule throws ORDER_PROTOCOL_VIOLATION, and halts
+ * The protocol may act only while the host is calling one of its methods or timers. The host never calls it from within one of these methods.
+ * A call that breaks a rule throws ORDER_PROTOCOL_VIOLATION, and halts
  * the channel on this node before the message is signed, even if the protocol catches the error.
  */
 export interface QuorumHost<Step extends string = string, State = unknown> {
@@ -80,7 +81,7 @@ export interface QuorumHost<Step extends string = string, State = unknown> {
   readonly faults: number
   /** The size of a quorum: 3 of 4, 4 of 5, 4 of 6, 5 of 7. It is 2f + 1 only if there are 3f + 1 consenters. */
   readonly quorum: number
-  /** The consenter that first proposed the previous block. All consenters see the same one. It may have been removed since. */
+  /** The consenter that first proposed the previous block. All consenters see the same one. It is undefined if that block names none of `consenters`. */
   readonly previousProposer: number | undefined
   /** The channel's round timeout, in milliseconds. */
   readonly roundTimeout: number

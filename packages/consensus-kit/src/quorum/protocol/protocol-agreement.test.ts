@@ -8,6 +8,8 @@ import { fromValue, toValue, type VoteMessage, type VotingMessage, type VotingRe
 
 const TIMEOUT_TICKS = 4
 const TICK_MS = 100
+/** Steps whose votes only make the protocol run a task. */
+const WAKES = [...'abcdefgh']
 const batch = [Uint8Array.of(1)]
 const named = (digit: string, proposer: number): Value => toValue({ digest: digit.repeat(64), proposer, isConfig: false })
 /** Consenter 1 leads round 0, and consenter 2 round 1. */
@@ -38,6 +40,7 @@ class Consenter {
   host!: QuorumHost
   isValid = true
   failures = 0
+  halted: Error | undefined
   private wakes = 0
   private task: ((host: QuorumHost) => unknown) | undefined
 
@@ -50,14 +53,21 @@ class Consenter {
         leaderOf: (round) => 1 + (round % 4),
         start() {},
         receive: ({ signer, step, round }) => {
-          if (step !== 'wake') this.received.push(`${step} r${round} from ${signer}`)
+          if (!WAKES.includes(step)) this.received.push(`${step} r${round} from ${signer}`)
           else if (this.task !== undefined) return this.task(host) as undefined
         },
         leaderFailed: () => void this.failures++,
         ...overrides,
       }
     }
-    const deps = { steps: ['yes', 'wake'], join, environment: { logger: silentLogger, random: seededRandom('') } }
+    const deps = {
+      steps: ['yes', ...WAKES],
+      join,
+      halt: (error: Error) => {
+        this.halted = error
+      },
+      environment: { logger: silentLogger, random: seededRandom('') },
+    }
     const open = (host: ConstructorParameters<typeof ProtocolAgreement>[0]) => new ProtocolAgreement(host, deps)
     const tip = { number: 0, proposer: undefined }
     this.core = new OpenHeights({
@@ -74,7 +84,7 @@ class Consenter {
   /** Runs a task as the protocol, and returns what was sent. */
   act(task: (host: QuorumHost) => unknown): string[] {
     this.task = task
-    return this.receive(3, vote('wake', undefined, { round: 100 + this.records.length + this.wakes++ }))
+    return this.receive(3, vote(WAKES[this.wakes++]!, undefined))
   }
 
   receive(senders: number | number[], message: VotingMessage): string[] {
@@ -111,6 +121,15 @@ class Consenter {
   }
 }
 
+/** Returns a consenter that has heard of each value from one other. */
+function knowing(id: number, records: readonly VotingRecord[] = []): Consenter {
+  const node = new Consenter(id, records)
+  node.drain()
+  for (const [round, value] of [X, Y].entries()) node.receive(2, vote('yes', value, { round }))
+  node.receive(3, vote('yes', named('a', 2), { round: 1 }))
+  return node
+}
+
 describe('a protocol that breaks a rule', () => {
   const yes = { step: 'yes', value: X }
   it.each<[rule: string, what: string, consenter: number, (host: QuorumHost) => unknown]>([
@@ -128,10 +147,17 @@ describe('a protocol that breaks a rule', () => {
     ['well-formed', 'an invented value', 4, (host) => host.vote({ step: 'yes', value: 'x' as Value })],
     ['well-formed', 'a later lock round', 4, (host) => host.vote({ ...yes, lockRound: 1 })],
     ['well-formed', 'an unknown receiver', 4, (host) => host.vote({ ...yes, to: 0 })],
-    ['well-formed', 'a promise', 4, async () => {}],
+    ['well-formed', 'a state that is no plain data', 4, (host) => host.save(new Map())],
+    ['well-formed', 'a delay that is no number', 4, (host) => host.setTimer('t', Number.NaN, () => {})],
+    ['well-formed', 'no argument', 4, (host) => host.vote(undefined as never)],
+    ['quorum-decides', 'a missing certificate', 4, (host) => host.decide(host.certificate('yes', 0)!)],
+    ['genuine', 'a value that no vote has had', 4, (host) => host.vote({ step: 'yes', value: named('f', 1) })],
+    ['genuine', 'an invented quote', 4, (host) => host.vote({ ...yes, proof: quote([3], 'yes', X) })],
+    ['genuine', 'an invented vote in its state', 4, (host) => host.save({ lock: { votes: quote([3], 'yes', X) } })],
+    ['synchronous', 'a promise', 4, async () => {}],
   ])('gets %s for %s', (rule, _, id, task) => {
     const error = expect.objectContaining({ code: 'ORDER_PROTOCOL_VIOLATION', data: { rule } })
-    expect(() => new Consenter(id).act(task)).toThrow(error)
+    expect(() => knowing(id).act(task)).toThrow(error)
     const catching = (host: QuorumHost): unknown => {
       try {
         return task(host)
@@ -139,7 +165,7 @@ describe('a protocol that breaks a rule', () => {
         return undefined
       }
     }
-    expect(() => new Consenter(id).act(catching), 'although it catches the error').toThrow(error)
+    expect(() => knowing(id).act(catching), 'although it catches the error').toThrow(error)
   })
 
   it('cannot decide with one vote too few, nor add up rounds', () => {
@@ -150,12 +176,24 @@ describe('a protocol that breaks a rule', () => {
   })
 
   it('cannot vote otherwise after a restart', () => {
-    const before = new Consenter(4)
+    const before = knowing(4)
     before.act((host) => host.vote(yes))
-    const node = new Consenter(4, before.records)
-    expect(node.drain()).toEqual(['yes r0'])
+    expect(new Consenter(4, before.records).drain()).toEqual(['yes r0'])
+    const node = knowing(4, before.records)
     expect(node.act((host) => host.vote(yes))).toEqual([])
     expect(() => node.act((host) => host.vote({ step: 'yes', value: Y }))).toThrow(/one-vote/)
+  })
+
+  it('leaves no record of a vote with a false proof, which would halt a corrected plugin too', () => {
+    const node = knowing(4)
+    expect(() => node.act((host) => host.vote({ ...yes, proof: quote([3], 'yes', X) }))).toThrow(/genuine/)
+    expect(node.core.takeOutput().records).toEqual([])
+  })
+
+  it('halts its channel if it acts while the host is not calling it', () => {
+    const node = knowing(4)
+    node.host.vote(yes)
+    expect([node.halted, node.drain()]).toEqual([expect.objectContaining({ data: { rule: 'synchronous' } }), []])
   })
 
   it('must name a consenter as the leader', () => {
@@ -172,6 +210,13 @@ describe('a restart', () => {
     node.drain()
     expect(node.host).toMatchObject({ round: 3, state: { lock: X } })
     expect(node.receive([2, 2], { type: 'batch-request', height: 1, value: X })).toEqual(['batch to 2', 'dropped: late'])
+  })
+
+  it('lets the protocol quote the votes in its state', () => {
+    const before = knowing(4)
+    before.act((host) => host.save(host.votes('yes', 0)))
+    const node = new Consenter(4, before.records)
+    expect(node.act((host) => host.vote({ step: 'yes', value: X, proof: host.state as Vote[] }))).toEqual(['yes r0'])
   })
 
   it('keeps the decision, so that the consenter can still show it to others', () => {
@@ -194,7 +239,8 @@ describe('proposals', () => {
 
   it('of an earlier value wait for its batch, which the host fetches', () => {
     const node = new Consenter(2)
-    expect(node.act((host) => [host.enterRound(1), host.propose({ value: X, proof: quote([1, 3], 'yes', X) })])).toEqual([])
+    node.receive([1, 3], vote('yes', X))
+    expect(node.act((host) => [host.enterRound(1), host.propose({ value: X, proof: host.votes('yes', 0) })])).toEqual([])
     expect(node.tick(2)).toEqual([3, 4, 1, 3].map((id) => `batch-request to ${id}`))
     expect(node.receive(3, { type: 'batch', height: 1, value: Y, batch })).toEqual(['dropped: late'])
     expect(node.receive(3, { type: 'batch', height: 1, value: X, batch })).toEqual(['proposal r1'])
@@ -215,6 +261,27 @@ describe('proposals', () => {
     node.act((host) => host.enterRound(4))
     node.receive(1, vote('proposal', X, { round: 4, proof: quote([2, 3], 'yes', X) }))
     expect([node.host.proposal(0), node.host.proposal(4)?.value]).toEqual([undefined, X])
+  })
+
+  it('are requested by a consenter that lacks one, whatever it has voted, and served once per period', () => {
+    const [leader, follower] = [new Consenter(1), knowing(4)]
+    leader.act((host) => host.propose())
+    leader.core.propose('a'.repeat(64), false, batch)
+    leader.drain()
+    follower.act((host) => host.vote({ step: 'yes', value: X }))
+    expect(follower.tick(1)).toEqual(['proposal-request to 1', 'yes r0'])
+    expect(leader.receive([4, 4], { type: 'proposal-request', height: 1, round: 0 })).toEqual([
+      'proposal r0 to 4',
+      'dropped: late',
+    ])
+    follower.receive(1, vote('proposal', X))
+    expect(follower.tick(1)).toEqual(['yes r0'])
+  })
+
+  it('are logged as evidence without their batches', () => {
+    const { core } = new Consenter(4)
+    for (const value of [X, Y]) core.step(1, vote('proposal', value, { round: 1000 }))
+    expect(core.takeOutput().equivocations[0]!.evidence).toMatchObject([X, Y].map((value) => ({ message: { value, batch: [] } })))
   })
 
   it('count once: a second one is evidence against its leader', () => {
@@ -238,21 +305,20 @@ describe('votes', () => {
 
   it('of far rounds are kept for the highest round of each sender only', () => {
     const node = new Consenter(4)
-    for (let round = 0; round < 1000; round++) node.receive(2, vote('yes', X, { round, proof: quote([1], 'yes', X, round) }))
+    for (let round = 0; round < 1000; round++) {
+      node.tick(1)
+      node.receive(2, vote('yes', X, { round, proof: quote([1], 'yes', X, round) }))
+    }
     const kept = Array.from({ length: 1000 }, (_, round) => round).filter((round) => node.host.votes('yes', round).length > 0)
     expect(kept).toEqual([0, 1, 999])
-    expect(node.receive(2, vote('yes', X, { round: 500 }))).toEqual(['dropped: late'])
+    for (const round of [500, 1000]) expect(node.receive(2, vote('yes', X, { round }))).toEqual(['dropped: late'])
     expect([1, 2, 3].map((count) => node.host.roundOf(count))).toEqual([999, 999, -1])
   })
 
-  it('are repeated for the last two rounds, and a proposal only to those that have not voted for a value', () => {
+  it('are repeated for the last two rounds', () => {
     const node = new Consenter(1)
     for (const round of [2, 3, 4]) node.act((host) => [host.enterRound(round), host.vote({ step: 'yes' })])
-    node.act((host) => host.propose())
-    node.core.propose('a'.repeat(64), false, batch)
-    node.drain()
-    node.receive(2, vote('yes', X, { round: 4 }))
-    expect(node.tick(1)).toEqual(['yes r3', 'yes r4', 'proposal r4 to 3', 'proposal r4 to 4'])
+    expect(node.tick(1)).toEqual(['yes r3', 'yes r4'])
   })
 
   it.each<[string, string, number, VoteMessage]>([

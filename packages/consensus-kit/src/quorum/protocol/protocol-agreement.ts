@@ -13,6 +13,7 @@ import { BatchKeeper } from './batch-keeper.ts'
 import { OwnVotes } from './own-votes.ts'
 import type { Proposal, QuorumHost, QuorumProtocol, Value } from './ports.ts'
 import { ProtocolHost } from './protocol-host.ts'
+import { Provenance } from './provenance.ts'
 import { DECISION, fromValue, PROPOSAL, toValue, type VoteMessage, type VotingMessage, type VotingRecord } from './vote-format.ts'
 import { VoteRules } from './vote-rules.ts'
 import { type HeldVote, VoteStore } from './vote-store.ts'
@@ -21,6 +22,8 @@ export interface ProtocolAgreementDeps {
   readonly steps: readonly string[]
   readonly join: (host: QuorumHost) => QuorumProtocol
   readonly environment: Pick<Environment, 'logger' | 'random'>
+  /** Halts the channel on this node. */
+  readonly halt: (violation: Error) => void
 }
 
 /** Runs a `QuorumProtocol` for one height: it counts the votes, has proposals validated, repeats messages and fetches missing batches. */
@@ -28,6 +31,7 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
   private readonly agreement: AgreementHost<VotingMessage, VotingRecord>
   private readonly rules: VoteRules
   private readonly store: VoteStore
+  private readonly provenance: Provenance
   private readonly batches: BatchKeeper
   private readonly own: OwnVotes
   private readonly host: ProtocolHost
@@ -42,17 +46,20 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
   private failedRound = -1
   private ticks = 0
 
-  constructor(agreement: AgreementHost<VotingMessage, VotingRecord>, { steps, join, environment }: ProtocolAgreementDeps) {
+  constructor(agreement: AgreementHost<VotingMessage, VotingRecord>, { steps, join, environment, halt }: ProtocolAgreementDeps) {
     this.agreement = agreement
     this.rules = new VoteRules(steps, agreement.committee)
     this.store = new VoteStore(agreement.committee.quorum, () => this.round)
+    this.provenance = new Provenance(this.store)
     this.batches = new BatchKeeper(agreement, this.store)
     this.own = new OwnVotes(agreement, this.batches)
-    const { rules, store, own } = this
+    const { rules, store, own, provenance } = this
     const leaderOf = (round: number): number => this.leaderOf(round)
     this.host = new ProtocolHost({
       agreement,
       environment,
+      halt,
+      provenance,
       rules,
       store,
       own,
@@ -92,7 +99,7 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
   }
 
   screen(from: number, message: VotingMessage): DropReason | undefined {
-    if (message.type === 'batch-request') return undefined
+    if (message.type === 'batch-request' || message.type === 'proposal-request') return undefined
     if (message.type === 'batch') return message.value === this.missing ? undefined : 'late'
     const { step, round, value, lockRound } = message
     const held = this.store.get(from, step, round)
@@ -109,7 +116,10 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
     const isOwn = from === this.agreement.self
     const dropped = isOwn ? undefined : this.screen(from, message)
     if (dropped !== undefined) return dropped
-    if (message.type === 'batch-request') return this.batches.serve(from, message.value) ? undefined : 'late'
+    if (message.type === 'batch-request' || message.type === 'proposal-request') {
+      const answer = 'round' in message ? this.own.proposal(message.round) : this.batches.answerFor(message.value)
+      return this.batches.serve(from, answer) ? undefined : 'late'
+    }
     if (message.type === 'batch') this.batches.keep(message.value, message.batch)
     else {
       if (isOwn) this.own.signed(message)
@@ -152,6 +162,10 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
     this.distrusted.add(censor)
   }
 
+  accused(consenter: number): void {
+    this.distrusted.add(consenter)
+  }
+
   /** The value whose batch this consenter needs, to store the block or to propose it again. */
   private get missing(): Value | undefined {
     const { decision } = this.agreement
@@ -164,12 +178,26 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
     const { type, height, ...fields } = message
     const earlier = this.store.get(signer, message.step, message.round)
     if (earlier !== undefined) {
-      const evidence = [{ ...earlier, type, height }, message].map((each) => ({ from: signer, message: each }))
-      this.agreement.accuse(signer, evidence)
-      this.distrusted.add(signer)
+      // A signature covers neither the proof nor the batch, which would make a huge log line.
+      const bare = ({ step, round, value, lockRound, signature, batch }: HeldVote | VoteMessage): VoteMessage => ({
+        type,
+        height,
+        step,
+        round,
+        value,
+        lockRound,
+        signature,
+        proof: [],
+        batch: batch && [],
+      })
+      this.agreement.accuse(
+        signer,
+        [earlier, message].map((each) => ({ from: signer, message: bare(each) })),
+      )
       return false
     }
     const vote = { ...fields, signer }
+    for (const each of [vote, ...vote.proof]) this.provenance.addVote(each)
     for (const quoted of this.store.add(vote)) this.call(() => this.protocol.receive({ ...quoted, proof: [] }))
     if (this.rules.isDeclared(vote.step)) this.call(() => this.protocol.receive(withoutBatch(vote)))
     else if (vote.step === PROPOSAL) this.consider(vote.round)
@@ -196,12 +224,7 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
 
   /** Calls the protocol, and then does what has become possible. */
   private call(task: () => unknown): void {
-    const result = task()
-    if (result instanceof Promise) {
-      result.catch(() => {})
-      this.host.refuse('well-formed', 'a method of the protocol returns a promise')
-    }
-    if (this.host.violation !== undefined) throw this.host.violation
+    this.host.allow(task)
     this.proceed()
   }
 
@@ -215,11 +238,14 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
   }
 
   private repeat(): void {
-    const voters = new Set(
-      this.store.all().flatMap(({ signer, round, value }) => (round === this.round && value ? [signer] : [])),
-    )
-    this.own.resend(this.round, (consenter) => !voters.has(consenter))
+    const { round } = this
+    const { height, self, output } = this.agreement
+    const to = this.leaderOf(round)
+    if (to !== self && this.store.get(to, PROPOSAL, round) === undefined)
+      output.messages.push({ message: { type: 'proposal-request', height, round }, to })
+    this.own.resend(round)
     this.batches.nextPeriod(this.missing)
+    this.store.nextPeriod()
   }
 }
 

@@ -1,9 +1,10 @@
-import { ByteReader, ByteWriter, type Environment, type Logger, type Random } from '@heddle/api/utilities'
+import { ByteReader, ByteWriter, type Environment, type Logger, messageOf, type Random } from '@heddle/api/utilities'
 import { readPlainData, writePlainData } from '../../plain-data.ts'
 import { violation } from '../../violation.ts'
 import type { AgreementHost } from '../agreement/types.ts'
 import type { OwnVotes } from './own-votes.ts'
-import type { Certificate, Proposal, ProposalDraft, QuorumHost, Value, Vote, VoteDraft } from './ports.ts'
+import type { Certificate, Proposal, ProposalDraft, QuorumHost, Vote, VoteDraft } from './ports.ts'
+import type { Provenance } from './provenance.ts'
 import { DECISION, fromValue, type OwnVote, PROPOSAL, toValue, type VotingMessage, type VotingRecord } from './vote-format.ts'
 import { isRound, type VoteRules } from './vote-rules.ts'
 import type { VoteStore } from './vote-store.ts'
@@ -11,6 +12,8 @@ import type { VoteStore } from './vote-store.ts'
 export interface ProtocolHostDeps {
   readonly agreement: AgreementHost<VotingMessage, VotingRecord>
   readonly environment: Pick<Environment, 'logger' | 'random'>
+  readonly halt: (violation: Error) => void
+  readonly provenance: Provenance
   readonly rules: VoteRules
   readonly store: VoteStore
   readonly own: OwnVotes
@@ -34,7 +37,8 @@ export class ProtocolHost implements QuorumHost {
   readonly random: Random
   pending: PendingProposal | undefined
   /** The first rule that the protocol has broken. It is kept, because the protocol could catch the error and go on. */
-  violation: Error | undefined
+  private violation: Error | undefined
+  private mayAct = false
   private readonly deps: ProtocolHostDeps
   private readonly timers = new Map<string, { remainingMs: number; readonly task: () => void }>()
   private currentRound = 0
@@ -48,13 +52,14 @@ export class ProtocolHost implements QuorumHost {
     this.consenters = Object.freeze([...committee.ids])
     this.faults = committee.faults
     this.quorum = committee.quorum
-    this.previousProposer = parent.proposer
+    this.previousProposer = committee.ids.find((id) => id === parent.proposer)
     this.roundTimeout = timeoutTicks * tickMs
     this.logger = deps.environment.logger
     this.random = deps.environment.random
     for (const record of records) {
       if (record.type === 'round') this.currentRound = record.round
       else if (record.type === 'state') this.saved = record.state
+      else if (record.type === 'own-vote') deps.provenance.addValue(record.value)
     }
   }
 
@@ -63,69 +68,85 @@ export class ProtocolHost implements QuorumHost {
   }
 
   get state(): unknown {
-    return this.saved && readPlainData(new ByteReader(this.saved))
+    const state = this.saved && readPlainData(new ByteReader(this.saved))
+    this.deps.provenance.addState(state)
+    return state
   }
 
   enterRound(round: number): void {
-    if (!isRound(round)) this.refuse('well-formed', `the protocol enters the round ${round}`)
-    if (round < this.round) this.refuse('rounds-increase', `the protocol enters round ${round} after round ${this.round}`)
-    this.timers.clear()
-    this.pending = undefined
-    if (round > this.round) this.deps.agreement.output.records.push({ type: 'round', height: this.height, round })
-    this.currentRound = round
+    this.act('enterRound', () => {
+      if (!isRound(round)) this.refuse('well-formed', `the protocol enters the round ${round}`)
+      if (round < this.round) this.refuse('rounds-increase', `the protocol enters round ${round} after round ${this.round}`)
+      this.timers.clear()
+      this.pending = undefined
+      if (round > this.round) this.deps.agreement.output.records.push({ type: 'round', height: this.height, round })
+      this.currentRound = round
+    })
   }
 
   save(state: unknown): void {
-    this.saved = writePlainData(new ByteWriter(), state).done()
-    this.deps.agreement.output.records.push({ type: 'state', height: this.height, state: this.saved })
+    this.act('save', () => {
+      const bytes = writePlainData(new ByteWriter(), state).done()
+      this.checkProvenance('state', state)
+      this.saved = bytes
+      this.deps.agreement.output.records.push({ type: 'state', height: this.height, state: bytes })
+    })
   }
 
-  propose({ value, lockRound, proof = [] }: ProposalDraft = {}): void {
-    const { round, self } = this
-    const proposal = this.checked({ step: PROPOSAL, round, value, lockRound, proof, to: undefined })
-    if (this.deps.leaderOf(round) !== self)
-      this.refuse('leader-proposes', `consenter ${self} proposes in round ${round}, which it does not lead`)
-    if (this.hasVoted(PROPOSAL)) this.refuse('one-vote', `the protocol makes a second proposal in round ${round}`)
-    if (value !== undefined && this.deps.rules.isInFalseName(self, proposal))
-      this.refuse('leader-proposes', "the protocol proposes another consenter's value without quoting f + 1 votes for it")
-    this.pending = proposal
+  propose(draft: ProposalDraft = {}): void {
+    this.act('propose', () => {
+      const { round, self } = this
+      const { value, lockRound, proof = [] } = draft
+      if (this.deps.leaderOf(round) !== self)
+        this.refuse('leader-proposes', `consenter ${self} proposes in round ${round}, which it does not lead`)
+      if (this.hasVoted(PROPOSAL)) this.refuse('one-vote', `the protocol makes a second proposal in round ${round}`)
+      const proposal = this.checked({ step: PROPOSAL, round, value, lockRound, proof, to: undefined })
+      if (value !== undefined && this.deps.rules.isInFalseName(self, proposal))
+        this.refuse('leader-proposes', "the protocol proposes another consenter's value without quoting f + 1 votes for it")
+      this.pending = proposal
+    })
   }
 
-  vote({ step, round = this.round, value, lockRound, proof = [], to }: VoteDraft): void {
-    if (!this.deps.rules.isDeclared(step))
-      this.refuse('well-formed', `the protocol votes in the step '${step}', which is not declared`)
-    if (to !== undefined && !this.consenters.includes(to)) this.refuse('well-formed', `the protocol sends a vote to ${to}`)
-    const vote = this.checked({ step, round, value, lockRound, proof, to })
-    try {
-      this.deps.own.cast(vote)
-    } catch (error) {
-      this.violation ??= error as Error
-      throw error
-    }
+  vote(draft: VoteDraft): void {
+    this.act('vote', () => {
+      const { step, round = this.round, value, lockRound, proof = [], to } = draft
+      if (!this.deps.rules.isDeclared(step))
+        this.refuse('well-formed', `the protocol votes in the step '${step}', which is not declared`)
+      if (to !== undefined && !this.consenters.includes(to)) this.refuse('well-formed', `the protocol sends a vote to ${to}`)
+      if (!this.deps.own.cast(this.checked({ step, round, value, lockRound, proof, to })))
+        this.refuse('one-vote', `the protocol casts a second, different ${step} in round ${round}`)
+    })
   }
 
   hasVoted(step: string, round = this.round): boolean {
     return this.deps.own.has(step, round) || (step === PROPOSAL && this.pending?.round === round)
   }
 
-  decide({ step, round, value }: Certificate): void {
-    const { agreement, own, rules } = this.deps
-    // Only the host's own count matters, whatever votes the argument lists.
-    const certificate = rules.isDeclared(step) ? this.certificate(step, round) : undefined
-    if (value === undefined || certificate?.value !== value)
-      this.refuse('quorum-decides', `the protocol decides ${value ?? 'nil'} without a quorum for it in ${step} of round ${round}`)
-    const { decision } = agreement
-    if (decision !== undefined && toValue(decision.value) !== value)
-      this.refuse('quorum-decides', `the protocol decides ${value} after ${toValue(decision.value)}`)
-    if (decision !== undefined) return
-    // The seal waits for this record. So whoever has sealed can show the others why, also after a restart.
-    own.cast({ step: DECISION, round, value, lockRound: undefined, proof: certificate.votes, to: undefined })
-    agreement.decide(fromValue(value), round)
+  decide(claimed: Certificate | undefined): void {
+    this.act('decide', () => {
+      const { agreement, own, rules } = this.deps
+      if (claimed?.value === undefined) this.refuse('quorum-decides', 'the protocol decides without a certificate for a value')
+      const { step, round, value } = claimed
+      // Only the host's own count matters, whatever votes the argument lists.
+      const certificate = rules.isDeclared(step) ? this.certificate(step, round) : undefined
+      if (certificate?.value !== value)
+        this.refuse('quorum-decides', `the protocol decides ${value} without a quorum for it in ${step} of round ${round}`)
+      const { decision } = agreement
+      if (decision !== undefined && toValue(decision.value) !== value)
+        this.refuse('quorum-decides', `the protocol decides ${value} after ${toValue(decision.value)}`)
+      if (decision !== undefined) return
+      // The seal waits for this record. So a consenter that has sealed can show the others why, also after a restart.
+      own.cast({ step: DECISION, round, value, lockRound: undefined, proof: certificate.votes, to: undefined })
+      agreement.decide(fromValue(value), round)
+    })
   }
 
   setTimer(name: string, delay: number, task: () => void): void {
-    // The next tick may come at once, so it does not count.
-    this.timers.set(name, { remainingMs: delay + this.deps.agreement.tickMs, task })
+    this.act('setTimer', () => {
+      if (!(delay >= 0)) this.refuse('well-formed', `the timer ${name} has the delay ${delay}`)
+      // The next tick may come at once, so it does not count.
+      this.timers.set(name, { remainingMs: delay + this.deps.agreement.tickMs, task })
+    })
   }
 
   proposal(round: number): Proposal | undefined {
@@ -137,7 +158,9 @@ export class ProtocolHost implements QuorumHost {
   }
 
   certificate(step: string, round: number): Certificate | undefined {
-    return this.deps.store.certificate(step, round)
+    const certificate = this.deps.store.certificate(step, round)
+    this.deps.provenance.addValue(certificate?.value)
+    return certificate
   }
 
   roundOf(count: number, step?: string): number {
@@ -160,6 +183,40 @@ export class ProtocolHost implements QuorumHost {
     throw this.violation
   }
 
+  /** Runs a method or a timer of the protocol, during which alone it may act. */
+  allow(task: () => unknown): void {
+    if (this.violation !== undefined) throw this.violation
+    this.mayAct = true
+    try {
+      const result = task()
+      if (result instanceof Promise) {
+        result.catch(() => {})
+        this.refuse('synchronous', 'a method of the protocol returns a promise')
+      }
+    } finally {
+      this.mayAct = false
+    }
+    if (this.violation !== undefined) throw this.violation
+  }
+
+  /** Carries out a call of the protocol. Whatever makes it fail is a violation, which the protocol cannot catch and ignore. */
+  private act(method: string, action: () => void): void {
+    if (!this.mayAct) {
+      // An error would reach only the process, or the protocol of another height.
+      this.violation ??= violation(
+        'synchronous',
+        `the protocol of height ${this.height} calls ${method} while the host is not calling it`,
+      )
+      this.deps.halt(this.violation)
+      return
+    }
+    try {
+      action()
+    } catch (error) {
+      this.refuse('well-formed', `${method} has failed: ${messageOf(error)}`)
+    }
+  }
+
   /** Returns a copy of a well-formed vote, which the protocol cannot change afterward. */
   private checked(vote: PendingProposal): PendingProposal {
     const flaw = this.deps.rules.flawOf(vote)
@@ -168,10 +225,18 @@ export class ProtocolHost implements QuorumHost {
       signer,
       step,
       round,
-      value: value as Value | undefined,
+      value,
       lockRound,
       signature,
     }))
+    this.checkProvenance(vote.step, [proof, vote.value])
     return { ...vote, proof }
+  }
+
+  private checkProvenance(what: string, data: unknown): void {
+    const foreign = this.deps.provenance.foreignIn(data)
+    if (foreign === undefined) return
+    const name = typeof foreign === 'string' ? `the value ${foreign}` : `a ${foreign.step} of consenter ${foreign.signer}`
+    this.refuse('genuine', `the protocol's ${what} has ${name}, which the host has not delivered at this height`)
   }
 }

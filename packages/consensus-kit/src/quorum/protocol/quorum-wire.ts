@@ -8,8 +8,7 @@ export type QuorumMessage =
   | VoteMessage
   | { readonly type: 'batch-request' | 'batch'; readonly height: number; readonly value: Value }
   | { readonly type: 'seal'; readonly height: number; readonly value: BlockValue }
-  | { readonly type: 'heartbeat' }
-  | { readonly type: 'forward' }
+  | { readonly type: 'heartbeat' | 'forward' | 'proposal-request' }
 
 const codec = new Codec(voteFormat)
 

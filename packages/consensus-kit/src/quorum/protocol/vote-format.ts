@@ -44,7 +44,14 @@ interface BatchRequest {
   readonly value: Value
 }
 
-/** The answer to a request. It is also the record that precedes a consenter's first vote for a value. */
+/** A request to the leader of a round for its proposal. A proposal is too large to be repeated unasked. */
+interface ProposalRequest {
+  readonly type: 'proposal-request'
+  readonly height: number
+  readonly round: number
+}
+
+/** The answer to a request for a batch. It is also the record that precedes a consenter's first vote for a value. */
 interface BatchOfValue {
   readonly type: 'batch'
   readonly height: number
@@ -52,7 +59,7 @@ interface BatchOfValue {
   readonly batch: Envelopes
 }
 
-export type VotingMessage = VoteMessage | BatchRequest | BatchOfValue
+export type VotingMessage = VoteMessage | ProposalRequest | BatchRequest | BatchOfValue
 
 /** A vote of this consenter, without its signature and batch. */
 export interface OwnVote extends Statement {
@@ -68,7 +75,7 @@ export type VotingRecord =
   | { readonly type: 'round'; readonly height: number; readonly round: number }
   | { readonly type: 'state'; readonly height: number; readonly state: Uint8Array }
 
-const TYPES = ['vote', 'batch-request', 'batch', 'own-vote', 'round', 'state'] as const
+const TYPES = ['vote', 'batch-request', 'batch', 'own-vote', 'round', 'state', 'proposal-request'] as const
 /** The code of the first type. Lower codes belong to the host, and to protocols with formats of their own. */
 const FIRST_CODE = 64
 const VALUE = /^([0-9a-f]{64})\/(0|[1-9]\d{0,15})(\/config)?$/
@@ -104,6 +111,7 @@ export const voteFormat: MessageFormat<VotingMessage, VotingRecord> = {
       case 'batch':
         return writeBatch(writeId(writer, body.value), body.batch)
       case 'round':
+      case 'proposal-request':
         return writer.varint(body.round)
       case 'state':
         return writer.bytes(body.state)
@@ -111,6 +119,7 @@ export const voteFormat: MessageFormat<VotingMessage, VotingRecord> = {
   },
   readMessage(code, reader, maxEnvelopes) {
     const [type, height] = [TYPES[code - FIRST_CODE], reader.varint()]
+    if (type === 'proposal-request') return { type, height, round: reader.varint() }
     if (type === 'batch-request') return { type, height, value: readId(reader) }
     if (type === 'batch') return { type, height, value: readId(reader), batch: readBatch(reader, maxEnvelopes) }
     if (type !== 'vote') throw new MalformedError('unknown type')

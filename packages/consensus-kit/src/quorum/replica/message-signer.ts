@@ -1,7 +1,6 @@
 import { EnvelopeView } from '@heddle/api/model'
 import { type Batch, type BlockDraft, OrderError, type QuorumSupport, type Tip } from '@heddle/api/ordering-service'
 import { asBuffer, BoundedMap } from '@heddle/api/utilities'
-import { violation } from '../../violation.ts'
 import { isSeal } from '../agreement/height.ts'
 import { type AtHeight, type BlockValue, type Envelopes, type Seal, UNSIGNED, type ValueWithBatch } from '../agreement/types.ts'
 import { VERIFIED_VOTES } from '../limits.ts'
@@ -52,18 +51,13 @@ export class MessageSigner<Message extends AtHeight & { readonly signature?: Uin
     return this.host.draft(parent, { dataHash: Buffer.from(digest, 'hex'), isConfig }, consenterMetadata(proposer))
   }
 
-  /**
-   * @param parent the block before the message's height
-   * @throws OrderError ORDER_PROTOCOL_VIOLATION if the message quotes a vote that was never signed
-   */
+  /** @param parent the block before the message's height */
   async sign(parent: Parent, message: Message | Seal): Promise<Message | Seal> {
     if (isSeal(message)) {
       const { nonce, signature } = await this.host.signBlock(this.draft(parent, message.value))
       return { ...message, nonce, signature }
     }
-    const [statement, quoted] = [this.format.statementOf(message), this.format.quotedIn(message)]
-    if (quoted.length > 0 && !(await this.verify(quoted)))
-      throw violation('genuine-proof', `a message of height ${message.height} quotes a vote that its signer has not signed`)
+    const statement = this.format.statementOf(message)
     return statement === undefined ? message : { ...message, signature: await this.host.signVote(statement) }
   }
 

@@ -16,6 +16,8 @@ interface Secret {
 /** The signature of a vote that the faulty node's own plugin is made to believe. */
 const INVENTED = Uint8Array.of(0)
 
+const keyOf = ({ signer, round, step }: Vote): string => `${signer} ${round} ${step}`
+
 /**
  * Tries to overturn a decision at one height, without knowing the protocol.
  *
@@ -31,6 +33,11 @@ export class Contest {
   private readonly checker: VoteChecker
   private readonly quorum: number
   private wantsDecoy: boolean
+  /** Whether a rival proposal quotes the real votes for the target, which contradict it. Otherwise it quotes too few votes. */
+  private readonly quotesTarget: boolean
+  private readonly bluffs: boolean
+  /** The votes for the target that the faulty node's plugin has had as nil. */
+  private readonly hidden = new Map<string, Vote>()
   private decoy: Secret | undefined
   private target: Secret | undefined
   /** The round in which the target became decidable. */
@@ -47,6 +54,8 @@ export class Contest {
     this.checker = VoteChecker.of(attack.world)
     this.quorum = attack.world.checker.config.ordering.quorum
     this.wantsDecoy = attack.rng.chance(0.4)
+    this.quotesTarget = attack.rng.chance(0.5)
+    this.bluffs = attack.rng.chance(0.5)
   }
 
   /** The protocol has withstood the rival, or the faulty node has had no chance to propose one. */
@@ -62,7 +71,8 @@ export class Contest {
     if (!from.faulty && value === this.target?.value && this.supports(to.name, step))
       this.vote(to.name, { height, step, round, value })
     const votes = [{ ...vote, signer: idOf(this.attack, from.name) ?? -1 }, ...vote.proof]
-    return to === this.attack.node || this.secrets.every((secret) => this.keeps(secret, to.name, votes))
+    const isChallenge = from === this.attack.node && vote.step === 'proposal' && this.lockedIn !== undefined
+    return to === this.attack.node || isChallenge || this.secrets.every((secret) => this.keeps(secret, to.name, votes))
   }
 
   /** Returns whether the faulty node's plugin gets a vote as it is. Otherwise it gets one in which the target is nil. */
@@ -70,6 +80,8 @@ export class Contest {
     const value = this.target?.value
     if (value === undefined || ![vote, ...vote.proof].some((each) => each.value === value)) return true
     if (vote.step === 'proposal') return vote.proof.length === 0
+    for (const each of [{ ...vote, signer: idOf(this.attack, from) ?? -1 }, ...vote.proof])
+      if (each.value === value) this.hidden.set(keyOf(each), each)
     const proof = vote.proof.map((quoted) => (quoted.value === value ? nil(quoted) : quoted))
     const bytes = encode(this.attack, { ...(vote.value === value ? nil(vote) : vote), proof })
     if (bytes !== undefined) this.attack.process?.service.receive(from, bytes, this.attack.world.node(from)!.identity)
@@ -80,13 +92,14 @@ export class Contest {
   sends(to: string, vote: VoteMessage): void {
     const { attack } = this
     const { height, step, round, value } = vote
-    const proof = vote.proof.filter(({ signature }) => !isInvented(signature))
+    const original = (quoted: Vote) => (this.quotesTarget && step === 'proposal' && this.hidden.get(keyOf(quoted))) || []
+    const proof = vote.proof.flatMap((quoted) => (isInvented(quoted.signature) ? original(quoted) : quoted))
     if (step === 'proposal') {
       // Only another leader can propose the target, so this one must not get a value decided before.
       if (this.lockedIn === undefined && !(this.wantsDecoy || value === this.decoy?.value)) return
       if (this.lockedIn !== undefined && round > this.lockedIn) this.challengedIn = Math.min(this.challengedIn, round)
       // A claim that nothing backs may be what a protocol fails to check.
-      const isBluff = this.lockedIn !== undefined && round > 0 && (height + round) % 2 === 0
+      const isBluff = this.lockedIn !== undefined && round > 0 && this.bluffs
       forge(attack, { ...vote, proof, lockRound: isBluff ? round - 1 : vote.lockRound }, [to])
     } else if (this.supports(to, step)) this.vote(to, { height, step, round, value: this.target!.value })
     else if (this.secrets.some((secret) => secret.value === value)) this.vote(to, { height, step, round, value: undefined })

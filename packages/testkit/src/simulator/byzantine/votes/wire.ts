@@ -37,9 +37,10 @@ export function nameOf(value: Value | undefined): string {
 
 /** Describes a message in one line. The result is empty for those that are no part of an agreement. */
 export function explain(message: QuorumMessage): string {
-  if (message.type === 'heartbeat' || message.type === 'forward') return ''
   if (message.type === 'seal') return `seal height=${message.height} ${nameOf(quorumWire.toValue(message.value))}`
-  if (message.type !== 'vote') return `${message.type} height=${message.height} ${nameOf(message.value)}`
+  if (message.type === 'batch' || message.type === 'batch-request')
+    return `${message.type} height=${message.height} ${nameOf(message.value)}`
+  if (message.type !== 'vote') return ''
   const { step, height, round, value, lockRound, proof } = message
   const groups = Map.groupBy(proof, (vote: Vote) => `${vote.step} round=${vote.round} ${nameOf(vote.value)}`)
   const quoted = [...groups].map(([what, votes]) => `${votes.length} × ${what}`).join(', ')
