@@ -15,7 +15,7 @@ interface Status {
 }
 
 /** Returns a node's consensus status, or undefined if it is down. */
-export function statusOf(node: SimNode): Status | undefined {
+function statusOf(node: SimNode): Status | undefined {
   return node.host === undefined ? undefined : (node.host.status().consensus as unknown as Status)
 }
 

@@ -19,7 +19,7 @@ describe('with its default settings, the simulator', () => {
     ['a view change prefers the longest log', 5],
     ['the quorum of replication is one too small', 3],
     ['the quorum of a view change is one too small', 5],
-    ['half of the members are a quorum', 0],
+    ['half of the members are a quorum', 47],
     ['a member votes after losing its disk', 6],
   ])('finds that %s', async ([bug, known]) => {
     // A change to the simulator or the host may move the bug to another seed.
