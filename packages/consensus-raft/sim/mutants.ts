@@ -38,6 +38,8 @@ export const mutants: readonly Mutant[] = [
     file: `${raft}/core/replication.ts`,
     find: 'own?.advance(Math.min(log.stable, log.last))',
     replace: 'own?.advance(log.last)',
+    focus: { nodes: 3, faults: ['blackout-at-commit'] },
+    seed: 27,
   },
   {
     name: 'raft core: log matching check removed',
