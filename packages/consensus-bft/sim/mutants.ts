@@ -65,7 +65,7 @@ export const mutants: readonly Mutant[] = [
     find: 'Promise.all([signed, durable, this.lastVote])',
     replace: "Promise.all([signed, vote.message.type === 'commit' || durable, this.lastVote])",
     focus: crashes,
-    seed: 7,
+    seed: 18,
   },
   {
     name: 'bft: vote log not synced',
@@ -89,7 +89,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return locks.length === 0 && value.proposer === leader',
     replace: 'return value.proposer === leader',
     focus: attack('proposal that ignores a lock'),
-    seed: 15,
+    seed: 18,
   },
   {
     name: 'bft: reports of a proposal not verified',
@@ -121,7 +121,7 @@ export const mutants: readonly Mutant[] = [
     find: "statement('prepare', height,",
     replace: "statement('prepare', 0,",
     focus: attack('certificate of an earlier height'),
-    seed: 0,
+    seed: 2,
   },
   {
     name: 'bft: seals not verified',

@@ -59,7 +59,7 @@ describe('BFT under simulation', () => {
       ])
       const reports = (JSON.parse(stdout) as { mutants: { name: string; checker: string | null }[] }).mutants
       expect(reports.filter(({ checker }) => checker !== null)).toHaveLength(mutants.length)
-      expect(reports.find(({ name }) => name === 'bft: seal sent with the commit vote')?.checker).toBe('pooled signatures')
+      expect(reports.find(({ name }) => name === 'bft: seal sent with the commit vote')?.checker).toBe('one decision')
     },
     MUTATIONS_TIMEOUT_MS,
   )
