@@ -1,6 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Consenter, definePlugin, listMembers, type OrderingCapabilities, orderingFromLeader } from '@heddle/consensus-kit'
+import { orderingFromQuorum } from '@heddle/consensus-kit/quorum'
 import { configEdits, type Network } from '@heddle/sdk'
 import { describe, expect, test } from 'vitest'
 import fileLog from '../../examples/own-ordering/src/index.ts'
@@ -59,6 +60,20 @@ test('a migration to any of them is refused before it adds their organization', 
         notSuited(message),
       )
   expect([channel.config.sequence, network.orderers.length]).toEqual([0, 1])
+  await expectIntact(network, [])
+})
+
+test('a migration is refused if the plugin could start to order, but not end maintenance or name a leader', async () => {
+  const network = await dataFolder()(SETUPS.solo)
+  const channel = network.channel('main')
+  const frozen = paxosWith({ validateMetadata: (previous) => previous && refuse() })
+  await expect(channel.migrate({ ordering: frozen, orderers: 3 })).rejects.toMatchObject(notSuited(/not with me/))
+  const join = () => ({ leaderOf: (round: number) => round % 4, start() {}, receive() {} })
+  const byIndex = declaring(definePlugin({ ...withoutMembers, create: () => orderingFromQuorum({ steps: [], join }) }), {
+    faultModel: 'byzantine',
+  })
+  await expect(channel.migrate({ ordering: byIndex, orderers: 4 })).rejects.toThrow(/leaderOf\(0\) returns 0/)
+  expect(channel.config.ordering).toMatchObject({ consensusType: 'solo', maintenance: false })
   await expectIntact(network, [])
 })
 

@@ -72,8 +72,12 @@ export const plantedBugs = {
       return host.certificate(step, round) ?? (value === undefined ? undefined : { step, round, value, votes: votes! })
     },
   })),
-  'Tendermint follows f consenters to a later round': tendermint('f-rounds', (host) => ({
-    roundOf: (count) => host.roundOf(count - 1),
+  'Tendermint counts prevotes without comparing their values': tendermint('any-values', (host) => ({
+    certificate(step, round) {
+      const votes = host.votes(step, round)
+      if (step !== 'prevote' || votes.length < host.quorum) return host.certificate(step, round)
+      return { step, round, value: votes.at(-1)!.value, votes }
+    },
   })),
   'IBFT does not check the value of a justified proposal': ibft('value not checked'),
   'IBFT counts one round change too few': ibft('small round change quorum'),

@@ -26,7 +26,7 @@ describe.each<[keyof typeof plantedBugs, attack: string, rule: string]>([
   ['Tendermint does not save its lock', CONTEST, 'one decision'],
   ['Tendermint unlocks for an older certificate', CONTEST, 'one decision'],
   ['Tendermint counts one prevote too few', TWO_PROPOSALS, 'one value per round'],
-  ['Tendermint follows f consenters to a later round', INVENTED, 'halts'],
+  ['Tendermint counts prevotes without comparing their values', INVENTED, 'one value per round'],
   ['IBFT does not check the value of a justified proposal', CONTEST, 'one decision'],
   ['IBFT counts one round change too few', CONTEST, 'one decision'],
   ['HotStuff ignores its lock', CONTEST, 'one decision'],

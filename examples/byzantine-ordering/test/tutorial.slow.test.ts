@@ -48,7 +48,7 @@ it('the protocol passes the simulator', async () => {
   expect(JSON.parse(stdout)).toMatchObject({ seeds: 4, violations: [] })
 })
 
-it('the letter of credit migrates to it, and has the same result', async () => {
+it('the letter of credit migrates to it from solo and from BFT, and has the same result', async () => {
   const story = async (...options: string[]) => {
     const config = join(await temporaryFolder(), 'network.yaml')
     const text = await readFile(path('../../letter-of-credit/network.yaml'), 'utf8')
@@ -56,9 +56,10 @@ it('the letter of credit migrates to it, and has the same result', async () => {
     return JSON.parse((await run('../../letter-of-credit/dist/main.js', '--config', config, '--json', ...options)).stdout)
   }
   const { contentHash } = await story()
-  expect(await story('--migrate', path('../dist/index.js'))).toMatchObject({
+  const plugin = path('../dist/index.js')
+  expect(await story('--migrate', `${plugin},bft,${plugin}`)).toMatchObject({
     verified: true,
-    migrations: 1,
+    migrations: 3,
     ordering: 'tendermint',
     orderers: 4,
     contentHash,

@@ -17,6 +17,7 @@ const bugs: readonly (readonly [Bug, rule: string])[] = [
   ['encodes the batch first, and has no transaction', CRASH],
   ['encodes the batch first, and has no transaction', 'recovers when its process is killed'],
   ['starts empty if it cannot read its rows', FAILED_READ],
+  ['starts empty if a commit cannot read its rows', FAILED_READ],
   ['ignores its checksums', 'reports damaged files'],
 ]
 for (const [bug, rule] of bugs)

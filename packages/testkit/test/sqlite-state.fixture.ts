@@ -13,6 +13,7 @@ export type Bug =
   | 'commits every 1,000 writes'
   | 'ignores its checksums'
   | 'starts empty if it cannot read its rows'
+  | 'starts empty if a commit cannot read its rows'
 
 const capabilities = { durable: true, snapshot: true, richQuery: true, checksums: true }
 
@@ -49,6 +50,12 @@ export default definePlugin<'stateDb', { bug?: Bug }>({
       }
       const commit = (given: readonly StateWrite[], at: Height): void => {
         const [writes, savePoint] = bug?.startsWith('encodes') ? structuredClone([given, at] as const) : [given, at]
+        if (bug === 'starts empty if a commit cannot read its rows')
+          try {
+            sql.prepare('SELECT count(*) FROM log').get()
+          } catch {
+            sql.exec('DELETE FROM log')
+          }
         if (!bug?.endsWith('no transaction')) sql.exec('BEGIN')
         try {
           for (const [i, write] of writes.entries()) {

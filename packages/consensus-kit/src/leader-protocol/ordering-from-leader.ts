@@ -48,6 +48,8 @@ export function orderingFromLeader<Message = unknown, State = unknown>(
   options: OrderingFromLeaderOptions<Message, State> | OrderingFromDriverOptions,
 ): Consenter {
   const given: Partial<OrderingFromLeaderOptions> = options as CommonOptions
+  if (!('driver' in options) && typeof given.join !== 'function')
+    throw new TypeError('orderingFromLeader needs `join` or `driver`')
   const numberOf = (name: keyof typeof LEADER_DEFAULTS): number => given[name] ?? LEADER_DEFAULTS[name]
   const routing = {
     batching: resolveBatching(options),

@@ -1,7 +1,9 @@
 import { findConsenter } from '@heddle/api/internal/channel/consenters'
-import type { ChannelHost, Consenter } from '@heddle/api/ordering-service'
+import type { ChannelHost, Consenter, OrderingConfig } from '@heddle/api/ordering-service'
+import { seededRandom, silentLogger } from '@heddle/api/utilities'
 import { resolveBatching } from '../batching/batch-pacer.ts'
 import { violation } from '../violation.ts'
+import { OpenHeights } from './agreement/open-heights.ts'
 import type { AtHeight } from './agreement/types.ts'
 import { checkConfig } from './config-rules.ts'
 import { MAX_STEP_BYTES } from './limits.ts'
@@ -60,12 +62,16 @@ export function orderingFromQuorum(
     async start() {},
     async stop() {},
     join: (host) => new QuorumOrdering(host, driverOf(host), batching),
+    async preflight({ config }) {
+      if (!('driver' in options)) tryProtocol(options, config)
+    },
     validateMetadata: checkConfig,
     isConsenter: (config, identity) => findConsenter(config, identity) !== undefined,
   }
 }
 
 function protocolDriver(options: OrderingFromQuorumOptions): (host: ChannelHost) => QuorumDriver {
+  if (typeof options.join !== 'function') throw violation('well-formed', 'orderingFromQuorum needs `steps` and `join`')
   const steps = [...options.steps]
   const wrong = steps.find((step) => !STEP_NAME.test(step) || step === PROPOSAL || step === DECISION)
   if (wrong !== undefined)
@@ -90,4 +96,21 @@ function protocolDriver(options: OrderingFromQuorumOptions): (host: ChannelHost)
     }
     return driver as unknown as QuorumDriver
   }
+}
+
+/**
+ * Starts the protocol as each consenter, without sending anything, and asks it for its leaders. A channel cannot leave a plugin that halts
+ * at its first height.
+ */
+function tryProtocol(options: OrderingFromQuorumOptions, config: OrderingConfig): void {
+  const consenters = config.consenters.map(({ id }) => id)
+  const environment = { logger: silentLogger, random: seededRandom('preflight') }
+  const deps: ProtocolAgreementDeps = { steps: options.steps, join: (host) => options.join(host), environment, halt() {} }
+  const open = (host: ConstructorParameters<typeof ProtocolAgreement>[0]): ProtocolAgreement => {
+    const agreement = new ProtocolAgreement(host, deps)
+    for (const round of consenters.keys()) agreement.leaderOf(round)
+    return agreement
+  }
+  const tip = { number: 0, proposer: undefined }
+  for (const self of consenters) new OpenHeights({ self, consenters, timeoutTicks: 20, tickMs: 100, tip, records: [], open })
 }

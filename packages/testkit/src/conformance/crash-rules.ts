@@ -122,29 +122,30 @@ async function failEachRead(fixture: Fixture, plugin: Plugin<StoreKind, never>):
   })
 }
 
-/** Makes a write with an error at each of the writes to the store's files in turn, and reopens the store. */
-async function failEachWrite(fixture: Fixture, plugin: Plugin<StoreKind, never>): Promise<void> {
+/** Makes a write with an error at each of the writes to, or reads of, the store's files in turn, and reopens the store. */
+async function failDuringWrite(fixture: Fixture, plugin: Plugin<StoreKind, never>, kind: 'read' | 'write'): Promise<void> {
   const workload = workloadOf(plugin.provides)
   const original = new StoreNode(fixture, plugin)
   const position = await original.run((store) => workload.write(store, 0))
-  await atEachPoint('a failed write', async (point) => {
+  await atEachPoint(`a failed ${kind} during a write`, async (point) => {
     const node = original.copy()
-    let [writes, isWriting, acknowledged] = [0, false, position]
-    const fails = (): boolean => isWriting && writes++ === point
+    let [calls, isWriting, acknowledged] = [0, false, position]
+    const fails = (): boolean => isWriting && calls++ === point
     const write = async (store: Store): Promise<void> => {
       isWriting = true
-      await duringErrors('write', fails, async () => (acknowledged = await workload.write(store, position))).catch(
+      await duringErrors(kind, fails, async () => (acknowledged = await workload.write(store, position))).catch(
         (error: unknown) => {
-          if (writes <= point) throw error
+          if (calls <= point) throw error
         },
       )
       isWriting = false
     }
-    await node.run(write, withErrors(fileDisk(node.folder), 'write', fails)).catch((error: unknown) => {
-      if (writes <= point) throw error
+    await node.run(write, withErrors(fileDisk(node.folder), kind, fails)).catch((error: unknown) => {
+      if (calls <= point) throw error
     })
-    if (writes > point) await node.copy().run((store) => assertRecovered(workload, store, acknowledged))
-    return writes > point
+    if (calls > point) await node.copy().run((store) => assertRecovered(workload, store, acknowledged))
+    // A write need not read anything.
+    return calls > point || (kind === 'read' && point === 0)
   })
 }
 
@@ -193,11 +194,11 @@ export function crashRules(plugin: Plugin<StoreKind, never>, module: string | un
     }),
 
     'a write to its files that fails leaves no part of a block or a batch behind': needs(['durable', 'embedded'], (fixture) =>
-      failEachWrite(fixture, plugin),
+      failDuringWrite(fixture, plugin, 'write'),
     ),
 
     'a read of its files that fails is reported, and never passes for absent data': needs(['durable', 'embedded'], (fixture) =>
-      failEachRead(fixture, plugin),
+      failEachRead(fixture, plugin).then(() => failDuringWrite(fixture, plugin, 'read')),
     ),
 
     'reports damaged files to the operator, and never returns wrong data': needs(

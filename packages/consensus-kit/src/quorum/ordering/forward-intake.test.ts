@@ -25,6 +25,10 @@ function setUp() {
   const clock = manualClock()
   const fake = {
     verified: 0,
+    // At a handover block, the host returns a new object each time.
+    get tip() {
+      return { number: 1 }
+    },
     config: { sequence: 0 },
     async verify({ envelopes: [envelope], isConfig }: { envelopes: [EnvelopeView]; isConfig: boolean }) {
       fake.verified++

@@ -77,10 +77,10 @@ export class ForwardIntake {
     try {
       const key = replayKey(envelope)
       if (pool.has(key)) return 'duplicate'
-      let { tip } = host
+      let { number } = host.tip
       const [submission] = await host.verify({ envelopes: [envelope], isConfig: isConfig(envelope) })
-      while (tip !== host.tip) {
-        tip = host.tip
+      while (number !== host.tip.number) {
+        number = host.tip.number
         if ((await host.blockOf(envelope)) !== undefined) return 'duplicate'
       }
       return pool.addForwarded(key, submission!, release) ? undefined : 'duplicate'

@@ -23,7 +23,7 @@ export class BatchKeeper {
   }
 
   get(value: Value): Envelopes | undefined {
-    return this.logged.get(value) ?? this.store.all().find((vote) => vote.value === value && vote.batch !== undefined)?.batch
+    return this.logged.get(value) ?? this.store.batchOf(value)
   }
 
   /** Logs the batch of a value, if this consenter has it and has not logged it yet. */

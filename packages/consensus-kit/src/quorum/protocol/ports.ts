@@ -140,7 +140,8 @@ export interface QuorumProtocol<Step extends string = string> {
   /** Begins, or after a restart resumes, `host.round`. */
   start(): void
   /**
-   * Called when the host has counted a vote, or has validated a proposal. It may be of any round, and may be this consenter's own. A vote
+   * Called when the host has counted a vote, or has validated a proposal. It may be this consenter's own, and may be of any round up to
+   * the one after that which this consenter or f + 1 others have reached. Later votes wait until then. A vote
    * that another one quotes is passed first, with an empty `proof`. A vote may be passed more than once.
    */
   receive(vote: VoteWithProof<Step>): void

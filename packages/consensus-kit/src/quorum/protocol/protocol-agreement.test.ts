@@ -303,16 +303,29 @@ describe('votes', () => {
     expect(node.host.votes('yes', 0).map(({ value }) => value)).toEqual([Y, X, X])
   })
 
-  it('of far rounds are kept for the highest round of each sender only', () => {
+  it('of far rounds wait, and only those of the highest round of each sender', () => {
     const node = new Consenter(4)
-    for (let round = 0; round < 1000; round++) {
-      node.tick(1)
-      node.receive(2, vote('yes', X, { round, proof: quote([1], 'yes', X, round) }))
-    }
-    const kept = Array.from({ length: 1000 }, (_, round) => round).filter((round) => node.host.votes('yes', round).length > 0)
-    expect(kept).toEqual([0, 1, 999])
-    for (const round of [500, 1000]) expect(node.receive(2, vote('yes', X, { round }))).toEqual(['dropped: late'])
-    expect([1, 2, 3].map((count) => node.host.roundOf(count))).toEqual([999, 999, -1])
+    for (let round = 0; round < 1000; round++) node.receive(2, vote('yes', X, { round }))
+    const counted = () =>
+      Array.from({ length: 1000 }, (_, round) => round).filter((round) => node.host.votes('yes', round).length > 0)
+    expect(counted()).toEqual([0, 1])
+    expect(node.receive(2, vote('yes', X, { round: 500 }))).toEqual(['dropped: late'])
+    node.receive(3, vote('yes', X, { round: 998 }))
+    expect(counted()).toEqual([0, 1, 998, 999])
+    expect([1, 2, 3].map((count) => node.host.roundOf(count))).toEqual([999, 998, -1])
+  })
+
+  it('of a far round count at once if they quote f + 1 consenters there', () => {
+    const node = new Consenter(4)
+    node.receive(2, vote('yes', X, { round: 70, proof: quote([1, 2, 3], 'yes', undefined, 69) }))
+    expect(node.host.certificate('yes', 69)?.votes).toHaveLength(3)
+  })
+
+  it('cannot be withdrawn once the protocol has seen them', () => {
+    const node = new Consenter(4)
+    node.receive([1, 3], vote('yes', X))
+    for (const round of [100, 101]) node.receive(2, vote('yes', Y, { round, proof: round === 100 ? quote([2], 'yes', X) : [] }))
+    expect(node.received).toEqual(['yes r0 from 1', 'yes r0 from 3'])
   })
 
   it('are repeated for the last two rounds', () => {

@@ -11,7 +11,7 @@ import type {
 import { RESENDS_PER_TIMEOUT } from '../limits.ts'
 import { BatchKeeper } from './batch-keeper.ts'
 import { OwnVotes } from './own-votes.ts'
-import type { Proposal, QuorumHost, QuorumProtocol, Value } from './ports.ts'
+import type { Proposal, QuorumHost, QuorumProtocol, Value, Vote } from './ports.ts'
 import { ProtocolHost } from './protocol-host.ts'
 import { Provenance } from './provenance.ts'
 import { DECISION, fromValue, PROPOSAL, toValue, type VoteMessage, type VotingMessage, type VotingRecord } from './vote-format.ts'
@@ -31,26 +31,26 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
   private readonly agreement: AgreementHost<VotingMessage, VotingRecord>
   private readonly rules: VoteRules
   private readonly store: VoteStore
-  private readonly provenance: Provenance
+  private readonly provenance = new Provenance()
   private readonly batches: BatchKeeper
   private readonly own: OwnVotes
   private readonly host: ProtocolHost
   private readonly protocol: QuorumProtocol
-  /** The leaders' proposals, by round: undefined while one is being validated, and if it was refused. */
-  private readonly proposals = new Map<number, Proposal | undefined>()
+  /** The leaders' valid proposals, by round. */
+  private readonly proposals = new Map<number, Proposal>()
   /** The consenters whose new proposals are refused, and who are not waited for. */
   private readonly distrusted = new Set<number>()
   /** The rounds whose proposal was invalid. That may be this node's own failure, so their leaders get another chance. */
   private readonly invalidRounds = new Set<number>()
   /** The last round whose leader was reported as failed. */
   private failedRound = -1
+  private isCounting = false
   private ticks = 0
 
   constructor(agreement: AgreementHost<VotingMessage, VotingRecord>, { steps, join, environment, halt }: ProtocolAgreementDeps) {
     this.agreement = agreement
     this.rules = new VoteRules(steps, agreement.committee)
-    this.store = new VoteStore(agreement.committee.quorum, () => this.round)
-    this.provenance = new Provenance(this.store)
+    this.store = new VoteStore(agreement.committee, () => this.round)
     this.batches = new BatchKeeper(agreement, this.store)
     this.own = new OwnVotes(agreement, this.batches)
     const { rules, store, own, provenance } = this
@@ -69,6 +69,7 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
     for (const record of agreement.records)
       if (record.type === 'own-vote' && record.step === DECISION) agreement.decide(fromValue(record.value!), record.round)
     this.protocol = join(this.host)
+    this.leaderOf(this.round)
     this.call(() => this.protocol.start())
   }
 
@@ -123,7 +124,7 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
     if (message.type === 'batch') this.batches.keep(message.value, message.batch)
     else {
       if (isOwn) this.own.signed(message)
-      if (!this.count(from, message)) return 'equivocation'
+      if (!this.accept(from, message)) return 'equivocation'
     }
     this.proceed()
     return undefined
@@ -173,47 +174,30 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
     return decision.batch === undefined ? toValue(decision.value) : undefined
   }
 
-  /** Counts a vote and tells the protocol. Returns false if the vote contradicts an earlier one. */
-  private count(signer: number, message: VoteMessage): boolean {
-    const { type, height, ...fields } = message
-    const earlier = this.store.get(signer, message.step, message.round)
-    if (earlier !== undefined) {
-      // A signature covers neither the proof nor the batch, which would make a huge log line.
-      const bare = ({ step, round, value, lockRound, signature, batch }: HeldVote | VoteMessage): VoteMessage => ({
-        type,
-        height,
-        step,
-        round,
-        value,
-        lockRound,
-        signature,
-        proof: [],
-        batch: batch && [],
-      })
+  /** Stores a vote. Returns false if it contradicts an earlier one. */
+  private accept(signer: number, message: VoteMessage): boolean {
+    const { type: _, height, ...vote } = message
+    const earlier = this.store.get(signer, vote.step, vote.round)
+    if (earlier === undefined) this.store.add({ ...vote, signer })
+    else
       this.agreement.accuse(
         signer,
-        [earlier, message].map((each) => ({ from: signer, message: bare(each) })),
+        [earlier, vote].map((each) => ({ from: signer, message: asEvidence(height, each) })),
       )
-      return false
-    }
-    const vote = { ...fields, signer }
-    for (const each of [vote, ...vote.proof]) this.provenance.addVote(each)
-    for (const quoted of this.store.add(vote)) this.call(() => this.protocol.receive({ ...quoted, proof: [] }))
-    if (this.rules.isDeclared(vote.step)) this.call(() => this.protocol.receive(withoutBatch(vote)))
-    else if (vote.step === PROPOSAL) this.consider(vote.round)
-    return true
+    return earlier === undefined
   }
 
-  /** Has the proposal of a round validated, unless the round is far ahead. */
-  private consider(round: number): void {
-    if (this.proposals.has(round) || this.store.isFar(round)) return
-    const proposal = this.store.get(this.leaderOf(round), PROPOSAL, round)
-    if (proposal === undefined) return
+  /** Tells the protocol of a vote that has been counted. A proposal is validated first. */
+  private announce(vote: HeldVote, quoted: readonly Vote[]): void {
     const { self, height, output } = this.agreement
-    this.proposals.set(round, undefined)
-    if (proposal.signer === self) this.deliver(proposal)
-    else if (!this.distrusted.has(proposal.signer) || !this.rules.isNew(proposal))
-      output.validations.push({ height, round, value: fromValue(proposal.value!), batch: proposal.batch! })
+    const { signer, step, round } = vote
+    for (const each of [vote, ...vote.proof]) this.provenance.addVote(each)
+    for (const each of quoted) this.call(() => this.protocol.receive({ ...each, proof: [] }))
+    if (this.rules.isDeclared(step)) this.call(() => this.protocol.receive(withoutBatch(vote)))
+    if (step !== PROPOSAL || signer !== this.leaderOf(round)) return
+    if (signer === self) this.deliver(vote)
+    else if (!this.distrusted.has(signer) || !this.rules.isNew(vote))
+      output.validations.push({ height, round, value: fromValue(vote.value!), batch: vote.batch! })
   }
 
   private deliver(held: HeldVote): void {
@@ -234,7 +218,11 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
       this.host.pending = undefined
       this.own.cast(pending)
     }
-    for (const round of [this.round, this.round + 1]) this.consider(round)
+    if (this.isCounting) return
+    this.isCounting = true
+    for (let next = this.store.countNext(); next !== undefined; next = this.store.countNext())
+      this.announce(next.vote, next.quoted)
+    this.isCounting = false
   }
 
   private repeat(): void {
@@ -245,8 +233,12 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
       output.messages.push({ message: { type: 'proposal-request', height, round }, to })
     this.own.resend(round)
     this.batches.nextPeriod(this.missing)
-    this.store.nextPeriod()
   }
+}
+
+/** A signature covers neither the proof nor the batch, which would make a huge log line. */
+function asEvidence(height: number, { step, round, value, lockRound, signature, batch }: Omit<HeldVote, 'signer'>): VoteMessage {
+  return { type: 'vote', height, step, round, value, lockRound, signature, proof: [], batch: batch && [] }
 }
 
 function withoutBatch({ batch: _, ...vote }: HeldVote): Omit<HeldVote, 'batch'> {

@@ -158,9 +158,7 @@ export class ProtocolHost implements QuorumHost {
   }
 
   certificate(step: string, round: number): Certificate | undefined {
-    const certificate = this.deps.store.certificate(step, round)
-    this.deps.provenance.addValue(certificate?.value)
-    return certificate
+    return this.deps.store.certificate(step, round)
   }
 
   roundOf(count: number, step?: string): number {

@@ -1,6 +1,5 @@
 import type { Value, Vote } from './ports.ts'
 import { isValue } from './vote-format.ts'
-import type { VoteStore } from './vote-store.ts'
 
 const keyOf = ({ signer, step, round, value, lockRound }: Vote): string => `${signer} ${step} ${round} ${value} ${lockRound}`
 
@@ -9,19 +8,13 @@ const keyOf = ({ signer, step, round, value, lockRound }: Vote): string => `${si
  * vote with a false proof is refused before it is logged. A logged one would halt the node at every start, even with a corrected plugin.
  */
 export class Provenance {
-  private readonly store: VoteStore
-  /** The store evicts votes of far rounds, which the protocol may still hold. */
-  private readonly signatures = new WeakMap<Uint8Array, string>()
+  /** The signatures of each statement. A faulty consenter can sign one several times. */
+  private readonly signatures = new Map<string, Uint8Array[]>()
   private readonly values = new Set<Value>()
 
-  constructor(store: VoteStore) {
-    this.store = store
-  }
-
   addVote(vote: Vote): void {
-    this.signatures.set(vote.signature, keyOf(vote))
-    // A faulty consenter can invent any number of values in far rounds.
-    if (!this.store.isFar(vote.round)) this.addValue(vote.value)
+    if (!this.hasVote(vote)) this.signatures.set(keyOf(vote), [...(this.signatures.get(keyOf(vote)) ?? []), vote.signature])
+    this.addValue(vote.value)
   }
 
   addValue(value: Value | undefined): void {
@@ -38,17 +31,11 @@ export class Provenance {
 
   /** Returns the first vote or value in plain data that is not from the host. */
   foreignIn(data: unknown): Vote | Value | undefined {
-    return partsOf(data).find((part) => !(typeof part === 'string' ? this.hasValue(part) : this.hasVote(part)))
-  }
-
-  private hasValue(value: Value): boolean {
-    return this.values.has(value) || this.store.counted().some((vote) => vote.value === value)
+    return partsOf(data).find((part) => !(typeof part === 'string' ? this.values.has(part) : this.hasVote(part)))
   }
 
   private hasVote(vote: Vote): boolean {
-    const key = keyOf(vote)
-    if (this.signatures.get(vote.signature) === key) return true
-    return this.store.counted().some((each) => keyOf(each) === key && Buffer.compare(each.signature, vote.signature) === 0)
+    return this.signatures.get(keyOf(vote))?.some((signature) => Buffer.compare(signature, vote.signature) === 0) === true
   }
 }
 

@@ -1,5 +1,6 @@
+import type { Committee } from '../agreement/committee.ts'
 import type { Envelopes } from '../agreement/types.ts'
-import type { Certificate, Vote, VoteWithProof } from './ports.ts'
+import type { Certificate, Value, Vote, VoteWithProof } from './ports.ts'
 
 /** A vote that came from its signer. A proposal has a batch. */
 export interface HeldVote extends VoteWithProof {
@@ -9,67 +10,73 @@ export interface HeldVote extends VoteWithProof {
 const keyOf = (step: string, round: number): string => `${round} ${step}`
 
 /**
- * The votes of one height. It keeps all of them up to the round after the current one. Of later rounds, which a faulty consenter can invent
- * without end, it keeps only the highest round of each sender. So its size depends on the rounds that have really happened, and a consenter
- * that lags by any number of rounds still learns where the others are.
+ * The votes of one height. A vote is counted once its round is real: when this consenter or f + 1 others have reached the round before it.
+ * A counted vote is never withdrawn. Later rounds a faulty consenter can invent without end, so the votes of only the highest one of each
+ * sender wait here. The store's size thus depends on the rounds that have really happened, and a consenter that lags by any number of rounds
+ * still learns where the others are.
  */
 export class VoteStore {
-  private readonly quorum: number
+  private readonly committee: Committee
   private readonly currentRound: () => number
-  /** By sender, and by round and step. */
-  private readonly held = new Map<number, Map<string, HeldVote>>()
-  private readonly highestRounds = new Map<number, number>()
-  private readonly evicted = new Set<number>()
-  /** The held votes and those that they quote, by round and step. It has several votes of a signer that has equivocated. */
+  /** The counted votes as their signers sent them, by signer, round and step. */
+  private readonly held = new Map<string, HeldVote>()
+  /** The counted votes and those that they quote, by round and step. It has several votes of a signer that has equivocated. */
   private readonly ballots = new Map<string, Vote[]>()
+  /** The votes that are not counted yet, by signer. */
+  private readonly waiting = new Map<number, HeldVote[]>()
+  /** The highest round in which each consenter has signed anything, and the highest that f + 1 of them have reached. */
+  private readonly reached = new Map<number, number>()
+  private supportedRound = 0
 
-  constructor(quorum: number, currentRound: () => number) {
-    this.quorum = quorum
+  constructor(committee: Committee, currentRound: () => number) {
+    this.committee = committee
     this.currentRound = currentRound
   }
 
   isFar(round: number): boolean {
-    return round > this.currentRound() + 1
+    return round > Math.max(this.currentRound(), this.supportedRound) + 1
   }
 
-  /**
-   * Returns whether a vote must be ignored. A new far round evicts the sender's previous one, which costs a recount, so each sender gets one
-   * per period. A correct sender repeats its votes.
-   */
+  /** Returns whether a vote would be discarded at once. */
   isSuperseded(signer: number, round: number): boolean {
-    const highest = this.highestRounds.get(signer) ?? 0
-    return this.isFar(round) && (round < highest || (round > highest && this.evicted.has(signer)))
+    return this.isFar(round) && this.waiting.get(signer)?.some((vote) => vote.round > round) === true
   }
 
-  nextPeriod(): void {
-    this.evicted.clear()
-  }
-
+  /** Returns a vote that came from its signer, whether it is counted or waits. */
   get(signer: number, step: string, round: number): HeldVote | undefined {
-    return this.held.get(signer)?.get(keyOf(step, round))
+    const held = this.held.get(`${signer} ${keyOf(step, round)}`)
+    return held ?? this.waiting.get(signer)?.find((vote) => vote.step === step && vote.round === round)
   }
 
-  *all(): Generator<HeldVote> {
-    for (const votes of this.held.values()) yield* votes.values()
+  /** Returns the batch of a counted proposal of a value. */
+  batchOf(value: Value): Envelopes | undefined {
+    return this.held.values().find((vote) => vote.value === value && vote.batch !== undefined)?.batch
   }
 
-  /** Yields the held votes and those that they quote. */
-  *counted(): Generator<Vote> {
-    for (const votes of this.ballots.values()) yield* votes
+  /** Accepts the first vote of its signer in a step of a round. `countNext` counts it. */
+  add(vote: HeldVote): void {
+    for (const { signer, round } of [vote, ...vote.proof])
+      this.reached.set(signer, Math.max(round, this.reached.get(signer) ?? 0))
+    if (vote.round > this.supportedRound)
+      this.supportedRound = [...this.reached.values()].sort((a, b) => b - a)[this.committee.faults] ?? 0
+    const others = (this.waiting.get(vote.signer) ?? []).filter(({ round }) => round >= vote.round || !this.isFar(round))
+    this.waiting.set(vote.signer, [...others, vote])
   }
 
-  /** Stores the first vote of its signer in a step of a round. Returns the quoted votes that are new. */
-  add(vote: HeldVote): Vote[] {
-    const { signer, step, round } = vote
-    const own = this.held.get(signer) ?? new Map<string, HeldVote>()
-    const highest = this.highestRounds.get(signer) ?? 0
-    this.held.set(signer, own)
-    if (round > highest) {
-      this.highestRounds.set(signer, round)
-      if (this.isFar(highest)) this.evict(signer, own, highest)
+  /** Counts a waiting vote whose round is real, if there is one. Returns it, with the votes in its proof that are new. */
+  countNext(): { readonly vote: HeldVote; readonly quoted: readonly Vote[] } | undefined {
+    for (const [signer, votes] of this.waiting) {
+      const at = votes.findIndex(({ round }) => !this.isFar(round))
+      if (at < 0) continue
+      const [vote] = votes.splice(at, 1) as [HeldVote]
+      if (votes.length === 0) this.waiting.delete(signer)
+      this.held.set(`${signer} ${keyOf(vote.step, vote.round)}`, vote)
+      const { proof, batch: _, ...own } = vote
+      const quoted = proof.filter((each) => this.insert(each))
+      this.insert(own)
+      return { vote, quoted }
     }
-    own.set(keyOf(step, round), vote)
-    return this.count(vote)
+    return undefined
   }
 
   /** Returns the first vote of each signer. */
@@ -82,9 +89,9 @@ export class VoteStore {
   /** Two quorums share a correct consenter, which votes once, so at most one value has a certificate. */
   certificate(step: string, round: number): Certificate | undefined {
     const all = this.ballots.get(keyOf(step, round)) ?? []
-    if (all.length < this.quorum) return undefined
+    if (all.length < this.committee.quorum) return undefined
     for (const [value, votes] of Map.groupBy(all, (vote) => vote.value))
-      if (votes.length >= this.quorum) return { step, round, value, votes }
+      if (votes.length >= this.committee.quorum) return { step, round, value, votes }
     return undefined
   }
 
@@ -95,19 +102,6 @@ export class VoteStore {
       for (const { signer, round } of votes) highest.set(signer, Math.max(round, highest.get(signer) ?? 0))
     }
     return [...highest.values()].sort((a, b) => b - a)[count - 1] ?? -1
-  }
-
-  private evict(signer: number, own: Map<string, HeldVote>, round: number): void {
-    this.evicted.add(signer)
-    for (const [key, vote] of own) if (vote.round === round) own.delete(key)
-    this.ballots.clear()
-    for (const vote of this.all()) this.count(vote)
-  }
-
-  private count({ proof, batch: _, ...vote }: HeldVote): Vote[] {
-    const news = proof.filter((quoted) => this.insert(quoted))
-    this.insert(vote)
-    return news
   }
 
   private insert(vote: Vote): boolean {

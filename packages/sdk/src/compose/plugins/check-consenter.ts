@@ -24,6 +24,9 @@ export async function checkCanOrder(
   try {
     checkNodeCount(plugin, consenter, channel, orderers)
     consenter.validateMetadata(undefined, ordering)
+    // After a handover, the new plugin must order the update that ends maintenance.
+    if (ordering.maintenance)
+      consenter.validateMetadata(ordering, { ...ordering, sequence: ordering.sequence + 1, maintenance: false })
   } catch (cause) {
     if (isNotSuited(cause)) throw cause
     const message = `${plugin.name} refuses the configuration with which it would order channel ${channel}: ${messageOf(cause)}`
