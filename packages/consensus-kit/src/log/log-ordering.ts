@@ -309,7 +309,7 @@ export class LogOrdering implements OrderingService {
     }
     if (record.class === RecordClass.TIME_TO_CUT) {
       if (record.blockNumber === this.host.tip.number + 1) this.cut()
-      if (record.isBy(this.producer)) this.marker.release()
+      if (record.isBy(this.producer)) void this.marker.release(this.lastDurable)
       return
     }
     const { configSequence, cutAfter } = record

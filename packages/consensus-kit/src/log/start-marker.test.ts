@@ -10,11 +10,15 @@ it('holds submissions again after the orderer has fallen behind, and then answer
   const copy = { submission: {}, resolve: vi.fn() } as unknown as Waiter
   const marker = new StartMarker(host, () => expect.unreachable())
   marker.holds(copy, records)
-  marker.release()
+  const stored = Promise.withResolvers<void>()
+  const released = marker.release(stored.promise)
+  expect(marker.holds(copy, records), 'until the blocks before the marker are stored').toBe(true)
+  stored.resolve()
+  await released
   expect(marker.holds(copy, records)).toBe(false)
   marker.arm()
   expect(marker.holds(copy, records)).toBe(true)
   expect(records.push).toHaveBeenCalledTimes(2)
-  marker.release()
-  await vi.waitFor(() => expect(copy.resolve).toHaveBeenNthCalledWith(2, { blockNumber: 7, isCopy: true }))
+  await marker.release(Promise.resolve())
+  await vi.waitFor(() => expect(copy.resolve).toHaveBeenNthCalledWith(3, { blockNumber: 7, isCopy: true }))
 })

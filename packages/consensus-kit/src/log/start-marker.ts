@@ -41,8 +41,15 @@ export class StartMarker {
     return true
   }
 
-  /** Call it when this orderer reads one of its own cut requests. */
-  release(): void {
+  /**
+   * Call it when this orderer reads one of its own cut requests.
+   *
+   * @param durable resolves when the blocks before that request are stored. Until then, the host would not recognize a copy from them.
+   */
+  async release(durable: Promise<void>): Promise<void> {
+    if (this.waiting === undefined) return
+    // If a block cannot be stored, the channel halts, and the lookups below fail.
+    await durable.catch(() => {})
     const { waiting = [] } = this
     this.waiting = undefined
     this.isQueued = false
