@@ -104,7 +104,8 @@ export class VoteChecker {
 
   private learn(node: SimNode, { height, round, proof }: VoteMessage): void {
     const self = findConsenter(this.world.checker.config.ordering, node.identity)?.id
-    const isCounted = this.forgetful.has(node.index) || this.heights.get(height)?.get(`${round} ${proof[0]!.step}`)?.votes.has(node)
+    const isCounted =
+      this.forgetful.has(node.index) || this.heights.get(height)?.get(`${round} ${proof[0]!.step}`)?.votes.has(node)
     this.missesVotes ||= isCounted !== true && proof.some(({ signer }) => signer === self)
     const [rule, margin] = [ruleOf(proof[0]!.step, round), proof.length - quorumOf(this.sizeAt(height))]
     if (margin >= (this.margins.get(rule) ?? Number.POSITIVE_INFINITY)) return
