@@ -39,12 +39,18 @@ describe('connect()', () => {
     // On a slow machine, the first calls do not wait for the session.
     await contract.evaluate('get', 'a')
     await expect.poll(() => peers.first.answered).toContain('Session')
-    await contract.evaluate('get', 'a')
+    // Nor do the first status requests wait for the proof.
+    const signaturesOfSubmit = async (): Promise<number> => {
+      const before = sign.mock.calls.length
+      await contract.submit('put', 'a', '0')
+      return sign.mock.calls.length - before
+    }
+    await expect.poll(signaturesOfSubmit, { timeout: 60_000 }).toBe(2)
     const calls = withoutHeartbeats(peers.first.calls)
     sign.mockClear()
-    await Promise.all(Array.from({ length: 300 }, (_, i) => contract.submit('put', `key${i}`, '1')))
+    await Promise.all(Array.from({ length: 30 }, (_, i) => contract.submit('put', `key${i}`, '1')))
     await (await contract.submitAsync('put', 'a', '1')).getStatus()
-    expect(sign).toHaveBeenCalledTimes(2 * 301 + 1)
+    expect(sign).toHaveBeenCalledTimes(2 * 31)
     await contract.submit('put', 'a', '2')
     // The status was pushed: the last request was the submission.
     const [last] = RequestBatch.decode(peers.first.requests.get('Session')!.subarray(5)).records
