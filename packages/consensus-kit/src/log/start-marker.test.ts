@@ -19,6 +19,9 @@ it('holds submissions again after the orderer has fallen behind, and then answer
   marker.arm()
   expect(marker.holds(copy, records)).toBe(true)
   expect(records.push).toHaveBeenCalledTimes(2)
-  await marker.release(Promise.resolve())
+  const overtaken = marker.release(Promise.resolve())
+  marker.arm()
+  await overtaken
+  expect(marker.holds(copy, records), 'after it has fallen behind during a release').toBe(true)
   await vi.waitFor(() => expect(copy.resolve).toHaveBeenNthCalledWith(3, { blockNumber: 7, isCopy: true }))
 })

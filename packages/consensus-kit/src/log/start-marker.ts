@@ -11,6 +11,7 @@ export class StartMarker {
   /** Undefined once the marker has been read. */
   private waiting: Waiter[] | undefined
   private isQueued = false
+  private timesArmed = 0
 
   /** @param produce appends a submission that has waited and is no copy */
   constructor(
@@ -22,6 +23,7 @@ export class StartMarker {
 
   /** Call it when this orderer may have fallen behind the log. */
   arm(): void {
+    this.timesArmed++
     // Only other orderers can have written records that this one has not built into blocks.
     if (this.host.members.length > 1) this.waiting ??= []
   }
@@ -48,10 +50,12 @@ export class StartMarker {
    */
   async release(durable: Promise<void>): Promise<void> {
     if (this.waiting === undefined) return
+    const { timesArmed } = this
     // If a block cannot be stored, the channel halts, and the lookups below fail.
     await durable.catch(() => {})
     const { waiting = [] } = this
-    this.waiting = undefined
+    // If the orderer has fallen behind again meanwhile, later submissions need another marker.
+    this.waiting = this.timesArmed === timesArmed ? undefined : []
     this.isQueued = false
     // The lookups take turns, which keeps the envelopes in order.
     for (const waiter of waiting)

@@ -1,9 +1,7 @@
 import { findConsenter } from '@heddle/api/internal/channel/consenters'
-import type { ChannelHost, Consenter, OrderingConfig } from '@heddle/api/ordering-service'
-import { seededRandom, silentLogger } from '@heddle/api/utilities'
+import type { ChannelHost, Consenter } from '@heddle/api/ordering-service'
 import { resolveBatching } from '../batching/batch-pacer.ts'
 import { violation } from '../violation.ts'
-import { OpenHeights } from './agreement/open-heights.ts'
 import type { AtHeight } from './agreement/types.ts'
 import { checkConfig } from './config-rules.ts'
 import { MAX_STEP_BYTES } from './limits.ts'
@@ -11,6 +9,7 @@ import { type BftOptions, resolveTimeouts } from './options.ts'
 import { QuorumOrdering } from './ordering/quorum-ordering.ts'
 import type { QuorumHost, QuorumProtocol } from './protocol/ports.ts'
 import { ProtocolAgreement, type ProtocolAgreementDeps } from './protocol/protocol-agreement.ts'
+import { tryProtocol } from './protocol/trial.ts'
 import { DECISION, PROPOSAL, STEP_NAME, type VotingMessage, type VotingRecord, voteFormat } from './protocol/vote-format.ts'
 import type { QuorumDriver } from './replica/replica.ts'
 
@@ -63,7 +62,11 @@ export function orderingFromQuorum(
     async stop() {},
     join: (host) => new QuorumOrdering(host, driverOf(host), batching),
     async preflight({ config }) {
-      if (!('driver' in options)) tryProtocol(options, config)
+      if (!('driver' in options))
+        tryProtocol(
+          { steps: options.steps, join: (host) => options.join(host) },
+          config.consenters.map(({ id }) => id),
+        )
     },
     validateMetadata: checkConfig,
     isConsenter: (config, identity) => findConsenter(config, identity) !== undefined,
@@ -96,21 +99,4 @@ function protocolDriver(options: OrderingFromQuorumOptions): (host: ChannelHost)
     }
     return driver as unknown as QuorumDriver
   }
-}
-
-/**
- * Starts the protocol as each consenter, without sending anything, and asks it for its leaders. A channel cannot leave a plugin that halts
- * at its first height.
- */
-function tryProtocol(options: OrderingFromQuorumOptions, config: OrderingConfig): void {
-  const consenters = config.consenters.map(({ id }) => id)
-  const environment = { logger: silentLogger, random: seededRandom('preflight') }
-  const deps: ProtocolAgreementDeps = { steps: options.steps, join: (host) => options.join(host), environment, halt() {} }
-  const open = (host: ConstructorParameters<typeof ProtocolAgreement>[0]): ProtocolAgreement => {
-    const agreement = new ProtocolAgreement(host, deps)
-    for (const round of consenters.keys()) agreement.leaderOf(round)
-    return agreement
-  }
-  const tip = { number: 0, proposer: undefined }
-  for (const self of consenters) new OpenHeights({ self, consenters, timeoutTicks: 20, tickMs: 100, tip, records: [], open })
 }

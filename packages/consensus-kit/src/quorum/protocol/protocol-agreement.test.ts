@@ -321,11 +321,34 @@ describe('votes', () => {
     expect(node.host.certificate('yes', 69)?.votes).toHaveLength(3)
   })
 
+  it('that wait raise roundOf, and the protocol is called to see that', () => {
+    const node = new Consenter(4)
+    node.receive(2, vote('yes', undefined, { round: 1 }))
+    node.receive(3, vote('yes', undefined, { round: 16 }))
+    expect([node.host.roundOf(2), node.host.roundOf(2, 'yes'), node.host.roundOf(1, 'a')]).toEqual([1, 1, -1])
+    expect(node.received).toEqual(['yes r1 from 2', 'yes r1 from 2'])
+  })
+
+  it('of this consenter count in any round', () => {
+    const node = new Consenter(4)
+    node.act((host) => [2, 3].map((round) => host.vote({ step: 'yes', round })))
+    node.receive([1, 3], vote('yes', undefined, { round: 2 }))
+    expect(node.host.certificate('yes', 2)?.votes).toHaveLength(3)
+  })
+
+  it('that wait lose their batch if their signer turns out not to lead', () => {
+    const node = new Consenter(4)
+    node.receive(1, vote('proposal', X, { round: 2 }))
+    node.act((host) => host.enterRound(2))
+    node.act((host) => host.vote({ step: 'yes', value: X }))
+    expect(node.records.map(({ type }) => type)).toEqual(['round', 'own-vote'])
+  })
+
   it('cannot be withdrawn once the protocol has seen them', () => {
     const node = new Consenter(4)
     node.receive([1, 3], vote('yes', X))
     for (const round of [100, 101]) node.receive(2, vote('yes', Y, { round, proof: round === 100 ? quote([2], 'yes', X) : [] }))
-    expect(node.received).toEqual(['yes r0 from 1', 'yes r0 from 3'])
+    expect([...new Set(node.received)]).toEqual(['yes r0 from 1', 'yes r0 from 3'])
   })
 
   it('are repeated for the last two rounds', () => {

@@ -11,7 +11,7 @@ import type {
 import { RESENDS_PER_TIMEOUT } from '../limits.ts'
 import { BatchKeeper } from './batch-keeper.ts'
 import { OwnVotes } from './own-votes.ts'
-import type { Proposal, QuorumHost, QuorumProtocol, Value, Vote } from './ports.ts'
+import type { Proposal, QuorumHost, QuorumProtocol, Value, Vote, VoteWithProof } from './ports.ts'
 import { ProtocolHost } from './protocol-host.ts'
 import { Provenance } from './provenance.ts'
 import { DECISION, fromValue, PROPOSAL, toValue, type VoteMessage, type VotingMessage, type VotingRecord } from './vote-format.ts'
@@ -44,13 +44,14 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
   private readonly invalidRounds = new Set<number>()
   /** The last round whose leader was reported as failed. */
   private failedRound = -1
+  private lastPassed: VoteWithProof | undefined
   private isCounting = false
   private ticks = 0
 
   constructor(agreement: AgreementHost<VotingMessage, VotingRecord>, { steps, join, environment, halt }: ProtocolAgreementDeps) {
     this.agreement = agreement
     this.rules = new VoteRules(steps, agreement.committee)
-    this.store = new VoteStore(agreement.committee, () => this.round)
+    this.store = new VoteStore(agreement, () => this.round)
     this.batches = new BatchKeeper(agreement, this.store)
     this.own = new OwnVotes(agreement, this.batches)
     const { rules, store, own, provenance } = this
@@ -125,6 +126,8 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
     else {
       if (isOwn) this.own.signed(message)
       if (!this.accept(from, message)) return 'equivocation'
+      // The vote has to wait, but it may have raised `roundOf`, at which the protocol looks when it gets a vote.
+      if (this.store.isFar(message.round) && this.lastPassed !== undefined) this.pass(this.lastPassed)
     }
     this.proceed()
     return undefined
@@ -192,10 +195,11 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
     const { self, height, output } = this.agreement
     const { signer, step, round } = vote
     for (const each of [vote, ...vote.proof]) this.provenance.addVote(each)
-    for (const each of quoted) this.call(() => this.protocol.receive({ ...each, proof: [] }))
-    if (this.rules.isDeclared(step)) this.call(() => this.protocol.receive(withoutBatch(vote)))
-    if (step !== PROPOSAL || signer !== this.leaderOf(round)) return
-    if (signer === self) this.deliver(vote)
+    for (const each of quoted) this.pass({ ...each, proof: [] })
+    if (this.rules.isDeclared(step)) this.pass(withoutBatch(vote))
+    if (step !== PROPOSAL) return
+    if (signer !== this.leaderOf(round)) this.store.discard(vote)
+    else if (signer === self) this.deliver(vote)
     else if (!this.distrusted.has(signer) || !this.rules.isNew(vote))
       output.validations.push({ height, round, value: fromValue(vote.value!), batch: vote.batch! })
   }
@@ -203,7 +207,12 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
   private deliver(held: HeldVote): void {
     const proposal = withoutBatch(held) as Proposal
     this.proposals.set(proposal.round, proposal)
-    this.call(() => this.protocol.receive(proposal))
+    this.pass(proposal)
+  }
+
+  private pass(vote: VoteWithProof): void {
+    this.lastPassed = vote
+    this.call(() => this.protocol.receive(vote))
   }
 
   /** Calls the protocol, and then does what has become possible. */

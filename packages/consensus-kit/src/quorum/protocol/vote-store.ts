@@ -17,6 +17,7 @@ const keyOf = (step: string, round: number): string => `${round} ${step}`
  */
 export class VoteStore {
   private readonly committee: Committee
+  private readonly self: number
   private readonly currentRound: () => number
   /** The counted votes as their signers sent them, by signer, round and step. */
   private readonly held = new Map<string, HeldVote>()
@@ -24,12 +25,14 @@ export class VoteStore {
   private readonly ballots = new Map<string, Vote[]>()
   /** The votes that are not counted yet, by signer. */
   private readonly waiting = new Map<number, HeldVote[]>()
-  /** The highest round in which each consenter has signed anything, and the highest that f + 1 of them have reached. */
-  private readonly reached = new Map<number, number>()
+  /** The highest round in which each consenter has signed a vote, counted or not: by step, and under undefined for any step. */
+  private readonly reached = new Map<string | undefined, Map<number, number>>()
+  /** The highest round that f + 1 consenters have reached. */
   private supportedRound = 0
 
-  constructor(committee: Committee, currentRound: () => number) {
+  constructor({ committee, self }: { readonly committee: Committee; readonly self: number }, currentRound: () => number) {
     this.committee = committee
+    this.self = self
     this.currentRound = currentRound
   }
 
@@ -55,18 +58,20 @@ export class VoteStore {
 
   /** Accepts the first vote of its signer in a step of a round. `countNext` counts it. */
   add(vote: HeldVote): void {
-    for (const { signer, round } of [vote, ...vote.proof])
-      this.reached.set(signer, Math.max(round, this.reached.get(signer) ?? 0))
-    if (vote.round > this.supportedRound)
-      this.supportedRound = [...this.reached.values()].sort((a, b) => b - a)[this.committee.faults] ?? 0
+    for (const { signer, step, round } of [vote, ...vote.proof])
+      for (const key of [step, undefined]) {
+        const rounds = this.reached.get(key) ?? new Map<number, number>()
+        this.reached.set(key, rounds.set(signer, Math.max(round, rounds.get(signer) ?? 0)))
+      }
+    if (vote.round > this.supportedRound) this.supportedRound = Math.max(0, this.roundOf(this.committee.faults + 1, undefined))
     const others = (this.waiting.get(vote.signer) ?? []).filter(({ round }) => round >= vote.round || !this.isFar(round))
     this.waiting.set(vote.signer, [...others, vote])
   }
 
-  /** Counts a waiting vote whose round is real, if there is one. Returns it, with the votes in its proof that are new. */
+  /** Counts a waiting vote whose round is real or that is this consenter's own, if there is one. Returns it, with the votes in its proof that are new. */
   countNext(): { readonly vote: HeldVote; readonly quoted: readonly Vote[] } | undefined {
     for (const [signer, votes] of this.waiting) {
-      const at = votes.findIndex(({ round }) => !this.isFar(round))
+      const at = votes.findIndex(({ round }) => signer === this.self || !this.isFar(round))
       if (at < 0) continue
       const [vote] = votes.splice(at, 1) as [HeldVote]
       if (votes.length === 0) this.waiting.delete(signer)
@@ -96,12 +101,12 @@ export class VoteStore {
   }
 
   roundOf(count: number, step: string | undefined): number {
-    const highest = new Map<number, number>()
-    for (const votes of this.ballots.values()) {
-      if (step !== undefined && votes[0]!.step !== step) continue
-      for (const { signer, round } of votes) highest.set(signer, Math.max(round, highest.get(signer) ?? 0))
-    }
-    return [...highest.values()].sort((a, b) => b - a)[count - 1] ?? -1
+    return [...(this.reached.get(step)?.values() ?? [])].sort((a, b) => b - a)[count - 1] ?? -1
+  }
+
+  /** Drops a counted proposal with its batch. The votes that it quotes stay counted. */
+  discard({ signer, step, round }: HeldVote): void {
+    this.held.delete(`${signer} ${keyOf(step, round)}`)
   }
 
   private insert(vote: Vote): boolean {

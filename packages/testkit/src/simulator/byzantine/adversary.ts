@@ -237,8 +237,11 @@ export class Adversary implements Interposer {
     const world = this.world
     const { scheduler, trace } = world
     const end = time === undefined ? Number.POSITIVE_INFINITY : scheduler.now + time
-    const running = (): FaultyProcess | undefined =>
-      node.state === 'up' ? (this.processes.get(node.incarnation!) as FaultyProcess) : undefined
+    const running = (): FaultyProcess | undefined => {
+      const process = node.state === 'up' ? this.processes.get(node.incarnation!) : undefined
+      // A node that has started may not have joined the channel yet.
+      return process?.host === undefined ? undefined : (process as FaultyProcess)
+    }
     const attack: Attack = {
       world,
       node,
