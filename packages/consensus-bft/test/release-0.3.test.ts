@@ -1,9 +1,9 @@
-// A rolling upgrade needs the bytes of release 0.3, which encoded these same messages and records into the data file.
+// A rolling upgrade needs the bytes of release 0.3, which encoded these same messages and records into release-0.3.json.
 import { expect, it } from 'vitest'
 import { codec, type WireMessage } from '../sim/wire.ts'
 import { format } from '../src/codec.ts'
 import type { Message, Proposal, VoteRecord } from '../src/types.ts'
-import data from './data/encodings-0.3.json' with { type: 'json' }
+import data from './release-0.3.json' with { type: 'json' }
 
 const scope = { genesisHash: new Uint8Array(32).fill(5), sequence: 6 }
 const value = { digest: 'ab'.repeat(32), proposer: 3, isConfig: true }
