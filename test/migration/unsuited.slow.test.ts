@@ -1,6 +1,17 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Consenter, definePlugin, listMembers, type OrderingCapabilities, orderingFromLeader } from '@heddle/consensus-kit'
+import {
+  type ChannelHost,
+  type Consenter,
+  definePlugin,
+  type LeaderHost,
+  type LeaderProtocol,
+  listMembers,
+  OrderError,
+  type OrderingCapabilities,
+  type OrderingService,
+  orderingFromLeader,
+} from '@heddle/consensus-kit'
 import { orderingFromQuorum } from '@heddle/consensus-kit/quorum'
 import { configEdits, type Network } from '@heddle/sdk'
 import { describe, expect, test } from 'vitest'
@@ -63,18 +74,67 @@ test('a migration to any of them is refused before it adds their organization', 
   await expectIntact(network, [])
 })
 
-test('a migration is refused if the plugin could start to order, but not end maintenance or name a leader', async () => {
+test('a migration is refused if the plugin could start to order, but not end maintenance', async () => {
   const network = await dataFolder()(SETUPS.solo)
   const channel = network.channel('main')
   const frozen = paxosWith({ validateMetadata: (previous) => previous && refuse() })
   await expect(channel.migrate({ ordering: frozen, orderers: 3 })).rejects.toMatchObject(notSuited(/not with me/))
-  const join = () => ({ leaderOf: (round: number) => round % 4, start() {}, receive() {} })
-  const byIndex = declaring(definePlugin({ ...withoutMembers, create: () => orderingFromQuorum({ steps: [], join }) }), {
-    faultModel: 'byzantine',
-  })
-  await expect(channel.migrate({ ordering: byIndex, orderers: 4 })).rejects.toThrow(/leaderOf\(0\) returns 0/)
   expect(channel.config.ordering).toMatchObject({ consensusType: 'solo', maintenance: false })
   await expectIntact(network, [])
+})
+
+describe('the rehearsal refuses a migration, before anything changes, to a plugin that', () => {
+  const onLeader = (join: (host: LeaderHost) => LeaderProtocol): Ordering =>
+    definePlugin({ ...paxos, create: () => orderingFromLeader({ join }) })
+  const leadFirst = (host: LeaderHost) => () => host.setLeader(host.members[0], 1)
+  const byIndex = () => ({ leaderOf: (round: number) => round % 4, start() {}, receive() {} })
+  const byzantine = (plugin: Ordering): Ordering => declaring(plugin, { faultModel: 'byzantine' })
+  const wrapping = (change: (service: OrderingService, host: ChannelHost) => void): Ordering =>
+    definePlugin({
+      ...paxos,
+      async create(context, options) {
+        const consenter = await paxos.create(context, options)
+        const join = (host: ChannelHost): OrderingService => {
+          const service = consenter.join(host)
+          change(service, host)
+          return service
+        }
+        return { ...consenter, join }
+      },
+    })
+
+  test.each<readonly [string, Ordering, RegExp]>([
+    [
+      'throws at its first batch',
+      onLeader((host) => ({ start: leadFirst(host), propose: refuse })),
+      /failed in propose: not with me/,
+    ],
+    [
+      'alters a batch',
+      onLeader((host) => ({ start: leadFirst(host), propose: () => host.commit(1, Uint8Array.of(1)) })),
+      /rule unaltered/,
+    ],
+    ['never elects a leader', onLeader(() => ({ start() {}, propose() {} })), /did not order its first block/],
+    [
+      'names a leader by its index',
+      byzantine(definePlugin({ ...withoutMembers, create: () => orderingFromQuorum({ steps: [], join: byIndex }) })),
+      /leaderOf\(0\) returns 0/,
+    ],
+    ['falsely says that it collects signatures', byzantine(paxosWith({ faultModels: ['byzantine'] })), /rehearsal/],
+    ['orders only from block 0', wrapping((_, host) => host.genesisNumber > 0 && refuse()), /not with me/],
+    [
+      'orders only config updates',
+      wrapping((service) => (service.submit = () => Promise.reject(new OrderError('ORDER_FORBIDDEN', 'not with me')))),
+      /not with me/,
+    ],
+  ])('%s', async (_, ordering, message) => {
+    const network = await dataFolder()(SETUPS.solo)
+    const channel = network.channel('main')
+    const migration = channel.migrate({ ordering, orderers: { organization: 'New', nodes: 4 }, timeout: 3000 })
+    await expect(migration).rejects.toMatchObject(notSuited(message))
+    expect([channel.config.sequence, network.orderers.length]).toEqual([0, 1])
+    await expectIntact(network, [])
+  })
 })
 
 test('a migration tries the external systems of each orderer once, before it pauses writes', async () => {
@@ -82,7 +142,7 @@ test('a migration tries the external systems of each orderer once, before it pau
   const channel = network.channel('main')
   const paused: boolean[] = []
   const preflight = async (): Promise<void> => void paused.push(channel.config.ordering.maintenance)
-  await channel.migrate({ ordering: paxosWith({ preflight }), orderers: 3 })
+  await channel.migrate({ ordering: declaring(paxosWith({ preflight }), { simulable: false }), orderers: 3 })
   expect(paused).toEqual([false, false, false])
 })
 

@@ -1,5 +1,8 @@
 import type { OrdererChannelInfo } from '@heddle/api/ordering-service'
 
+/** The folder in which the engines keep a protocol's state. Backups know it, so a plugin need not declare it. */
+export const CONSENSUS_FOLDER = 'consensus'
+
 /** Returns the folder below `root` for a plugin's files of one channel and genesis hash. */
 export function epochFolder(root: string, { channel, genesisHash }: Pick<OrdererChannelInfo, 'channel' | 'genesisHash'>): string {
   return `${root}/${channel}/${Buffer.from(genesisHash).toString('hex', 0, 8)}`

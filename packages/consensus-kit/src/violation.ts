@@ -11,7 +11,6 @@ const RULES = {
   'leader-proposes': 'propose only in a round that this consenter leads, and justify a value that another one proposed first',
   'quorum-decides': 'decide one value, for which a quorum has voted in one step of one round',
   genuine: 'use only votes and values that the host has delivered at this height',
-  decides: 'decide a block if all consenters are correct and every message arrives',
   'rounds-increase': 'never return to an earlier round',
   'well-formed': 'use declared steps, consenters of the channel, whole rounds, proofs within their limits and plain data',
   synchronous: 'act only within a method or timer that the host has called, and return no promise',

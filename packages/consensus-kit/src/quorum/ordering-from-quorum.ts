@@ -1,6 +1,7 @@
 import { findConsenter } from '@heddle/api/internal/channel/consenters'
 import type { ChannelHost, Consenter } from '@heddle/api/ordering-service'
 import { resolveBatching } from '../batching/batch-pacer.ts'
+import { CONSENSUS_FOLDER } from '../epoch-folder.ts'
 import { violation } from '../violation.ts'
 import type { AtHeight } from './agreement/types.ts'
 import { checkConfig } from './config-rules.ts'
@@ -9,12 +10,8 @@ import { type BftOptions, resolveTimeouts } from './options.ts'
 import { QuorumOrdering } from './ordering/quorum-ordering.ts'
 import type { QuorumHost, QuorumProtocol } from './protocol/ports.ts'
 import { ProtocolAgreement, type ProtocolAgreementDeps } from './protocol/protocol-agreement.ts'
-import { tryProtocol } from './protocol/trial.ts'
 import { DECISION, PROPOSAL, STEP_NAME, type VotingMessage, type VotingRecord, voteFormat } from './protocol/vote-format.ts'
 import type { QuorumDriver } from './replica/replica.ts'
-
-/** Backups know this folder, so a plugin need not declare it. */
-const VOTES_FOLDER = 'consensus'
 
 /** Options of `orderingFromQuorum`. The timeouts are only checked here: a channel gets its own from `bftMetadata`. */
 export interface OrderingFromQuorumOptions<Step extends string = string, State = unknown> extends BftOptions {
@@ -61,13 +58,6 @@ export function orderingFromQuorum(
     async start() {},
     async stop() {},
     join: (host) => new QuorumOrdering(host, driverOf(host), batching),
-    async preflight({ config }) {
-      if (!('driver' in options))
-        tryProtocol(
-          { steps: options.steps, join: (host) => options.join(host) },
-          config.consenters.map(({ id }) => id),
-        )
-    },
     validateMetadata: checkConfig,
     isConsenter: (config, identity) => findConsenter(config, identity) !== undefined,
   }
@@ -80,7 +70,7 @@ function protocolDriver(options: OrderingFromQuorumOptions): (host: ChannelHost)
   if (wrong !== undefined)
     throw violation(
       'well-formed',
-      `'${wrong}' cannot be a step: use up to ${MAX_STEP_BYTES} letters, other than ${PROPOSAL} and ${DECISION}`,
+      `'${wrong}' cannot be a step: use up to ${MAX_STEP_BYTES} letters, digits, _ and -, other than ${PROPOSAL} and ${DECISION}`,
     )
   return (channelHost) => {
     const { channel, environment } = channelHost
@@ -92,7 +82,7 @@ function protocolDriver(options: OrderingFromQuorumOptions): (host: ChannelHost)
     }
     const driver: QuorumDriver<VotingMessage, VotingRecord> = {
       format: voteFormat,
-      folder: VOTES_FOLDER,
+      folder: CONSENSUS_FOLDER,
       subsystem: 'consensus',
       status: { steps },
       open: (host) => new ProtocolAgreement(host, deps),

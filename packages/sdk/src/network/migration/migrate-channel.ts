@@ -1,4 +1,5 @@
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
+import { SUGGESTED_PLUGINS } from '@heddle/core/internal/config/defaults'
 import type { MigrationTarget } from '../../admin/migration/connection.ts'
 import { migrationRefused } from '../../admin/migration/connection.ts'
 import { Migration } from '../../admin/migration/migration.ts'
@@ -9,6 +10,7 @@ import { waitForHeight } from '../channel-peers.ts'
 import { ChannelOrderers } from './channel-orderers.ts'
 import { ConfiguredScheme } from './configured-scheme.ts'
 import { ConsortiumScheme } from './consortium-scheme.ts'
+import { rehearse } from './rehearsal.ts'
 import type { MigrationDeps, MigrationScheme } from './scheme.ts'
 
 /** Returns how the network's channels migrate. */
@@ -17,13 +19,33 @@ export function schemeOf(deps: MigrationDeps, channel: string, options: MigrateO
 }
 
 /** Runs `NetworkChannel.migrate`. */
-export async function migrateChannel(deps: MigrationDeps, channel: string, options: MigrateOptions): Promise<MigrationResult> {
+export async function migrateChannel(
+  deps: MigrationDeps,
+  channel: string,
+  options: MigrateOptions,
+  isRehearsal = false,
+): Promise<MigrationResult> {
   const { setups, organizations, nodes } = deps
   const scheme = schemeOf(deps, channel, options)
   const orderers = new ChannelOrderers(deps, channel, scheme)
   const endOf = (setup: OrderingSetup): MigrationEnd => {
     const { consensusType, name: plugin, faultModel } = setup
     return { consensusType, plugin, faultModel, orderers: scheme.orderersOf(setup, channel) }
+  }
+  const check = async (to: OrderingSetup, next: ChannelConfig): Promise<void> => {
+    const plugin = await setups.load(to)
+    const names = scheme.orderersOf(to, channel)
+    await checkCanOrder(plugin, next, names)
+    // A plugin that is not simulable reaches beyond its node, where a rehearsal could do harm.
+    if (isRehearsal || !plugin.capabilities.simulable || isShipped(to)) return
+    const mspOf = (name: string): string =>
+      (to.orderers.find(({ nodes }) => nodes.includes(name)) ?? deps.directory.get(name)!).mspId
+    const limits = { allowWeakerFaultModel: true, ...(options.timeout !== undefined && { timeout: options.timeout }) }
+    await rehearse(
+      plugin,
+      names.map((name) => ({ name, mspId: mspOf(name) })),
+      (network, name, target) => migrateChannel(network, name, { ...target, ...limits }, true),
+    )
   }
   const committed = Math.max(-1, ...nodes.channelPeers(channel).map(({ config }) => config.sequence))
   const namesTarget = (options.ordering ?? options.orderers ?? options.configuration ?? options.signatures?.[0]) !== undefined
@@ -48,7 +70,7 @@ export async function migrateChannel(deps: MigrationDeps, channel: string, optio
       to: endOf(to),
       goal: { consensus: to === from ? undefined : await scheme.consensusOf(to, current), leaving: scheme.leaving(to, to) },
       abortGoal: { consensus: undefined, leaving: scheme.leaving(from, to) },
-      check: async (next) => checkCanOrder(await setups.load(to), next, scheme.orderersOf(to, channel)),
+      check: (next) => check(to, next),
       start: () => scheme.start(to),
       retire: () => scheme.retire(),
     }
@@ -57,4 +79,9 @@ export async function migrateChannel(deps: MigrationDeps, channel: string, optio
   const { height, ...result } = await new Migration(orderers, signers, options).run(targetFrom)
   if (height !== undefined) await waitForHeight(nodes.channelPeers(channel), height)
   return result
+}
+
+/** Returns whether a setup names one of Heddle's own plugins, which its test suites have migrated to. */
+function isShipped({ reference: { use } }: OrderingSetup): boolean {
+  return typeof use === 'string' && SUGGESTED_PLUGINS.ordering!.includes(use)
 }
