@@ -32,19 +32,6 @@ class Forger {
     return { digest: Buffer.from(blockDataHash(batch)).toString('hex'), proposer: this.self, isConfig: false }
   }
 
-  /** Returns a valid batch that differs from `batch`, if an envelope for one is waiting. */
-  rivalOf(batch: Batch = []): Batch | undefined {
-    if (batch.length > 1) return batch.toReversed()
-    const other = this.attack.world.clients.records.findLast(
-      ({ state, blocks, bytes }) =>
-        state === 'waiting' && blocks.length === 0 && !batch.some((each) => Buffer.compare(each, bytes) === 0),
-    )
-    if (other === undefined) return undefined
-    // This copy may be ordered although an honest node refuses the client's.
-    other.unknown = true
-    return [other.bytes]
-  }
-
   /** Returns a batch that no consenter would accept if it validated it. */
   invalidBatch(): Batch {
     const { rng, world } = this.attack
@@ -147,7 +134,7 @@ function selfCertified(isRepeated: boolean): Behavior {
 
 export const forgeries: Behaviors = {
   'equivocating leader': replacingProposals(async (forger, proposal, to) => {
-    const batch = forger.rivalOf(proposal.value.isConfig ? [] : proposal.batch)
+    const batch = forger.attack.world.clients.rivalOf(proposal.value.isConfig ? [] : proposal.batch)
     if (batch === undefined) return
     const rival = await forger.proposal({ ...proposal, batch })
     forger.send(rival, [to])
@@ -228,7 +215,7 @@ export const forgeries: Behaviors = {
           const { height } = message
           latest = height
           forge(attack, async (forger) => {
-            const batch = forger.rivalOf() ?? forger.invalidBatch()
+            const batch = attack.world.clients.rivalOf() ?? forger.invalidBatch()
             const style = attack.rng.pick(['forged', 'repeated', 'single'])
             for (let round = message.round + 1; round <= message.round + forger.host.config.consenters.length; round++) {
               const signed = forger.quorumOf(
@@ -256,7 +243,10 @@ export const forgeries: Behaviors = {
           if (message?.type !== 'proposal' || message.certificate === undefined) pass(bytes)
           else
             forge(attack, async (forger) => {
-              const rival = await forger.proposal({ ...message, batch: forger.rivalOf(message.batch) ?? forger.invalidBatch() })
+              const rival = await forger.proposal({
+                ...message,
+                batch: attack.world.clients.rivalOf(message.batch) ?? forger.invalidBatch(),
+              })
               forger.send(message.height % 2 === 0 ? rival : { ...rival, certificate: message.certificate }, [to])
             })
         },

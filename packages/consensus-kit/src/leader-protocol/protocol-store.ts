@@ -4,13 +4,12 @@ import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import type { ChannelHost } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import { ByteReader, ByteWriter, displayPath } from '@heddle/api/utilities'
-import { claimEpochFolder, epochFolder } from '../epoch-folder.ts'
+import { CONSENSUS_FOLDER, claimEpochFolder, epochFolder } from '../epoch-folder.ts'
 import { readPlainData, writePlainData } from '../plain-data.ts'
 import { uniqueNumber } from '../unique-number.ts'
 import type { BatchPosition } from './position.ts'
 import { seal, unseal } from './sealed-batch.ts'
 
-const ROOT = 'consensus'
 const VERSION = 1
 
 /** One life of a node's state file. */
@@ -58,7 +57,7 @@ export class ProtocolStore {
 
   constructor(host: ChannelHost) {
     this.host = host
-    this.folder = epochFolder(ROOT, host)
+    this.folder = epochFolder(CONSENSUS_FOLDER, host)
     this.path = `${this.folder}/state`
   }
 
@@ -107,7 +106,7 @@ export class ProtocolStore {
   private async load(members: readonly string[]): Promise<void> {
     const { environment, recovery, node } = this.host
     const { disk } = environment
-    await claimEpochFolder(ROOT, this.host)
+    await claimEpochFolder(CONSENSUS_FOLDER, this.host)
     const found = recovery === undefined && (await disk.exists(this.path)) ? await this.read() : undefined
     if (found !== undefined && found.isExcluded !== true) this.stored = found
     else {

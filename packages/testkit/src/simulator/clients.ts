@@ -68,6 +68,19 @@ export class Clients {
     return record !== undefined && Buffer.compare(record.bytes, bytes) === 0 ? record : undefined
   }
 
+  /** For a faulty leader: returns a valid batch that differs from `batch`, if an envelope for one is waiting. */
+  rivalOf(batch: readonly Uint8Array[] = []): readonly Uint8Array[] | undefined {
+    if (batch.length > 1) return batch.toReversed()
+    const other = this.records.findLast(
+      ({ state, blocks, bytes }) =>
+        state === 'waiting' && blocks.length === 0 && !batch.some((each) => Buffer.compare(each, bytes) === 0),
+    )
+    if (other === undefined) return undefined
+    // This copy may be ordered although an honest node refuses the client's.
+    other.unknown = true
+    return [other.bytes]
+  }
+
   /** Creates an envelope and sends it, first to `node`. With `mayBeLarge`, half of the envelopes exceed the small size limit. */
   send(node?: SimNode, mayBeLarge = false): EnvelopeRecord {
     const { load } = this.world.plan

@@ -1,6 +1,14 @@
 import { type AgreementHost, UNSIGNED } from '../agreement/types.ts'
 import type { BatchKeeper } from './batch-keeper.ts'
-import { DECISION, type OwnVote, PROPOSAL, type VoteMessage, type VotingMessage, type VotingRecord } from './vote-format.ts'
+import {
+  DECISION,
+  type OwnVote,
+  PROPOSAL,
+  slotOf,
+  type VoteMessage,
+  type VotingMessage,
+  type VotingRecord,
+} from './vote-format.ts'
 
 interface Entry {
   readonly vote: OwnVote
@@ -23,13 +31,13 @@ export class OwnVotes {
   }
 
   has(step: string, round: number): boolean {
-    return this.entries.has(`${round} ${step}`)
+    return this.entries.has(slotOf(step, round))
   }
 
   /** Casts a vote, unless this consenter has voted in the step. Returns false if it has voted otherwise. */
   cast(draft: Omit<OwnVote, 'type' | 'height'>): boolean {
     const { step, round, value, lockRound } = draft
-    const earlier = this.entries.get(`${round} ${step}`)?.vote
+    const earlier = this.entries.get(slotOf(step, round))?.vote
     if (earlier !== undefined) return earlier.value === value && earlier.lockRound === lockRound
     const vote: OwnVote = { type: 'own-vote', height: this.host.height, ...draft }
     if (value !== undefined) this.batches.keep(value)
@@ -39,12 +47,12 @@ export class OwnVotes {
   }
 
   signed(message: VoteMessage): void {
-    this.entries.get(`${message.round} ${message.step}`)!.signed = message
+    this.entries.get(slotOf(message.step, message.round))!.signed = message
   }
 
   /** Returns this consenter's proposal for a round, once it is signed. */
   proposal(round: number): VoteMessage | undefined {
-    return this.entries.get(`${round} ${PROPOSAL}`)?.signed
+    return this.entries.get(slotOf(PROPOSAL, round))?.signed
   }
 
   /** Repeats the decision and the votes of the last two rounds, since the network may lose them and their receivers may restart. */
@@ -59,7 +67,7 @@ export class OwnVotes {
   private sign(vote: OwnVote): void {
     const { to, ...fields } = vote
     const batch = vote.step === PROPOSAL ? this.batches.get(vote.value!) : undefined
-    this.entries.set(`${vote.round} ${vote.step}`, { vote })
+    this.entries.set(slotOf(vote.step, vote.round), { vote })
     this.highestRound = Math.max(this.highestRound, vote.round)
     this.host.output.votes.push({ message: { ...fields, type: 'vote', signature: UNSIGNED, batch }, to })
   }

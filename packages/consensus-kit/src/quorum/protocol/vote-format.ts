@@ -93,6 +93,11 @@ export function isValue(value: unknown): value is Value {
   return typeof value === 'string' && VALUE.test(value)
 }
 
+/** Returns the key of a step of a round, in which each consenter has one vote. */
+export function slotOf(step: string, round: number): string {
+  return `${round} ${step}`
+}
+
 /** Returns the bytes that a vote signs. The host adds the genesis hash, the config sequence and the signer. */
 export function voteStatement(height: number, vote: Statement): Uint8Array {
   return writeStatement(new ByteWriter().text('heddle-quorum/1').varint(height), vote).done()

@@ -1,13 +1,12 @@
 import type { Committee } from '../agreement/committee.ts'
 import type { Envelopes } from '../agreement/types.ts'
 import type { Certificate, Value, Vote, VoteWithProof } from './ports.ts'
+import { slotOf } from './vote-format.ts'
 
 /** A vote that came from its signer. A proposal has a batch. */
 export interface HeldVote extends VoteWithProof {
   readonly batch: Envelopes | undefined
 }
-
-const keyOf = (step: string, round: number): string => `${round} ${step}`
 
 /**
  * The votes of one height. A vote is counted once its round is real: when this consenter or f + 1 others have reached the round before it.
@@ -47,7 +46,7 @@ export class VoteStore {
 
   /** Returns a vote that came from its signer, whether it is counted or waits. */
   get(signer: number, step: string, round: number): HeldVote | undefined {
-    const held = this.held.get(`${signer} ${keyOf(step, round)}`)
+    const held = this.held.get(`${signer} ${slotOf(step, round)}`)
     return held ?? this.waiting.get(signer)?.find((vote) => vote.step === step && vote.round === round)
   }
 
@@ -75,7 +74,7 @@ export class VoteStore {
       if (at < 0) continue
       const [vote] = votes.splice(at, 1) as [HeldVote]
       if (votes.length === 0) this.waiting.delete(signer)
-      this.held.set(`${signer} ${keyOf(vote.step, vote.round)}`, vote)
+      this.held.set(`${signer} ${slotOf(vote.step, vote.round)}`, vote)
       const { proof, batch: _, ...own } = vote
       const quoted = proof.filter((each) => this.insert(each))
       this.insert(own)
@@ -87,13 +86,13 @@ export class VoteStore {
   /** Returns the first vote of each signer. */
   votes(step: string, round: number): Vote[] {
     const first = new Map<number, Vote>()
-    for (const vote of this.ballots.get(keyOf(step, round)) ?? []) if (!first.has(vote.signer)) first.set(vote.signer, vote)
+    for (const vote of this.ballots.get(slotOf(step, round)) ?? []) if (!first.has(vote.signer)) first.set(vote.signer, vote)
     return [...first.values()]
   }
 
   /** Two quorums share a correct consenter, which votes once, so at most one value has a certificate. */
   certificate(step: string, round: number): Certificate | undefined {
-    const all = this.ballots.get(keyOf(step, round)) ?? []
+    const all = this.ballots.get(slotOf(step, round)) ?? []
     if (all.length < this.committee.quorum) return undefined
     for (const [value, votes] of Map.groupBy(all, (vote) => vote.value))
       if (votes.length >= this.committee.quorum) return { step, round, value, votes }
@@ -106,11 +105,11 @@ export class VoteStore {
 
   /** Drops a counted proposal with its batch. The votes that it quotes stay counted. */
   discard({ signer, step, round }: HeldVote): void {
-    this.held.delete(`${signer} ${keyOf(step, round)}`)
+    this.held.delete(`${signer} ${slotOf(step, round)}`)
   }
 
   private insert(vote: Vote): boolean {
-    const key = keyOf(vote.step, vote.round)
+    const key = slotOf(vote.step, vote.round)
     const votes = this.ballots.get(key) ?? []
     if (votes.some(({ signer, value }) => signer === vote.signer && value === vote.value)) return false
     votes.push(Object.freeze(vote))

@@ -13,18 +13,6 @@ function ownValue(attack: Attack, batch: readonly Uint8Array[]): Value {
   return quorumWire.toValue({ digest, proposer: idOf(attack, attack.node.name) ?? 0, isConfig: false })
 }
 
-/** Returns a valid batch that differs from `batch`, if an envelope for one is waiting. */
-function rivalOf({ world }: Attack, batch: readonly Uint8Array[]): readonly Uint8Array[] | undefined {
-  if (batch.length > 1) return batch.toReversed()
-  const other = world.clients.records.findLast(
-    ({ state, blocks, bytes }) => state === 'waiting' && blocks.length === 0 && Buffer.compare(batch[0]!, bytes) !== 0,
-  )
-  if (other === undefined) return undefined
-  // This copy may be ordered although an honest node refuses the client's.
-  other.unknown = true
-  return [other.bytes]
-}
-
 /** Proposes another batch to half of the nodes, and in each step votes for what its receiver was offered. */
 function equivocating(attack: Attack): Tampering {
   const { world, rng } = attack
@@ -39,7 +27,7 @@ function equivocating(attack: Attack): Tampering {
       const key = `${vote?.height} ${vote?.round}`
       if (vote?.step === 'proposal' && !rivals.has(key)) {
         const others = rng.shuffle(othersOf(attack))
-        const batch = rivalOf(attack, vote.batch!)
+        const batch = world.clients.rivalOf(vote.batch)
         const proposal = batch && { ...vote, batch, value: ownValue(attack, batch) }
         rivals.set(key, proposal && { deceived: others.slice(0, Math.floor(others.length / 2)), proposal })
       }

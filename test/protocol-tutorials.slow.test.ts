@@ -1,0 +1,112 @@
+// Runs the commands in the READMEs of the two protocol tutorials.
+import { execFile } from 'node:child_process'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import process from 'node:process'
+import { fileURLToPath } from 'node:url'
+import { describe, expect, it, onTestFinished } from 'vitest'
+
+const path = (relative: string): string => fileURLToPath(new URL(`../${relative}`, import.meta.url))
+
+async function temporaryFolder(): Promise<string> {
+  const folder = await mkdtemp(join(tmpdir(), 'heddle-tutorial-'))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  return folder
+}
+
+function run(cwd: string, program: string, ...args: string[]): Promise<{ status: unknown; stdout: string }> {
+  return new Promise((resolve) => {
+    execFile(process.execPath, [path(program), ...args], { cwd, maxBuffer: 1 << 28 }, (error, stdout) =>
+      resolve({ status: error?.code ?? 0, stdout }),
+    )
+  })
+}
+
+/** Runs `heddle plugin simulate` in a temporary folder, which it returns with the outcome. */
+async function simulate(plugin: string, ...args: string[]) {
+  const folder = await temporaryFolder()
+  const command = ['plugin', 'simulate', plugin, '--jobs', '1', ...args]
+  return { folder, ...(await run(folder, 'packages/cli/dist/main.js', ...command)) }
+}
+
+/** Runs the letter of credit on a new data folder, and returns its report. */
+async function story(...options: string[]) {
+  const folder = await temporaryFolder()
+  const config = join(folder, 'network.yaml')
+  const text = await readFile(path('examples/letter-of-credit/network.yaml'), 'utf8')
+  await writeFile(config, text.replace('./dist', path('examples/letter-of-credit/dist')))
+  return JSON.parse(
+    (await run(folder, 'examples/letter-of-credit/dist/main.js', '--config', config, '--json', ...options)).stdout,
+  )
+}
+
+describe('Paxos', () => {
+  const file = (name: string): string => path(`examples/replicated-ordering/${name}`)
+
+  it('the first attempt forks, and the timeline shows the promise that its new leader ignores', async () => {
+    const { status, stdout } = await simulate(file('dist/first-attempt.js'), '--seeds', '0..6')
+    const [, block] = /agreement: block (\d+) of orderer\d differs/.exec(stdout)!
+    const steps = [
+      `nobody hears orderer\\d, which has just decided block ${block}`,
+      `gets from orderer\\d: promise .* batch=<block ${block} of term`,
+      `agreement: block ${block} `,
+    ]
+    expect(status).toBe(1)
+    expect(stdout.slice(stdout.indexOf('timeline, '))).toMatch(new RegExp(steps.join('[^]*')))
+  })
+
+  it('the protocol passes the simulator', async () => {
+    const { stdout } = await simulate(file('dist/index.js'), '--seeds', '0..4', '--json')
+    expect(JSON.parse(stdout)).toMatchObject({ seeds: 4, violations: [] })
+  })
+
+  it('the letter of credit migrates to it, and has the same result', async () => {
+    const { contentHash } = await story()
+    expect(await story('--migrate', file('dist/index.js'))).toMatchObject({
+      verified: true,
+      migrations: 1,
+      ordering: 'paxos',
+      orderers: 3,
+      contentHash,
+    })
+  })
+})
+
+describe('Tendermint', () => {
+  const file = (name: string): string => path(`examples/byzantine-ordering/${name}`)
+
+  it('the first attempt can fork, and the timeline shows a node that precommits both values', async () => {
+    const { status, stdout } = await simulate(file('dist/first-attempt.js'), '--seeds', '0..4')
+    const [, block, first, second] = /one decision: for block (\d+), f faulty votes would decide both (\S+) .* and (\S+) /.exec(
+      stdout,
+    )!
+    const precommit = (value: string | undefined): string => `to \\S+ precommit height=${block} round=\\d ${value} proof=`
+    expect(status).toBe(1)
+    expect(stdout.slice(stdout.indexOf('timeline, '))).toMatch(
+      new RegExp(`(orderer\\d) +${precommit(first)}[^]*\\1 +${precommit(second)}`),
+    )
+  })
+
+  it('the protocol has at most 400 lines', async () => {
+    const texts = await Promise.all(['tendermint', 'index'].map((name) => readFile(file(`src/${name}.ts`), 'utf8')))
+    expect(texts.join('').split('\n').length).toBeLessThanOrEqual(400)
+  })
+
+  it('the protocol passes the simulator', async () => {
+    const { stdout } = await simulate(file('dist/index.js'), '--seeds', '0..4', '--json')
+    expect(JSON.parse(stdout)).toMatchObject({ seeds: 4, violations: [] })
+  })
+
+  it('the letter of credit migrates to it from solo and from BFT, and has the same result', async () => {
+    const { contentHash } = await story()
+    const plugin = file('dist/index.js')
+    expect(await story('--migrate', `${plugin},bft,${plugin}`)).toMatchObject({
+      verified: true,
+      migrations: 3,
+      ordering: 'tendermint',
+      orderers: 4,
+      contentHash,
+    })
+  })
+})
