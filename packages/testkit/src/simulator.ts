@@ -20,6 +20,15 @@ export {
 } from './simulator/failover.ts'
 export type { MessagePosition, Phase, SubjectHooks, World } from './simulator/hooks.ts'
 export {
+  type Experiment,
+  MEASURED_FAULTS,
+  type MeasuredFault,
+  type Measurement,
+  type Work,
+} from './simulator/measure/experiment.ts'
+export { CPU_COSTS } from './simulator/measure/machines.ts'
+export { measure } from './simulator/measure/measure.ts'
+export {
   type ByzantinePlan,
   concentrate,
   type Fault,
@@ -33,7 +42,7 @@ export type { SeedRange } from './simulator/runner/campaign.ts'
 export { type PoolOptions, runSeeds } from './simulator/runner/process-pool.ts'
 export type { SeedReport, SeedRequest } from './simulator/runner/protocol.ts'
 export { runSimulation, type SimulationRun } from './simulator/runner/run.ts'
-export type { SimulationTarget } from './simulator/runner/target.ts'
+export { loadTarget, type SimulationTarget } from './simulator/runner/target.ts'
 export { type ShrinkResult, shrink } from './simulator/shrink.ts'
 export type { MessageProbe } from './simulator/sim-network.ts'
 export type { SimNode } from './simulator/sim-node.ts'

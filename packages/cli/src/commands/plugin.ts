@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander'
+import type { CompareCommandOptions } from '../actions/plugin-compare.ts'
 import type { CreateOptions } from '../actions/plugin-create.ts'
 import type { SimulateOptions } from '../actions/plugin-simulate.ts'
 import type { Output } from '../output.ts'
@@ -7,7 +8,7 @@ import { example } from './options.ts'
 
 /** `heddle plugin ...` */
 export function pluginCommand(program: Command, output: Output): void {
-  const plugin = program.command('plugin').description('create a plugin package, or simulate an ordering plugin')
+  const plugin = program.command('plugin').description('create a plugin package, and simulate or compare ordering plugins')
   plugin
     .command('create')
     .description('write a package with a working plugin and its conformance tests')
@@ -19,6 +20,7 @@ export function pluginCommand(program: Command, output: Output): void {
     .action(async (name: string, options: CreateOptions) =>
       (await import('../actions/plugin-create.ts')).createPlugin(name, options, output),
     )
+  compareCommand(plugin, output)
   plugin
     .command('simulate')
     .description(
@@ -42,5 +44,37 @@ export function pluginCommand(program: Command, output: Output): void {
     )
     .action(async (module: string, options: SimulateOptions) =>
       (await import('../actions/plugin-simulate.ts')).simulatePlugin(module, options),
+    )
+}
+
+function compareCommand(plugin: Command, output: Output): void {
+  plugin
+    .command('compare')
+    .description('run ordering plugins through the same scenarios in virtual time, and report their latency, work and faults')
+    .argument('[plugins...]', 'short names, packages or files, each optionally followed by =JSON with its options (default: solo raft kafka bft)')
+    .option('--scenario <names>', 'some of data-center, three-continents, crashed-leader, partition, slow-node, malicious-leader (default: all)')
+    .option('--nodes <counts>', 'number of orderers; further numbers show the growth (default: the nearest to 4,7,10 that a plugin supports)')
+    .option('--load <rate>', 'transactions per second (default: 100)')
+    .option('--size <bytes>', 'size of a transaction (default: 3000)')
+    .option('--duration <ms>', 'how long the clients send (default: 4000)')
+    .option('--latency <ms|matrix>', 'one-way latency between nodes, or regions with their latencies as JSON or a JSON file (default: 0.25)')
+    .option('--bandwidth <mbit>', 'what each node can send, in Mbit/s (default: 1000)')
+    .option('--sync-time <ms>', 'duration of a disk sync (default: 1)')
+    .option('--cpu <factor>', 'factor on the CPU time that the model charges; 0 for none (default: 1)')
+    .option('--fault <names>', 'some of crashed-leader, crashed-follower, partition, slow-leader, slow-follower, message-loss, malicious-leader')
+    .option('--seed <number>', 'the same seed gives the same figures (default: 1)')
+    .option('--jobs <count>', 'number of plugins that run at a time (default: one per core)')
+    .option('--html <file>', 'also write a page with plots')
+    .option('--json', 'print one JSON object')
+    .addHelpText(
+      'after',
+      `\nLists are separated by commas. With --latency or --fault and without --scenario, it runs one scenario with those conditions.\nYour project needs @heddle/compare. A plugin that fails is a result, so the exit status is still 0.\n${example(
+        'heddle plugin compare raft bft kafka ./mine.ts --html comparison.html',
+        `heddle plugin compare bft 'bft={"roundTimeout":500}' --scenario crashed-leader`,
+        `heddle plugin compare raft bft --nodes 7 --latency '{"eu":[1,40],"us":[40,1]}'`,
+      )}`,
+    )
+    .action(async (plugins: string[], options: CompareCommandOptions) =>
+      (await import('../actions/plugin-compare.ts')).comparePlugins(plugins, options, output),
     )
 }

@@ -102,10 +102,21 @@ export class Clients {
     return this.submit({ name, signer, nonce: this.rng.bytes(24), content }, name, node, 'one')
   }
 
-  private submit(input: EnvelopeInput, txId: string, node: SimNode | undefined, routing: LoadTraits['routing']): EnvelopeRecord {
+  /** Returns an envelope with `content` bytes that the checkers know. The caller sends it. */
+  create(content: number): EnvelopeRecord {
+    const name = `tx${this.records.length}`
+    return this.register({ name, signer: this.rng.pick(this.signers), nonce: this.rng.bytes(24), content }, name)
+  }
+
+  private register(input: EnvelopeInput, txId: string): EnvelopeRecord {
     const record = createRecord(input, this.world.plan.peers > 0 ? undefined : txId)
     this.records.push(record)
     this.bySignature.set(signatureKey(record.bytes), record)
+    return record
+  }
+
+  private submit(input: EnvelopeInput, txId: string, node: SimNode | undefined, routing: LoadTraits['routing']): EnvelopeRecord {
+    const record = this.register(input, txId)
     this.waiting++
     const first = node ?? this.rng.pick(this.world.serving)
     if (routing === 'one') this.pinned.set(record, first)

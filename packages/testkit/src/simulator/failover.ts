@@ -1,5 +1,5 @@
 import type { EnvelopeRecord } from './envelope.ts'
-import type { Plan } from './plan.ts'
+import { calmPlan } from './measure/calm-plan.ts'
 import { Rng } from './rng.ts'
 import { Scheduler } from './scheduler.ts'
 import type { OrderingSubject } from './subject.ts'
@@ -99,10 +99,8 @@ export async function measureLinkCut(subject: OrderingSubject, given: LinkCutOpt
 
 function start(subject: OrderingSubject, { options, nodes = 3, latency = 0.5, syncTime = 1, seed = 1 }: MeasureOptions) {
   const scheduler = new Scheduler()
-  const plan = faultFreePlan(subject.name ?? subject.plugin.name, nodes, latency, syncTime, options, seed)
-  const byzantine = { faulty: [], twins: [], forgetful: [], timeoutMs: TIMEOUT_MS }
-  const isBft = subject.plugin.capabilities.faultModel === 'byzantine'
-  const world = new SimWorld(subject, isBft ? { ...plan, byzantine } : plan, scheduler, new Rng(`failover ${seed}`))
+  const plan = calmPlan(subject, { nodes, latency, syncTime, options, seed })
+  const world = new SimWorld(subject, plan, scheduler, new Rng(`failover ${seed}`))
   const rng = new Rng(`failover ${seed} moments`)
   const until = async (what: string, holds: () => boolean): Promise<void> => {
     const end = scheduler.now + TIMEOUT_MS
@@ -128,35 +126,4 @@ function start(subject: OrderingSubject, { options, nodes = 3, latency = 0.5, sy
   }
   for (const node of world.nodes) node.start()
   return { world, scheduler, until, leader, settle }
-}
-
-function faultFreePlan(subject: string, nodes: number, latency: number, syncTime: number, options: unknown, seed: number): Plan {
-  const each = <T>(value: T): T[] => Array.from({ length: nodes }, () => value)
-  return {
-    subject,
-    seed,
-    nodes,
-    peers: 0,
-    duration: Number.MAX_SAFE_INTEGER,
-    envelopes: 0,
-    load: {
-      shape: 'steady',
-      clients: 3,
-      size: 1_000,
-      large: 0,
-      beat: 0,
-      patience: TIMEOUT_MS,
-      aborts: 0,
-      givesUp: 0,
-      repeats: 0,
-      twins: 0,
-    },
-    batch: { maxMessageCount: 500, preferredMaxBytes: 16_000, batchTimeout: 500 },
-    network: { latency, jitter: latency / 2, ordered: true, loss: 0, replay: 0, replayDelay: 0, breaks: 0 },
-    disks: each({ syncTime, accessTime: 0.05, fates: { kept: 1, torn: 0 }, journal: true }),
-    clocks: each({ skew: 0, drift: 0 }),
-    options,
-    patience: TIMEOUT_MS,
-    faults: [],
-  }
 }

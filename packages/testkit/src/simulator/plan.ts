@@ -152,7 +152,15 @@ export interface Plan {
   readonly duration: number
   readonly envelopes: number
   readonly load: LoadTraits
-  readonly batch: { readonly maxMessageCount: number; readonly preferredMaxBytes: number; readonly batchTimeout: number }
+  readonly batch: {
+    readonly maxMessageCount: number
+    readonly preferredMaxBytes: number
+    /** Default: 16,000. */
+    readonly absoluteMaxBytes?: number
+    readonly batchTimeout: number
+  }
+  /** The size at which a block store starts a new file. Default: one that the seed picks. */
+  readonly segmentBytes?: number
   readonly network: NetworkTraits
   readonly disks: readonly DiskTraits[]
   readonly clocks: readonly ClockFaults[]

@@ -109,6 +109,7 @@ export class SimDisk implements FileHost {
       makeFolder: (path) => access(() => this.tree.makeFolder(path)),
       syncFolder: (path) => {
         if (this.tree.isDirty(path)) this.onDirtySync?.('folder', this.slownessOf(path))
+        this.counts.syncs++
         return this.defer(user, this.syncTime(path), () => {
           if (this.fireFault('failSync')) throw new DiskError('DISK_FAILED', `sync folder ${path}: input/output error`, { path })
           this.tree.sync(path)

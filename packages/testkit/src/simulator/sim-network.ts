@@ -77,8 +77,10 @@ export class SimNetwork {
   onMessage: ((from: string, to: string, message: Uint8Array, isLost: boolean) => void) | undefined
   /** The bandwidth of a link for one-way messages, in bytes per millisecond. Urgent messages bypass the limit. */
   bandwidth = Number.POSITIVE_INFINITY
+  traits: NetworkTraits
+  /** Returns the latency of one link, in place of `traits.latency`. */
+  latencyOf: ((from: string, to: string) => number) | undefined
   private readonly probes: MessageProbe[] = []
-  private currentTraits: NetworkTraits
   private readonly nodes = new Map<string, SimTransport>()
   private readonly directions = new Map<string, Map<string, Direction>>()
   private readonly links = new Set<SimLink>()
@@ -89,12 +91,8 @@ export class SimNetwork {
 
   constructor(scheduler: Scheduler, traits: NetworkTraits, rng: Rng) {
     this.scheduler = scheduler
-    this.currentTraits = traits
+    this.traits = traits
     this.rng = rng
-  }
-
-  get traits(): NetworkTraits {
-    return this.currentTraits
   }
 
   /** Returns the transport of an incarnation. It is reachable from `start` until `stop` or the incarnation's death. */
@@ -138,7 +136,7 @@ export class SimNetwork {
       }
     this.saved = []
     this.bandwidth = Number.POSITIVE_INFINITY
-    this.currentTraits = { latency, jitter: 0, ordered: true, loss: 0, replay: 0, replayDelay: 0, breaks: 0 }
+    this.traits = { latency, jitter: 0, ordered: true, loss: 0, replay: 0, replayDelay: 0, breaks: 0 }
   }
 
   isCut(from: string, to: string): boolean {
@@ -179,9 +177,9 @@ export class SimNetwork {
 
   /** @internal Returns the milliseconds until a message sent now arrives. */
   delay(from: string, to: string): number {
-    const { latency, jitter } = this.currentTraits
+    const { latency, jitter } = this.traits
     const { now } = this.scheduler
-    let arrival = now + latency + (jitter > 0 ? this.rng.between(0, jitter) : 0)
+    let arrival = now + (this.latencyOf?.(from, to) ?? latency) + (jitter > 0 ? this.rng.between(0, jitter) : 0)
     const { stalledUntil } = this.direction(from, to)
     if (stalledUntil > arrival) arrival = stalledUntil
     return arrival - now
@@ -204,7 +202,7 @@ export class SimNetwork {
   /** @internal Transmits a one-way message. */
   transmit(from: RemoteNode, route: Route, key: string, message: Uint8Array): void {
     const { counts, scheduler, rng } = this
-    const traits = this.currentTraits
+    const traits = this.traits
     counts.sent++
     const tokens = this.probes.map((probe) => probe.sent(from.name, route, message))
     const direction = this.direction(from.name, route.to)

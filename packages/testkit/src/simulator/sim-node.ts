@@ -1,4 +1,4 @@
-import type { Signer } from '@heddle/api/identity'
+import type { IdentityProvider, Signer } from '@heddle/api/identity'
 import type { Block } from '@heddle/api/model'
 import type { Transport } from '@heddle/api/transport'
 import type { Environment, Logger, LogLevel, Plugin } from '@heddle/api/utilities'
@@ -34,18 +34,19 @@ export interface NodeHooks {
   members?(config: ChannelConfig): readonly string[]
 }
 
-/** Wraps the parts of each incarnation through which an adversary observes or corrupts a node. */
+/** Wraps the parts of each incarnation through which an adversary corrupts a node, or a measurement delays it. */
 export interface Interposer {
   transport(node: SimNode, inner: Transport): Transport
   signer(node: SimNode, inner: Signer): Signer
-  consenter(node: SimNode, inner: Consenter): Consenter
+  consenter?(node: SimNode, inner: Consenter): Consenter
+  provider?(node: SimNode, inner: IdentityProvider): IdentityProvider
 }
 
 /** What a node needs from the world, and the events that it reports to it. */
 export interface NodeContext extends SimContext {
   readonly subject: Required<Pick<NodeHooks, 'plugin'>>
   readonly hooks: NodeHooks
-  readonly adversary: Interposer | undefined
+  readonly interposer: Interposer | undefined
   node(name: string): SimNode | undefined
   started(node: SimNode): void
   startFailed(node: SimNode, error: Error): void
@@ -80,8 +81,8 @@ export class SimNode {
   /** Whether the node starts as `heddle restore` leaves it. This lasts until its plugin completes the recovery. */
   isRestored = false
   incarnations = 0
+  signer: Signer
   private readonly world: NodeContext
-  private signer: ReturnType<typeof keyedHashSigner>
   private renewals = 0
   private consenter: Consenter | undefined
   private store: BlockFileStore | undefined
@@ -188,19 +189,19 @@ export class SimNode {
     for (let number = from; number < (this.store?.height ?? 0); number++) yield (await this.store!.get(number))!
   }
 
-  private signerOf(renewal: number): ReturnType<typeof keyedHashSigner> {
+  private signerOf(renewal: number): Signer {
     return keyedHashSigner('OrdererMSP', 'orderer', renewal === 0 ? this.name : `${this.name}-${renewal}`)
   }
 
   private async open(incarnation: Incarnation): Promise<void> {
     const world = this.world
-    const { plan, checker, hooks, adversary } = world
+    const { plan, checker, hooks, interposer } = world
     const random = world.rng.fork(`${this.address} in life ${this.incarnations}`)
     const environment: Environment = {
       clock: this.clock.mount(incarnation, random.int(0, 1_000_000)),
       random,
       disk: this.disk.mount(incarnation),
-      transport: adversary?.transport(this, incarnation.transport) ?? incarnation.transport,
+      transport: interposer?.transport(this, incarnation.transport) ?? incarnation.transport,
       logger: traceLogger(world, this.address),
       metrics: noMetrics,
     }
@@ -236,9 +237,9 @@ export class SimNode {
       recovery: this.isRestored ? { isRestored: true, lost: undefined, clear } : undefined,
       channel: CHANNEL,
       store: recording,
-      consenter: adversary?.consenter(this, consenter) ?? consenter,
-      provider: keyedHashProvider,
-      signer: adversary?.signer(this, this.signer) ?? this.signer,
+      consenter: interposer?.consenter?.(this, consenter) ?? consenter,
+      provider: interposer?.provider?.(this, keyedHashProvider) ?? keyedHashProvider,
+      signer: interposer?.signer(this, this.signer) ?? this.signer,
       environment,
       identityOf: (name) => world.node(name)?.identity,
       members: (config) => hooks.members?.(config) ?? world.names,

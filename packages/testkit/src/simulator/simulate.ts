@@ -52,21 +52,10 @@ export async function simulate(
   { messages = false } = {},
 ): Promise<Outcome> {
   const scheduler = new Scheduler(new Trace(listener))
-  const options = plan.options ?? (await loadPlugin('ordering', { use: subject.plugin, options: {} })).options
+  const options = await optionsOf(subject, plan.options)
   const world = new SimWorld(subject, { ...plan, options }, scheduler, new Rng(`${plan.subject} ${plan.seed} run`))
   if (messages) world.traceMessages()
-  const unhandled = (reason: unknown): void => {
-    const text = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason)
-    world.violate('unhandled rejection', `a process would end: ${errorName(reason)}: ${text}`)
-  }
-  process.on('unhandledRejection', unhandled)
-  try {
-    await world.run()
-  } catch (error) {
-    world.violate('exception', error instanceof Error ? (error.stack ?? error.message) : String(error))
-  } finally {
-    process.off('unhandledRejection', unhandled)
-  }
+  await guarded(world, () => world.run())
   return {
     plan,
     violations: world.violations,
@@ -74,5 +63,26 @@ export async function simulate(
     digest: scheduler.trace.digest,
     events: scheduler.events,
     time: scheduler.now,
+  }
+}
+
+/** Returns the given options of a plugin, or else the defaults of its schema. */
+export async function optionsOf({ plugin }: OrderingSubject, given: unknown): Promise<unknown> {
+  return given ?? (await loadPlugin('ordering', { use: plugin, options: {} })).options
+}
+
+/** Runs a world, and reports as a violation whatever would have ended the process of a node. */
+export async function guarded(world: SimWorld, run: () => Promise<void>): Promise<void> {
+  const unhandled = (reason: unknown): void => {
+    const text = reason instanceof Error ? (reason.stack ?? reason.message) : String(reason)
+    world.violate('unhandled rejection', `a process would end: ${errorName(reason)}: ${text}`)
+  }
+  process.on('unhandledRejection', unhandled)
+  try {
+    await run()
+  } catch (error) {
+    world.violate('exception', error instanceof Error ? (error.stack ?? error.message) : String(error))
+  } finally {
+    process.off('unhandledRejection', unhandled)
   }
 }

@@ -19,7 +19,7 @@ import type { Rng } from './rng.ts'
 import type { Owner, Scheduler } from './scheduler.ts'
 import type { DiskCopy } from './sim-disk.ts'
 import { SimNetwork } from './sim-network.ts'
-import { type NodeContext, SimNode } from './sim-node.ts'
+import { type Interposer, type NodeContext, SimNode } from './sim-node.ts'
 import type { OrderingSubject } from './subject.ts'
 import type { Trace } from './trace.ts'
 
@@ -51,6 +51,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
   readonly peers: Peers
   readonly hooks: SubjectHooks
   readonly adversary: Adversary | undefined
+  readonly interposer: Interposer | undefined
   readonly violations: Violation[] = []
   readonly counts = new Map<string, number>()
   readonly segmentBytes: number
@@ -62,7 +63,8 @@ export class SimWorld implements World, NodeContext, ClientContext {
   readonly backups = new Map<SimNode, DiskCopy>()
   private readonly faults: Faults
 
-  constructor(subject: OrderingSubject, plan: Plan, scheduler: Scheduler, rng: Rng) {
+  /** @param interpose creates what stands between the nodes and their ports, in place of the adversary */
+  constructor(subject: OrderingSubject, plan: Plan, scheduler: Scheduler, rng: Rng, interpose?: (world: SimWorld) => Interposer) {
     this.subject = completeSubject(subject)
     this.plan = plan
     this.scheduler = scheduler
@@ -70,7 +72,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
     this.rng = rng
     this.network = new SimNetwork(scheduler, plan.network, rng.fork('network in use'))
     this.names = Array.from({ length: plan.nodes }, (_, i) => `orderer${i}`)
-    this.segmentBytes = rng.fork('segments').pick([4_000, 20_000, 64 << 20])
+    this.segmentBytes = plan.segmentBytes ?? rng.fork('segments').pick([4_000, 20_000, 64 << 20])
     this.nodes = this.names.map((_, i) => new SimNode(this, i))
     this.honest = this.nodes.filter(({ faulty }) => !faulty)
     this.serving = this.honest
@@ -86,7 +88,8 @@ export class SimWorld implements World, NodeContext, ClientContext {
       atMostOnce: plan.byzantine !== undefined,
     })
     this.peers = new Peers(this)
-    this.adversary = plan.byzantine && new Adversary(this, behaviorsOf(this.subject))
+    this.adversary = interpose ? undefined : plan.byzantine && new Adversary(this, behaviorsOf(this.subject))
+    this.interposer = interpose?.(this) ?? this.adversary
     this.hooks = this.subject.prepare(this)
     this.faults = new Faults(this)
     scheduler.settled = (actor) => this.settled(actor)
@@ -355,7 +358,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
         type: plugin.capabilities.consensusType ?? plugin.name,
         metadata: plugin.genesisMetadata?.(nodes, this.plan.options) ?? new Uint8Array(0),
         consenters: this.plan.byzantine === undefined ? [] : consenterMapping(nodes),
-        batchSize: { ...limits, absoluteMaxBytes: LARGE_LIMIT_BYTES },
+        batchSize: { absoluteMaxBytes: LARGE_LIMIT_BYTES, ...limits },
         batchTimeout,
         organizations: [{ name: 'OrdererOrg', mspConfig: keyedHashMsp('OrdererMSP') }],
       },

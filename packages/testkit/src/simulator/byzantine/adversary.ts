@@ -2,6 +2,7 @@ import type { Signer } from '@heddle/api/identity'
 import type { Block } from '@heddle/api/model'
 import type { Route, Transport } from '@heddle/api/transport'
 import type { BlockCutter, ChannelHost, Consenter, OrderingService } from '@heddle/consensus-kit'
+import { overlay, override } from '../../overlay.ts'
 import type { World } from '../hooks.ts'
 import { CHANNEL, faultCounter } from '../names.ts'
 import type { ByzantinePlan, Fault } from '../plan.ts'
@@ -15,23 +16,6 @@ import { stepsOf } from './votes/wire.ts'
 
 /** The transport service that carries the messages of `ChannelHost.send`. */
 const CONSENSUS_SERVICE = 'order'
-
-/** Returns an object that reads each member from the first of `overrides()` that has it, and otherwise from `target`. */
-function overlay<T extends object>(target: T, overrides: () => readonly Partial<T>[]): T {
-  // A proxy of `target` itself could not replace its read-only members.
-  return new Proxy({} as T, {
-    get(_, key) {
-      const source = overrides().find((each) => key in each) ?? target
-      const member: unknown = Reflect.get(source, key)
-      return typeof member === 'function' ? member.bind(source) : member
-    },
-  })
-}
-
-function override<T extends object>(target: T, members: Partial<T>): T {
-  const overrides = [members]
-  return overlay(target, () => overrides)
-}
 
 /**
  * Controls the faulty nodes and the network of a Byzantine plan. Faulty nodes run the unmodified plugin; the adversary

@@ -1,0 +1,66 @@
+import { percentile } from '@heddle/testkit/benchmark'
+import type { Experiment, Measurement, Work } from '@heddle/testkit/simulator'
+import type { Result } from '../results.ts'
+
+const TIMELINE_POINTS = 100
+
+/** The part of a result that one run gives. */
+export interface Figures extends Pick<Result, 'safe' | 'live' | 'problem' | 'latency' | 'pause' | 'perTransaction' | 'timeline'> {
+  /** By how much the latency grew for each millisecond of the run. A queue that grows at this rate is served at `load / (1 + backlog)`. */
+  readonly backlog?: number
+}
+
+/** Rounds to a number of significant digits. */
+export function round(value: number, digits = 3): number {
+  return Number(value.toPrecision(digits))
+}
+
+/** Summarizes a run. */
+export function figuresOf({ transactions, faultAt, work, ...verdict }: Measurement, { duration }: Experiment): Figures {
+  const done = transactions.filter((each): each is [number, number] => each[1] !== null)
+  const timeline = faultAt !== undefined && { timeline: timelineOf(done, duration) }
+  if (verdict.live !== true) return { ...verdict, ...timeline }
+  const latencies = done.map(([, latency]) => latency)
+  const percentiles = Array.from({ length: 100 }, (_, i) => round(percentile(latencies, (i + 1) / 100)))
+  const perTransaction = Object.entries(work).map(([name, total]) => [name, round(total / done.length)])
+  return {
+    ...verdict,
+    ...timeline,
+    latency: { p50: percentiles[49]!, p90: percentiles[89]!, p99: percentiles[98]!, max: percentiles[99]!, percentiles },
+    ...(faultAt !== undefined && { pause: round(pauseOf(done, faultAt)) }),
+    perTransaction: Object.fromEntries(perTransaction) as Work,
+    backlog: backlogOf(done),
+  }
+}
+
+type Committed = readonly (readonly [sentAt: number, latency: number])[]
+
+/** Counts only the time in which a transaction was waiting, so that a low load does not look like a pause. */
+function pauseOf(done: Committed, faultAt: number): number {
+  let [longest, lastCommit] = [0, faultAt]
+  const byCommit = done.map(([sentAt, latency]) => ({ sentAt, at: sentAt + latency })).sort((a, b) => a.at - b.at)
+  let oldest = Number.POSITIVE_INFINITY
+  const waitingSince = byCommit.toReversed().map(({ sentAt }) => (oldest = Math.min(oldest, sentAt)))
+  for (const { at } of byCommit) {
+    longest = Math.max(longest, at - Math.max(lastCommit, waitingSince.pop()!))
+    lastCommit = Math.max(lastCommit, at)
+  }
+  return longest
+}
+
+function timelineOf(done: Committed, duration: number): [number, number][] {
+  const width = duration / TIMELINE_POINTS
+  return [...Map.groupBy(done, ([sentAt]) => Math.floor(sentAt / width))].map(([index, some]) => [
+    round(index * width),
+    round(some.reduce((longest, [, latency]) => Math.max(longest, latency), 0)),
+  ])
+}
+
+/** Compares the last two thirds of a run, because the first one starts with empty queues. */
+function backlogOf(done: Committed): number {
+  const meanOf = (part: number, field: 0 | 1): number => {
+    const some = done.slice(Math.floor((part * done.length) / 3), Math.floor(((part + 1) * done.length) / 3))
+    return some.reduce((sum, each) => sum + each[field], 0) / some.length
+  }
+  return (meanOf(2, 1) - meanOf(1, 1)) / (meanOf(2, 0) - meanOf(1, 0)) || 0
+}
