@@ -56,7 +56,7 @@ const MAX_NODES = 100
 /** Every simulated disk keeps the transactions in memory, most of them twice. */
 const MAX_STORED_BYTES = 1e9
 /** The work for each transaction is known after a short run. */
-const GROWTH_TRANSACTIONS = 100
+const GROWTH_TRANSACTIONS = 60
 
 /**
  * Runs ordering plugins through the same scenarios in virtual time. Each plugin runs in a thread of its own, so one that cannot be loaded,
@@ -87,7 +87,10 @@ export async function compare(options: CompareOptions = {}): Promise<Comparison>
   const work = async (): Promise<void> => {
     for (const { use, options, label: plugin } of waiting) {
       // A short name stays as it is, because it stands for several packages.
-      const module = await resolveModule(use, base).then((url) => (/^(@heddle\/[\w-]+|[a-z][\w-]*)$/.test(use) ? use : url), () => use)
+      const module = await resolveModule(use, base).then(
+        (url) => (/^(@heddle\/[\w-]+|[a-z][\w-]*)$/.test(use) ? use : url),
+        () => use,
+      )
       await using thread = new PluginThread({ module, options }, timeout)
       const loaded = await thread.load().catch(messageOf)
       hasKafka ||= typeof loaded !== 'string' && loaded.isKafka
@@ -126,7 +129,7 @@ async function runScenario(thread: PluginThread, loaded: Loaded, { scenario, see
   const experiment: Experiment = { ...conditions, latency: matrixOf(scenario), nodes: nodes!, seed }
   const reason = refusal(experiment.nodes)
   if (reason !== undefined) return { nodes: experiment.nodes, ...skipped(reason) }
-  const { backlog: __, ...figures } = await thread.run(experiment)
+  const { committed: __, ...figures } = await thread.run(experiment)
   const outcome = { nodes: experiment.nodes, skipped: false, ...figures }
   if (figures.latency === undefined || scenario.faults.length > 0) return outcome
   const load = await loadCurve(experiment, figures.latency.p50, (each) => thread.run(each))
@@ -135,7 +138,8 @@ async function runScenario(thread: PluginThread, loaded: Loaded, { scenario, see
   const duration = Math.min(scenario.duration, (1000 * GROWTH_TRANSACTIONS) / scenario.load)
   for (const size of [experiment.nodes, ...others].sort((a, b) => a - b)) {
     const problem = refusal(size)
-    const step = problem !== undefined ? { problem } : size === nodes ? figures : await thread.run({ ...experiment, nodes: size, duration })
+    const step =
+      problem !== undefined ? { problem } : size === nodes ? figures : await thread.run({ ...experiment, nodes: size, duration })
     growth.push(
       'latency' in step
         ? { nodes: size, p50: step.latency.p50, perTransaction: step.perTransaction! }
@@ -171,5 +175,7 @@ function check(
   checkRange('timeout', timeout, [1, 2 ** 31 - 1])
   for (const { name, load, duration, size } of scenarios)
     if (((load * duration) / 1000) * (size + 1000) * sizes[0]! > MAX_STORED_BYTES)
-      throw badOptions(`the nodes of '${name}' would hold more than 1 GB of transactions; lower the load, the size or the duration`)
+      throw badOptions(
+        `the nodes of '${name}' would hold more than 1 GB of transactions; lower the load, the size or the duration`,
+      )
 }

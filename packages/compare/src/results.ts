@@ -14,9 +14,9 @@ export interface Latencies {
 /** How a plugin copes with a load that doubles from step to step. Loads are in transactions per second. */
 export interface LoadCurve {
   readonly steps: readonly { readonly load: number; readonly p50: number }[]
-  /** The load at which the median latency is twice that of the scenario, interpolated between two steps; null if no step has reached it. */
+  /** The load at which the median latency is twice that of the scenario, interpolated between two steps; or else the capacity. */
   readonly risesAt: number | null
-  /** The rate at which it commits in the first step that it cannot keep up with; null if there was no such step. */
+  /** The rate at which it commits a burst of up to 3,000 transactions. Above that load, latency grows without bound. Null if it has failed. */
   readonly capacity: number | null
 }
 

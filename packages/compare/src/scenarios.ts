@@ -100,7 +100,8 @@ export function badOptions(message: string): CompareError {
 
 function check(scenario: Scenario): void {
   const unknown = Object.keys(scenario).find((key) => key !== 'name' && !(key in DATA_CENTER))
-  if (unknown !== undefined) throw badOptions(`'${unknown}' is not an option; the conditions are ${Object.keys(DATA_CENTER).join(', ')}`)
+  if (unknown !== undefined)
+    throw badOptions(`'${unknown}' is not an option; the conditions are ${Object.keys(DATA_CENTER).join(', ')}`)
   for (const [name, range] of Object.entries(RANGES)) checkRange(name, scenario[name as keyof typeof RANGES], range)
   const rows = matrixOf(scenario)
   if (rows.length === 0 || !rows.every((row) => Array.isArray(row) && row.length === rows.length))

@@ -8,7 +8,8 @@ const FAULTS: Record<MeasuredFault, string> = {
   'slow-leader': "the leader's cores and disk become 20 times slower",
   'slow-follower': "a follower's cores and disk become 20 times slower",
   'message-loss': '2% of the messages are lost',
-  'malicious-leader': 'the leader sends altered transactions to half of the others, and at the end signs a rival block for the peers',
+  'malicious-leader':
+    'the leader sends altered transactions to half of the others, and at the end signs a rival block for the peers',
 }
 
 /** Describes a scenario in a sentence or two. */

@@ -60,7 +60,9 @@ function overview({ scenarios, results }: Comparison): Pick<Table, 'header' | 'r
 
 function formatTable({ header, rows, notes }: Pick<Table, 'header' | 'rows' | 'notes'>): string {
   const cell = (text: string, column: number): string =>
-    column === 0 ? `<th scope="row">${escaped(text)}</th>` : `<td${text.startsWith('NO') ? ' class="failed"' : ''}>${escaped(text)}</td>`
+    column === 0
+      ? `<th scope="row">${escaped(text)}</th>`
+      : `<td${text.startsWith('NO') ? ' class="failed"' : ''}>${escaped(text)}</td>`
   const head = header.map((text) => `<th scope="col">${escaped(text)}</th>`).join('')
   const body = rows.map((cells) => `<tr>${cells.map(cell).join('')}</tr>`).join('\n')
   return `<div class="table" tabindex="0"><table><thead><tr>${head}</tr></thead><tbody>${body}</tbody></table></div>${notes.length > 0 ? list(notes) : ''}`

@@ -21,6 +21,8 @@ interface Chart {
   readonly y: Plot.ScaleOptions
   readonly pointsOf: (result: Result) => readonly Point[] | undefined
   readonly hasDots?: boolean
+  /** Returns the x of a vertical line. */
+  readonly limitOf?: (result: Result) => number | null | undefined
 }
 
 const [WIDTH, HEIGHT] = [480, 260]
@@ -40,10 +42,11 @@ const SCENARIO_CHARTS: readonly Chart[] = [
   },
   {
     kind: 'load',
-    title: 'Latency under a rising load',
+    title: 'Latency under a rising load; a dashed line is the capacity',
     x: logarithmic('Load (transactions/s)'),
     y: logarithmic('Median latency (ms)'),
     pointsOf: ({ load }) => load?.steps.map((step) => [step.load, Math.max(step.p50, MIN_MS)]),
+    limitOf: ({ load }) => load?.capacity,
     hasDots: true,
   },
   {
@@ -61,7 +64,8 @@ const GROWTH_CHARTS = (['messages', 'bytes', 'syncs', 'signatures', 'verificatio
     title: `${kind[0]!.toUpperCase()}${kind.slice(1)} for each transaction`,
     x: NODES,
     y: { label: null, zero: true, nice: true, tickFormat: '~s' },
-    pointsOf: ({ growth }) => growth?.flatMap(({ nodes, perTransaction }) => (perTransaction ? [[nodes, perTransaction[kind]] as const] : [])),
+    pointsOf: ({ growth }) =>
+      growth?.flatMap(({ nodes, perTransaction }) => (perTransaction ? [[nodes, perTransaction[kind]] as const] : [])),
     hasDots: true,
   }),
 )
@@ -71,16 +75,21 @@ export function plots({ scenarios, results }: Comparison): Figure[] {
   const plugins = [...new Set(results.map(({ plugin }) => plugin))]
   const figures = (charts: readonly Chart[], scenario: string | undefined): Figure[] =>
     charts.flatMap((chart) => {
-      const points = results
-        .filter((result) => result.scenario === (scenario ?? result.scenario))
-        .flatMap((result) => (chart.pointsOf(result) ?? []).map(([x, y]) => ({ x, y, plugin: result.plugin })))
-      if (points.length === 0) return []
-      return { name: `${scenario ?? 'growth'}-${chart.kind}`, scenario, title: chart.title, svg: draw(chart, points, plugins) }
+      const own = results.filter((result) => result.scenario === (scenario ?? result.scenario))
+      const svg = draw(chart, own, plugins)
+      return svg === undefined ? [] : { name: `${scenario ?? 'growth'}-${chart.kind}`, scenario, title: chart.title, svg }
     })
   return [...scenarios.flatMap(({ name }) => figures(SCENARIO_CHARTS, name)), ...figures(GROWTH_CHARTS, undefined)]
 }
 
-function draw({ title, x, y, hasDots }: Chart, points: readonly { x: number; y: number; plugin: string }[], plugins: string[]): string {
+/** Returns undefined if there is nothing to draw. */
+function draw(
+  { title, x, y, pointsOf, hasDots, limitOf }: Chart,
+  results: readonly Result[],
+  plugins: string[],
+): string | undefined {
+  const points = results.flatMap((result) => (pointsOf(result) ?? []).map(([x, y]) => ({ x, y, plugin: result.plugin })))
+  if (points.length === 0) return undefined
   // The library's own legend is HTML, which a picture cannot hold.
   let [left, row] = [0, 0]
   const legend = [...new Set(points.map(({ plugin }) => plugin))].map((plugin) => {
@@ -108,7 +117,10 @@ function draw({ title, x, y, hasDots }: Chart, points: readonly { x: number; y: 
     color: { domain: plugins, scheme: 'observable10' },
     marks: [
       Plot.text([title], { ...above(0, 2), fontWeight: 600 }),
-      legend.map((each) => Plot.text([each], { ...above(each.left, 22 + each.row * LEGEND.rowHeight), text: 'text', fill: 'plugin' })),
+      legend.map((each) =>
+        Plot.text([each], { ...above(each.left, 22 + each.row * LEGEND.rowHeight), text: 'text', fill: 'plugin' }),
+      ),
+      limitOf ? Plot.ruleX(results, { x: limitOf, stroke: 'plugin', strokeWidth: 1.5, strokeDasharray: '4 4' }) : null,
       Plot.line(points, { ...channels, strokeWidth: 2 }),
       hasDots ? Plot.dot(points, { ...channels, fill: 'plugin', r: 2 }) : null,
     ],

@@ -47,7 +47,9 @@ export function scenarioTable(scenario: Scenario, all: readonly Result[]): Table
       ...[latency?.p50, latency?.p99, ...(hasFaults ? [pause] : [load?.risesAt, load?.capacity])].map(shown),
       ...workCells(perTransaction),
     ]),
-    notes: results.flatMap(({ plugin, problem, skipped }) => (problem ? note(plugin, skipped ? `skipped: ${problem}` : problem) : [])),
+    notes: results.flatMap(({ plugin, problem, skipped }) =>
+      problem ? note(plugin, skipped ? `skipped: ${problem}` : problem) : [],
+    ),
   }
 }
 
@@ -66,7 +68,7 @@ export function growthTable(results: readonly Result[]): Table | undefined {
 
 /** What the columns mean. */
 export const COLUMNS =
-  'Messages, kB, syncs, signatures and verifications are those of all orderers, for each transaction. The latency rises at the load where its median has doubled. The pause is the longest time after the fault in which transactions waited and none was committed.'
+  'Messages, kB, syncs, signatures and verifications are those of all orderers, for each transaction. The latency rises at the load where its median has doubled, which may be because batches are left to fill. The capacity is the rate at which a burst is committed. The pause is the longest time after the fault in which transactions waited and none was committed.'
 
 /** Returns a comparison as text for a terminal: a table for each scenario, and what the model includes. */
 export function formatTables({ scenarios, results, model, seed }: Comparison): string {
@@ -80,7 +82,11 @@ function formatTable({ title, description, header, rows, notes }: Table): string
   const lines = [header, ...rows].map((cells) => cells.map(printable))
   const widths = header.map((_, column) => Math.max(...lines.map((cells) => cells[column]!.length)))
   const aligned = (cell: string, column: number): string => cell[column === 0 ? 'padEnd' : 'padStart'](widths[column]!)
-  return [wrap(`${title}: ${description}`), ...lines.map((cells) => `  ${cells.map(aligned).join('  ')}`), ...notes.map((text) => wrap(`  ${text}`))]
+  return [
+    wrap(`${title}: ${description}`),
+    ...lines.map((cells) => `  ${cells.map(aligned).join('  ')}`),
+    ...notes.map((text) => wrap(`  ${text}`)),
+  ]
 }
 
 /** Text from a plugin could otherwise move the cursor, and so forge a row. */
@@ -89,5 +95,7 @@ function printable(text: string): string {
 }
 
 function wrap(text: string): string {
-  return printable(text).replace(new RegExp(`(.{1,${TERMINAL_COLUMNS}})(?: |$)`, 'g'), '$1\n  ').trimEnd()
+  return printable(text)
+    .replace(new RegExp(`(.{1,${TERMINAL_COLUMNS}})(?: |$)`, 'g'), '$1\n  ')
+    .trimEnd()
 }

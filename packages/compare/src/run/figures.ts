@@ -6,8 +6,8 @@ const TIMELINE_POINTS = 100
 
 /** The part of a result that one run gives. */
 export interface Figures extends Pick<Result, 'safe' | 'live' | 'problem' | 'latency' | 'pause' | 'perTransaction' | 'timeline'> {
-  /** By how much the latency grew for each millisecond of the run. A queue that grows at this rate is served at `load / (1 + backlog)`. */
-  readonly backlog?: number
+  /** How many transactions were committed, and when the first and the last were. */
+  readonly committed?: { readonly count: number; readonly firstAt: number; readonly lastAt: number }
 }
 
 /** Rounds to a number of significant digits. */
@@ -19,17 +19,18 @@ export function round(value: number, digits = 3): number {
 export function figuresOf({ transactions, faultAt, work, ...verdict }: Measurement, { duration }: Experiment): Figures {
   const done = transactions.filter((each): each is [number, number] => each[1] !== null)
   const timeline = faultAt !== undefined && { timeline: timelineOf(done, duration) }
-  if (verdict.live !== true) return { ...verdict, ...timeline }
+  const times = Float64Array.from(done, ([sentAt, latency]) => sentAt + latency).sort()
+  const committed = done.length > 0 && { committed: { count: done.length, firstAt: times[0]!, lastAt: times.at(-1)! } }
+  const always = { ...verdict, ...timeline, ...committed }
+  if (verdict.live !== true) return always
   const latencies = done.map(([, latency]) => latency)
   const percentiles = Array.from({ length: 100 }, (_, i) => round(percentile(latencies, (i + 1) / 100)))
   const perTransaction = Object.entries(work).map(([name, total]) => [name, round(total / done.length)])
   return {
-    ...verdict,
-    ...timeline,
+    ...always,
     latency: { p50: percentiles[49]!, p90: percentiles[89]!, p99: percentiles[98]!, max: percentiles[99]!, percentiles },
     ...(faultAt !== undefined && { pause: round(pauseOf(done, faultAt)) }),
     perTransaction: Object.fromEntries(perTransaction) as Work,
-    backlog: backlogOf(done),
   }
 }
 
@@ -54,13 +55,4 @@ function timelineOf(done: Committed, duration: number): [number, number][] {
     round(index * width),
     round(some.reduce((longest, [, latency]) => Math.max(longest, latency), 0)),
   ])
-}
-
-/** Compares the last two thirds of a run, because the first one starts with empty queues. */
-function backlogOf(done: Committed): number {
-  const meanOf = (part: number, field: 0 | 1): number => {
-    const some = done.slice(Math.floor((part * done.length) / 3), Math.floor(((part + 1) * done.length) / 3))
-    return some.reduce((sum, each) => sum + each[field], 0) / some.length
-  }
-  return (meanOf(2, 1) - meanOf(1, 1)) / (meanOf(2, 0) - meanOf(1, 0)) || 0
 }

@@ -14,7 +14,10 @@ const APPEND = { records: 1000, bytes: 1024 * 1024, parallel: 2 }
  * Returns a subject that stands in for `@heddle/consensus-kafka`, whose client needs real sockets. Its orderers run the same engine, on a
  * model of three brokers that acknowledge an append when all have it.
  */
-export function kafkaModel({ name, capabilities }: OrderingSubject['plugin'], { batching }: { batching?: object }): OrderingSubject {
+export function kafkaModel(
+  { name, capabilities }: OrderingSubject['plugin'],
+  { batching }: { batching?: object },
+): OrderingSubject {
   const create = (context: PluginContext) => {
     const provider = { async start() {}, async stop() {}, open: async () => logOf(context) }
     return orderingFromLog({ provider, append: APPEND, ...(batching && { batching }) })

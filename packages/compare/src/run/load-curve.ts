@@ -2,37 +2,38 @@ import type { Experiment } from '@heddle/testkit/simulator'
 import type { LoadCurve } from '../results.ts'
 import { type Figures, round } from './figures.ts'
 
-/** A step lasts this many times the latency before it, and at least so long that it has several batches of the default delay. */
-const STEP_LATENCIES = 5
-const MIN_STEP_MS = 500
-/** The bounds on the transactions of a step. The upper one, and that of their bytes, keep a step to a few seconds of real time. */
-const MIN_TRANSACTIONS = 100
-const MAX_TRANSACTIONS = 4_000
+/** A step lasts this many times the median latency, and at least so long that it has several batches of the default delay. */
+const STEP_LATENCIES = 3
+const MIN_STEP_MS = 300
+const MIN_TRANSACTIONS = 50
+/** The most transactions of a run, and their bytes. They keep it to a second or two of real time, and still fill six blocks. */
+const MAX_TRANSACTIONS = 3_000
 const MAX_BYTES = 32_000_000
-/** A plugin does not keep up once its latency grows by this share of the time that passes. Smaller slopes also come from batching. */
-const OVERLOAD_BACKLOG = 0.25
-/** Only a model without CPU time and with a vast bandwidth gets here. */
-const MAX_LOAD = 100_000
 
 /**
- * Doubles the load of an experiment until the plugin cannot keep up.
+ * Finds a plugin's capacity with one burst, and then doubles the load of an experiment for as long as it stays below that.
  *
  * @param p50 the median latency under the experiment's own load
  */
-export async function loadCurve(base: Experiment, p50: number, run: (experiment: Experiment) => Promise<Figures>): Promise<LoadCurve> {
-  const steps = [{ load: base.load, p50 }]
+export async function loadCurve(
+  base: Experiment,
+  p50: number,
+  run: (experiment: Experiment) => Promise<Figures>,
+): Promise<LoadCurve> {
   const most = Math.min(MAX_TRANSACTIONS, MAX_BYTES / base.size)
-  let capacity: number | null = null
-  for (let load = 2 * base.load; capacity === null && load <= MAX_LOAD; load *= 2) {
-    const wanted = (load * Math.max(MIN_STEP_MS, STEP_LATENCIES * p50)) / 1000
-    const duration = (1000 * Math.min(Math.max(wanted, MIN_TRANSACTIONS), most)) / load
-    const { latency, backlog = 0 } = await run({ ...base, load, duration })
-    // It has failed under this load, so the previous one is the last that it is known to carry.
-    if (latency === undefined) capacity = load / 2
-    else steps.push({ load, p50: latency.p50 })
-    if (backlog > OVERLOAD_BACKLOG) capacity = round(load / (1 + backlog), 2)
+  const { committed } = await run({ ...base, load: 1000 * most, duration: 1 })
+  // Even the first block takes as long as a lone transaction. Under a steady load, that time overlaps with other blocks.
+  const busyMs = committed === undefined ? 0 : committed.lastAt - Math.min(p50, committed.firstAt)
+  const capacity = busyMs > 0 ? round((1000 * committed!.count) / busyMs, 2) : null
+  const steps = [{ load: base.load, p50 }]
+  for (let load = 2 * base.load; load < (capacity ?? 0); load *= 2) {
+    const transactions = Math.max(MIN_TRANSACTIONS, (load * Math.max(MIN_STEP_MS, STEP_LATENCIES * p50)) / 1000)
+    const { latency } =
+      transactions > most ? { latency: undefined } : await run({ ...base, load, duration: (1000 * transactions) / load })
+    if (latency === undefined) break
+    steps.push({ load, p50: latency.p50 })
   }
-  return { steps, risesAt: crossing(steps, 2 * p50), capacity }
+  return { steps, risesAt: crossing(steps, 2 * p50) ?? capacity, capacity }
 }
 
 /** Returns the load at which the latency reaches a level, interpolated on logarithmic scales. */
