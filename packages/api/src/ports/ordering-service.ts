@@ -289,7 +289,7 @@ export interface QuorumSupport {
    * descendant of the tip with no config block in between. A digest lets a consenter sign a block that others have
    * decided before it has the batch.
    *
-   * @throws OrderError ORDER_BAD_DECISION if an envelope is malformed, `isConfig` is wrong, or a config cannot be decoded
+   * @throws OrderError ORDER_BAD_DECISION if an envelope is malformed or `isConfig` is wrong. Only `verify` examines a config.
    */
   draft(
     parent: { readonly number: number; readonly headerHash: Uint8Array },

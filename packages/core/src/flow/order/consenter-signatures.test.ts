@@ -4,7 +4,7 @@ import { serializeIdentity } from '@heddle/api/internal/model/messages/identitie
 import type { Config } from '@heddle/api/model'
 import { BlockMetadataIndex, HeaderType, Metadata, OrdererBlockMetadata } from '@heddle/api/model'
 import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { enroll, rootAuthority } from '../../../../identity-x509/test/support/identity/msp.fixture.ts'
 import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
@@ -126,6 +126,18 @@ describe('decide on a BFT channel', () => {
     expect(() => host.decide({ ...decision, batch: joined })).toThrow(code('ORDER_BAD_DECISION'))
     const hidden = { envelopes: [await envelope('a', { type: HeaderType.CONFIG })], isConfig: false }
     expect(() => host.draft(host.tip, hidden, decision.consenterMetadata)).toThrow(code('ORDER_BAD_DECISION'))
+  })
+
+  it('drafts the block of a proposed config without loading that config, which nobody has verified yet', async () => {
+    await using orderers = await BftOrderers.create()
+    const { config } = orderers.first.host
+    const update = await updateTo(config, setBatchTimeout(config.config, 700), ordererAdmin)
+    const batch = { envelopes: [await orderers.wrapped(update)], isConfig: true }
+    using loads = vi.spyOn(plainProvider, 'createMembership')
+    const host = orderers.host()
+    const draft = host.draft(host.tip, batch, Uint8Array.of(1))
+    expect(loads).not.toHaveBeenCalled()
+    expect(draft.metadata).toEqual(host.draft(host.tip, { ...draft.header, isConfig: true }, Uint8Array.of(1)).metadata)
   })
 
   it('drops a forged signature if a quorum remains', async () => {

@@ -189,7 +189,8 @@ export class OrderedChain {
       const lastConfig = batch.isConfig ? header.number : this.currentTip.lastConfig
       return { header, headerHash, metadata: ordererMetadata(lastConfig, consenterMetadata, this.isBft) }
     }
-    const { block, draft } = this.assemble(parent, batch, consenterMetadata)
+    // Anyone can propose a batch, and a config that `verify` has not bounded may take hours to load. A BFT draft does not depend on it.
+    const { block, draft } = this.assemble(parent, batch, consenterMetadata, !this.isBft)
     this.drafted.set(batch, block)
     return draft
   }
@@ -233,12 +234,12 @@ export class OrderedChain {
   }
 
   /** Builds the block that follows `parent`, without signatures, and the tip and configuration that result from it. */
-  private assemble(parent: Parent, batch: Batch, pluginMetadata: Uint8Array) {
+  private assemble(parent: Parent, batch: Batch, pluginMetadata: Uint8Array, loadsConfig = true) {
     const known = this.drafted.get(batch)
     const isKnown = known?.number === parent.number + 1 && Buffer.compare(known.header.previousHash, parent.headerHash) === 0
     const block = isKnown ? known : nextBlock(parent, batch)
     if (!isKnown) this.assertAcceptable(block, batch.isConfig)
-    const next = batch.isConfig ? this.nextConfig(block) : undefined
+    const next = batch.isConfig && loadsConfig ? this.nextConfig(block) : undefined
     const migrated = next !== undefined && next.ordering.consensusType !== this.current.ordering.consensusType
     // The metadata of one consensus type is meaningless to another. But BFT consenters may have signed it without the batch.
     const consenterMetadata = migrated && !this.isBft ? EMPTY : pluginMetadata
