@@ -12,7 +12,7 @@ import {
   type OrderingService,
   orderingFromLeader,
 } from '@heddle/consensus-kit'
-import { orderingFromQuorum } from '@heddle/consensus-kit/quorum'
+import { orderingFromQuorum, type QuorumHost } from '@heddle/consensus-kit/quorum'
 import { configEdits, type Network } from '@heddle/sdk'
 import { describe, expect, test } from 'vitest'
 import fileLog from '../../examples/own-ordering/src/index.ts'
@@ -88,6 +88,7 @@ describe('the rehearsal refuses a migration, before anything changes, to a plugi
     definePlugin({ ...paxos, create: () => orderingFromLeader({ join }) })
   const leadFirst = (host: LeaderHost) => () => host.setLeader(host.members[0], 1)
   const byIndex = () => ({ leaderOf: (round: number) => round % 4, start() {}, receive() {} })
+  const byHeight = ({ consenters, height }: QuorumHost) => ({ ...byIndex(), leaderOf: () => consenters[height]! })
   const byzantine = (plugin: Ordering): Ordering => declaring(plugin, { faultModel: 'byzantine' })
   const wrapping = (change: (service: OrderingService, host: ChannelHost) => void): Ordering =>
     definePlugin({
@@ -119,6 +120,11 @@ describe('the rehearsal refuses a migration, before anything changes, to a plugi
       'names a leader by its index',
       byzantine(definePlugin({ ...withoutMembers, create: () => orderingFromQuorum({ steps: [], join: byIndex }) })),
       /leaderOf\(0\) returns 0/,
+    ],
+    [
+      'names a leader only at the first heights',
+      byzantine(definePlugin({ ...withoutMembers, create: () => orderingFromQuorum({ steps: [], join: byHeight }) })),
+      /leaderOf\(0\) returns undefined/,
     ],
     ['falsely says that it collects signatures', byzantine(paxosWith({ faultModels: ['byzantine'] })), /rehearsal/],
     ['orders only from block 0', wrapping((_, host) => host.genesisNumber > 0 && refuse()), /not with me/],

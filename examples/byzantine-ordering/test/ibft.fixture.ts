@@ -57,7 +57,9 @@ export class Ibft implements QuorumProtocol<Step> {
     }
     if (this.leaderOf(round) === host.self && !host.hasVoted('proposal')) this.lead()
     const proposal = host.proposal(round)
-    if (proposal !== undefined && this.isJustified(proposal)) host.vote({ step: 'prepare', value: proposal.value })
+    // After a restart, a faulty leader may present another proposal.
+    if (proposal !== undefined && !host.hasVoted('prepare') && this.isJustified(proposal))
+      host.vote({ step: 'prepare', value: proposal.value })
     const prepared = host.certificate('prepare', round)
     if (prepared?.value === undefined || host.hasVoted('commit')) return
     host.save({ prepared })

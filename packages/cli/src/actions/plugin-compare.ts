@@ -40,7 +40,11 @@ export async function comparePlugins(words: readonly string[], given: CompareCom
 /** Reads `NAME` or `NAME={"option":1}`. */
 function contenderOf(word: string): Compare.Contender {
   const [, name, json] = /^(.*?)(?:=(\{.*))?$/s.exec(word)!
-  return { use: pathOrName(name!), label: word, ...(json !== undefined && { options: jsonObject(`the options of ${name}`, json) }) }
+  return {
+    use: pathOrName(name!),
+    label: word,
+    ...(json !== undefined && { options: jsonObject(`the options of ${name}`, json) }),
+  }
 }
 
 /** Leaves what is no number as it is, so that the error can quote it. */
@@ -52,7 +56,9 @@ function latencyOf(text: string): unknown {
   if (text.trimStart().startsWith('{')) return jsonObject('--latency', text)
   if (typeof numberOf(text) === 'number') return Number(text)
   if (existsSync(text)) return jsonObject(text, readFileSync(text, 'utf8'))
-  throw badArgument(`--latency must be milliseconds, a matrix such as {"eu":[1,40],"us":[40,1]}, or a file with one, not '${text}'`)
+  throw badArgument(
+    `--latency must be milliseconds, a matrix such as {"eu":[1,40],"us":[40,1]}, or a file with one, not '${text}'`,
+  )
 }
 
 function checkWritable(file: string): void {

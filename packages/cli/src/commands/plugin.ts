@@ -51,17 +51,32 @@ function compareCommand(plugin: Command, output: Output): void {
   plugin
     .command('compare')
     .description('run ordering plugins through the same scenarios in virtual time, and report their latency, work and faults')
-    .argument('[plugins...]', 'short names, packages or files, each optionally followed by =JSON with its options (default: solo raft kafka bft)')
-    .option('--scenario <names>', 'some of data-center, three-continents, crashed-leader, partition, slow-node, malicious-leader (default: all)')
-    .option('--nodes <counts>', 'number of orderers; further numbers show the growth (default: the nearest to 4,7,10 that a plugin supports)')
+    .argument(
+      '[plugins...]',
+      'short names, packages or files, each optionally followed by =JSON with its options (default: solo raft kafka bft)',
+    )
+    .option(
+      '--scenario <names>',
+      'some of data-center, three-continents, crashed-leader, partition, slow-node, malicious-leader (default: all)',
+    )
+    .option(
+      '--nodes <counts>',
+      'number of orderers; further numbers show the growth (default: the nearest to 4,7,10 that a plugin supports)',
+    )
     .option('--load <rate>', 'transactions per second (default: 100)')
     .option('--size <bytes>', 'size of a transaction (default: 3000)')
     .option('--duration <ms>', 'how long the clients send (default: 4000)')
-    .option('--latency <ms|matrix>', 'one-way latency between nodes, or regions with their latencies as JSON or a JSON file (default: 0.25)')
+    .option(
+      '--latency <ms|matrix>',
+      'one-way latency between nodes, or regions with their latencies as JSON or a JSON file (default: 0.25)',
+    )
     .option('--bandwidth <mbit>', 'what each node can send, in Mbit/s (default: 1000)')
     .option('--sync-time <ms>', 'duration of a disk sync (default: 1)')
     .option('--cpu <factor>', 'factor on the CPU time that the model charges; 0 for none (default: 1)')
-    .option('--fault <names>', 'some of crashed-leader, crashed-follower, partition, slow-leader, slow-follower, message-loss, malicious-leader')
+    .option(
+      '--fault <names>',
+      'some of crashed-leader, crashed-follower, partition, slow-leader, slow-follower, message-loss, malicious-leader',
+    )
     .option('--seed <number>', 'the same seed gives the same figures (default: 1)')
     .option('--jobs <count>', 'number of plugins that run at a time (default: one per core)')
     .option('--html <file>', 'also write a page with plots')

@@ -54,7 +54,7 @@ export class StartMarker {
     // If a block cannot be stored, the channel halts, and the lookups below fail.
     await durable.catch(() => {})
     const { waiting = [] } = this
-    // If the orderer has fallen behind again meanwhile, later submissions need another marker.
+    // If the orderer has fallen behind again meanwhile, the submissions from now on need another marker.
     this.waiting = this.timesArmed === timesArmed ? undefined : []
     this.isQueued = false
     // The lookups take turns, which keeps the envelopes in order.

@@ -329,6 +329,19 @@ describe('votes', () => {
     expect(node.received).toEqual(['yes r1 from 2', 'yes r1 from 2'])
   })
 
+  it('that a faulty consenter invents for ever higher rounds call the protocol only while they tell it something', () => {
+    const node = new Consenter(4)
+    node.receive(2, vote('yes', undefined, { round: 1 }))
+    for (let round = 5; round < 100; round++) node.receive(3, vote('yes', undefined, { round }))
+    expect(node.received).toHaveLength(2)
+  })
+
+  it('do not grow the log of a protocol that saves the same state at each', () => {
+    const node = new Consenter(4)
+    for (const state of [1, 1, 1, 2]) node.act((host) => host.save({ state }))
+    expect(node.records.filter(({ type }) => type === 'state')).toHaveLength(2)
+  })
+
   it('of this consenter count in any round', () => {
     const node = new Consenter(4)
     node.act((host) => [2, 3].map((round) => host.vote({ step: 'yes', round })))

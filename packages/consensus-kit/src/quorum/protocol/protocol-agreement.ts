@@ -126,8 +126,6 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
     else {
       if (isOwn) this.own.signed(message)
       if (!this.accept(from, message)) return 'equivocation'
-      // The vote has to wait, but it may have raised `roundOf`, at which the protocol looks when it gets a vote.
-      if (this.store.isFar(message.round) && this.lastPassed !== undefined) this.pass(this.lastPassed)
     }
     this.proceed()
     return undefined
@@ -181,13 +179,15 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
   private accept(signer: number, message: VoteMessage): boolean {
     const { type: _, height, ...vote } = message
     const earlier = this.store.get(signer, vote.step, vote.round)
-    if (earlier === undefined) this.store.add({ ...vote, signer })
-    else
-      this.agreement.accuse(
-        signer,
-        [earlier, vote].map((each) => ({ from: signer, message: asEvidence(height, each) })),
-      )
-    return earlier === undefined
+    if (earlier !== undefined) {
+      const evidence = [earlier, vote].map((each) => ({ from: signer, message: asEvidence(height, each) }))
+      this.agreement.accuse(signer, evidence)
+      return false
+    }
+    const hasRaised = this.store.add({ ...vote, signer })
+    // The vote has to wait, but the protocol looks at `roundOf` only when it gets one.
+    if (hasRaised && this.store.isFar(vote.round) && this.lastPassed !== undefined) this.pass(this.lastPassed)
+    return true
   }
 
   /** Tells the protocol of a vote that has been counted. A proposal is validated first. */

@@ -87,6 +87,7 @@ export class ProtocolHost implements QuorumHost {
   save(state: unknown): void {
     this.act('save', () => {
       const bytes = writePlainData(new ByteWriter(), state).done()
+      if (this.saved !== undefined && Buffer.compare(bytes, this.saved) === 0) return
       this.checkProvenance('state', state)
       this.saved = bytes
       this.deps.agreement.output.records.push({ type: 'state', height: this.height, state: bytes })

@@ -55,16 +55,25 @@ export class VoteStore {
     return this.held.values().find((vote) => vote.value === value && vote.batch !== undefined)?.batch
   }
 
-  /** Accepts the first vote of its signer in a step of a round. `countNext` counts it. */
-  add(vote: HeldVote): void {
+  /**
+   * Accepts the first vote of its signer in a step of a round. `countNext` counts it.
+   *
+   * @returns whether it has raised `roundOf` for more than f consenters, which faulty ones cannot do beyond the rounds of correct ones
+   */
+  add(vote: HeldVote): boolean {
+    let hasRaised = false
     for (const { signer, step, round } of [vote, ...vote.proof])
       for (const key of [step, undefined]) {
         const rounds = this.reached.get(key) ?? new Map<number, number>()
-        this.reached.set(key, rounds.set(signer, Math.max(round, rounds.get(signer) ?? 0)))
+        const before = rounds.get(signer) ?? -1
+        if (round <= before) continue
+        this.reached.set(key, rounds.set(signer, round))
+        hasRaised ||= before < this.roundOf(this.committee.faults + 1, key)
       }
     if (vote.round > this.supportedRound) this.supportedRound = Math.max(0, this.roundOf(this.committee.faults + 1, undefined))
     const others = (this.waiting.get(vote.signer) ?? []).filter(({ round }) => round >= vote.round || !this.isFar(round))
     this.waiting.set(vote.signer, [...others, vote])
+    return hasRaised
   }
 
   /** Counts a waiting vote whose round is real or that is this consenter's own, if there is one. Returns it, with the votes in its proof that are new. */

@@ -46,8 +46,12 @@ export async function rehearse(
     await openNetwork(resolveConfig(definition, { from: 'code' }), {}, undefined, async (network) => {
       const order = async (): Promise<void> => {
         await startNodes(network, false, () => {})
-        await migrate(network, NAME, target)
         await network.chaincodes.deploy(NAME, NAME, { chaincode: { invoke: () => ({ status: 200 }) } })
+        const submit = () => network.gateways.admin(NAME).contract(NAME).submit(NAME)
+        // A real chain has more blocks than consenters, which matters to a protocol that derives its leader from the height.
+        for (const _ of planned) await submit()
+        await migrate(network, NAME, target)
+        await submit()
       }
       const ended = new AbortController()
       await Promise.race([order(), failOnHalt(network, ended.signal)]).finally(() => ended.abort())
