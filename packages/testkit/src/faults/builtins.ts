@@ -7,7 +7,7 @@ import { syncBuiltinESMExports } from 'node:module'
  */
 export function interceptBuiltins(
   targets: readonly (readonly [owner: object | undefined, names: RegExp])[],
-  around: (call: () => unknown) => unknown,
+  around: (call: () => unknown, args: readonly unknown[]) => unknown,
 ): () => void {
   const restores = targets.flatMap(([target = {}, pattern]) => {
     const owner = target as Record<string, (...args: unknown[]) => unknown>
@@ -16,7 +16,7 @@ export function interceptBuiltins(
       .map((name) => {
         const original = owner[name]!
         owner[name] = function (this: unknown, ...args) {
-          return around(() => original.apply(this, args))
+          return around(() => original.apply(this, args), args)
         }
         return () => (owner[name] = original)
       })

@@ -24,14 +24,33 @@ export async function assertCorrectOrFailing(reads: Reads): Promise<void> {
     })
 }
 
-/** The functions that can fail, by their owner. */
+/**
+ * The functions that can fail, by their owner. All styles of `node:fs` end in its binding, except `opendir`. The functions for whole files
+ * also fail by themselves, because Node keeps giving them shortcuts, such as the `job` of Node 26.
+ */
 const CALLS = {
   read: {
     disk: /^(open|exists|list|read)$/,
-    fs: /^(open|read|readFile|readdir)(Sync)?$/,
+    binding: /^(open(FileHandle)?|read(Buffers|FileUtf8|dir|dirRecursive)?|[fl]?stat|access)$/,
+    job: 'ReadFileJob',
+    fs: /^(opendir|readFile)(Sync)?$/,
     sqlite: /^(get|all|iterate)$/,
   },
-  write: { disk: /^(append|rename)$/, fs: /^(write|writev|writeFile|appendFile|rename)(Sync)?$/, sqlite: /^run$/ },
+  write: {
+    disk: /^(append|rename)$/,
+    binding: /^(write(Buffers?|String|FileUtf8)|rename|copyFile|ftruncate)$/,
+    job: 'WriteFileJob',
+    fs: /^(writeFile|appendFile)(Sync)?$/,
+    sqlite: /^run$/,
+  },
+} as const
+
+/** The native functions behind `node:fs`. One that is given a request or the symbol is asynchronous. */
+interface FsBinding {
+  readonly FSReqCallback: new () => { oncomplete(error: Error): void }
+  readonly kUsePromises: symbol
+  readonly ReadFileJob?: { readonly prototype: object }
+  readonly WriteFileJob?: { readonly prototype: object }
 }
 
 /** Returns a view of a disk on which a read, or a write, fails whenever `fails` says so. */
@@ -54,32 +73,35 @@ export function withErrors(disk: Disk, kind: keyof typeof CALLS, fails: () => bo
 export async function duringErrors<T>(kind: keyof typeof CALLS, fails: () => boolean, task: () => Promise<T>): Promise<T> {
   const calls = CALLS[kind]
   const isTask = new AsyncLocalStorage<true>()
-  const failure = (): Error => Object.assign(new Error(`EIO: the conformance suite fails this ${kind}`), { code: 'EIO' })
-  // Node does not export the class of a file handle.
-  const handle = await fs.promises.open(process.execPath)
-  await handle.close()
-  const restoreSync = interceptBuiltins(
-    [
-      [fs, new RegExp(`(?=.*Sync$)${calls.fs.source}`)],
-      [process.getBuiltinModule('node:sqlite')?.StatementSync.prototype, calls.sqlite],
-    ],
-    (call) => {
-      if (isTask.getStore() && fails()) throw failure()
-      return call()
-    },
-  )
-  const restoreAsync = interceptBuiltins(
-    [
-      [fs.promises, calls.fs],
-      [Object.getPrototypeOf(handle), calls.fs],
-    ],
-    (call) => (isTask.getStore() && fails() ? Promise.reject(failure()) : call()),
-  )
+  // Node deprecates this access, but replacing the public functions would miss a store that has kept one, as `promisify(fs.read)` does.
+  const binding = (process as unknown as { binding(name: 'fs'): FsBinding }).binding('fs')
+  const failing = (
+    report: (error: Error, args: readonly unknown[]) => unknown,
+    ...targets: Parameters<typeof interceptBuiltins>[0]
+  ) =>
+    interceptBuiltins(targets, (call, args) =>
+      isTask.getStore() && fails()
+        ? report(Object.assign(new Error(`EIO: the conformance suite fails this ${kind}`), { code: 'EIO' }), args)
+        : call(),
+    )
+  const byArguments = (error: Error, args: readonly unknown[]): unknown => {
+    for (const arg of args) {
+      if (arg === binding.kUsePromises) return Promise.reject(error)
+      if (arg instanceof binding.FSReqCallback) return process.nextTick(() => arg.oncomplete(error))
+      if (typeof arg === 'function') return process.nextTick(arg, error)
+    }
+    throw error
+  }
+  const sqlite = process.getBuiltinModule('node:sqlite')?.StatementSync.prototype
+  const restores = [
+    failing(byArguments, [binding, calls.binding], [fs, calls.fs], [sqlite, calls.sqlite]),
+    failing((error) => Promise.reject(error), [fs.promises, calls.fs]),
+    failing((error) => error, [binding[calls.job]?.prototype, /^run$/]),
+  ]
   try {
     return await isTask.run(true, task)
   } finally {
-    restoreSync()
-    restoreAsync()
+    for (const restore of restores) restore()
     isTask.disable()
   }
 }
