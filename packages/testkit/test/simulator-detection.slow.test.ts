@@ -40,3 +40,12 @@ describe('with its default settings, the simulator', () => {
     },
   )
 })
+
+// With one undecided batch at a time, only the first entries of several terms can make an old log the longest.
+it('successions find a view change that prefers the longest log, also with one undecided batch', async () => {
+  const plan = planOf({ plugin: viewstamped('nothing') }, 11, { nodes: 3, faults: ['succession'] })
+  const faults = plan.faults.filter(({ kind }) => kind === 'succession')
+  const run = (bug: ViewstampedBug) => simulate({ plugin: viewstamped(bug, 1) }, { ...plan, faults, envelopes: 100 })
+  expect((await run('a view change prefers the longest log')).violations[0]).toMatchObject({ checker: 'agreement' })
+  expect((await run('nothing')).violations).toEqual([])
+})

@@ -225,7 +225,7 @@ class Viewstamped implements LeaderProtocol<Message> {
 }
 
 /** Returns the plugin. Its name is the same for all bugs, so a seed has the same plan for each. */
-export function viewstamped(bug: ViewstampedBug) {
+export function viewstamped(bug: ViewstampedBug, maxInflightBlocks = 4) {
   return definePlugin<'ordering'>({
     name: 'viewstamped',
     provides: 'ordering',
@@ -235,7 +235,7 @@ export function viewstamped(bug: ViewstampedBug) {
       orderingFromLeader<Message, State>({
         heartbeat: HEARTBEAT_MS,
         electionTimeout: TIMEOUT_MS,
-        maxInflightBlocks: 4,
+        maxInflightBlocks,
         join: (host) => new Viewstamped(host, bug),
       }),
   })

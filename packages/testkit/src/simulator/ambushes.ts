@@ -21,6 +21,10 @@ type Group = readonly SimNode[]
 const SLOW_SYNC_MS = [20, 500] as const
 /** The range of the gaps between the envelopes of a leader that is cut off, in milliseconds. The longer ones make a batch of each. */
 const ENVELOPE_GAP_MS = [5, 100] as const
+/** The share of the successions in which the same minority returns to lead again and again. */
+const COMEBACK_SHARE = 0.3
+/** They wait longer for each election, because a protocol backs off while it decides nothing. */
+const COMEBACK_WAIT_FACTOR = 3
 
 const tipOf = (node: SimNode): number => node.host?.tip.number ?? 0
 /** A protocol on `orderingFromLeader` also commits batches that make no block. */
@@ -129,7 +133,10 @@ export class Ambushes {
    * moment, so each election has to choose among logs of different lengths and ages.
    */
   private *succession(first: SimNode, time: number, rng: Rng, fired: () => void): Script {
-    const { nodes } = this.world
+    const { nodes, plan } = this.world
+    // A Byzantine plan is too short for so many elections.
+    if (plan.byzantine === undefined && rng.fork('comebacks').chance(COMEBACK_SHARE))
+      return yield* this.comebacks(first, COMEBACK_WAIT_FACTOR * time, rng, fired)
     let [leader, previous] = [first, [] as Group]
     for (let left = rng.int(2, 5); left > 0; left--) {
       // Half of an even number of nodes is no quorum either, although the other half then elects no leader.
@@ -148,6 +155,36 @@ export class Ambushes {
       else if (moment === 'soon') yield pause(rng.magnitude(1, 300))
       ;[leader, previous] = [next, side]
     }
+  }
+
+  /**
+   * A succession in which only one minority keeps what its leaders write, because any other leader loses power as it is elected. Each term
+   * starts with an entry, so the minority's log grows even if the protocol has only one undecided batch at a time. The majority then
+   * decides a block, and the next election has to prefer that to the longer log.
+   */
+  private *comebacks(first: SimNode, time: number, rng: Rng, fired: () => void): Script {
+    const { nodes, clients } = this.world
+    const side = [first, ...rng.shuffle(this.except([first]))].slice(0, this.spare)
+    this.isolate(side)
+    clients.send(first)
+    // Three terms outgrow the majority's first entry and its block. The envelope makes up for one whose entry another fault destroys.
+    for (let terms = 3, left = (terms + 1) * nodes.length; terms > 0; left--) {
+      const next = yield { holds: this.election(nodes), time }
+      if (next === undefined || left === 0) return
+      if (side.includes(next)) {
+        terms--
+        this.isolate(side)
+      } else {
+        this.isolate([next])
+        this.blackout([next])
+      }
+    }
+    const last = yield { holds: this.election(this.except(side)), time }
+    if (last === undefined || !(yield* this.decision(last, [last], time))) return
+    fired()
+    this.record(`${last.name} has just decided block ${tipOf(last)}`)
+    this.isolate([last])
+    yield* this.rivalBlock(this.except([last]), tipOf(last), time)
   }
 
   /** Sends an envelope to the leader, and returns whether a node of the group has decided a block in time. */
