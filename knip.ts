@@ -68,6 +68,7 @@ export default {
       ignoreDependencies: ['buffer'],
     },
     'packages/cli': { entry: ['templates/**/*.ts'] },
+    'packages/compare': { entry: ['src/run/worker.ts', 'test/*.fixture.ts'] },
     'packages/consensus-kafka': { entry: ['sim/subject.ts'] },
     'packages/contract': { entry: ['test/mistakes.ts', 'test/{market,on-shim}.fixture.ts'] },
     'packages/explorer': { entry: page },

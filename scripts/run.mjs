@@ -114,6 +114,10 @@ const tasks = {
     build: false,
     steps: () => [['scripts/benchmark-docs.ts', args]],
   },
+  'docs:comparison': {
+    about: 'write the results in docs/guides/choose-consensus.md; with a report of `bench model`, its errors',
+    steps: () => [['scripts/comparison-docs.ts', args]],
+  },
   'docs:errors': { about: 'write docs/errors.md from the code', steps: () => [['scripts/error-docs.ts', args]] },
   'docs:limits': {
     about: 'write docs/reference/protocol-limits.md from the code',

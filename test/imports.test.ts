@@ -58,8 +58,8 @@ describe.each(packages)('the package $name', ({ name, product, dependencies }) =
     const imported = files
       .flatMap(({ imports }) => imports)
       .flatMap(({ specifier, target }) => (target !== undefined || isBuiltin(specifier) ? [] : packageOf(specifier)))
-    // The CLI imports only the simulator's types, and loads the simulator from the user's project.
-    const undeclared = name === 'cli' ? ['@heddle/testkit'] : []
+    // The CLI imports only the types of these tools, and loads them from the user's project.
+    const undeclared = name === 'cli' ? ['@heddle/compare', '@heddle/testkit'] : []
     expect([...new Set(imported)].filter((each) => !(each in dependencies))).toEqual(undeclared)
 
     // Some are resolved by name instead of being imported. The SDK installs the ordering plugin that core's defaults name.

@@ -1,9 +1,11 @@
 import { mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import type { Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@heddle/testkit'
 import { Child } from '../../packages/testkit/src/child.ts'
+import { delayProxy } from './delay-proxy.ts'
 import type { LoadPlan, Target } from './load-process.ts'
 import { MeasuredProcess } from './measured-process.ts'
 
@@ -26,12 +28,14 @@ const CHAINCODE = `export default {
 }
 `
 
-/** How the benchmark's nodes run: each in its own `heddle node start` process, or all in one `heddle up`. */
+/** How the benchmark's nodes run: each in its own `heddle node start` process, all in one `heddle up`, or only the orderers. */
 export interface ProcessLayout {
-  readonly processes: 'each' | 'one'
+  readonly processes: 'each' | 'one' | 'orderers'
   readonly ordering: `@heddle/consensus-${'raft' | 'solo' | 'bft'}`
   /** Default: 1. Each of several orderers also serves metrics, from which `leader` is read. */
   readonly orderers?: number
+  /** The one-way latency that proxies add between the nodes, in milliseconds. Default: none. */
+  readonly delayMs?: number
   /** Whether the peers get their blocks by gossip. Default: each peer pulls them from the orderers. */
   readonly gossip?: boolean
   /** The built checkout whose commands and packages run the network. Default: this one. */
@@ -46,6 +50,7 @@ export class NetworkOfProcesses {
   readonly nodes: readonly MeasuredProcess[]
   readonly plan: LoadPlan
   private readonly metricsPorts: readonly number[]
+  private proxies: readonly Server[] = []
 
   private constructor(folder: string, nodes: readonly MeasuredProcess[], plan: LoadPlan, metricsPorts: readonly number[]) {
     this.metricsPorts = metricsPorts
@@ -55,11 +60,14 @@ export class NetworkOfProcesses {
   }
 
   static async start(layout: ProcessLayout): Promise<NetworkOfProcesses> {
-    const { processes, ordering, orderers = 1, gossip = false, checkout = THIS_CHECKOUT } = layout
+    const { processes, ordering, orderers = 1, gossip = false, delayMs = 0, checkout = THIS_CHECKOUT } = layout
     const folder = await mkdtemp(join(tmpdir(), 'heddle-bench-'))
     const ordererNames = Array.from({ length: orderers }, (_, i) => `orderer${i}.orderer`)
     const names = [...ordererNames, ...ORGANIZATIONS.map((organization) => `peer0.${organization}`)]
-    const ports = await freePorts(2 * names.length + (orderers > 1 ? orderers : 0))
+    const ports = await freePorts(3 * names.length + (orderers > 1 ? orderers : 0))
+    const proxyPorts = ports.splice(0, names.length)
+    const addressOf = (i: number) =>
+      delayMs > 0 ? { address: `${HOST}:${proxyPorts[i]}`, listen: `${HOST}:${ports[i]}` } : { address: `${HOST}:${ports[i]}` }
     const servicePort = (name: string): number => ports[names.length + names.indexOf(name)]!
     const metricsPorts = ports.slice(2 * names.length)
     const file = join(folder, 'network.json')
@@ -75,9 +83,7 @@ export class NetworkOfProcesses {
         chaincodes: { kv: { module: './chaincode.mjs', endorsement: "AND('Org1MSP.peer','Org2MSP.peer')", version: '1' } },
         storage: { folder: './data' },
         orderers,
-        nodes: Object.fromEntries(
-          names.map((name, i) => [name, { address: `${HOST}:${ports[i]}`, operations: metricsPorts[i] }]),
-        ),
+        nodes: Object.fromEntries(names.map((name, i) => [name, { ...addressOf(i), operations: metricsPorts[i] }])),
         services: Object.fromEntries(names.map((name) => [name, `${HOST}:${servicePort(name)}`])),
         log: { level: 'error' },
       }),
@@ -86,10 +92,15 @@ export class NetworkOfProcesses {
     const common = ['--json', '--config', file]
     const run = (...args: string[]) => Child.node(`heddle ${args.join(' ')}`, cli, [...args, ...common]).output()
     const nodes: MeasuredProcess[] = []
+    const proxies = await Promise.all(
+      proxyPorts.flatMap((port, i) => (delayMs > 0 ? delayProxy(HOST, port, ports[i]!, delayMs) : [])),
+    )
     try {
       await run('node', 'prepare')
       if (processes === 'one') nodes.push(MeasuredProcess.heddle('network', cli, ['up', ...common]))
-      else for (const name of names) nodes.push(MeasuredProcess.heddle(name, cli, ['node', 'start', '--node', name, ...common]))
+      else
+        for (const name of processes === 'each' ? names : ordererNames)
+          nodes.push(MeasuredProcess.heddle(name, cli, ['node', 'start', '--node', name, ...common]))
       await Promise.all(nodes.map(ready))
       if (processes === 'each') await run('chaincode', 'deploy')
       const target = async (role: string, organization: string, name: string): Promise<Target> => ({
@@ -104,13 +115,20 @@ export class NetworkOfProcesses {
       const plan: LoadPlan = {
         channel: 'main',
         chaincode: 'kv',
-        peers: await Promise.all(ORGANIZATIONS.map((organization) => target('peer', organization, `peer0.${organization}`))),
+        peers: await Promise.all(
+          (processes === 'orderers' ? [] : ORGANIZATIONS).map((organization) =>
+            target('peer', organization, `peer0.${organization}`),
+          ),
+        ),
         orderers: await Promise.all(ordererNames.map((name) => target('orderer', 'orderer', name))),
         sendsToAll: ordering === '@heddle/consensus-bft',
         ...(await clientIdentity(folder, 'Org1')),
       }
-      return new NetworkOfProcesses(folder, nodes, plan, metricsPorts)
+      const network = new NetworkOfProcesses(folder, nodes, plan, metricsPorts)
+      network.proxies = proxies
+      return network
     } catch (error) {
+      for (const proxy of proxies) proxy.close()
       await Promise.all(nodes.map((node) => node[Symbol.asyncDispose]()))
       await rm(folder, { recursive: true, force: true })
       throw error
@@ -127,6 +145,7 @@ export class NetworkOfProcesses {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    for (const proxy of this.proxies) proxy.close()
     await Promise.all(this.nodes.map((node) => node[Symbol.asyncDispose]()))
     await rm(this.folder, { recursive: true, force: true })
   }

@@ -18,7 +18,7 @@ function entriesOf(name) {
   return [packageFile(`${name}/src/index.ts`), ...others]
 }
 
-const PACKAGES = ['sdk', 'api', 'core', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node', 'testkit']
+const PACKAGES = ['sdk', 'api', 'core', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node', 'testkit', 'compare']
 const entries = PACKAGES.flatMap(entriesOf)
 const entriesExcept = (...paths) => entries.filter((entry) => !paths.map(packageFile).includes(entry))
 // The model is Fabric's own messages, which their .proto files document: pages for it, but no demand for docstrings.

@@ -62,7 +62,8 @@ export class CommandError extends errorFamily('CommandError', {
   },
   COMMAND_NO_TESTKIT: {
     duty: 'fix-input',
-    meaning: "The command needs @heddle/testkit in the plugin's project. The message gives the install command.",
+    meaning:
+      "The command needs @heddle/testkit or @heddle/compare in the plugin's project. The message gives the install command.",
   },
   COMMAND_NOT_FOR_DEV: {
     duty: 'fix-input',

@@ -16,7 +16,7 @@ export interface LoadCurve {
   readonly steps: readonly { readonly load: number; readonly p50: number }[]
   /** The load at which the median latency is twice that of the scenario, interpolated between two steps; or else the capacity. */
   readonly risesAt: number | null
-  /** The rate at which it commits a burst of up to 3,000 transactions. Above that load, latency grows without bound. Null if it has failed. */
+  /** The rate at which it commits a burst of up to 3,000 transactions. It includes one latency, so distant nodes sustain more. Null if it has failed. */
   readonly capacity: number | null
 }
 

@@ -68,7 +68,7 @@ export function growthTable(results: readonly Result[]): Table | undefined {
 
 /** What the columns mean. */
 export const COLUMNS =
-  'Messages, kB, syncs, signatures and verifications are those of all orderers, for each transaction. The latency rises at the load where its median has doubled, which may be because batches are left to fill. The capacity is the rate at which a burst is committed. The pause is the longest time after the fault in which transactions waited and none was committed.'
+  'Messages, kB, syncs, signatures and verifications are those of all orderers, for each transaction. The latency rises at the load where its median has doubled, which may be because batches are left to fill. The capacity is the rate at which a burst is committed; distant nodes sustain more. The pause is the longest time after the fault in which transactions waited and none was committed.'
 
 /** Returns a comparison as text for a terminal: a table for each scenario, and what the model includes. */
 export function formatTables({ scenarios, results, model, seed }: Comparison): string {

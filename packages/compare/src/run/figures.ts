@@ -6,8 +6,8 @@ const TIMELINE_POINTS = 100
 
 /** The part of a result that one run gives. */
 export interface Figures extends Pick<Result, 'safe' | 'live' | 'problem' | 'latency' | 'pause' | 'perTransaction' | 'timeline'> {
-  /** How many transactions were committed, and when the first and the last were. */
-  readonly committed?: { readonly count: number; readonly firstAt: number; readonly lastAt: number }
+  /** How many transactions were committed, and when the last was. */
+  readonly committed?: { readonly count: number; readonly lastAt: number }
 }
 
 /** Rounds to a number of significant digits. */
@@ -19,8 +19,8 @@ export function round(value: number, digits = 3): number {
 export function figuresOf({ transactions, faultAt, work, ...verdict }: Measurement, { duration }: Experiment): Figures {
   const done = transactions.filter((each): each is [number, number] => each[1] !== null)
   const timeline = faultAt !== undefined && { timeline: timelineOf(done, duration) }
-  const times = Float64Array.from(done, ([sentAt, latency]) => sentAt + latency).sort()
-  const committed = done.length > 0 && { committed: { count: done.length, firstAt: times[0]!, lastAt: times.at(-1)! } }
+  const lastAt = done.reduce((last, [sentAt, latency]) => Math.max(last, sentAt + latency), 0)
+  const committed = done.length > 0 && { committed: { count: done.length, lastAt } }
   const always = { ...verdict, ...timeline, ...committed }
   if (verdict.live !== true) return always
   const latencies = done.map(([, latency]) => latency)

@@ -22,9 +22,8 @@ export async function loadCurve(
 ): Promise<LoadCurve> {
   const most = Math.min(MAX_TRANSACTIONS, MAX_BYTES / base.size)
   const { committed } = await run({ ...base, load: 1000 * most, duration: 1 })
-  // Even the first block takes as long as a lone transaction. Under a steady load, that time overlaps with other blocks.
-  const busyMs = committed === undefined ? 0 : committed.lastAt - Math.min(p50, committed.firstAt)
-  const capacity = busyMs > 0 ? round((1000 * committed!.count) / busyMs, 2) : null
+  const capacity =
+    committed === undefined || committed.lastAt === 0 ? null : round((1000 * committed.count) / committed.lastAt, 2)
   const steps = [{ load: base.load, p50 }]
   for (let load = 2 * base.load; load < (capacity ?? 0); load *= 2) {
     const transactions = Math.max(MIN_TRANSACTIONS, (load * Math.max(MIN_STEP_MS, STEP_LATENCIES * p50)) / 1000)

@@ -121,7 +121,7 @@ function stepsFor(
       if (!canOrder) return 'solve the other problems first, because the update that admits it again needs a quorum'
       // Without a list of consenters in the channel config, no update can change the members.
       if (node.isConsenter === undefined)
-        return 'stop listing it, or admit it again by migrating to another plugin and back; see the guide "Choose and change consensus"'
+        return 'stop listing it, or admit it again by migrating to another plugin and back; see the guide "Change consensus"'
       if (!node.isConsenter) return 'it is not a consenter, so restart it to make it follow the chain'
       return nodes.flatMap((each) => [consenterStep(channel, 'remove', each), consenterStep(channel, 'add', each)])
     case 'starting':

@@ -1,0 +1,108 @@
+// It uses the built package, because a thread cannot run the source of core.
+import { describe, expect, it } from 'vitest'
+import { type CompareOptions, compare, formatPage, formatTables } from '../dist/index.js'
+import { HOSTILE } from './broken.fixture.ts'
+
+const SHORT = { duration: 1_000, load: 50, base: import.meta.url }
+const run = async (options: CompareOptions) => (await compare({ ...SHORT, ...options })).results
+
+it('tells which plugins stay safe and live, and how long they pause', async () => {
+  const results = await run({ scenarios: ['crashed-leader', 'malicious-leader'] })
+  expect(results.map(({ scenario, plugin, nodes, safe, live }) => `${scenario} ${plugin} ${nodes} ${safe} ${live}`)).toEqual([
+    'crashed-leader solo 1 true false',
+    'crashed-leader raft 4 true true',
+    'crashed-leader kafka 4 true true',
+    'crashed-leader bft 4 true true',
+    'malicious-leader solo 1 false true',
+    'malicious-leader raft 4 false null',
+    'malicious-leader kafka 4 false true',
+    'malicious-leader bft 4 true true',
+  ])
+  expect(results[5]!.problem).toMatch(/^(agreement|validity): block \d+ of orderer\d/)
+  expect(results[6]!.problem).toMatch(/peers accept another block/)
+  // These are virtual times: the election timeout is 600 ms, and the round timeout 2,000 ms.
+  expect(results[1]!.pause).toSatisfy((ms: number) => ms > 400 && ms < 1_500)
+  expect(results[3]!.pause).toSatisfy((ms: number) => ms > 1_800 && ms < 2_500)
+})
+
+it('compares the options of one plugin, and gives the same figures for the same seed only', async () => {
+  const plugins = ['raft', { use: 'raft', options: { electionTimeout: 3_000 } }]
+  const [first, again, other] = await Promise.all([1, 1, 2].map((seed) => run({ plugins, seed, faults: ['partition'] })))
+  expect(first!.map(({ plugin, scenario }) => `${plugin} ${scenario}`)).toEqual([
+    'raft custom',
+    'raft {"electionTimeout":3000} custom',
+  ])
+  expect(first![1]!.pause).toBeGreaterThan(first![0]!.pause! + 1_000)
+  expect(again).toEqual(first)
+  expect(other).not.toEqual(first)
+})
+
+it('finds the capacity of an uplink, the load at which latency rises, and the growth of the work', async () => {
+  const [raft] = await run({
+    plugins: ['raft'],
+    nodes: [3, 5],
+    size: 50_000,
+    bandwidth: 200,
+    load: 20,
+    scenarios: ['data-center'],
+  })
+  // The leader sends each transaction to two followers: 200 Mbit/s carry 250 a second.
+  expect(raft!.load!.capacity).toSatisfy((rate: number) => rate > 150 && rate <= 250)
+  expect(raft!.load!.risesAt).toSatisfy((rate: number) => rate > 20 && rate <= 250)
+  const [three, five] = raft!.growth!.map(({ perTransaction }) => perTransaction!.bytes / 50_000)
+  expect([Math.floor(three!), Math.floor(five!)]).toEqual([2, 4])
+})
+
+it('lists a plugin that cannot run with the reason, and fails only the row of one that throws, hangs or exits', async () => {
+  const broken = (flaw: string) => ({ use: './broken.fixture.ts', options: { flaw }, label: flaw })
+  const unsimulable = `data:text/javascript,export default { name: 'own', provides: 'ordering', apiVersion: 0 }`
+  const plugins = [
+    ...['throws', 'hangs', 'exits', 'drops'].map(broken),
+    ...[
+      './missing.ts',
+      'bft',
+      'solo',
+      { use: unsimulable, label: 'invalid' },
+      { use: 'raft', options: { typo: 1 }, label: 'typo' },
+    ],
+    { use: 'raft', label: HOSTILE },
+  ]
+  const comparison = await compare({ ...SHORT, plugins, nodes: 3, scenarios: ['slow-node'], timeout: 15_000, jobs: 2 })
+  const outcomes = comparison.results.map(({ skipped, live, problem }) =>
+    skipped ? `skipped: ${problem}` : `${live}: ${problem}`,
+  )
+  expect(outcomes).toEqual(
+    [
+      /^false: halts: .*failed in propose/,
+      /^false: it hangs/,
+      /^false: it has ended its process with status 3/,
+      /^false: liveness: 3 transactions still wait/,
+      /^skipped: .*missing\.ts/,
+      /^skipped: it needs at least 4 nodes/,
+      /^skipped: it runs on at most 1 of the 3 nodes/,
+      /^skipped: /,
+      /^skipped: .*typo/,
+      /^true: undefined/,
+    ].map((pattern) => expect.stringMatching(pattern)),
+  )
+  expect(formatTables(comparison)).not.toContain('\u001b')
+  expect(formatPage(comparison)).not.toContain('<img')
+})
+
+describe('it refuses', () => {
+  it.each<[CompareOptions, RegExp]>([
+    [{ scenarios: ['moon' as never] }, /no scenario 'moon'; choose from data-center/],
+    [{ faults: ['fire' as never] }, /faults must be a list of crashed-leader/],
+    [{ load: 0 }, /load must be a number from 1/],
+    [{ load: Number.NaN }, /load must be a number/],
+    [{ latency: -1 }, /a latency must be a number/],
+    [{ latency: { eu: [1, 40], us: [40] } }, /latency matrix/],
+    [{ nodes: 2.5 }, /whole numbers/],
+    [{ nodes: [] }, /nodes must be a list that is not empty/],
+    [{ plugins: ['raft', 'raft'] }, /no repetitions/],
+    [{ load: 100_000, duration: 60_000 }, /more than 1 GB/],
+    [{ laod: 5 } as CompareOptions, /'laod' is not an option/],
+  ])('%j', async (options, message) => {
+    await expect(compare(options)).rejects.toMatchObject({ code: 'COMPARE_BAD_OPTIONS', message: expect.stringMatching(message) })
+  })
+})

@@ -1,0 +1,25 @@
+// Runs the default comparison, and writes its tables and plots into the guide to choosing consensus.
+// With a report of `bench model --json` as its argument, it writes only the table of the model's errors.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import process from 'node:process'
+import { compare, plots } from '@heddle/compare'
+import { GUIDE, sectionsOf, validationOf, withSections } from '../test/comparison-page.ts'
+import { root } from '../test/source-tree.ts'
+
+const page = readFileSync(join(root, GUIDE), 'utf8')
+const [report] = process.argv.slice(2)
+writeFileSync(join(root, GUIDE), withSections(page, report ? validation(report) : await comparison()))
+
+function validation(file: string): Record<string, string> {
+  return { validation: validationOf(JSON.parse(readFileSync(file, 'utf8'))) }
+}
+
+async function comparison(): Promise<Record<string, string>> {
+  const results = await compare({ onResult: ({ plugin, scenario }) => process.stderr.write(`${plugin}: ${scenario}\n`) })
+  for (const { name, svg } of plots(results)) {
+    const path = `images/consensus/${name}.svg`
+    if (page.includes(path)) writeFileSync(join(root, 'docs', path), `${svg}\n`)
+  }
+  return sectionsOf(results)
+}
