@@ -14,7 +14,7 @@ export interface Latencies {
 /** How a plugin copes with a load that doubles from step to step. Loads are in transactions per second. */
 export interface LoadCurve {
   readonly steps: readonly { readonly load: number; readonly p50: number }[]
-  /** The load at which the median latency is twice that of the scenario, interpolated between two steps; or else the capacity. */
+  /** The load at which the median latency is twice that of the scenario, interpolated between two steps. Null if it is beyond the last step. */
   readonly risesAt: number | null
   /** The rate at which it commits a burst of up to 3,000 transactions. It includes one latency, so distant nodes sustain more. Null if it has failed. */
   readonly capacity: number | null

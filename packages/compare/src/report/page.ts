@@ -4,14 +4,14 @@ import { COLUMNS, growthTable, scenarioTable, type Table } from './tables.ts'
 
 const STYLE = `
 :root { color-scheme: light dark; font: 15px/1.5 system-ui, sans-serif }
-body { max-width: 1000px; margin: 0 auto; padding: 1rem 1rem 3rem }
+body { max-width: 1120px; margin: 0 auto; padding: 1rem 1rem 3rem }
 h2 { margin: 2.5rem 0 0 }
 p, li { max-width: 52rem; overflow-wrap: anywhere }
 .table { overflow-x: auto }
 table { border-collapse: collapse; font-variant-numeric: tabular-nums }
 th, td { padding: .25rem .55rem; text-align: right; border-bottom: 1px solid #8885 }
 th:first-child { text-align: left; padding-left: 0 }
-tbody th { font-weight: normal; overflow-wrap: anywhere; min-width: 5rem }
+tbody th { font-weight: normal; overflow-wrap: anywhere; min-width: 8rem }
 .failed { color: light-dark(#b3261e, #ff8a80); font-weight: bold }
 .plots { display: flex; flex-wrap: wrap; gap: 1rem 2rem; margin-top: 1rem }`
 

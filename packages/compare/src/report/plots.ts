@@ -29,7 +29,7 @@ const [WIDTH, HEIGHT] = [480, 260]
 const LEGEND = { rowHeight: 16, charWidth: 7, maxLength: 56 }
 /** A logarithmic scale has no place for the latency 0 of a model without costs. */
 const MIN_MS = 0.01
-const logarithmic = (label: string): Plot.ScaleOptions => ({ type: 'log', label, tickFormat: '~f', ticks: 5, nice: true })
+const logarithmic = (label: string): Plot.ScaleOptions => ({ type: 'log', label, tickFormat: ',~f', ticks: 5, nice: true })
 const NODES = { label: 'Orderers', tickFormat: 'd', interval: 1 }
 
 const SCENARIO_CHARTS: readonly Chart[] = [
@@ -99,21 +99,22 @@ function draw(
     left += width
     return { plugin, text, left: left - width, row }
   })
-  const [marginLeft, marginTop] = [48, 48 + (row + 1) * LEGEND.rowHeight]
+  const [marginLeft, marginTop] = [62, 32 + (row + 1) * LEGEND.rowHeight]
   const above = (dx: number, dy: number) => ({ frameAnchor: 'top-left', dx: dx - marginLeft + 4, dy: dy - marginTop }) as const
   const channels = { x: 'x', y: 'y', stroke: 'plugin' }
   const svg = Plot.plot({
     document: parseHTML('<html></html>').document,
     width: WIDTH,
-    height: HEIGHT + marginTop - 48,
+    height: HEIGHT + marginTop - 32,
     marginLeft,
     marginTop,
     marginBottom: 38,
+    marginRight: 28,
     ariaLabel: title,
     className: 'plot',
     style: { fontSize: '12px' },
-    x,
-    y: { ...y, grid: true },
+    x: { ...x, labelAnchor: 'center', labelArrow: false },
+    y: { ...y, grid: true, labelAnchor: 'center', labelArrow: false },
     color: { domain: plugins, scheme: 'observable10' },
     marks: [
       Plot.text([title], { ...above(0, 2), fontWeight: 600 }),

@@ -28,6 +28,8 @@ const TERMINAL_COLUMNS = 120
 const shown = (value: number | null | undefined): string => (value === undefined || value === null ? '-' : NUMBER.format(value))
 const verdict = (holds: boolean | null): string => (holds === null ? '-' : holds ? 'yes' : 'NO')
 const workCells = (work: Work | undefined): string[] => Object.values(WORK).map((of) => shown(work && of(work)))
+const riseOf = (load: Result['load']): string =>
+  load?.risesAt === null ? `> ${shown(load.steps.at(-1)!.load)}` : shown(load?.risesAt)
 const note = (plugin: string, problem: string): string => `${plugin}: ${problem.slice(0, MAX_PROBLEM_LENGTH)}`
 
 /** Returns the table of a scenario. */
@@ -44,7 +46,8 @@ export function scenarioTable(scenario: Scenario, all: readonly Result[]): Table
       shown(nodes),
       verdict(safe),
       verdict(live),
-      ...[latency?.p50, latency?.p99, ...(hasFaults ? [pause] : [load?.risesAt, load?.capacity])].map(shown),
+      ...[latency?.p50, latency?.p99].map(shown),
+      ...(hasFaults ? [shown(pause)] : [riseOf(load), shown(load?.capacity)]),
       ...workCells(perTransaction),
     ]),
     notes: results.flatMap(({ plugin, problem, skipped }) =>

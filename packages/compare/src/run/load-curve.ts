@@ -11,7 +11,7 @@ const MAX_TRANSACTIONS = 3_000
 const MAX_BYTES = 32_000_000
 
 /**
- * Finds a plugin's capacity with one burst, and then doubles the load of an experiment for as long as it stays below that.
+ * Finds a plugin's capacity with one burst, and then doubles the load of an experiment until it exceeds that and the latency has risen.
  *
  * @param p50 the median latency under the experiment's own load
  */
@@ -25,14 +25,14 @@ export async function loadCurve(
   const capacity =
     committed === undefined || committed.lastAt === 0 ? null : round((1000 * committed.count) / committed.lastAt, 2)
   const steps = [{ load: base.load, p50 }]
-  for (let load = 2 * base.load; load < (capacity ?? 0); load *= 2) {
+  for (let load = 2 * base.load; load < (capacity ?? 0) || steps.at(-1)!.p50 <= 2 * p50; load *= 2) {
     const transactions = Math.max(MIN_TRANSACTIONS, (load * Math.max(MIN_STEP_MS, STEP_LATENCIES * p50)) / 1000)
     const { latency } =
       transactions > most ? { latency: undefined } : await run({ ...base, load, duration: (1000 * transactions) / load })
     if (latency === undefined) break
     steps.push({ load, p50: latency.p50 })
   }
-  return { steps, risesAt: crossing(steps, 2 * p50) ?? capacity, capacity }
+  return { steps, risesAt: crossing(steps, 2 * p50), capacity }
 }
 
 /** Returns the load at which the latency reaches a level, interpolated on logarithmic scales. */

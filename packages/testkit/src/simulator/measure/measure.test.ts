@@ -36,14 +36,9 @@ it('charges the CPU time of each step of a lone transaction', async () => {
 
 it('takes a round trip at the leader, and places nodes in their regions', async () => {
   expect(Math.min(...(await latencies(replicated, { latency: [[20]] })))).toBeCloseTo(40, -0.5)
-  // Nodes 0 and 2 share a region, and are a majority.
-  const apart = await latencies(replicated, {
-    latency: [
-      [1, 50],
-      [50, 1],
-    ],
-  })
-  expect([Math.min(...apart) < 5, Math.max(...apart) > 100]).toEqual([true, true])
+  // Three nodes use three regions, and each has another one 30 ms away.
+  const latency = [0, 1, 2, 3].map((from) => [0, 1, 2, 3].map((to) => (from === to || from === 3 || to === 3 ? 1 : 30)))
+  expect(Math.min(...(await latencies(replicated, { latency })))).toBeCloseTo(60, -0.5)
 })
 
 it('lets an altered transaction pass the checksum of a batch, so that a crash-tolerant protocol forks', async () => {
