@@ -77,6 +77,7 @@ export default {
       entry: [
         'src/chaincode-runtime-conformance/specimen.ts',
         'src/conformance/records-chaincode.ts',
+        'src/simulator/diagram/viewer.ts',
         'src/simulator/runner/child.ts',
       ],
     },

@@ -67,9 +67,18 @@ const subject: OrderingSubject = {
       observe: (node) => checker.observe(node),
       explain(bytes) {
         const read = decodeMessage(genesisHash, bytes, MAX_MESSAGE_BYTES)
-        if (typeof read === 'string' || read.kind !== 'raft') return typeof read === 'string' ? read : read.kind
-        const { type, term, index, commit, entries, reject } = read.message
-        return `${type} term=${term} index=${index} commit=${commit} entries=${entries.length}${reject ? ' rejected' : ''}`
+        if (typeof read === 'string' || read.kind !== 'raft') return read
+        const { type, term, index, logTerm, commit, entries, reject } = read.message
+        const terms = entries.map((entry) => entry.term)
+        return {
+          type,
+          term,
+          index,
+          logTerm,
+          commit,
+          entryTerms: terms.length > 0 ? terms : undefined,
+          reject: reject || undefined,
+        }
       },
       ended: (node) => checker.ended(node),
       act: (action, number) => members.act(action, number),

@@ -31,7 +31,7 @@ async function main(args: readonly string[]): Promise<number> {
 }
 
 function selection({ seeds, seed, plan }: SimOptions): SimulationRun['what'] {
-  return seeds ?? (plan === undefined ? { seed: seed! } : { plan: JSON.parse(readFileSync(plan, 'utf8')) as Plan })
+  return seeds ?? (plan === undefined ? { seed: seed! } : { plan: JSON.parse(readFileSync(plan, 'utf8')) as Plan, file: plan })
 }
 
 // The reader of the output may close the pipe early.

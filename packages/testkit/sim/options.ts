@@ -1,9 +1,8 @@
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 
-export const usage = `usage: sim --plugin NAME --seeds A..B [--json] [--jobs N]
-       sim --plugin NAME --seed N [--shrink]
-       sim --plugin NAME --plan FILE [--shrink]
+export const usage = `usage: sim --plugin NAME --seeds A..B [--bail] [--html FILE] [--json] [--jobs N]
+       sim --plugin NAME (--seed N | --plan FILE) [--html FILE] [--json]
        sim --scenario NAME (--seeds A..B | --seed N | --plan FILE | --mutations) [--json] [--jobs N]
        sim --mutations [--plugin NAME] [--only MUTANT] [--json] [--jobs N]
   --plugin NAME   packages/consensus-NAME/sim/subject.ts, packages/NAME/sim/subject.ts, or a file or package that exports a subject
@@ -11,7 +10,8 @@ export const usage = `usage: sim --plugin NAME --seeds A..B [--json] [--jobs N]
   --seeds A..B    runs these seeds, B excluded, and enforces the minimum coverage
   --seed N        replays one seed and prints its transcript
   --plan FILE     replays an edited or shrunk plan
-  --shrink        searches for a smaller failing plan and prints it
+  --bail          stops at the first failed seed
+  --html FILE     names the page with the diagram of the first failure
   --mutations     removes safety checks one at a time; each removal must be detected
   --jobs N        number of processes (default: one per core)`
 
@@ -22,7 +22,8 @@ export interface SimOptions {
   readonly seeds: { readonly from: number; readonly to: number } | undefined
   readonly seed: number | undefined
   readonly plan: string | undefined
-  readonly shrink: boolean
+  readonly bail: boolean
+  readonly html: string | undefined
   readonly mutations: boolean
   readonly only: string | undefined
   readonly json: boolean
@@ -40,7 +41,8 @@ export function simOptions(args: readonly string[]): SimOptions {
       seeds: { type: 'string' },
       seed: { type: 'string' },
       plan: { type: 'string' },
-      shrink: { type: 'boolean', default: false },
+      bail: { type: 'boolean', default: false },
+      html: { type: 'string' },
       mutations: { type: 'boolean', default: false },
       only: { type: 'string' },
       json: { type: 'boolean', default: false },
@@ -54,7 +56,8 @@ export function simOptions(args: readonly string[]): SimOptions {
     seeds: values.seeds === undefined ? undefined : seedRange(values.seeds),
     seed: values.seed === undefined ? undefined : integer('--seed', values.seed, 0),
     plan: values.plan,
-    shrink: values.shrink,
+    bail: values.bail,
+    html: values.html,
     mutations: values.mutations,
     only: values.only,
     json: values.json,
@@ -64,8 +67,8 @@ export function simOptions(args: readonly string[]): SimOptions {
   if (options.help) return options
   const modes = [options.seeds, options.seed, options.plan, options.mutations || undefined].filter((each) => each !== undefined)
   if (modes.length !== 1) throw new RangeError('one of --seeds, --seed, --plan or --mutations is required')
-  if (options.scenario !== undefined && (options.plugin !== undefined || options.shrink))
-    throw new RangeError('--scenario cannot be combined with --plugin or --shrink')
+  if (options.scenario !== undefined && (options.plugin !== undefined || options.bail || options.html !== undefined))
+    throw new RangeError('--scenario cannot be combined with --plugin, --bail or --html')
   if (!options.mutations && (options.plugin ?? options.scenario) === undefined)
     throw new RangeError('--plugin or --scenario is required')
   return options

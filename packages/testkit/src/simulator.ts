@@ -10,6 +10,9 @@ export {
 } from './simulator/byzantine/behavior.ts'
 export { byzantineMinimum } from './simulator/byzantine/coverage.ts'
 export type { AgreedBlock, Violation } from './simulator/chain-checker.ts'
+export type { Diagram } from './simulator/diagram/diagram.ts'
+export { diagramPage } from './simulator/diagram/page.ts'
+export { recordDiagram } from './simulator/diagram/recorder.ts'
 export type { EnvelopeRecord } from './simulator/envelope.ts'
 export {
   type FailoverOptions,
@@ -54,4 +57,3 @@ export {
   type OrderingSubject,
   type Subject,
 } from './simulator/subject.ts'
-export { timeline } from './simulator/timeline.ts'

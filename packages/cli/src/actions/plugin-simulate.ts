@@ -11,7 +11,8 @@ export interface SimulateOptions {
   readonly seeds: string
   readonly seed?: string
   readonly plan?: string
-  readonly shrink?: true
+  readonly bail?: true
+  readonly html?: string
   readonly options?: string
   readonly jobs?: string
   readonly json?: true
@@ -31,7 +32,8 @@ export async function simulatePlugin(specifier: string, given: SimulateOptions):
     target: { module, options },
     what,
     command: words.map(quoted).join(' '),
-    shrink: given.shrink,
+    bail: given.bail,
+    html: given.html,
     json: given.json,
     jobs,
   }
@@ -40,14 +42,13 @@ export async function simulatePlugin(specifier: string, given: SimulateOptions):
   })
 }
 
-function selection({ seeds, seed, plan, shrink }: SimulateOptions): Simulator.SimulationRun['what'] {
+function selection({ seeds, seed, plan }: SimulateOptions): Simulator.SimulationRun['what'] {
   if (seed !== undefined) return { seed: integer('--seed', seed, 0) }
   if (plan !== undefined) {
     const parsed = jsonObject(plan, readFileSync(plan, 'utf8'))
-    if (!Array.isArray(parsed.faults)) throw badArgument(`${plan} is not a plan; --seed N --shrink prints one`)
-    return { plan: parsed as unknown as Simulator.Plan }
+    if (!Array.isArray(parsed.faults)) throw badArgument(`${plan} is not a plan; a failed simulation saves one`)
+    return { plan: parsed as unknown as Simulator.Plan, file: plan }
   }
-  if (shrink) throw badArgument('--shrink needs --seed or --plan')
   const [, first, last] = /^(\d+)\.\.(\d+)$/.exec(seeds) ?? []
   if (first === undefined || last === undefined) throw badArgument(`--seeds must be a range such as 0..100, not '${seeds}'`)
   const from = integer('the start of --seeds', first, 0)

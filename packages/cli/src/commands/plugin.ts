@@ -30,16 +30,17 @@ export function pluginCommand(program: Command, output: Output): void {
     .addOption(new Option('--seeds <from..to>', 'seeds to run; the upper bound is excluded').default('0..100'))
     .addOption(new Option('--seed <number>', 'replay one seed and print its events').conflicts('seeds'))
     .addOption(new Option('--plan <file>', 'replay an edited or shrunk plan').conflicts(['seeds', 'seed']))
-    .option('--shrink', 'with --seed or --plan, find and print a smaller plan that violates the same rule')
+    .option('--bail', 'stop at the first seed that fails')
+    .option('--html <file>', 'where to write the diagram of the first failure (default: PLUGIN-seed-N.html)')
     .option('--options <json>', "the plugin's options")
     .option('--jobs <count>', 'number of processes (default: one per core)')
     .option('--json', 'print one JSON object')
     .addHelpText(
       'after',
-      `\nThe plugin's project needs @heddle/testkit. The exit status is 1 if a rule was violated or coverage is too low.\n${example(
+      `\nThe plugin's project needs @heddle/testkit. The exit status is 1 if a rule was violated or coverage is too low.\nThe first failure is shrunk, and saved as a plan and as a page with a message diagram.\n${example(
         'heddle plugin simulate',
         `heddle plugin simulate ./src/index.ts --seeds 0..1000 --options '{"timeout":500}'`,
-        'heddle plugin simulate --seed 17 --shrink > plan.json',
+        'heddle plugin simulate --bail --html failure.html',
       )}`,
     )
     .action(async (module: string, options: SimulateOptions) =>

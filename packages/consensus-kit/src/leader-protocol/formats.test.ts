@@ -1,6 +1,5 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { explainLeaderMessage } from './explain-message.ts'
 import { decodeMessage, encodeMessage } from './protocol-messages.ts'
 import { openBatch, sealBatch } from './sealed-batch.ts'
 
@@ -50,13 +49,6 @@ describe('a message of a protocol', () => {
       }),
       { numRuns: 1000 },
     )
-  })
-
-  it('is explained with the block and term of its batches', () => {
-    const sealed = sealBatch(GENESIS, { term: 3, number: 7, isConfig: false, envelopes: [Uint8Array.of(1)] })
-    const message = encode({ type: 'accept', slots: [{ index: 9, batch: sealed }], key: Uint8Array.of(1, 2) })
-    expect(explainLeaderMessage(GENESIS, message)).toBe('accept slots=[{index=9 batch=<block 7 of term 3>}] key=<2 bytes>')
-    expect(explainLeaderMessage(GENESIS, Uint8Array.of(2, 0))).toBeUndefined()
   })
 })
 

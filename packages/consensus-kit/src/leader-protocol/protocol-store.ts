@@ -38,6 +38,11 @@ interface Stored {
   readonly state?: Uint8Array
 }
 
+/** Returns undefined if the bytes are not an intact state file of this chain. */
+export function decodeStored(genesisHash: Uint8Array, bytes: Uint8Array): Stored | undefined {
+  return unseal(genesisHash, bytes, (reader) => (reader.u8() === VERSION ? (readPlainData(reader) as Stored) : undefined))
+}
+
 /**
  * The file with a protocol's state and the host's position. It is replaced as a whole, so it has no tail that a crash could tear. The
  * chain is the protocol's log, which keeps the state small.
@@ -123,8 +128,8 @@ export class ProtocolStore {
   private async read(): Promise<Stored> {
     const { environment, genesisHash } = this.host
     const bytes = await readFile(environment.disk, this.path)
-    const stored = unseal(genesisHash, bytes, (reader) => (reader.u8() === VERSION ? readPlainData(reader) : undefined))
-    if (stored !== undefined) return stored as Stored
+    const stored = decodeStored(genesisHash, bytes)
+    if (stored !== undefined) return stored
     throw new OrderError('ORDER_STATE_CORRUPT', `${displayPath(environment.disk, this.path)} is damaged`, { path: this.path })
   }
 

@@ -11,7 +11,7 @@ export {
   MAX_IDENTITY_BYTES,
 } from '@heddle/api/internal/model/protocol-limits'
 export { InProcessHub } from '@heddle/api/internal/transport/in-process-transport'
-export { explainLeaderMessage } from '@heddle/consensus-kit/internal/leader-protocol/explain-message'
+export { kitFormats } from '@heddle/consensus-kit/internal/kit-formats'
 export { verifyBlockAfter } from '@heddle/core/internal/channel/block/block-acceptance'
 export type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 export { channelConfigFrom, channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'

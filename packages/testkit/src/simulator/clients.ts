@@ -151,6 +151,7 @@ export class Clients {
     const abort = this.rng.chance(plan.load.aborts) ? new AbortController() : undefined
     // The event belongs to the node, so a paused node handles it later and a dead node never does.
     scheduler.after(0.05, life, () => {
+      scheduler.trace.log(node.name, () => `is asked to order ${record.name}`, 'client')
       host.broadcast(record.bytes, abort?.signal).then(
         ({ blockNumber }) => {
           if (!life.alive) return
@@ -187,7 +188,7 @@ export class Clients {
     const world = this.world
     world.checker.acknowledged(node.name, record, blockNumber)
     world.trace.mix(blockNumber)
-    world.trace.log(node.name, () => `acknowledged ${record.name} in block ${blockNumber}`)
+    world.trace.log(node.name, () => `acknowledged ${record.name} in block ${blockNumber}`, 'client')
     if (record.acknowledgedIn === undefined) {
       record.acknowledgedIn = blockNumber
       this.acknowledged++
@@ -208,7 +209,7 @@ export class Clients {
     }
     const { code } = error as OrderError
     world.trace.mixText(code)
-    world.trace.log(node.name, () => `refused ${record.name}: ${code}`)
+    world.trace.log(node.name, () => `refused ${record.name}: ${code}`, 'client')
     world.count(`answers ${code}`)
     if (error.duty !== 'retry') record.unknown = true
     if (record.state !== 'waiting') return

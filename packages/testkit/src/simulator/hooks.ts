@@ -25,10 +25,10 @@ export interface SubjectHooks extends NodeHooks {
    */
   describe?(message: Uint8Array): MessagePosition | undefined
   /**
-   * Describes a message for the timeline of a violation; an empty result hides it. By default, the messages of a protocol on
-   * `orderingFromLeader` are shown as data, and others by their size.
+   * Decodes a message for the diagram of a violation: as a line that starts with its kind, or as data with a `type`. By default, the
+   * messages of the kit's engines are decoded, text is shown as it is, and other messages by their size and first bytes.
    */
-  explain?(message: Uint8Array): string | undefined
+  explain?(message: Uint8Array): string | object | undefined
   /** For a Byzantine plugin, called with each consensus message of an honest node, before the adversary can drop it. */
   sent?(node: SimNode, message: Uint8Array): void
   /** Returns the size and the limit of each buffer that other nodes can fill. It is sampled on honest nodes. */

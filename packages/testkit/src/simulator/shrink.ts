@@ -1,59 +1,92 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { Fault, Plan } from './plan.ts'
 import { type Outcome, simulate } from './simulate.ts'
 import type { OrderingSubject } from './subject.ts'
 
-export interface ShrinkResult {
+/** What shrinking needs to know of a run. */
+type Trial = Pick<Outcome, 'violations' | 'events'>
+
+export interface ShrinkResult<T extends Trial = Outcome> {
   readonly plan: Plan
-  readonly outcome: Outcome
+  readonly outcome: T
 }
+
+/** The simulated events after which no further plan is tried. Unlike a limit on time, it gives the same result on every machine. */
+const MAX_SHRINK_EVENTS = 1_500_000
+/** The time that stays around the faults, for a cluster to elect a leader and for a fault to have its effect. */
+const MARGIN_MS = 10_000
 
 /**
  * Searches for a smaller plan that fails the same checker: fewer faults (ddmin, Zeller and Hildebrandt 2002), less
  * time, fewer envelopes and a more reliable network. Returns undefined if the plan does not fail.
  */
-export async function shrink(
-  subject: OrderingSubject,
+export function shrink(subject: OrderingSubject, plan: Plan): Promise<ShrinkResult | undefined> {
+  return shrinkWith((each) => simulate(subject, each), plan)
+}
+
+/** Like `shrink`, with a function that runs each plan. `progress` gets each plan that is smaller than the ones before. */
+export async function shrinkWith<T extends Trial>(
+  run: (plan: Plan) => Promise<T>,
   plan: Plan,
-  log: (text: string) => void = () => {},
-): Promise<ShrinkResult | undefined> {
-  const first = await simulate(subject, plan)
+  progress?: (plan: Plan) => void,
+): Promise<ShrinkResult<T> | undefined> {
+  const first = await run(plan)
   const checker = first.violations[0]?.checker
   if (checker === undefined) return undefined
-  let best: ShrinkResult = { plan, outcome: first }
+  let best: ShrinkResult<T> = { plan, outcome: first }
+  let budget = checker === 'hang' ? 0 : MAX_SHRINK_EVENTS
   const attempt = async (smaller: Plan): Promise<boolean> => {
-    const outcome = await simulate(subject, smaller)
+    if (budget <= 0 || isDeepStrictEqual(smaller, best.plan)) return false
+    const outcome = await run(smaller)
+    // A hang costs a whole timeout, and similar plans would hang too.
+    budget -= outcome.violations[0]?.checker === 'hang' ? budget : outcome.events
     if (outcome.violations[0]?.checker !== checker) return false
     best = { plan: smaller, outcome }
+    progress?.(smaller)
     return true
   }
+  const current = (): Plan => best.plan
   await shorten(best, attempt)
-  log(`${best.plan.duration} ms`)
-  await fewerFaults(() => best.plan, attempt)
-  log(`${best.plan.faults.length} faults`)
-  if (best.plan.peers > 0) await attempt({ ...best.plan, peers: 0 })
+  // A run costs what its envelopes cost, so a much lighter load comes first.
+  await fewerEnvelopes(current, attempt, 8)
+  await fewerFaults(current, attempt)
+  await attempt(withoutQuietEnds(best.plan))
+  await attempt({ ...best.plan, peers: 0 })
   for (const simplify of [reliableNetwork, simpleDisks, exactClocks, steadyLoad]) await attempt(simplify(best.plan))
-  for (let envelopes = Math.floor(best.plan.envelopes / 2); envelopes >= 1; envelopes = Math.floor(envelopes / 2))
-    if (!(await attempt({ ...best.plan, envelopes }))) break
-  log(`${best.plan.envelopes} envelopes`)
-  await fewerFaults(() => best.plan, attempt)
+  await fewerEnvelopes(current, attempt, 2)
+  await fewerFaults(current, attempt)
+  await attempt(withoutQuietEnds(best.plan))
   await shorten(best, attempt)
   return best
 }
 
 /** Shortens the plan, since nothing after the failure can have caused it. */
-async function shorten({ plan, outcome }: ShrinkResult, attempt: (plan: Plan) => Promise<boolean>): Promise<void> {
+async function shorten({ plan, outcome }: ShrinkResult<Trial>, attempt: (plan: Plan) => Promise<boolean>): Promise<void> {
   const { time } = outcome.violations[0]!
   const before = plan.faults.filter(({ at }) => at <= time)
-  // Clients send throughout the run, so the number of envelopes is scaled to keep the same rate.
-  const cut = (duration: number): Plan => ({
-    ...plan,
-    faults: before,
-    duration,
-    envelopes: Math.max(1, Math.round((plan.envelopes * duration) / plan.duration)),
-  })
+  const cut = (duration: number): Plan => ({ ...withDuration(plan, duration), faults: before })
   for (const duration of [time / 4, time / 2, time + 1_000])
     if (duration < plan.duration && (await attempt(cut(Math.round(duration))))) return
   if (before.length < plan.faults.length) await attempt({ ...plan, faults: before })
+}
+
+/** Removes most of the time before the first fault and after the last one. */
+function withoutQuietEnds(plan: Plan): Plan {
+  const times = plan.faults.map(({ at }) => at)
+  const skipped = times.length === 0 ? 0 : Math.max(0, Math.min(...times) - MARGIN_MS)
+  const duration = Math.min(plan.duration, Math.max(0, ...times) + MARGIN_MS) - skipped
+  const faults = plan.faults.map((fault) => ({ ...fault, at: fault.at - skipped }))
+  return { ...withDuration(plan, duration), faults }
+}
+
+/** Clients send throughout the run, so the number of envelopes is scaled to keep the same rate. */
+function withDuration(plan: Plan, duration: number): Plan {
+  return { ...plan, duration, envelopes: Math.max(1, Math.round((plan.envelopes * duration) / plan.duration)) }
+}
+
+async function fewerEnvelopes(current: () => Plan, attempt: (plan: Plan) => Promise<boolean>, factor: number): Promise<void> {
+  for (let isSmaller = true; isSmaller && current().envelopes >= factor; )
+    isSmaller = await attempt({ ...current(), envelopes: Math.floor(current().envelopes / factor) })
 }
 
 async function fewerFaults(current: () => Plan, attempt: (plan: Plan) => Promise<boolean>): Promise<void> {

@@ -65,6 +65,8 @@ export class SimDisk implements FileHost {
   /** Called when a sync starts with unsynced bytes or folder entries. The callback may cut the power. */
   onDirtySync: ((what: 'file' | 'folder', slowness: number) => void) | undefined
 
+  /** Called when a sync of a file or folder starts, with its duration. */
+  onSync: ((path: string, duration: number) => void) | undefined
   /** Called for every injected fault that an operation encounters. */
   onFault: ((kind: 'sync-failure' | 'write-failure' | 'disk-full') => void) | undefined
 
@@ -192,6 +194,11 @@ export class SimDisk implements FileHost {
       .sort((a, b) => (a.path < b.path ? -1 : 1))
   }
 
+  /** The files whose names would survive a power failure. */
+  get durableFiles(): ReadonlyMap<string, Readonly<SimInode>> {
+    return this.tree.durableFiles
+  }
+
   /** Corrupts stored bytes. */
   damage(path: string, offset: number, change: (bytes: Uint8Array) => void, length = 1): void {
     const inode = this.tree.durableFiles.get(path)
@@ -234,7 +241,9 @@ export class SimDisk implements FileHost {
   syncTime(path: string): number {
     this.writes(path)
     const slow = this.rng.chance(0.02) ? 10 : 1
-    return this.traits.syncTime * slow * this.slownessOf(path) * this.rng.between(0.5, 1.5)
+    const duration = this.traits.syncTime * slow * this.slownessOf(path) * this.rng.between(0.5, 1.5)
+    this.onSync?.(path, duration)
+    return duration
   }
 
   /** @internal */

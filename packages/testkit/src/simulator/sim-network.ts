@@ -43,6 +43,8 @@ export interface MessageProbe<T = unknown> {
   isRare?(token: T): boolean
   /** Called just before each delivery, including replays. */
   delivered?(to: string, token: T): void
+  /** Called when a message or its replay is dropped. */
+  lost?(token: T, reason: string): void
 }
 
 type SavedMessage = readonly [from: RemoteNode, to: string, key: string, message: Uint8Array, tokens: readonly unknown[]]
@@ -73,8 +75,6 @@ export class SimNetwork {
   readonly counts: NetworkCounts = { sent: 0, delivered: 0, lost: 0, replayed: 0, overtaken: 0, broken: 0 }
   readonly scheduler: Scheduler
   readonly rng: Rng
-  /** Called when a one-way message arrives or is dropped on its way. */
-  onMessage: ((from: string, to: string, message: Uint8Array, isLost: boolean) => void) | undefined
   /** The bandwidth of a link for one-way messages, in bytes per millisecond. Urgent messages bypass the limit. */
   bandwidth = Number.POSITIVE_INFINITY
   traits: NetworkTraits
@@ -208,7 +208,7 @@ export class SimNetwork {
     const direction = this.direction(from.name, route.to)
     if (direction.cuts > 0 || rng.chance(traits.loss)) {
       counts.lost++
-      this.onMessage?.(from.name, route.to, message, true)
+      this.reportLoss(tokens, direction.cuts > 0 ? 'the link is cut' : 'the network drops it')
       return
     }
     // The sender may reuse its buffer.
@@ -232,6 +232,10 @@ export class SimNetwork {
       const isRare = this.probes.some((probe, i) => probe.isRare?.(tokens[i]))
       if (rng.chance(isRare ? 1 : 0.02)) this.save([from, route.to, key, copy, tokens])
     }
+  }
+
+  private reportLoss(tokens: readonly unknown[], reason: string): void {
+    for (let i = 0; i < tokens.length; i++) this.probes[i]!.lost?.(tokens[i], reason)
   }
 
   private save(message: SavedMessage): void {
@@ -277,15 +281,14 @@ export class SimNetwork {
       this.counts.delivered++
       this.scheduler.trace.mix(message.length)
       for (let i = 0; i < tokens.length; i++) this.probes[i]!.delivered?.(to, tokens[i])
-      this.onMessage?.(from.name, to, message, false)
       target.receive(from, key, message)
     }
     this.scheduler.after(delay, undefined, () => {
       const target = this.find(to)
-      if (target === undefined) return
+      if (target === undefined) return this.reportLoss(tokens, 'the receiver is down')
       if (direction.losses !== losses) {
         this.counts.lost++
-        this.onMessage?.(from.name, to, message, true)
+        this.reportLoss(tokens, 'the network drops it')
         return
       }
       this.scheduler.actor = target.owner

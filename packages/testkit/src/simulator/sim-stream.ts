@@ -36,6 +36,7 @@ export class SimLink {
     this.onAbort = () =>
       this.close(new TransportError('TRANSPORT_ABORTED', `${route.service} on ${route.to} was aborted`, { ...route }))
     transport.network.register(this)
+    transport.network.scheduler.trace.log(transport.self, () => `calls the service '${route.service}' of ${route.to}`)
     if (signal?.aborted === true) this.onAbort()
     else signal?.addEventListener('abort', this.onAbort, { once: true })
   }

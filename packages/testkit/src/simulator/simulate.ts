@@ -43,18 +43,18 @@ export function planOf(given: OrderingSubject, seed: number, focus?: Focus): Pla
 /**
  * Runs a plan to its end or to the first violation. The same plan always gives the same history and digest.
  *
- * @param messages whether the listener also gets the messages between orderers
+ * @param watch gets the world before it starts, to attach observers
  */
 export async function simulate(
   subject: OrderingSubject,
   plan: Plan,
   listener?: TraceListener,
-  { messages = false } = {},
+  watch?: (world: SimWorld) => void,
 ): Promise<Outcome> {
   const scheduler = new Scheduler(new Trace(listener))
   const options = await optionsOf(subject, plan.options)
   const world = new SimWorld(subject, { ...plan, options }, scheduler, new Rng(`${plan.subject} ${plan.seed} run`))
-  if (messages) world.traceMessages()
+  watch?.(world)
   await guarded(world, () => world.run())
   return {
     plan,

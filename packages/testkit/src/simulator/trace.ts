@@ -1,5 +1,8 @@
-/** Receives a transcript line: the virtual time in milliseconds, the actor and what happened. An `event` is a fault or its effect. */
-export type TraceListener = (time: number, actor: string, text: string, kind: 'event' | 'log' | 'message') => void
+/** An `event` is a fault or its effect, a `block` has been stored, and `client` is a client's request or its answer. */
+export type TraceKind = 'event' | 'block' | 'client' | 'log'
+
+/** Receives a transcript line: the virtual time in milliseconds, the actor and what happened. */
+export type TraceListener = (time: number, actor: string, text: string, kind: TraceKind) => void
 
 /** A hash of all events, which must be equal for two runs of a seed. With a listener it also produces a transcript. */
 export class Trace {
@@ -46,13 +49,8 @@ export class Trace {
   }
 
   /** Adds an event to the transcript only. */
-  log(actor: string, text: () => string): void {
-    this.listener?.(this.time(), actor, text(), 'log')
-  }
-
-  /** Adds a message between orderers to the transcript only. */
-  message(actor: string, text: string): void {
-    this.listener?.(this.time(), actor, text, 'message')
+  log(actor: string, text: () => string, kind: TraceKind = 'log'): void {
+    this.listener?.(this.time(), actor, text(), kind)
   }
 
   /** The current hash, as 16 hexadecimal digits. */

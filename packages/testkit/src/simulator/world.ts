@@ -1,7 +1,7 @@
 import type { Block } from '@heddle/api/model'
 import { HeddleError } from '@heddle/api/utilities'
 import { consenterMapping } from '@heddle/consensus-kit'
-import { explainLeaderMessage, genesisBlock } from '@heddle/sdk/testing'
+import { genesisBlock } from '@heddle/sdk/testing'
 import { keyedHashMsp } from '../ordering-conformance/keyed-hash-identity.ts'
 import { Adversary } from './byzantine/adversary.ts'
 import { behaviorsOf } from './byzantine/behaviors.ts'
@@ -109,15 +109,6 @@ export class SimWorld implements World, NodeContext, ClientContext {
     this.counts.set(what, (this.counts.get(what) ?? 0) + by)
   }
 
-  /** Adds the messages between orderers to the transcript. */
-  traceMessages(): void {
-    const genesisHash = this.genesis.hash()
-    this.network.onMessage = (from, to, message, isLost) => {
-      const text = this.hooks.explain?.(message) ?? explainLeaderMessage(genesisHash, message) ?? `${message.length} bytes`
-      if (text !== '') this.trace.message(to, `${isLost ? 'misses' : 'gets'} from ${from}: ${text}`)
-    }
-  }
-
   /** Runs the seed: injects faults under load, heals them, and waits for everything to settle. */
   async run(): Promise<void> {
     for (const node of this.nodes) node.start()
@@ -209,10 +200,8 @@ export class SimWorld implements World, NodeContext, ClientContext {
 
   stored(node: SimNode, blocks: readonly Block[]): void {
     for (const block of blocks) {
-      this.trace.log(node.address, () => {
-        const names = block.data.map((bytes) => this.clients.find(bytes)?.name ?? 'configuration')
-        return `stored block ${block.number}: ${names.join(' ')}`
-      })
+      const names = (): string[] => block.data.map((bytes) => this.clients.find(bytes)?.name ?? 'configuration')
+      this.trace.log(node.address, () => `stored block ${block.number}: ${names().join(' ')}`, 'block')
     }
     if (node.faulty) return
     this.checker.stored(node.name, blocks)

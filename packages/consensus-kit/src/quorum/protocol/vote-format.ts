@@ -80,6 +80,8 @@ const TYPES = ['vote', 'batch-request', 'batch', 'own-vote', 'round', 'state', '
 const FIRST_CODE = 64
 const VALUE = /^([0-9a-f]{64})\/(0|[1-9]\d{0,15})(\/config)?$/
 
+export const isVotingCode = (code: number): boolean => TYPES[code - FIRST_CODE] !== undefined
+
 export function toValue({ digest, proposer, isConfig }: BlockValue): Value {
   return `${digest}/${proposer}${isConfig ? '/config' : ''}` as Value
 }

@@ -203,6 +203,18 @@ function frame(body: Uint8Array, durable: number, salt: number): Uint8Array[] {
   return [header, body]
 }
 
+/** Returns the records of the complete frames in a piece of a segment. It checks no checksums, so it serves only to display them. */
+export function recordsIn(piece: Uint8Array): Uint8Array[] {
+  const bytes = Buffer.from(piece)
+  const records: Uint8Array[] = []
+  for (let at = bytes.indexOf(FRAME_MAGIC); at >= 0 && at + FRAME_HEADER_BYTES <= bytes.length; ) {
+    const end = at + FRAME_HEADER_BYTES + bytes.readUInt32BE(at + 4)
+    if (end <= bytes.length) records.push(bytes.subarray(at + FRAME_HEADER_BYTES, end))
+    at = bytes.indexOf(FRAME_MAGIC, end)
+  }
+  return records
+}
+
 function frameLayout(salt: number): FrameLayout<FrameHeader> {
   return {
     magic: FRAME_MAGIC,

@@ -26,6 +26,8 @@ export class Adversary implements Interposer {
   readonly reconfiguration: Reconfiguration
   /** The second copy of each twin. It shares the first copy's name and key, and has its own disk. */
   readonly twins: readonly SimNode[]
+  /** Called for a message that the adversary drops before it reaches the network. */
+  onWithheld: ((from: string, to: string, message: Uint8Array) => void) | undefined
   private readonly world: World
   private readonly plan: ByzantinePlan
   private readonly behaviors: Behaviors
@@ -151,8 +153,10 @@ export class Adversary implements Interposer {
   /** Sends a message to each copy of its receiver that the current scenario lets it reach. */
   private transmit(from: SimNode, transport: Transport, route: Route, message: Uint8Array): void {
     const receiver = this.world.node(route.to)
-    if (from.name === this.silenced) return
-    if (receiver === undefined || this.passes(from, receiver, route, message)) transport.send(route, message)
+    const isSilenced = from.name === this.silenced
+    if (!isSilenced && (receiver === undefined || this.passes(from, receiver, route, message))) transport.send(route, message)
+    else this.onWithheld?.(from.address, route.to, message)
+    if (isSilenced) return
     for (const twin of this.twins)
       if (twin.name === route.to && this.passes(from, twin, route, message))
         transport.send({ ...route, to: twin.address }, message)

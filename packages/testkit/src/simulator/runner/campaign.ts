@@ -2,7 +2,7 @@ import process from 'node:process'
 import type { Violation } from '../chain-checker.ts'
 import { completeSubject } from '../complete-subject.ts'
 import { neverFired } from '../never-fired.ts'
-import { limitsOf, planOf } from '../simulate.ts'
+import { limitsOf } from '../simulate.ts'
 import type { OrderingSubject } from '../subject.ts'
 import { runSeeds } from './process-pool.ts'
 import type { SimulationTarget } from './target.ts'
@@ -19,6 +19,7 @@ interface CampaignOptions {
   readonly jobs: number
   readonly command: string
   readonly name?: string | undefined
+  readonly bail?: boolean | undefined
 }
 
 export interface CampaignReport {
@@ -47,7 +48,7 @@ const PROGRESS_INTERVAL_MS = 30_000
 /** Runs a range of seeds on a pool of processes. */
 export async function campaign(
   given: OrderingSubject,
-  { target, seeds: { from, to }, jobs, command, name }: CampaignOptions,
+  { target, seeds: { from, to }, jobs, command, name, bail }: CampaignOptions,
 ): Promise<CampaignReport> {
   const subject = completeSubject(given)
   const actions = new Set<string>()
@@ -79,7 +80,7 @@ export async function campaign(
       failed.add(report.seed)
     }
     log(seeds, failed.size)
-    return failed.size < MAX_FAILURES
+    return failed.size < (bail ? 1 : MAX_FAILURES)
   })
   log(undefined, failed.size)
   const minimum = subject.minimum(seeds)
@@ -106,7 +107,7 @@ export function missed({ coverage, minimum }: CampaignReport): string[] {
 }
 
 /** Prints the report as text. */
-export function printCampaign(report: CampaignReport, subject: OrderingSubject, out: (text: string) => void): void {
+export function printCampaign(report: CampaignReport, out: (text: string) => void): void {
   const { plugin, seeds, simulatedHours, coverage, minimum, violations, seconds, seedsPerCoreMinute, counts } = report
   out(
     `${plugin}: ${seeds} seeds, ${simulatedHours} simulated hours in ${seconds} s (${seedsPerCoreMinute} seeds per core-minute)\n\n`,
@@ -121,10 +122,8 @@ export function printCampaign(report: CampaignReport, subject: OrderingSubject, 
   for (const [what, number] of Object.entries(counts))
     if (!(what in minimum)) out(`  ${what.padEnd(width)} ${String(number).padStart(9)}\n`)
   out(`\nfaults that never fired: ${report.neverFired.join(', ') || 'none'}\n`)
-  for (const { seed, checker, message, time, replay } of violations) {
+  for (const { seed, checker, message, time, replay } of violations)
     out(`\nVIOLATION in seed ${seed} after ${(time / 1000).toFixed(3)} s: ${checker}: ${message}\n  replay: ${replay}\n`)
-    if (seed === violations[0]!.seed) out(`  plan: ${JSON.stringify(planOf(subject, seed))}\n`)
-  }
   if (violations.length === 0) out('\nno violations\n')
 }
 

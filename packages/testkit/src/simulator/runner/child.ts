@@ -1,17 +1,31 @@
 // Runs seeds of one target for the parent process, one at a time. The argument is a SimulationTarget as JSON.
 import process from 'node:process'
-import { concentrate } from '../plan.ts'
+import { untilDifference, withinSize } from '../diagram/excerpts.ts'
+import { recordDiagram } from '../diagram/recorder.ts'
+import { concentrate, type Plan } from '../plan.ts'
 import { planOf, simulate } from '../simulate.ts'
 import type { SeedReport, SeedRequest } from './protocol.ts'
 import { loadTarget } from './target.ts'
 
 const subject = await loadTarget(JSON.parse(process.argv[2]!))
 
-// A seed creates thousands of expected errors, so keep stacks short. A replay in the parent shows full stacks.
-Error.stackTraceLimit = 2
+// A seed creates thousands of expected errors, so keep stacks short. A recording and a replay in the parent show full stacks.
+const STACK_FRAMES = { run: 2, recording: 10 }
 
-async function run({ seed, twice, hunt }: SeedRequest): Promise<SeedReport> {
-  const plan = hunt === undefined ? planOf(subject, seed) : concentrate(planOf(subject, seed, hunt))
+async function record({ seed, twice }: SeedRequest, plan: Plan): Promise<SeedReport> {
+  Error.stackTraceLimit = STACK_FRAMES.recording
+  const { outcome, diagram } = await recordDiagram(subject, plan)
+  const difference = twice ? untilDifference(diagram, (await recordDiagram(subject, plan)).diagram) : undefined
+  const violations = difference === undefined ? outcome.violations : [difference.violation]
+  const residentBytes = process.memoryUsage.rss()
+  return { ...outcome, seed, violations, diagram: withinSize(difference?.diagram ?? diagram), residentBytes }
+}
+
+async function run(request: SeedRequest): Promise<SeedReport> {
+  const { seed, twice, hunt } = request
+  const plan = request.plan ?? (hunt === undefined ? planOf(subject, seed) : concentrate(planOf(subject, seed, hunt)))
+  if (request.withDiagram) return record(request, plan)
+  Error.stackTraceLimit = STACK_FRAMES.run
   const outcome = await simulate(subject, plan)
   const violations = [...outcome.violations]
   if (twice) {

@@ -28,6 +28,30 @@ export interface PoolOptions {
   readonly env?: NodeJS.ProcessEnv
 }
 
+/** A child process that runs one seed at a time. It is replaced when it hangs, dies or has grown too large. */
+export class SeedProcess {
+  private readonly options: Omit<PoolOptions, 'jobs'>
+  private child: Child | undefined
+
+  constructor(options: Omit<PoolOptions, 'jobs'>) {
+    this.options = options
+  }
+
+  /** @throws Error if the child fails to start. */
+  async run(request: SeedRequest, timeoutMs = SEED_TIMEOUT_MS): Promise<SeedReport> {
+    const { target, execArgv = [], env = {} } = this.options
+    this.child ??= await startChild(target, execArgv, env)
+    const result = await this.child.request<SeedReport>(request, undefined, timeoutMs).catch((error: Error) => error.message)
+    if (typeof result === 'string' || result.residentBytes > MAX_RESIDENT_BYTES) await this.stop()
+    return typeof result === 'string' ? hangReport(request.seed, result) : result
+  }
+
+  async stop(): Promise<void> {
+    await this.child?.kill()
+    this.child = undefined
+  }
+}
+
 /**
  * Runs seeds on a pool of child processes, until `report` returns false or all seeds have run.
  *
@@ -35,28 +59,21 @@ export interface PoolOptions {
  */
 export async function runSeeds(
   requests: Iterable<SeedRequest>,
-  { target, jobs, execArgv = [], env = {} }: PoolOptions,
+  options: PoolOptions,
   report: (report: SeedReport, request: SeedRequest) => boolean,
 ): Promise<void> {
   const left = requests[Symbol.iterator]()
   let stopped = false
   const worker = async (): Promise<void> => {
-    let child = await startChild(target, execArgv, env)
+    const child = new SeedProcess(options)
     try {
-      for (let next = left.next(); next.done !== true && !stopped; next = left.next()) {
-        const request = next.value
-        const result = await child.request<SeedReport>(request, undefined, SEED_TIMEOUT_MS).catch((error: Error) => error.message)
-        if (!report(typeof result === 'string' ? hangReport(request.seed, result) : result, request)) stopped = true
-        if (typeof result === 'string' || result.residentBytes > MAX_RESIDENT_BYTES) {
-          await child.kill()
-          if (!stopped) child = await startChild(target, execArgv, env)
-        }
-      }
+      for (let next = left.next(); next.done !== true && !stopped; next = left.next())
+        if (!report(await child.run(next.value), next.value)) stopped = true
     } finally {
-      await child.kill()
+      await child.stop()
     }
   }
-  await Promise.all(Array.from({ length: jobs }, worker))
+  await Promise.all(Array.from({ length: options.jobs }, worker))
 }
 
 async function startChild(target: SimulationTarget, execArgv: readonly string[], env: NodeJS.ProcessEnv): Promise<Child> {

@@ -1,5 +1,6 @@
 import type { Violation } from '../chain-checker.ts'
-import type { Focus } from '../plan.ts'
+import type { Diagram } from '../diagram/diagram.ts'
+import type { Focus, Plan } from '../plan.ts'
 
 /** A request to a child to run one seed. */
 export interface SeedRequest {
@@ -8,6 +9,10 @@ export interface SeedRequest {
   readonly twice: boolean
   /** When set, the plan is biased by this focus and concentrated into a third of the time. */
   readonly hunt?: Focus
+  /** A plan to run in place of the seed's own. */
+  readonly plan?: Plan
+  /** Whether to record the run. */
+  readonly withDiagram?: boolean
 }
 
 /** A child's result for one seed. */
@@ -21,4 +26,5 @@ export interface SeedReport {
   readonly time: number
   /** The memory use of the process after the seed. */
   readonly residentBytes: number
+  readonly diagram?: Diagram | undefined
 }

@@ -25,7 +25,7 @@ export function voteHooks(world: World): SubjectHooks {
     },
     explain(bytes) {
       const message = read(world, bytes)
-      return message && explain(message)
+      return message && explain(world, message)
     },
     sent: (node, bytes) => checker.sent(node, bytes),
     backupRestored: (node) => checker.forget(node),

@@ -35,15 +35,14 @@ export function nameOf(value: Value | undefined): string {
   return `${digest.slice(0, 4)}/${proposer}`
 }
 
-/** Describes a message in one line. The result is empty for those that are no part of an agreement. */
-export function explain(message: QuorumMessage): string {
+/** Describes a vote or a seal in one line. The host's other messages are readable as they are. */
+export function explain({ clients }: World, message: QuorumMessage): string | object {
   if (message.type === 'seal') return `seal height=${message.height} ${nameOf(quorumWire.toValue(message.value))}`
-  if (message.type === 'batch' || message.type === 'batch-request')
-    return `${message.type} height=${message.height} ${nameOf(message.value)}`
-  if (message.type !== 'vote') return ''
-  const { step, height, round, value, lockRound, proof } = message
+  if (message.type !== 'vote') return message
+  const { step, height, round, value, lockRound, proof, batch } = message
   const groups = Map.groupBy(proof, (vote: Vote) => `${vote.step} round=${vote.round} ${nameOf(vote.value)}`)
   const quoted = [...groups].map(([what, votes]) => `${votes.length} × ${what}`).join(', ')
   const extras = `${lockRound === undefined ? '' : ` lockRound=${lockRound}`}${quoted === '' ? '' : ` proof=[${quoted}]`}`
-  return `${step} height=${height} round=${round} ${nameOf(value)}${extras}`
+  const names = batch?.map((bytes) => clients.find(bytes)?.name ?? `<${bytes.length} bytes>`).join(' ')
+  return `${step} height=${height} round=${round} ${nameOf(value)}${extras}${names === undefined ? '' : ` batch=[${names}]`}`
 }

@@ -1,0 +1,35 @@
+import { ByteReader } from '@heddle/api/utilities'
+import { decodeMessage } from './leader-protocol/protocol-messages.ts'
+import { decodeStored } from './leader-protocol/protocol-store.ts'
+import { openBatch } from './leader-protocol/sealed-batch.ts'
+import { readPlainData } from './plain-data.ts'
+import { isVotingCode, voteFormat } from './quorum/protocol/vote-format.ts'
+import { recordsIn } from './quorum/replica/vote-log.ts'
+
+const plainData = (bytes: Uint8Array): unknown => readPlainData(new ByteReader(bytes))
+
+/** Reads what the kit's engines send and save, so that the simulator can show it. Each function returns undefined for another format. */
+export const kitFormats = {
+  batch: openBatch,
+
+  /** Reads a message of a plugin on `orderingFromLeader`. */
+  message(genesisHash: Uint8Array, bytes: Uint8Array): unknown {
+    const message = decodeMessage(genesisHash, bytes)
+    return message?.kind === 'protocol' ? message.data : message
+  },
+
+  /** Reads the state file of `orderingFromLeader`, or frames of the vote log of `orderingFromQuorum`. */
+  saved(genesisHash: Uint8Array, bytes: Uint8Array): unknown[] | undefined {
+    const stored = decodeStored(genesisHash, bytes)
+    if (stored !== undefined) return [stored.state === undefined ? 'no state yet' : plainData(stored.state)]
+    const records = recordsIn(bytes).filter((body) => isVotingCode(body[0]!))
+    if (records.length === 0) return undefined
+    return records.map((body) => {
+      const record = voteFormat.readRecord(body[0]!, new ByteReader(body.subarray(1)))
+      if (record.type === 'state') return { ...record, state: plainData(record.state) }
+      if (record.type !== 'own-vote') return record
+      const { step, height, round, value = 'nil', lockRound } = record
+      return { type: step, height, round, value, lockRound }
+    })
+  },
+}
