@@ -48,7 +48,6 @@ const subject: OrderingSubject = {
     return {
       backupRestored: (node) => checker.forget(node),
       describe: (bytes) => describe(world, bytes),
-      explain: (bytes) => read(world, bytes)?.message,
       sent(node, bytes) {
         const message = read(world, bytes)?.message
         if (message === undefined) world.violate('messages', `${node.name} sends a message that cannot be decoded`)

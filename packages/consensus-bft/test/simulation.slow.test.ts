@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { type OrderingSubject, planOf, simulate } from '@heddle/testkit/simulator'
+import { type OrderingSubject, planOf, recordDiagram, simulate } from '@heddle/testkit/simulator'
 import { describe, expect, it } from 'vitest'
 import { checkMutant } from '../../testkit/sim/mutations.ts'
 import { mutants } from '../sim/mutants.ts'
@@ -19,9 +19,14 @@ describe('BFT under simulation', () => {
     expect(violations).toEqual([])
   })
 
-  it('is deterministic for a given seed', async () => {
+  it('is deterministic for a given seed, also while its messages are decoded for a diagram', async () => {
     const plan = planOf(subject, 5, { faults: ['twin', 'split'] })
-    expect((await simulate(subject, plan)).digest).toBe((await simulate(subject, plan)).digest)
+    const { outcome, diagram } = await recordDiagram(subject, plan)
+    expect(outcome.digest).toBe((await simulate(subject, plan)).digest)
+    expect(diagram.events.find(({ kind }) => kind === 'proposal')?.text).toMatch(/^proposal height=1 round=\d+ .*batch=\[tx\d/)
+    expect(diagram.events.flatMap(({ deliveries = [] }) => deliveries.map(({ lost }) => lost))).toContain(
+      'the adversary withholds it',
+    )
   })
 
   it.each(['forged envelope', 'censoring leader', 'withheld commits', 'seal of another encoding', 'split'])(

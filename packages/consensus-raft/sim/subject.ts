@@ -65,21 +65,6 @@ const subject: OrderingSubject = {
     return {
       started: (node) => checker.started(node),
       observe: (node) => checker.observe(node),
-      explain(bytes) {
-        const read = decodeMessage(genesisHash, bytes, MAX_MESSAGE_BYTES)
-        if (typeof read === 'string' || read.kind !== 'raft') return read
-        const { type, term, index, logTerm, commit, entries, reject } = read.message
-        const terms = entries.map((entry) => entry.term)
-        return {
-          type,
-          term,
-          index,
-          logTerm,
-          commit,
-          entryTerms: terms.length > 0 ? terms : undefined,
-          reject: reject || undefined,
-        }
-      },
       ended: (node) => checker.ended(node),
       act: (action, number) => members.act(action, number),
       restore: (node) => {

@@ -3,6 +3,7 @@ import { WriteAheadLog } from './log/write-ahead-log.ts'
 import { certificateKey, certificateOf, metadataOf } from './membership/consenters.ts'
 import { consenterOf } from './membership/edit-consenters.ts'
 import { checkMetadata } from './membership/metadata-rules.ts'
+import { decodeMessage } from './messages/message.ts'
 import { DEFAULTS, optionsSchema, type RaftOptions, type ResolvedRaftOptions } from './options.ts'
 import { RaftError } from './ordering/errors.ts'
 import { RaftOrdering } from './ordering/raft-ordering.ts'
@@ -65,7 +66,7 @@ function resolveOptions(options: RaftOptions): ResolvedRaftOptions {
 function createConsenter({ node, environment }: PluginContext, options: RaftOptions): Consenter {
   const all = resolveOptions(options)
   let log: WriteAheadLog | undefined
-  return orderingFromLeader({
+  const consenter = orderingFromLeader({
     ...all,
     async start() {
       log = await WriteAheadLog.open({ environment, folder: FOLDER, owner: node }, { segmentBytes: all.segmentBytes })
@@ -83,6 +84,14 @@ function createConsenter({ node, environment }: PluginContext, options: RaftOpti
       return metadataOf(config).consenters.some(({ clientTlsCert }) => certificateKey(clientTlsCert) === own)
     },
   })
+  return { ...consenter, decodeMessage: readableMessage }
+}
+
+/** A diagram's arrow already says who sends a message to whom. */
+function readableMessage(genesisHash: Uint8Array, bytes: Uint8Array): object | undefined {
+  const read = decodeMessage(genesisHash, bytes, bytes.length)
+  if (typeof read === 'string') return undefined
+  return read.kind === 'raft' ? { ...read.message, from: undefined, to: undefined, incarnation: undefined } : read
 }
 
 function greatestCommonDivisor(a: number, b: number): number {

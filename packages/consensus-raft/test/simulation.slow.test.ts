@@ -1,4 +1,4 @@
-import { concentrate, planOf, simulate } from '@heddle/testkit/simulator'
+import { concentrate, planOf, recordDiagram, simulate } from '@heddle/testkit/simulator'
 import { describe, expect, it } from 'vitest'
 import subject from '../sim/subject.ts'
 
@@ -15,8 +15,10 @@ describe('Raft under simulation', () => {
     expect(violations).toEqual([])
   })
 
-  it('is deterministic for a given seed', async () => {
+  it('is deterministic for a given seed, also while its messages are decoded for a diagram', async () => {
     const plan = { ...planOf(subject, 5), envelopes: 300 }
-    expect((await simulate(subject, plan)).digest).toBe((await simulate(subject, plan)).digest)
+    const { outcome, diagram } = await recordDiagram(subject, plan)
+    expect(outcome.digest).toBe((await simulate(subject, plan)).digest)
+    expect(diagram.events.find(({ kind }) => kind === 'append')?.text).toMatch(/^append term=\d+ index=\d+ /)
   })
 })

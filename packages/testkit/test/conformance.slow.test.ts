@@ -171,6 +171,9 @@ const ports = reachable([
 /** What no rule above uses, each with the reason. */
 const EXEMPT: Readonly<Record<string, string>> = {
   'IdentityProvider.name': 'any text is valid',
+  'Consenter.decodeMessage': 'only the simulator calls it, to label a diagram',
+  'Consenter.decodeMessage(genesisHash)': 'only the simulator passes it',
+  'Consenter.decodeMessage(bytes)': 'only the simulator passes it',
   'Consenter.maxNodes': 'the host checks it before it stores a genesis block',
   'ChaincodeRuntime.name': 'any text is valid',
   'ChaincodeInstance.usesSignal': 'a hint that only saves the host work',

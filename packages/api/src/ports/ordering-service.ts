@@ -455,6 +455,11 @@ export interface Consenter extends Lifecycle {
    */
   forget?(channel: string): Promise<void>
   /**
+   * Decodes a message that was passed to `ChannelHost.send`, for a diagram. Only the simulator calls it. The result is data whose
+   * `type` is the kind of message, or undefined for bytes that are no message.
+   */
+  decodeMessage?(genesisHash: Uint8Array, bytes: Uint8Array): object | undefined
+  /**
    * Returns whether a node takes part in consensus under a configuration. A node that does not may still join, and
    * follows the chain with `pull`.
    */

@@ -12,6 +12,7 @@ import type { QuorumHost, QuorumProtocol } from './protocol/ports.ts'
 import { ProtocolAgreement, type ProtocolAgreementDeps } from './protocol/protocol-agreement.ts'
 import { DECISION, PROPOSAL, STEP_NAME, type VotingMessage, type VotingRecord, voteFormat } from './protocol/vote-format.ts'
 import type { QuorumDriver } from './replica/replica.ts'
+import { Codec } from './replica/wire.ts'
 
 /** Options of `orderingFromQuorum`. The timeouts are only checked here: a channel gets its own from `bftMetadata`. */
 export interface OrderingFromQuorumOptions<Step extends string = string, State = unknown> extends BftOptions {
@@ -60,6 +61,11 @@ export function orderingFromQuorum(
     join: (host) => new QuorumOrdering(host, driverOf(host), batching),
     validateMetadata: checkConfig,
     isConsenter: (config, identity) => findConsenter(config, identity) !== undefined,
+    decodeMessage(genesisHash, bytes) {
+      const codec = new Codec<AtHeight, AtHeight>('driver' in options ? options.driver.format : voteFormat)
+      const decoded = codec.decodeMessage(genesisHash, bytes)
+      return typeof decoded === 'string' ? undefined : decoded.message
+    },
   }
 }
 

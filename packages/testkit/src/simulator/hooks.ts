@@ -26,7 +26,7 @@ export interface SubjectHooks extends NodeHooks {
   describe?(message: Uint8Array): MessagePosition | undefined
   /**
    * Decodes a message for the diagram of a violation: as a line that starts with its kind, or as data with a `type`. By default, the
-   * messages of the kit's engines are decoded, text is shown as it is, and other messages by their size and first bytes.
+   * kit's engines and `Consenter.decodeMessage` decode it. Failing that, text is shown as it is, and other bytes by their size and start.
    */
   explain?(message: Uint8Array): string | object | undefined
   /** For a Byzantine plugin, called with each consensus message of an honest node, before the adversary can drop it. */

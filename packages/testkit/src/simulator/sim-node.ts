@@ -72,6 +72,7 @@ export class SimNode {
   state: NodeState = 'down'
   incarnation: Incarnation | undefined
   host: OrderingHost | undefined
+  consenter: Consenter | undefined
   /** The injected fault, if any, that explains a halt or a failed start. */
   injectedFault: string | undefined
   /** Whether its disk was lost or damaged and it has not yet caught up. */
@@ -84,7 +85,6 @@ export class SimNode {
   signer: Signer
   private readonly world: NodeContext
   private renewals = 0
-  private consenter: Consenter | undefined
   private store: BlockFileStore | undefined
 
   constructor(world: NodeContext, index: number, isTwin = false) {

@@ -22,11 +22,16 @@ export class Describer {
   }
 
   message(bytes: Uint8Array): string {
-    return this.data(() => this.world.hooks.explain?.(bytes) || (kitFormats.message(this.genesisHash, bytes) ?? bytes))
+    const { world, genesisHash } = this
+    const consenter = world.nodes.find((node) => node.consenter !== undefined)?.consenter
+    const decoded = (): unknown => consenter?.decodeMessage?.(genesisHash, bytes) ?? kitFormats.message(genesisHash, bytes)
+    return this.data(() => world.hooks.explain?.(bytes) || (decoded() ?? bytes))
   }
 
   /** Describes bytes that were added to a file, with one line for each record. */
   saved(path: string, bytes: Uint8Array): string[] {
+    // A crash leaves the space that a file had reserved.
+    if (bytes.every((byte) => byte === bytes[0]) && bytes.length > SHOWN_BYTES) return []
     try {
       const records = kitFormats.saved(this.genesisHash, bytes)
       if (records !== undefined) return records.map((record) => this.data(() => record))
