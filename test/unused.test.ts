@@ -23,6 +23,7 @@ it('every file that ships is reached from an entry or a program, without a test'
     for (const [, path] of file.code.matchAll(/'(\.\/[a-z0-9/-]+\.ts)'/g)) visit(resolveImport(file, path!))
   }
   for (const entry of packages.flatMap(({ entries }) => [...entries.values()])) visit(entry)
-  for (const program of ['cli/src/main.ts', 'chaincode-sandbox/src/guest/main.ts']) visit(byPath.get(`packages/${program}`))
+  for (const program of ['cli/src/main.ts', 'chaincode-sandbox/src/guest/main.ts', 'testkit/src/simulator/diagram/viewer.ts'])
+    visit(byPath.get(`packages/${program}`))
   expect(shipped.filter((file) => !reached.has(file)).map(({ path }) => path)).toEqual([])
 })

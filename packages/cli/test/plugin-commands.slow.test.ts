@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { basename, join } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { createNetworkFromFile } from '@heddle/sdk'
 import { afterAll, describe, expect, it } from 'vitest'
 
@@ -69,6 +69,36 @@ describe('heddle plugin simulate', () => {
     expect(Object.keys(counts)).toContainEqual(expect.stringMatching(/^attacks: /))
   })
 
+  it('stops at the first failure, and saves its diagram and a shrunk plan that replays', async () => {
+    const fixture = pathToFileURL(join(packages, 'testkit/test/buggy-ordering.fixture.ts'))
+    writeFileSync(
+      join(folder, 'halts.mjs'),
+      `import { buggySubject } from '${fixture}'; export default buggySubject('halts for no reason')`,
+    )
+    const { status, stdout, stderr } = await plugin(
+      'simulate',
+      'halts.mjs',
+      '--seeds',
+      '1..50',
+      '--bail',
+      '--jobs',
+      '1',
+      '--json',
+    )
+    const { seeds, explanation } = JSON.parse(stdout)
+    expect({ status, seeds }).toEqual({ status: 1, seeds: 1 })
+    expect(stderr).toContain('shrinking seed 1')
+    expect(basename(explanation.html)).toBe('careless-seed-1.html')
+    expect(readFileSync(explanation.html, 'utf8')).toContain('orderer0 halted for no fault')
+    const saved = readFileSync(explanation.plan, 'utf8')
+    expect(JSON.parse(saved).faults).toEqual([])
+
+    const again = await plugin('simulate', 'halts.mjs', '--plan', explanation.plan, '--html', 'pages/again.html')
+    expect(again.stdout).toMatch(/timeline of seed 1[\s\S]*violates halts: .*\n {2}diagram: .*pages.again\.html\n/)
+    expect(readFileSync(join(folder, 'pages/again.html'), 'utf8')).toContain('orderer0 halted for no fault')
+    expect(readFileSync(explanation.plan, 'utf8')).toBe(saved)
+  })
+
   it.each([
     [['opaque.mjs'], 2, 'does not declare simulable'],
     [['@heddle/gossip'], 1, 'PLUGIN_WRONG_KIND'],
@@ -76,7 +106,6 @@ describe('heddle plugin simulate', () => {
     [['@heddle/consensus-solo', '--options', '{"bathcing":{}}'], 1, 'PLUGIN_BAD_OPTIONS'],
     [['opaque.mjs', '--options', '{'], 2, 'is not valid JSON'],
     [['opaque.mjs', '--seeds', '5..5'], 2, 'at least 6'],
-    [['opaque.mjs', '--shrink'], 2, 'needs --seed or --plan'],
   ])('rejects %j', async (args, status, message) => {
     expect(await plugin('simulate', ...args)).toMatchObject({ status, stderr: expect.stringContaining(message) })
   })

@@ -22,8 +22,8 @@ export const kitFormats = {
   saved(genesisHash: Uint8Array, bytes: Uint8Array): unknown[] | undefined {
     const stored = decodeStored(genesisHash, bytes)
     if (stored !== undefined) return [stored.state === undefined ? 'no state yet' : plainData(stored.state)]
-    const records = recordsIn(bytes).filter((body) => isVotingCode(body[0]!))
-    if (records.length === 0) return undefined
+    const records = recordsIn(bytes)
+    if (!records?.every((body) => isVotingCode(body[0]!))) return undefined
     return records.map((body) => {
       const record = voteFormat.readRecord(body[0]!, new ByteReader(body.subarray(1)))
       if (record.type === 'state') return { ...record, state: plainData(record.state) }

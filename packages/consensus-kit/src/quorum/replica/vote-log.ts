@@ -203,9 +203,15 @@ function frame(body: Uint8Array, durable: number, salt: number): Uint8Array[] {
   return [header, body]
 }
 
-/** Returns the records of the complete frames in a piece of a segment. It checks no checksums, so it serves only to display them. */
-export function recordsIn(piece: Uint8Array): Uint8Array[] {
-  const bytes = Buffer.from(piece)
+/**
+ * Returns the records of the complete frames in a piece of a segment, or undefined for other bytes. It checks no checksums, so it serves
+ * only to display them.
+ */
+export function recordsIn(piece: Uint8Array): Uint8Array[] | undefined {
+  // The magic of a segment starts with that of a frame.
+  if (!FRAME_MAGIC.equals(piece.subarray(0, FRAME_MAGIC.length))) return undefined
+  const isStart = Buffer.compare(FORMAT.magic, piece.subarray(0, FORMAT.magic.length)) === 0
+  const bytes = Buffer.from(piece.subarray(isStart ? SEGMENT_HEADER_BYTES : 0))
   const records: Uint8Array[] = []
   for (let at = bytes.indexOf(FRAME_MAGIC); at >= 0 && at + FRAME_HEADER_BYTES <= bytes.length; ) {
     const end = at + FRAME_HEADER_BYTES + bytes.readUInt32BE(at + 4)

@@ -73,7 +73,8 @@ export class Lane {
       const known = before.get(path)
       const { size, records } = known?.inode === inode && known.size <= inode.durable ? known : { size: 0, records: [] }
       const fresh = size < inode.durable ? this.describer.saved(path, inode.bytes.subarray(size, inode.durable)) : []
-      added.push(...fresh)
+      // A file that was truncated is read again, but has nothing new.
+      if (known?.inode !== inode || size > 0 || known.size === 0) added.push(...fresh)
       this.files.set(path, { inode, size: inode.durable, records: latest([...records, ...fresh]) })
     }
     const hasRestarted = node.incarnations > this.lives

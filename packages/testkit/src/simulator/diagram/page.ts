@@ -19,7 +19,7 @@ h1 { margin: 0; font-size: 15px; color: var(--fault); max-height: 4.1em; overflo
 p { margin: 0 } #summary, #position, #legend, time, th { color: var(--dim) }
 form, fieldset, #legend { display: flex; flex-wrap: wrap; gap: 2px 10px; align-items: center; border: 0; margin: 0; padding: 0 }
 fieldset { max-height: 4.5em; overflow: auto } legend { float: left; padding: 0; font-weight: 600 } label { white-space: nowrap }
-button, input { font: inherit; vertical-align: middle }
+#position { min-width: 44ch } button, input { font: inherit; vertical-align: middle }
 canvas { display: block; width: 100%; touch-action: none; cursor: pointer }
 #overview { flex: none; height: 52px } #diagram { flex: 1 1 0; min-height: 0; border-block: 1px solid var(--rule) }
 #legend span { padding: 0 5px; color: var(--ink) }

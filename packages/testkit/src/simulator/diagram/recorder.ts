@@ -145,8 +145,9 @@ class Recorder {
     if (isReplay || time - event.time > LATE_MS) {
       const text = `gets${isReplay ? ' again' : ''} what ${event.actor} sent at ${(event.time / 1000).toFixed(6)}: ${event.text}`
       this.cause = { time, actor: to, type: 'arrival', text, kind: event.kind!, isRoutine: true }
-      this.stepStart = this.events.push(this.cause)
+      this.events.push(this.cause)
     }
+    this.stepStart = this.events.length
     // The first copy that arrives is news, however many were lost before it.
     if (!this.isOfHost(event) && this.isNew(to, `gets ${event.actor} ${event.text}`))
       this.cause.isRoutine = event.isRoutine = false

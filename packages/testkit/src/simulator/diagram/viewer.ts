@@ -33,6 +33,11 @@ const canvas = get<HTMLCanvasElement>('#diagram')
 const overview = get<HTMLCanvasElement>('#overview')
 /** The indexes of each node's states in `events`. */
 const states = Map.groupBy(events.keys(), (index) => events[index]!.snapshot && events[index]!.actor)
+/** The messages that each node has received, in the order of their arrival. */
+const arrivals = new Map(nodes.map(({ name }) => [name, [] as { index: number; event: DiagramEvent; time: number }[]]))
+for (const [index, event] of events.entries())
+  for (const { to, time } of event.deliveries ?? []) if (time !== undefined) arrivals.get(to)?.push({ index, event, time })
+for (const list of arrivals.values()) list.sort((a, b) => a.time - b.time)
 
 /** The indexes of the events that pass the filters, and the nodes that do. */
 let rows: number[] = []
@@ -340,15 +345,14 @@ function select(index: number, node: string | undefined = events[index]!.actor):
       : `${to} gets it at ${seconds(time)}`,
   )
   get('#selection').textContent = [`${seconds(time)} ${actor}: ${text}`, fates.join('; ')].join('\n').trim()
-  const past = events.slice(0, index + 1)
   const names = nodes.map(({ name }) => name).sort((a, b) => Number(b === node) - Number(a === node))
-  get('tbody').replaceChildren(...names.map((name) => nodeRow(name, past, time)))
+  get('tbody').replaceChildren(...names.map((name) => nodeRow(name, index)))
   get('#details').scrollTop = 0
   move(top)
 }
 
-function nodeRow(name: string, past: readonly DiagramEvent[], now: number): HTMLElement {
-  const own = past.filter(({ actor }) => actor === name)
+function nodeRow(name: string, index: number): HTMLElement {
+  const own = events.filter(({ actor }, at) => actor === name && at <= index)
   const stamped = (time: number | undefined, text: string | undefined) =>
     time === undefined ? [] : [element('div', element('time', `${seconds(time, 3)} `), text!)]
   // The last message is usually a heartbeat, so the last one that said something new is shown too.
@@ -357,14 +361,7 @@ function nodeRow(name: string, past: readonly DiagramEvent[], now: number): HTML
       stamped(each?.time, each && lineOf(each.event)),
     )
   const sent = own.filter(({ type }) => type === 'message').map((event) => ({ event, time: event.time }))
-  const heard = past
-    .flatMap(
-      (event) =>
-        event.deliveries
-          ?.filter(({ to, time = Infinity }) => to === name && time <= now)
-          .map(({ time }) => ({ event, time: time! })) ?? [],
-    )
-    .sort((a, b) => a.time - b.time)
+  const heard = arrivals.get(name)!.filter((arrival) => arrival.index <= index && arrival.time <= events[index]!.time)
   const state = own.findLast(({ snapshot }) => snapshot)?.snapshot
   const [save, client] = (['save', 'client'] as const).map((type) => own.findLast((event) => event.type === type))
   const problems = [
