@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
+import type { Diagram } from '@heddle/testkit/simulator'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 const path = (relative: string): string => fileURLToPath(new URL(`../${relative}`, import.meta.url))
@@ -30,6 +31,14 @@ async function simulate(plugin: string, ...args: string[]) {
   return { folder, ...(await run(folder, 'packages/cli/dist/main.js', ...command)) }
 }
 
+/** Simulates until a seed fails, and returns the rows that its page shows by default. */
+async function diagramOf(plugin: string, seeds: string) {
+  const { status, stdout } = await simulate(plugin, '--seeds', seeds, '--bail')
+  const page = await readFile(/diagram: (.*)/.exec(stdout)![1]!, 'utf8')
+  const { events }: Diagram = JSON.parse(/id="data">(.*)<\/script>/.exec(page)![1]!)
+  return { status, text: events.flatMap(({ actor, text, isRoutine }) => (isRoutine ? [] : `${actor} ${text}`)).join('\n') }
+}
+
 /** Runs the letter of credit on a new data folder, and returns its report. */
 async function story(...options: string[]) {
   const folder = await temporaryFolder()
@@ -44,16 +53,19 @@ async function story(...options: string[]) {
 describe('Paxos', () => {
   const file = (name: string): string => path(`examples/replicated-ordering/${name}`)
 
-  it('the first attempt forks, and the timeline shows the promise that its new leader ignores', async () => {
-    const { status, stdout } = await simulate(file('dist/first-attempt.js'), '--seeds', '0..6')
-    const [, block] = /agreement: block (\d+) of orderer\d differs/.exec(stdout)!
+  it('the first attempt forks, and the diagram shows the promise that its new leader ignores', async () => {
+    const { status, text } = await diagramOf(file('dist/first-attempt.js'), '0..6')
+    const [, block] = /agreement: block (\d+) of orderer\d differs/.exec(text)!
+    const slot = `\\{index=(?<index>\\d+) term=\\d+ batch=<block ${block} of term [^>]*>\\}`
     const steps = [
-      `nobody hears orderer\\d, which has just decided block ${block}`,
-      `gets from orderer\\d: promise .* batch=<block ${block} of term`,
-      `agreement: block ${block} `,
+      `(?<voter>orderer\\d) has saved term=\\d+ accepted=(?<slot>${slot})`,
+      `stored block ${block}: `,
+      `\\k<voter> promise term=(?<term>\\d+) lastIndex=\\d+ accepted=\\k<slot>`,
+      `accept term=\\k<term> lastIndex=\\d+ slot=\\{index=\\k<index> term=\\k<term> batch=<start of term`,
+      `stored block ${block}: .*\\nchecker agreement`,
     ]
     expect(status).toBe(1)
-    expect(stdout.slice(stdout.indexOf('timeline, '))).toMatch(new RegExp(steps.join('[^]*')))
+    expect(text).toMatch(new RegExp(steps.join('[^]*')))
   })
 
   it('the protocol passes the simulator', async () => {
@@ -76,16 +88,22 @@ describe('Paxos', () => {
 describe('Tendermint', () => {
   const file = (name: string): string => path(`examples/byzantine-ordering/${name}`)
 
-  it('the first attempt can fork, and the timeline shows a node that precommits both values', async () => {
-    const { status, stdout } = await simulate(file('dist/first-attempt.js'), '--seeds', '0..4')
+  it('the first attempt can fork, and the diagram shows a locked node that votes for another value', async () => {
+    const { status, text } = await diagramOf(file('dist/first-attempt.js'), '0..4')
     const [, block, first, second] = /one decision: for block (\d+), f faulty votes would decide both (\S+) .* and (\S+) /.exec(
-      stdout,
+      text,
     )!
-    const precommit = (value: string | undefined): string => `to \\S+ precommit height=${block} round=\\d ${value} proof=`
+    const steps = [
+      `(?<node>orderer\\d) .*lockedRound=(?<round>\\d)`,
+      `\\k<node> precommit height=${block} round=\\k<round> ${first} proof=`,
+      `adversary could now decide ${first}`,
+      `\\k<node> prevote height=${block} round=\\d ${second}`,
+      `\\k<node> precommit height=${block} round=\\d ${second} proof=`,
+    ]
     expect(status).toBe(1)
-    expect(stdout.slice(stdout.indexOf('timeline, '))).toMatch(
-      new RegExp(`(orderer\\d) +${precommit(first)}[^]*\\1 +${precommit(second)}`),
-    )
+    expect(text).toMatch(new RegExp(steps.join('[^]*')))
+    expect(text).toContain(`has saved state height=${block} state={`)
+    expect(text).not.toMatch(/(has saved|restarts with).* bytes/)
   })
 
   it('the protocol has at most 400 lines', async () => {
