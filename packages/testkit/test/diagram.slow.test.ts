@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -68,13 +69,14 @@ describe('a recording', () => {
     expect(faults(small)).toEqual(faults(diagram))
   })
 
-  it('survives a decoder that throws', async () => {
-    const explain = (): never => {
-      throw new Error('oops')
-    }
+  it.each([
+    ['vote term=3 for=[a]', () => Buffer.from('{"term":3,"type":"vote","for":["a"]}')],
+    ['<3 bytes 0001ff>', () => Uint8Array.of(0, 1, 255)],
+    ['unreadable: oops', () => assert.fail('oops')],
+  ])("shows a message in a format of the plugin's own as %s", async (text, explain) => {
     const { outcome, diagram } = await recordDiagram({ ...subject, prepare: () => ({ explain }) }, shortPlan(subject))
     expect(outcome.violations[0]!.checker).toBe('liveness')
-    expect(diagram.events.find(({ type }) => type === 'message')!.text).toBe('unreadable: oops')
+    expect(diagram.events.find(({ type }) => type === 'message')!.text).toBe(text)
   })
 })
 
