@@ -18,6 +18,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   contract: [],
   // A conformance suite does not depend on a plugin that it tests.
   testkit: BASE,
+  compare: [...BASE, 'testkit'],
   ...Object.fromEntries(['cli', 'fabric', 'rest', 'explorer'].map((name) => [name, ALL])),
 }
 

@@ -1,5 +1,6 @@
 // `@heddle/compare`: runs ordering plugins through the same scenarios in virtual time, and reports the results.
 
+export type { MeasuredFault, Work } from '@heddle/testkit/simulator'
 export { type CompareOptions, type Contender, compare } from './compare.ts'
 export { CompareError } from './errors.ts'
 export { formatPage } from './report/page.ts'

@@ -35,9 +35,9 @@ class Forger {
   /** Returns a batch that no consenter would accept if it validated it. */
   invalidBatch(): Batch {
     const { rng, world } = this.attack
-    return [
-      Envelope.encode({ payload: new EnvelopeView(rng.pick(world.clients.records).bytes).payload, signature: rng.bytes(32) }),
-    ]
+    const { records } = world.clients
+    const { bytes } = records.length > 0 ? rng.pick(records) : world.clients.create(0)
+    return [Envelope.encode({ payload: new EnvelopeView(bytes).payload, signature: rng.bytes(32) })]
   }
 
   async proposal(fields: Pick<Proposal, 'height' | 'round' | 'batch' | 'reports'>): Promise<Proposal> {

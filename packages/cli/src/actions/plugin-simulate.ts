@@ -3,9 +3,8 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { resolveModule } from '@heddle/sdk/host'
 import type * as Simulator from '@heddle/testkit/simulator'
-import { CommandError } from '../errors.ts'
 import { quoted } from '../output.ts'
-import { heddlePackages } from '../plugin/heddle-packages.ts'
+import { badArgument, jsonObject, loadTool, pathOrName } from '../plugin/tools.ts'
 
 export interface SimulateOptions {
   readonly seeds: string
@@ -18,15 +17,13 @@ export interface SimulateOptions {
   readonly json?: true
 }
 
-const badArgument = (message: string, cause?: unknown) => new CommandError('COMMAND_BAD_ARGUMENT', message, {}, { cause })
-
 /** `heddle plugin simulate` */
 export async function simulatePlugin(specifier: string, given: SimulateOptions): Promise<void> {
   const what = selection(given)
   const options = given.options === undefined ? undefined : jsonObject('--options', given.options)
   const jobs = given.jobs === undefined ? undefined : integer('--jobs', given.jobs, 1)
   const module = await findModule(specifier)
-  const { runSimulation } = await loadSimulator(module)
+  const { runSimulation } = await loadTool<typeof Simulator>('@heddle/testkit/simulator', module)
   const words = ['heddle', 'plugin', 'simulate', specifier, ...(given.options === undefined ? [] : ['--options', given.options])]
   const run = {
     target: { module, options },
@@ -57,38 +54,16 @@ function selection({ seeds, seed, plan }: SimulateOptions): Simulator.Simulation
 
 /** Resolves a package name or a path, which needs no leading `./`. */
 async function findModule(specifier: string): Promise<string> {
-  const isPath = existsSync(specifier)
   try {
-    return await resolveModule(isPath && !/^[./]/.test(specifier) ? `./${specifier}` : specifier, undefined)
+    return await resolveModule(pathOrName(specifier), undefined)
   } catch (cause) {
-    if (!isPath || !existsSync(join(specifier, 'package.json'))) throw cause
+    if (!existsSync(join(specifier, 'package.json'))) throw cause
     throw badArgument(`the package in '${specifier}' has no main file; build it, or name the plugin's source file`, cause)
   }
-}
-
-/** Loads the testkit of the plugin's project, so that the simulator and the plugin share one copy of Heddle's packages. */
-async function loadSimulator(module: string): Promise<typeof Simulator> {
-  const url = await resolveModule('@heddle/testkit/simulator', module).catch((cause: unknown) => {
-    const packages = Object.entries(heddlePackages(['@heddle/sdk', '@heddle/testkit'], '.'))
-    const install = `npm install --save-dev ${packages.map((each) => quoted(each.join('@'))).join(' ')}`
-    throw new CommandError('COMMAND_NO_TESTKIT', `the simulator is in @heddle/testkit; run: ${install}`, {}, { cause })
-  })
-  return import(url)
 }
 
 function integer(name: string, text: string, min: number): number {
   if (!/^\d{1,15}$/.test(text) || Number(text) < min)
     throw badArgument(`${name} must be an integer of at least ${min}, not '${text}'`)
   return Number(text)
-}
-
-function jsonObject(name: string, text: string): Record<string, unknown> {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch (cause) {
-    throw badArgument(`${name} is not valid JSON: ${(cause as Error).message}`, cause)
-  }
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw badArgument(`${name} must be a JSON object`)
-  return value as Record<string, unknown>
 }

@@ -10,7 +10,7 @@ import { SteadyClients } from './steady-clients.ts'
 import { leaderOf, offerRivalBlock, strike } from './strike.ts'
 
 /** How long a cluster gets for its first transactions, and for its last ones after the load has ended. */
-const PATIENCE_MS = 30_000
+const SETTLE_TIMEOUT_MS = 30_000
 const STEP_MS = 50
 /** The share of the duration after which the faults strike. */
 const FAULT_SHARE = 0.2
@@ -51,8 +51,11 @@ export async function measure(
     return world.violations.length === 0
   }
   const drain = async (from: number): Promise<boolean> => {
-    if ((await run(from, from + PATIENCE_MS)) && clients.waiting.size > 0)
-      world.violate('liveness', `${clients.waiting.size} transactions still wait ${PATIENCE_MS / 1000} s after the last was sent`)
+    if ((await run(from, from + SETTLE_TIMEOUT_MS)) && clients.waiting.size > 0)
+      world.violate(
+        'liveness',
+        `${clients.waiting.size} transactions still wait ${SETTLE_TIMEOUT_MS / 1000} s after the last was sent`,
+      )
     return world.violations.length === 0
   }
   let [start, before] = [0, workOf(world)]
