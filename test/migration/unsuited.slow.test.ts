@@ -115,7 +115,11 @@ describe('the rehearsal refuses a migration, before anything changes, to a plugi
       onLeader((host) => ({ start: leadFirst(host), propose: () => host.commit(1, Uint8Array.of(1)) })),
       /rule unaltered/,
     ],
-    ['never elects a leader', onLeader(() => ({ start() {}, propose() {} })), /did not order its first block/],
+    [
+      'never elects a leader',
+      onLeader(() => ({ start() {}, propose() {} })),
+      /step leave-maintenance was not ordered|not ended in/,
+    ],
     [
       'names a leader by its index',
       byzantine(definePlugin({ ...withoutMembers, create: () => orderingFromQuorum({ steps: [], join: byIndex }) })),
@@ -126,6 +130,7 @@ describe('the rehearsal refuses a migration, before anything changes, to a plugi
       byzantine(definePlugin({ ...withoutMembers, create: () => orderingFromQuorum({ steps: [], join: byHeight }) })),
       /leaderOf\(0\) returns undefined/,
     ],
+    ['never starts', paxosWith({ start: () => new Promise(() => {}) }), /has not ended in/],
     ['falsely says that it collects signatures', byzantine(paxosWith({ faultModels: ['byzantine'] })), /rehearsal/],
     ['orders only from block 0', wrapping((_, host) => host.genesisNumber > 0 && refuse()), /not with me/],
     [
@@ -136,11 +141,25 @@ describe('the rehearsal refuses a migration, before anything changes, to a plugi
   ])('%s', async (_, ordering, message) => {
     const network = await dataFolder()(SETUPS.solo)
     const channel = network.channel('main')
-    const migration = channel.migrate({ ordering, orderers: { organization: 'New', nodes: 4 }, timeout: 3000 })
+    const migration = channel.migrate({
+      ordering,
+      orderers: { organization: 'New', nodes: 4 },
+      timeout: message.source.includes('not ended') ? 2_000 : 60_000,
+    })
     await expect(migration).rejects.toMatchObject(notSuited(message))
     expect([channel.config.sequence, network.orderers.length]).toEqual([0, 1])
     await expectIntact(network, [])
   })
+})
+
+test('a rehearsal has the real names of the orderers, and the old organization can leave a protocol with fixed members', async () => {
+  const network = await dataFolder()(SETUPS.solo)
+  const names: string[] = []
+  const preflight: Consenter['preflight'] = async ({ members }) => void names.push(...members)
+  await network.channel('main').migrate({ ordering: paxosWith({ preflight }), orderers: { organization: 'New', nodes: 1 } })
+  expect(names).toEqual(['orderer0.new', 'orderer0.new'])
+  expect(network.orderers.map(({ name }) => name)).toEqual(['orderer0.new'])
+  await expectIntact(network, [])
 })
 
 test('a migration tries the external systems of each orderer once, before it pauses writes', async () => {

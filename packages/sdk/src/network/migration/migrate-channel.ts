@@ -40,12 +40,11 @@ export async function migrateChannel(
     if (isRehearsal || !plugin.capabilities.simulable || isShipped(to)) return
     const mspOf = (name: string): string =>
       (to.orderers.find(({ nodes }) => nodes.includes(name)) ?? deps.directory.get(name)!).mspId
-    const limits = { allowWeakerFaultModel: true, ...(options.timeout !== undefined && { timeout: options.timeout }) }
-    await rehearse(
-      plugin,
-      names.map((name) => ({ name, mspId: mspOf(name) })),
-      (network, name, target) => migrateChannel(network, name, { ...target, ...limits }, true),
-    )
+    await rehearse(plugin, {
+      orderers: names.map((name) => ({ name, mspId: mspOf(name) })),
+      timeout: options.timeout,
+      migrate: (network, name, target) => migrateChannel(network, name, target, true),
+    })
   }
   const committed = Math.max(-1, ...nodes.channelPeers(channel).map(({ config }) => config.sequence))
   const namesTarget = (options.ordering ?? options.orderers ?? options.configuration ?? options.signatures?.[0]) !== undefined

@@ -2,74 +2,92 @@ import { NetworkError, PluginError } from '@heddle/api/internal/ports/network-er
 import { messageOf, systemClock } from '@heddle/api/utilities'
 import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
-import type { OrderingDefinition } from '@heddle/core/internal/config/definition'
+import type { NetworkConfig } from '@heddle/core/internal/config/definition'
+import { MIGRATION_STALL_TIMEOUT_MS } from '../../admin/limits.ts'
+import type { MigrateOptions } from '../../admin/migration/types.ts'
 import { poll } from '../../admin/poll.ts'
 import { resolveConfig } from '../../config/resolve-config.ts'
 import type { NetworkComponents } from '../components.ts'
 import { openNetwork, startNodes } from '../open-network.ts'
 
-/** The name of the network, its channel, its peer organization and its chaincode. */
-const NAME = 'rehearsal'
+/** The name of the channel and the chaincode, and the start of the names of the organizations. */
+const NAME = 'heddle-rehearsal'
+/** The plugin starts, orders two config updates and a transaction, and stops. Each may take a timeout. */
+const STEPS = 5
 
-/** An orderer that would run the plugin. A plugin's options may refer to either name, so a rehearsal keeps both. */
-export interface PlannedOrderer {
-  readonly name: string
-  readonly mspId: string
+interface Rehearsal {
+  /** The orderers that would run the plugin. Its options may refer to either of their names, so a rehearsal keeps both. */
+  readonly orderers: readonly { readonly name: string; readonly mspId: string }[]
+  /** The milliseconds that one step may take. */
+  readonly timeout: number | undefined
+  /** Migrates a channel without another rehearsal. */
+  migrate(network: NetworkComponents, channel: string, options: MigrateOptions): Promise<unknown>
 }
 
 /**
- * Migrates a throwaway network in memory from solo to a plugin, and commits transactions there. A channel cannot leave a plugin that does
+ * Migrates a throwaway network in memory from solo to a plugin, and commits a transaction there. A channel cannot leave a plugin that does
  * not order, and only running it shows whether it does.
  *
- * @param migrate migrates a channel without another rehearsal
  * @throws PluginError PLUGIN_NOT_SUITED
  */
-export async function rehearse(
-  { plugin, options, name, capabilities }: LoadedPlugin<'ordering'>,
-  planned: readonly PlannedOrderer[],
-  migrate: (network: NetworkComponents, channel: string, target: OrderingDefinition) => Promise<unknown>,
-): Promise<void> {
-  const orderers = [...Map.groupBy(planned, ({ mspId }) => mspId)].map(([mspId, nodes], index) => ({
-    organization: `${NAME}${index}`,
-    mspId,
-    // A consortium qualifies a name that two of its members use, in a way that a configuration does not allow.
-    nodes: nodes.map(({ name }) => name.replace(/[@%]/g, '_')),
-  }))
-  const target = { ordering: { use: plugin, options }, orderers } as OrderingDefinition
-  // A channel cannot migrate to the consensus type that it has.
-  const source =
-    (capabilities.consensusType ?? name) === DEFAULTS['ordering.use'].value
-      ? target
-      : { orderers: { organization: `${NAME}-first` } }
-  const definition = { ...source, organizations: [NAME], channels: { [NAME]: {} }, log: { level: 'silent' as const } }
+export async function rehearse(plugin: LoadedPlugin<'ordering'>, rehearsal: Rehearsal): Promise<void> {
+  const { orderers, timeout = MIGRATION_STALL_TIMEOUT_MS, migrate } = rehearsal
+  const [before, configuration] = configurationsOf(plugin, orderers)
+  const ended = new AbortController()
+  const failure = Promise.withResolvers<never>()
+  const order = async (network: NetworkComponents): Promise<void> => {
+    await startNodes(network, false, () => {})
+    await network.chaincodes.deploy(NAME, NAME, { chaincode: { invoke: () => ({ status: 200 }) } })
+    const { organizations, gateways } = network
+    const client = organizations.clientIdentity(organizations.get(NAME).member('admin', { role: 'admin' }))
+    const contract = gateways.connect(client, { timeouts: { submit: timeout } }).contract(NAME)
+    // A real chain has more blocks than consenters, which matters to a protocol that derives its leader from the height.
+    for (const _ of orderers) await contract.submit(NAME)
+    await migrate(network, NAME, { configuration, timeout, allowWeakerFaultModel: true })
+    await contract.submit(NAME)
+    await network.scope.stop()
+  }
   try {
-    await openNetwork(resolveConfig(definition, { from: 'code' }), {}, undefined, async (network) => {
-      const order = async (): Promise<void> => {
-        await startNodes(network, false, () => {})
-        await network.chaincodes.deploy(NAME, NAME, { chaincode: { invoke: () => ({ status: 200 }) } })
-        const submit = () => network.gateways.admin(NAME).contract(NAME).submit(NAME)
-        // A real chain has more blocks than consenters, which matters to a protocol that derives its leader from the height.
-        for (const _ of planned) await submit()
-        await migrate(network, NAME, target)
-        await submit()
-      }
-      const ended = new AbortController()
-      await Promise.race([order(), failOnHalt(network, ended.signal)]).finally(() => ended.abort())
-      await network.scope.stop()
+    const opened = openNetwork(before, {}, undefined, (network) => {
+      failOnHalt(network, STEPS * timeout, ended.signal).catch(failure.reject)
+      return Promise.race([order(network), failure.promise])
     })
+    // A plugin that has failed may also keep its network from stopping.
+    await Promise.race([opened, failure.promise])
   } catch (cause) {
     // The advice to resume an interrupted migration does not apply.
     const isStalled = cause instanceof NetworkError && cause.code === 'NETWORK_MIGRATION_INTERRUPTED'
-    const reason = isStalled ? `it did not order its first block (${messageOf(cause.cause ?? cause)})` : messageOf(cause)
-    const message = `${name} has failed in a rehearsal of the migration on a network in memory, so no channel was changed: ${reason}`
-    throw new PluginError('PLUGIN_NOT_SUITED', message, { plugin: name }, { cause })
+    const reason = isStalled ? `the step ${cause.data.step} was not ordered (${messageOf(cause.cause)})` : messageOf(cause)
+    const message = `${plugin.name} has failed in a rehearsal of the migration on a network in memory, so no channel was changed: ${reason}`
+    throw new PluginError('PLUGIN_NOT_SUITED', message, { plugin: plugin.name }, { cause })
+  } finally {
+    ended.abort()
   }
 }
 
-/** Without this, a rehearsal would end in a timeout that does not name the cause. */
-async function failOnHalt({ nodes }: NetworkComponents, closed: AbortSignal): Promise<void> {
-  const halted = await poll({ clock: systemClock, closed }, Number.POSITIVE_INFINITY, async () =>
+/** Returns the configurations before and after the migration. */
+function configurationsOf(
+  { plugin, options, name, capabilities }: LoadedPlugin<'ordering'>,
+  planned: Rehearsal['orderers'],
+): [NetworkConfig, NetworkConfig] {
+  const base = { organizations: [NAME], channels: { [NAME]: {} }, log: { level: 'silent' as const } }
+  const first = resolveConfig({ ...base, orderers: { organization: `${NAME}-first` } }, { from: 'code' })
+  const orderers = [...Map.groupBy(planned, ({ mspId }) => mspId)].map(([mspId, nodes], index) => ({
+    name: `${NAME}-${index}`,
+    group: `${NAME}-${index}`,
+    mspId,
+    // A consortium qualifies a name that two of its members use, in a way that a configuration does not allow.
+    nodes: nodes.map((node) => node.name.replace(/[@%]/g, '_')),
+  }))
+  const target = { ...first, ordering: { use: plugin, options } as NetworkConfig['ordering'], orderers }
+  // A channel cannot migrate to the consensus type that it has.
+  return [(capabilities.consensusType ?? name) === DEFAULTS['ordering.use'].value ? target : first, target]
+}
+
+/** Rejects when an orderer halts, which would otherwise end in a timeout that does not name the cause, or when the time is up. */
+async function failOnHalt({ nodes }: NetworkComponents, waitMs: number, closed: AbortSignal): Promise<void> {
+  const halted = await poll({ clock: systemClock, closed }, waitMs, async () =>
     [...nodes.orderers.values()].map((orderer) => orderer.host(NAME)?.status().halted).find((each) => each !== undefined),
   )
-  if (halted !== undefined) throw new Error(`an orderer has halted: ${halted.message}`)
+  if (!closed.aborted) throw new Error(halted ? `an orderer has halted: ${halted.message}` : `it has not ended in ${waitMs} ms`)
 }
