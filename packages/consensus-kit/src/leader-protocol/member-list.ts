@@ -2,7 +2,7 @@
 // can publish any number of them, and so change the majority.
 
 import type { GenesisNode } from '@heddle/api/internal/ports/plugin'
-import { bytes, message } from '@heddle/api/model'
+import { bytes, message, SerializedIdentity } from '@heddle/api/model'
 import type { ChannelHost, OrderingConfig } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import { ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
@@ -50,6 +50,14 @@ export function checkMembers(previous: OrderingConfig | undefined, next: Orderin
       'ORDER_CONFIG_REFUSED',
       `the members of ${next.consensusType} are fixed; migrate the channel to change them`,
     )
+}
+
+/**
+ * Returns whether an identity may be that of a member. It tells the organization of its node, but not the name. The host takes the empty
+ * identity's answer to mean that it cannot learn the consenters here.
+ */
+export function isOfMembers(config: OrderingConfig, identity: Uint8Array): boolean {
+  return identity.length === 0 || [...membersOf(config).values()].includes(SerializedIdentity.decode(identity).mspid)
 }
 
 /**

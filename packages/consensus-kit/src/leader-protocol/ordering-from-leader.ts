@@ -6,7 +6,7 @@ import type { LeaderDriver, LeaderPipeline, LeaderTiming } from '../leader/drive
 import type { RouterOptions } from '../leader/envelope-router.ts'
 import { LeaderOrdering } from '../leader/leader-ordering.ts'
 import { LEADER_DEFAULTS } from '../leader/limits.ts'
-import { checkMembers, checkMembersRun } from './member-list.ts'
+import { checkMembers, checkMembersRun, isOfMembers } from './member-list.ts'
 import { ProtocolDriver } from './protocol-driver.ts'
 
 /** The options that both forms of `orderingFromLeader` have. Members of Consenter replace defaults that do nothing. */
@@ -70,7 +70,9 @@ export function orderingFromLeader<Message = unknown, State = unknown>(
   const { validateMetadata, isConsenter } =
     'driver' in options
       ? options
-      : { validateMetadata: given.isStateless === true ? () => {} : checkMembers, isConsenter: () => true }
+      : given.isStateless === true
+        ? { validateMetadata() {}, isConsenter: () => true }
+        : { validateMetadata: checkMembers, isConsenter: isOfMembers }
   const hasMembers = validateMetadata === checkMembers
   return {
     faultModels: ['none', 'crash'],
