@@ -1,17 +1,14 @@
 import { availableParallelism } from 'node:os'
 import { messageOf } from '@heddle/api/utilities'
 import { resolveModule } from '@heddle/sdk/host'
-import type { Experiment } from '@heddle/testkit/simulator'
 import { modelNotes } from './report/model.ts'
-import type { Comparison, GrowthStep, Result } from './results.ts'
-import { loadCurve } from './run/load-curve.ts'
+import type { Comparison, Result } from './results.ts'
 import { PluginThread } from './run/plugin-thread.ts'
-import type { Loaded } from './run/worker.ts'
+import { DEFAULT_NODES, ScenarioRunner, skipped } from './run/scenario-runner.ts'
 import {
   badOptions,
   type Conditions,
   checkRange,
-  matrixOf,
   resolveScenarios,
   SCENARIOS,
   type Scenario,
@@ -51,12 +48,9 @@ export interface CompareOptions extends Partial<Conditions> {
 }
 
 const DEFAULT_PLUGINS = ['solo', 'raft', 'kafka', 'bft']
-const DEFAULT_NODES = [4, 7, 10]
 const MAX_NODES = 100
 /** Every simulated disk keeps the transactions in memory, most of them twice. */
 const MAX_STORED_BYTES = 1e9
-/** The work for each transaction is known after a short run. */
-const GROWTH_TRANSACTIONS = 60
 
 /**
  * Runs ordering plugins through the same scenarios in virtual time. Each plugin runs in a thread of its own, so one that cannot be loaded,
@@ -94,11 +88,10 @@ export async function compare(options: CompareOptions = {}): Promise<Comparison>
       await using thread = new PluginThread({ module, options }, timeout)
       const loaded = await thread.load().catch(messageOf)
       hasKafka ||= typeof loaded !== 'string' && loaded.isKafka
+      const runner = typeof loaded === 'string' ? undefined : new ScenarioRunner(thread, loaded.nodes, sizes, seed)
       for (const scenario of scenarios) {
         const grows = scenario === scenarios.find(({ faults }) => faults.length === 0)
-        const figures =
-          typeof loaded === 'string' ? skipped(loaded) : await runScenario(thread, loaded, { scenario, seed, sizes, grows })
-        report({ plugin, scenario: scenario.name, ...figures })
+        report({ plugin, scenario: scenario.name, ...((await runner?.run(scenario, grows)) ?? skipped(String(loaded))) })
       }
     }
   }
@@ -107,50 +100,6 @@ export async function compare(options: CompareOptions = {}): Promise<Comparison>
     contenders.map(({ label }) => results.find(({ scenario, plugin }) => scenario === name && plugin === label)!),
   )
   return { seed, scenarios, results: sorted, model: modelNotes(scenarios, hasKafka) }
-}
-
-type Outcome = Omit<Result, 'plugin' | 'scenario'>
-
-interface Run {
-  readonly scenario: Scenario
-  readonly seed: number
-  /** Undefined if the caller has chosen none. */
-  readonly sizes: readonly number[] | undefined
-  /** Whether the other sizes run too. */
-  readonly grows: boolean
-}
-
-async function runScenario(thread: PluginThread, loaded: Loaded, { scenario, seed, sizes, grows }: Run): Promise<Outcome> {
-  const { min, max = Number.POSITIVE_INFINITY } = loaded.nodes
-  const [nodes, ...others] = new Set(sizes ?? DEFAULT_NODES.map((size) => Math.min(Math.max(size, min), max)))
-  const refusal = (size: number): string | undefined =>
-    size < min ? `it needs at least ${min} nodes` : size > max ? `it runs on at most ${max} of the ${size} nodes` : undefined
-  const { name: _, ...conditions } = scenario
-  const experiment: Experiment = { ...conditions, latency: matrixOf(scenario), nodes: nodes!, seed }
-  const reason = refusal(experiment.nodes)
-  if (reason !== undefined) return { nodes: experiment.nodes, ...skipped(reason) }
-  const { committed: __, ...figures } = await thread.run(experiment)
-  const outcome = { nodes: experiment.nodes, skipped: false, ...figures }
-  if (figures.latency === undefined || scenario.faults.length > 0) return outcome
-  const load = await loadCurve(experiment, figures.latency.p50, (each) => thread.run(each))
-  if (!grows || others.length === 0) return { ...outcome, load }
-  const growth: GrowthStep[] = []
-  const duration = Math.min(scenario.duration, (1000 * GROWTH_TRANSACTIONS) / scenario.load)
-  for (const size of [experiment.nodes, ...others].sort((a, b) => a - b)) {
-    const problem = refusal(size)
-    const step =
-      problem !== undefined ? { problem } : size === nodes ? figures : await thread.run({ ...experiment, nodes: size, duration })
-    growth.push(
-      'latency' in step
-        ? { nodes: size, p50: step.latency.p50, perTransaction: step.perTransaction! }
-        : { nodes: size, problem: step.problem! },
-    )
-  }
-  return { ...outcome, load, growth }
-}
-
-function skipped(problem: string): Outcome {
-  return { skipped: true, safe: null, live: null, problem }
 }
 
 function labeled(contender: Contender): Contender & { readonly label: string } {

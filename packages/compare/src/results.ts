@@ -18,6 +18,8 @@ export interface LoadCurve {
   readonly risesAt: number | null
   /** The rate at which it commits a burst of up to 3,000 transactions. It includes one latency, so distant nodes sustain more. Null if it has failed. */
   readonly capacity: number | null
+  /** Why the burst or a step has failed. */
+  readonly problem?: string
 }
 
 /** The figures for one size of the cluster. */
@@ -38,11 +40,11 @@ export interface Result {
   readonly nodes?: number
   /** Whether the plugin was left out, because it cannot be loaded or simulated, or does not run on this number of nodes. */
   readonly skipped: boolean
-  /** Whether the orderers agreed, and peers could not be deceived. It is null if the run did not end. */
+  /** Whether the orderers agreed, and peers could not be deceived, also under the other loads and with the other sizes. It is null if the run did not end. */
   readonly safe: boolean | null
   /** Whether every transaction was committed although the faults lasted. It is null if the run did not get that far. */
   readonly live: boolean | null
-  /** Why the plugin was skipped, or was not safe or not live. */
+  /** Why the plugin was skipped, was not safe or not live, or has figures that cannot be trusted. */
   readonly problem?: string
   readonly latency?: Latencies
   /** With faults: the longest time after they struck in which nothing was committed, in milliseconds. */

@@ -84,7 +84,7 @@ export function resolveScenarios(choices: readonly ScenarioChoice[], changes: Pa
 }
 
 /** Returns the latencies of a scenario from each region to each. */
-export function matrixOf({ latency }: Conditions): readonly (readonly number[])[] {
+export function matrixOf({ latency }: Pick<Conditions, 'latency'>): readonly (readonly number[])[] {
   return typeof latency === 'number' ? [[latency]] : Object.values(latency ?? {})
 }
 

@@ -4,6 +4,7 @@ import { type CompareOptions, compare, formatPage, formatTables } from '../dist/
 import { HOSTILE } from './broken.fixture.ts'
 
 const SHORT = { duration: 1_000, load: 50, base: import.meta.url }
+const broken = (flaw: string) => ({ use: './broken.fixture.ts', options: { flaw }, label: flaw })
 const run = async (options: CompareOptions) => (await compare({ ...SHORT, ...options })).results
 
 it('tells which plugins stay safe and live, and how long they pause', async () => {
@@ -54,7 +55,6 @@ it('finds the capacity of an uplink, the load at which latency rises, and the gr
 })
 
 it('lists a plugin that cannot run with the reason, and fails only the row of one that throws, hangs or exits', async () => {
-  const broken = (flaw: string) => ({ use: './broken.fixture.ts', options: { flaw }, label: flaw })
   const unsimulable = `data:text/javascript,export default { name: 'own', provides: 'ordering', apiVersion: 0 }`
   const plugins = [
     ...['throws', 'hangs', 'exits', 'drops'].map(broken),
@@ -87,6 +87,21 @@ it('lists a plugin that cannot run with the reason, and fails only the row of on
   )
   expect(formatTables(comparison)).not.toContain('\u001b')
   expect(formatPage(comparison)).not.toContain('<img')
+})
+
+it('reports a fork that only a heavy load causes, and a plugin that is not deterministic', async () => {
+  const plugins = ['forks under load', 'rolls dice'].map(broken)
+  const [forks, dice] = await run({ plugins, nodes: 2, size: 30_000, bandwidth: 100, load: 10, scenarios: ['data-center'] })
+  expect(forks).toMatchObject({
+    safe: false,
+    load: { capacity: null, problem: expect.stringMatching(/^in a burst .*: validity/) },
+  })
+  expect(dice).toMatchObject({ safe: true, problem: expect.stringMatching(/^two runs of the same seed differ/) })
+})
+
+it('measures the pause also under a load that sends nothing after the fault', async () => {
+  const [raft] = await run({ plugins: ['raft'], load: 1, duration: 100, scenarios: ['crashed-leader'] })
+  expect(raft!.pause).toBeGreaterThan(400)
 })
 
 describe('it refuses', () => {

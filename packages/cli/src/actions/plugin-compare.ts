@@ -1,4 +1,4 @@
-import { accessSync, constants, existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { accessSync, constants, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type * as Compare from '@heddle/compare'
 import { type Output, printable } from '../output.ts'
@@ -62,6 +62,8 @@ function latencyOf(text: string): unknown {
 }
 
 function checkWritable(file: string): void {
+  if (statSync(file, { throwIfNoEntry: false })?.isDirectory())
+    throw badArgument(`--html must name a file, and ${file} is a folder`)
   try {
     accessSync(dirname(file), constants.W_OK)
   } catch (cause) {

@@ -128,6 +128,8 @@ function draw(
   })
   svg.setAttribute('xmlns', 'http://www.w3.org/2000/svg')
   svg.setAttribute('role', 'img')
+  // The library names its groups with an attribute that ARIA does not allow there. The tables have the same figures.
+  for (const group of svg.querySelectorAll('g[aria-label]')) group.removeAttribute('aria-label')
   svg.firstElementChild!.append('@media (prefers-color-scheme: dark) { .plot { color: #ddd } }')
   return svg.outerHTML
 }

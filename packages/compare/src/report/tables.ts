@@ -50,8 +50,8 @@ export function scenarioTable(scenario: Scenario, all: readonly Result[]): Table
       ...(hasFaults ? [shown(pause)] : [riseOf(load), shown(load?.capacity)]),
       ...workCells(perTransaction),
     ]),
-    notes: results.flatMap(({ plugin, problem, skipped }) =>
-      problem ? note(plugin, skipped ? `skipped: ${problem}` : problem) : [],
+    notes: results.flatMap(({ plugin, problem, skipped, load }) =>
+      [skipped ? `skipped: ${problem}` : problem, load?.problem].flatMap((text) => (text ? note(plugin, text) : [])),
     ),
   }
 }

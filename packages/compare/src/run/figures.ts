@@ -3,11 +3,13 @@ import type { Experiment, Measurement, Work } from '@heddle/testkit/simulator'
 import type { Result } from '../results.ts'
 
 const TIMELINE_POINTS = 100
+/** A problem quotes the errors of a plugin, which may be of any length. */
+const MAX_PROBLEM_LENGTH = 1_000
 
 /** The part of a result that one run gives. */
 export interface Figures extends Pick<Result, 'safe' | 'live' | 'problem' | 'latency' | 'pause' | 'perTransaction' | 'timeline'> {
-  /** How many transactions were committed, and when the last was. */
-  readonly committed?: { readonly count: number; readonly lastAt: number }
+  /** The number of transactions, if all were committed. */
+  readonly transactions?: number
 }
 
 /** Rounds to a number of significant digits. */
@@ -16,18 +18,17 @@ export function round(value: number, digits = 3): number {
 }
 
 /** Summarizes a run. */
-export function figuresOf({ transactions, faultAt, work, ...verdict }: Measurement, { duration }: Experiment): Figures {
+export function figuresOf({ transactions, faultAt, work, problem, ...verdict }: Measurement, { duration }: Experiment): Figures {
   const done = transactions.filter((each): each is [number, number] => each[1] !== null)
   const timeline = faultAt !== undefined && { timeline: timelineOf(done, duration) }
-  const lastAt = done.reduce((last, [sentAt, latency]) => Math.max(last, sentAt + latency), 0)
-  const committed = done.length > 0 && { committed: { count: done.length, lastAt } }
-  const always = { ...verdict, ...timeline, ...committed }
+  const always = { ...verdict, ...timeline, ...(problem && { problem: problem.slice(0, MAX_PROBLEM_LENGTH) }) }
   if (verdict.live !== true) return always
   const latencies = done.map(([, latency]) => latency)
   const percentiles = Array.from({ length: 100 }, (_, i) => round(percentile(latencies, (i + 1) / 100)))
   const perTransaction = Object.entries(work).map(([name, total]) => [name, round(total / done.length)])
   return {
     ...always,
+    transactions: done.length,
     latency: { p50: percentiles[49]!, p90: percentiles[89]!, p99: percentiles[98]!, max: percentiles[99]!, percentiles },
     ...(faultAt !== undefined && { pause: round(pauseOf(done, faultAt)) }),
     perTransaction: Object.fromEntries(perTransaction) as Work,

@@ -9,6 +9,8 @@ const MIN_TRANSACTIONS = 50
 /** The most transactions of a run, and their bytes. They keep it to a second or two of real time, and still fill six blocks. */
 const MAX_TRANSACTIONS = 3_000
 const MAX_BYTES = 32_000_000
+/** On a narrow uplink, a burst is only what takes this long to send to all nodes. A longer one would measure the plugin's timeouts. */
+const BURST_MS = 500
 
 /**
  * Finds a plugin's capacity with one burst, and then doubles the load of an experiment until it exceeds that and the latency has risen.
@@ -21,18 +23,22 @@ export async function loadCurve(
   run: (experiment: Experiment) => Promise<Figures>,
 ): Promise<LoadCurve> {
   const most = Math.min(MAX_TRANSACTIONS, MAX_BYTES / base.size)
-  const { committed } = await run({ ...base, load: 1000 * most, duration: 1 })
-  const capacity =
-    committed === undefined || committed.lastAt === 0 ? null : round((1000 * committed.count) / committed.lastAt, 2)
+  const burst = Math.min(most, Math.max(MIN_TRANSACTIONS, (BURST_MS * base.bandwidth * 125) / (base.size * base.nodes)))
+  const { latency, transactions: count, problem: burstProblem } = await run({ ...base, load: 1000 * burst, duration: 1 })
+  const capacity = latency === undefined || latency.max === 0 ? null : round((1000 * count!) / latency.max, 2)
+  let problem = burstProblem && `in a burst of ${Math.round(burst)} transactions: ${burstProblem}`
   const steps = [{ load: base.load, p50 }]
   for (let load = 2 * base.load; load < (capacity ?? 0) || steps.at(-1)!.p50 <= 2 * p50; load *= 2) {
     const transactions = Math.max(MIN_TRANSACTIONS, (load * Math.max(MIN_STEP_MS, STEP_LATENCIES * p50)) / 1000)
-    const { latency } =
-      transactions > most ? { latency: undefined } : await run({ ...base, load, duration: (1000 * transactions) / load })
-    if (latency === undefined) break
-    steps.push({ load, p50: latency.p50 })
+    if (transactions > most) break
+    const step = await run({ ...base, load, duration: (1000 * transactions) / load })
+    if (step.latency === undefined) {
+      problem ??= `at ${load} transactions/s: ${step.problem}`
+      break
+    }
+    steps.push({ load, p50: step.latency.p50 })
   }
-  return { steps, risesAt: crossing(steps, 2 * p50), capacity }
+  return { steps, risesAt: crossing(steps, 2 * p50), capacity, ...(problem && { problem }) }
 }
 
 /** Returns the load at which the latency reaches a level, interpolated on logarithmic scales. */

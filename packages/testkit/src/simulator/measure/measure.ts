@@ -7,7 +7,7 @@ import { calmPlan } from './calm-plan.ts'
 import type { Experiment, Measurement, Work } from './experiment.ts'
 import { CPU_COSTS, Machines } from './machines.ts'
 import { SteadyClients } from './steady-clients.ts'
-import { leaderOf, offerRivalBlock, strike } from './strike.ts'
+import { leaderOf, offerRivalBlock, strikeAll } from './strike.ts'
 
 /** How long a cluster gets for its first transactions, and for its last ones after the load has ended. */
 const SETTLE_TIMEOUT_MS = 30_000
@@ -50,25 +50,25 @@ export async function measure(
     }
     return world.violations.length === 0
   }
-  const drain = async (from: number): Promise<boolean> => {
+  const drain = async (from: number, what: string): Promise<boolean> => {
     if ((await run(from, from + SETTLE_TIMEOUT_MS)) && clients.waiting.size > 0)
-      world.violate(
-        'liveness',
-        `${clients.waiting.size} transactions still wait ${SETTLE_TIMEOUT_MS / 1000} s after the last was sent`,
-      )
+      world.violate('liveness', `${clients.waiting.size} transactions still wait ${SETTLE_TIMEOUT_MS / 1000} s after ${what}`)
     return world.violations.length === 0
   }
   let [start, before] = [0, workOf(world)]
   await guarded(world, async () => {
     for (const node of world.nodes) node.start()
     for (const node of world.nodes) clients.send(node)
-    if (!(await drain(0))) return
+    if (!(await drain(0, 'the start, before the load'))) return
     ;[start, before] = [scheduler.now, workOf(world)]
     clients.run(load, duration)
     if (!(await run(start + FAULT_SHARE * duration))) return
     const leader = leaderOf(world)
-    clients.avoid(faults.flatMap((fault) => strike(world, machines, fault, leader)))
-    if ((await drain(start + duration)) && faults.includes('malicious-leader')) await offerRivalBlock(world, leader)
+    clients.avoid(strikeAll(world, machines, faults, leader))
+    // Under a light load, no other transaction may show what the faults have done.
+    if (faults.length > 0) clients.sendOne()
+    if ((await drain(start + duration, 'the last was sent')) && faults.includes('malicious-leader'))
+      await offerRivalBlock(world, leader)
   })
   const [violation] = world.violations
   const safe = violation === undefined || FAILURES.includes(violation.checker)

@@ -21,7 +21,7 @@ interface Transaction {
  * Fabric's gateways do.
  */
 export class SteadyClients {
-  /** Those that `run` has sent. */
+  /** Those of the load. */
   readonly transactions: Transaction[] = []
   readonly waiting = new Set<Transaction>()
   private readonly world: SimWorld
@@ -48,6 +48,11 @@ export class SteadyClients {
       if (scheduler.now + gap < end) scheduler.after(gap, undefined, next)
     }
     scheduler.after(0, undefined, next)
+  }
+
+  /** Sends one more transaction of the load. */
+  sendOne(): void {
+    this.transactions.push(this.send(this.rng.pick(this.homes)))
   }
 
   send(home: SimNode): Transaction {

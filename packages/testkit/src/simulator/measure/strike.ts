@@ -20,11 +20,18 @@ export function leaderOf(world: SimWorld): SimNode {
   return world.node(world.hooks.leader?.() ?? '') ?? world.nodes[0]!
 }
 
-/** Starts a lasting fault, and returns the nodes that it strikes. */
-export function strike(world: SimWorld, machines: Machines, fault: MeasuredFault, leader: SimNode): readonly SimNode[] {
+/** Starts lasting faults, and returns the nodes that they strike. Each fault of a follower strikes another one, while there is one. */
+export function strikeAll(world: SimWorld, machines: Machines, faults: readonly MeasuredFault[], leader: SimNode): SimNode[] {
+  const followers = world.nodes.filter((node) => node !== leader)
+  return faults.flatMap((fault) => {
+    const victim = fault.endsWith('follower') ? followers.pop() : leader
+    return victim === undefined ? [] : strike(world, machines, fault, victim)
+  })
+}
+
+function strike(world: SimWorld, machines: Machines, fault: MeasuredFault, victim: SimNode): readonly SimNode[] {
   const { network, nodes, plan } = world
-  const followers = nodes.filter((node) => node !== leader)
-  const victim = fault.endsWith('follower') ? (followers.at(-1) ?? leader) : leader
+  const followers = nodes.filter((node) => node !== victim)
   switch (fault) {
     case 'crashed-leader':
     case 'crashed-follower':
@@ -40,7 +47,7 @@ export function strike(world: SimWorld, machines: Machines, fault: MeasuredFault
     case 'partition': {
       // The leader's side is the largest that the fault model can do without.
       const spare = plan.byzantine === undefined ? Math.floor((nodes.length - 1) / 2) : toleratedFaults(nodes.length)
-      const side = [leader, ...followers].slice(0, Math.max(1, spare))
+      const side = [victim, ...followers].slice(0, Math.max(1, spare))
       for (const { name } of side)
         for (const other of nodes.filter((node) => !side.includes(node))) {
           network.cut(name, other.name)
@@ -51,11 +58,11 @@ export function strike(world: SimWorld, machines: Machines, fault: MeasuredFault
     case 'malicious-leader': {
       // It tells half of the others that a transaction has other content, in whatever format the protocol sends that.
       const deceived = followers.slice(0, Math.ceil(followers.length / 2)).map(({ name }) => name)
-      machines.of(leader).tamper = (to, message) => {
+      machines.of(victim).tamper = (to, message) => {
         const at = deceived.includes(to) ? (message as Buffer).indexOf(FILLER) : -1
         if (at >= 0) for (const [i, bits] of CRC_NEUTRAL.entries()) message[at + i]! ^= bits
       }
-      return [leader]
+      return [victim]
     }
   }
 }
