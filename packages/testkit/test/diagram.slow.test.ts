@@ -29,6 +29,21 @@ describe('a recording', () => {
     expect(texts).toContainEqual(expect.stringMatching(/^has saved view=\d+ log=.*<block 1 of term \d+: tx\d/))
   })
 
+  it('is the same run whatever the plugin logs, and its violation has no control characters', async () => {
+    const inner = viewstamped('nothing')
+    const cyclic: Record<string, unknown> = { big: 1n }
+    cyclic.self = cyclic
+    const create: typeof inner.create = (context) => {
+      context.environment.logger.info(cyclic, 'creating')
+      throw new Error('\u001b[2J\u202e')
+    }
+    const subject = { plugin: { ...inner, create } }
+    const { outcome, diagram } = await recordDiagram(subject, planOf(subject, 0))
+    expect(outcome).toEqual(await simulate(subject, planOf(subject, 0)))
+    expect(diagram.events.map(({ text }) => text)).toContainEqual(expect.stringContaining('creating big=1n'))
+    expect(outcome.violations[0]!.message).toMatch(/ {2}\[2J $/)
+  })
+
   it('has one event for a broadcast, with the fate of each copy', () => {
     const hellos = of('orderer0', 'message').filter(({ kind }) => kind === 'hello')
     const fates = hellos.map(({ time, deliveries }) =>
@@ -72,7 +87,7 @@ describe('a recording', () => {
   it.each([
     ['vote term=3 for=[a]', () => Buffer.from('{"term":3,"type":"vote","for":["a"]}')],
     ['<3 bytes 0001ff>', () => Uint8Array.of(0, 1, 255)],
-    ['unreadable: oops', () => assert.fail('oops')],
+    ['<unreadable: oops>', () => assert.fail('oops')],
   ])("shows a message in a format of the plugin's own as %s", async (text, explain) => {
     const { outcome, diagram } = await recordDiagram({ ...subject, prepare: () => ({ explain }) }, shortPlan(subject))
     expect(outcome.violations[0]!.checker).toBe('liveness')

@@ -15,3 +15,8 @@ export function errorName(error: unknown): string {
 export function faultCounter(kind: string): string {
   return `faults: ${kind}`
 }
+
+/** Returns a plugin's text without the characters that control a terminal or reverse the direction of writing, and cut to a length. */
+export function printable(text: string, length = Number.POSITIVE_INFINITY): string {
+  return (text.length > length ? `${text.slice(0, length)}…` : text).replace(/[^\P{Cc}\n]|\p{Bidi_Control}/gu, ' ')
+}

@@ -1,3 +1,4 @@
+import { inspect } from 'node:util'
 import type { IdentityProvider, Signer } from '@heddle/api/identity'
 import type { Block } from '@heddle/api/model'
 import type { Transport } from '@heddle/api/transport'
@@ -136,7 +137,7 @@ export class SimNode {
         if (owner.alive) this.world.started(this)
       },
       (error: unknown) => {
-        if (owner.alive) this.world.startFailed(this, error as Error)
+        if (owner.alive) this.world.startFailed(this, error instanceof Error ? error : new Error(String(error)))
       },
     )
   }
@@ -275,11 +276,17 @@ function traceLogger(world: NodeContext, name: string): Logger {
   return logger
 }
 
+/** It must not throw, because it runs only in a recorded run, which would then differ from the others. */
 function fieldsText(fields: object): string {
-  return Object.entries(fields)
-    .map(
-      ([key, value]) =>
-        `${key}=${value instanceof Error ? `${(value as { code?: string }).code ?? value.name}` : JSON.stringify(value)}`,
-    )
-    .join(' ')
+  const textOf = (value: unknown): string =>
+    value instanceof Error
+      ? ((value as { code?: string }).code ?? value.name)
+      : inspect(value, { breakLength: Number.POSITIVE_INFINITY })
+  try {
+    return Object.entries(fields)
+      .map(([key, value]) => `${key}=${textOf(value)}`)
+      .join(' ')
+  } catch {
+    return '<unreadable fields>'
+  }
 }

@@ -66,6 +66,14 @@ export async function simulate(
   }
 }
 
+/** Runs the plan of an outcome again, and adds a violation if the two runs differ. */
+export async function checkDeterminism(subject: OrderingSubject, outcome: Outcome): Promise<Outcome> {
+  const again = await simulate(subject, outcome.plan)
+  if (again.digest === outcome.digest && again.events === outcome.events) return outcome
+  const message = `two runs differ: ${outcome.events} events, ${outcome.digest}; ${again.events} events, ${again.digest}`
+  return { ...outcome, violations: [...outcome.violations, { checker: 'determinism', message, time: outcome.time }] }
+}
+
 /** Returns the given options of a plugin, or else the defaults of its schema. */
 export async function optionsOf({ plugin }: OrderingSubject, given: unknown): Promise<unknown> {
   return given ?? (await loadPlugin('ordering', { use: plugin, options: {} })).options

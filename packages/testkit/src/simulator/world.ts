@@ -12,7 +12,7 @@ import { ConfigClient } from './config-client.ts'
 import { Faults } from './faults.ts'
 import type { SubjectHooks, World } from './hooks.ts'
 import { injectLastingFault } from './lasting-fault.ts'
-import { CHANNEL, errorName, faultCounter } from './names.ts'
+import { CHANNEL, errorName, faultCounter, printable } from './names.ts'
 import { Peers } from './peers.ts'
 import { LARGE_LIMIT_BYTES, type LastingFault, type Plan } from './plan.ts'
 import type { Rng } from './rng.ts'
@@ -32,6 +32,9 @@ const IDLE_TIMEOUTS = 3
 const IDLE_PERIODS = 3
 /** Buffers are measured after every so many events, because a measurement costs more than an event. */
 const BUFFER_SAMPLE_EVENTS = 31
+
+/** A violation may quote a plugin's error, of any length. */
+const MAX_VIOLATION_CHARS = 4_000
 
 /** Runs the orderers, network, clients, faults and checkers of one seed. */
 export class SimWorld implements World, NodeContext, ClientContext {
@@ -99,7 +102,8 @@ export class SimWorld implements World, NodeContext, ClientContext {
     return this.nodes.find((node) => node.name === name)
   }
 
-  violate(checker: string, message: string): void {
+  violate(checker: string, text: string): void {
+    const message = printable(text, MAX_VIOLATION_CHARS)
     this.trace.record('checker', `${checker}: ${message}`)
     this.violations.push({ checker, message, time: this.scheduler.now })
     this.scheduler.stop()

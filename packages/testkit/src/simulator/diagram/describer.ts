@@ -1,20 +1,24 @@
 import { isUtf8 } from 'node:buffer'
 import { kitFormats } from '@heddle/sdk/testing'
 import type { World } from '../hooks.ts'
+import { printable } from '../names.ts'
 
 const MAX_TEXT_CHARS = 4_000
+/** They end the description of data that refers to itself. */
 const MAX_DEPTH = 8
+const MAX_VALUES = 2_000
 /** How much is shown of bytes that nothing can decode. */
 const SHOWN_BYTES = 8
 /** The keys that name what kind of thing an object is. Their values are shown first, and without the key. */
 const KIND_KEYS = ['type', 'kind']
 
-export const clip = (text: string, length = MAX_TEXT_CHARS): string => (text.length > length ? `${text.slice(0, length)}…` : text)
+export const clip = (text: string, length = MAX_TEXT_CHARS): string => printable(text, length)
 
 /** Turns a plugin's messages, files and status into lines of text, in which envelopes have the names that the clients gave them. */
 export class Describer {
   private readonly world: World
   private readonly genesisHash: Uint8Array
+  private valuesLeft = 0
 
   constructor(world: World) {
     this.world = world
@@ -43,18 +47,20 @@ export class Describer {
 
   /** It takes a function because that may run the plugin's code, and an error in it must not change the run. */
   data(read: () => unknown): string {
+    this.valuesLeft = MAX_VALUES
     try {
       // The start of a digest tells it from the others in a run.
       return clip(this.format(read(), 0).replace(/\b([0-9a-f]{4})[0-9a-f]{60}\b/g, '$1'))
     } catch (error) {
-      return clip(`unreadable: ${error instanceof Error ? error.message : 'an error'}`)
+      return clip(`<unreadable: ${error instanceof Error ? error.message : 'an error'}>`)
     }
   }
 
   private format(value: unknown, depth: number): string {
-    if (depth > MAX_DEPTH) return '…'
+    if (depth > MAX_DEPTH || this.valuesLeft-- <= 0) return '…'
     if (value instanceof Uint8Array) return this.bytes(value, depth)
-    if (typeof value !== 'object' || value === null) return String(value)
+    if (typeof value !== 'object' || value === null || value instanceof Error) return String(value)
+    if (value instanceof Date) return value.toJSON()
     if (Symbol.iterator in value) return `[${Array.from(value as unknown[], (each) => this.format(each, depth + 1)).join(' ')}]`
     const entries = Object.entries(value).filter(([key, each]) => each !== undefined && key !== 'signature')
     const kind = entries.find(([key]) => KIND_KEYS.includes(key))

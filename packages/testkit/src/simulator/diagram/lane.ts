@@ -49,14 +49,15 @@ export class Lane {
     this.fields = fields
     const show = (some: string[]): string => clip(some.map((key) => `${key}=${fields.get(key) ?? 'none'}`).join(' '))
     const news = changed.filter((key) => !GAUGES.has(key))
-    const period = ['term', 'view', 'round'].find((key) => fields.has(key))
+    // The kit reports term 0 until a protocol has told it its own.
+    const period = ['term', 'view', 'round'].find((key) => fields.has(key) && `${key} ${fields.get(key)}` !== 'term 0')
     const snapshot: NodeSnapshot = {
       process,
       faults,
       ...(fields.has('role') && { role: fields.get('role')! }),
       ...(period !== undefined && { period: `${period} ${fields.get(period)}` }),
       notReadyReason: fields.get('notReady'),
-      status: show([...fields.keys()].filter((key) => key !== 'notReady')),
+      status: show([...fields.keys()].filter((key) => key !== 'notReady').sort((a, b) => +GAUGES.has(a) - +GAUGES.has(b))),
     }
     const text = changed.length > 0 ? show(news.length > 0 ? news : changed) : [process, ...faults].join(', ')
     return { time, actor: node.address, type: 'state', text, snapshot, isRoutine: news.length === 0 }
@@ -112,7 +113,7 @@ export class Lane {
       values = { statusError: error instanceof Error ? error.message : error }
     }
     const format = (value: unknown): string =>
-      typeof value === 'object' ? this.describer.data(() => [value]).slice(1, -1) : this.describer.data(() => value)
+      typeof value === 'object' ? this.describer.data(() => [value]).replace(/^\[|\]$/g, '') : this.describer.data(() => value)
     return new Map(Object.entries(values).flatMap(([key, value]) => (value === undefined ? [] : [[key, format(value)]])))
   }
 }

@@ -101,13 +101,14 @@ class Recorder {
       const [parentAt = Math.max(0, time - PERIOD_MS), blockAt = 0] = [storedAt[block - 1], storedAt[block]]
       from = Math.max(parentAt, blockAt - LEAD_MS)
       if (checker === 'liveness') {
-        // The chain may still grow while one node or envelope is stuck.
-        from = Math.min(storedAt.at(-1) ?? 0, time - plan.patience)
         unanswered = clients.records.filter(({ state }) => state === 'waiting').map(({ name }) => name)
+        // The chain may still grow while one node or envelope is stuck.
+        const asked = events.find(({ type, text }) => type === 'client' && text.endsWith(` ${unanswered![0]}`))
+        from = Math.min(Math.max(storedAt.at(-1) ?? 0, asked?.time ?? 0), time - plan.patience)
       }
     }
     const nodes = this.lanes.map(({ node }) => ({ name: node.address, isFaulty: node.faulty }))
-    const title = `${plan.subject}, seed ${plan.seed}`
+    const title = clip(`${plan.subject}, seed ${plan.seed}`)
     return { title, nodes, events, from, unanswered, omitted: 0 }
   }
 

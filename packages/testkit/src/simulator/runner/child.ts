@@ -3,7 +3,7 @@ import process from 'node:process'
 import { untilDifference, withinSize } from '../diagram/excerpts.ts'
 import { recordDiagram } from '../diagram/recorder.ts'
 import { concentrate, type Plan } from '../plan.ts'
-import { planOf, simulate } from '../simulate.ts'
+import { checkDeterminism, planOf, simulate } from '../simulate.ts'
 import type { SeedReport, SeedRequest } from './protocol.ts'
 import { loadTarget } from './target.ts'
 
@@ -27,15 +27,7 @@ async function run(request: SeedRequest): Promise<SeedReport> {
   if (request.withDiagram) return record(request, plan)
   Error.stackTraceLimit = STACK_FRAMES.run
   const outcome = await simulate(subject, plan)
-  const violations = [...outcome.violations]
-  if (twice) {
-    const again = await simulate(subject, plan)
-    if (again.digest !== outcome.digest || again.events !== outcome.events) {
-      const message = `two runs differ: ${outcome.events} events, ${outcome.digest}; ${again.events} events, ${again.digest}`
-      violations.push({ checker: 'determinism', message, time: outcome.time })
-    }
-  }
-  const { counts, digest, events, time } = outcome
+  const { violations, counts, digest, events, time } = twice ? await checkDeterminism(subject, outcome) : outcome
   return { seed, violations, counts, digest, events, time, residentBytes: process.memoryUsage.rss() }
 }
 

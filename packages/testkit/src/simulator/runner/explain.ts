@@ -1,6 +1,5 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
-import { stripVTControlCharacters } from 'node:util'
 import type { Violation } from '../chain-checker.ts'
 import type { Diagram } from '../diagram/diagram.ts'
 import { diagramPage } from '../diagram/page.ts'
@@ -54,8 +53,9 @@ export async function explainFailure(failure: Failure, options: ExplainOptions):
     // A plan that the user has given may be edited, so it is never overwritten.
     const planFile = resolve(`${given ?? html.replace(/\.html?$/, '')}.shrunk.json`)
     await mkdir(dirname(html), { recursive: true })
-    await writeFile(html, diagramPage(diagram))
     await writeFile(planFile, `${JSON.stringify(plan, undefined, 1)}\n`)
+    if (options.planFile !== undefined && html === resolve(options.planFile)) throw new Error(`${html} is the plan`)
+    await writeFile(html, diagramPage(diagram))
     const replay = `${options.command} --plan ${/^[\w./-]+$/.test(planFile) ? planFile : `'${planFile.replaceAll("'", `'\\''`)}'`}`
     return { seed, violation, timeline: timeline(diagram), html, plan: planFile, replay }
   } catch (error) {
@@ -98,7 +98,7 @@ async function investigate(
 
 export function printExplanation(explanation: Explanation, out: (text: string) => void): void {
   const { seed, violation, timeline: lines, html, replay, problem } = explanation
-  if (problem === undefined) out(`\ntimeline of seed ${seed} after shrinking, without repeated messages:\n${lines}`)
-  out(stripVTControlCharacters(`\nseed ${seed} violates ${violation.checker}: ${violation.message}\n`))
+  if (problem === undefined) out(`\ntimeline of seed ${seed}'s smallest failing plan, without repeated messages:\n${lines}`)
+  out(`\nseed ${seed} violates ${violation.checker}: ${violation.message}\n`)
   out(problem === undefined ? `  diagram: ${html}\n  replay:  ${replay}\n` : `  no diagram: ${problem}\n`)
 }

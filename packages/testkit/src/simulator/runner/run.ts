@@ -1,7 +1,9 @@
 import { availableParallelism } from 'node:os'
 import process from 'node:process'
+import { isDeepStrictEqual } from 'node:util'
+import { printable } from '../names.ts'
 import type { Plan } from '../plan.ts'
-import { planOf, simulate } from '../simulate.ts'
+import { checkDeterminism, planOf, simulate } from '../simulate.ts'
 import type { OrderingSubject } from '../subject.ts'
 import { transcriptLine } from '../timeline.ts'
 import { campaign, missed, printCampaign, type SeedRange } from './campaign.ts'
@@ -26,8 +28,8 @@ export interface SimulationRun {
   readonly jobs?: number | undefined
 }
 
-const out = (text: string): boolean => process.stdout.write(text)
-const log = (text: string): boolean => process.stderr.write(`sim: ${text}\n`)
+const out = (text: string): boolean => process.stdout.write(printable(text))
+const log = (text: string): boolean => process.stderr.write(`sim: ${printable(text)}\n`)
 
 /**
  * Runs the simulator, with the report on standard output and progress on standard error. The first failure is shrunk, and
@@ -39,6 +41,8 @@ const log = (text: string): boolean => process.stderr.write(`sim: ${text}\n`)
 export async function runSimulation(run: SimulationRun): Promise<number> {
   const { target, what } = run
   const subject = await loadTarget(target)
+  if ('plan' in what && target.options !== undefined && !isDeepStrictEqual(planOf(subject, 0).options, what.plan.options))
+    throw new RangeError(`the options differ from those in ${what.file}, which a replay uses; edit them there`)
   if ('from' in what) return runCampaign(subject, run, what)
   return replay(subject, 'plan' in what ? what.plan : planOf(subject, what.seed), run)
 }
@@ -61,7 +65,8 @@ async function replay(subject: OrderingSubject, plan: Plan, run: SimulationRun):
   const { json } = run
   if (!json) out(`${JSON.stringify(plan)}\n\n`)
   const line = (time: number, actor: string, text: string): boolean => out(transcriptLine(time, actor, text))
-  const outcome = await simulate(subject, plan, json ? undefined : line)
+  const first = await simulate(subject, plan, json ? undefined : line)
+  const outcome = first.violations.length > 0 ? first : await checkDeterminism(subject, first)
   const [violation] = outcome.violations
   if (!json) out(`\n${outcome.events} events, trace ${outcome.digest}, ${outcome.violations.length} violations\n`)
   await conclude(run, outcome, violation && { plan, violation })
