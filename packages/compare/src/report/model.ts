@@ -30,6 +30,7 @@ export function modelNotes(scenarios: readonly Scenario[], hasKafka: boolean): s
     'Each plugin runs unchanged in the real orderer code, in virtual time, on a model of the network, the disks and the cores. There are no peers, so the figures leave out endorsement and validation.',
     'Latency counts from the submission until the block is durable on the orderer beside the client. Clients are spread over the orderers, and on a BFT channel they send to all. Their messages are not counted.',
     `CPU time is charged by fixed prices, not measured: ${message} µs plus ${kilobyte} µs per kB to send a message and again to receive it, ${submission} µs for a submission, ${block} µs for a block plus ${transaction} µs per transaction, ${signature} µs for a signature, and ${verification} µs on a second core for a verification. The time of a plugin's own code, including its own cryptography, is not charged. The capacity and the latencies in a data center depend most on these prices.`,
+    'Against real processes on a small VM, the median latency of Raft and BFT was 6% and 14% too low at 40 ms between nodes, and over 80% too low without a delay. In a data center, use it only to rank plugins.',
     "A node's messages share its uplink. TCP's congestion control, garbage collection and the throughput of disks are not modeled. A sync takes 0.5 to 1.5 times its given time, and one in 50 takes ten times as long.",
   ]
   if (scenarios.some(({ faults }) => faults.length > 0))

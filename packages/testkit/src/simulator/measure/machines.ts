@@ -7,7 +7,7 @@ import type { Experiment } from './experiment.ts'
 
 /**
  * The CPU time that a measurement charges, in microseconds. The figures for signatures are those of ECDSA on P-256 in Node's OpenSSL, on a
- * cloud VM. The others are estimates that `npm run bench -- model` checks. The time of a plugin's own code is not charged, because the
+ * cloud VM. The others are estimates for a busy node; `npm run bench -- model` shows their error. The time of a plugin's own code is not charged, because the
  * figures would then differ from run to run.
  */
 export const CPU_COSTS = {
