@@ -34,7 +34,7 @@ it("shows what each node of a stalled cluster waits for, and a plugin's text onl
   const { diagram } = await recordDiagram(subject, shortPlan(subject))
   const { page, requests } = await open({ ...diagram, title: HOSTILE }, { expectedErrors: /Content Security Policy/ })
   expect(await page.locator('h1').innerText()).toContain(`${HOSTILE}: liveness`)
-  expect(await page.locator('#summary').innerText()).toMatch(/^Stalled from 0\.\d+ s to 10\.000 s\..* Unanswered: tx0 tx1\.$/)
+  expect(await page.locator('#summary').innerText()).toMatch(/^Stalled from 1\.\d+ s to 10\.000 s\..* Unanswered: tx0 tx1\.$/)
   const text = expect.stringContaining(`text=${HOSTILE}`)
   for (const node of ['orderer0', 'orderer1', 'orderer2']) {
     const cells = await page.locator(`tr:has(th:text-is("${node}")) td`).allInnerTexts()

@@ -29,14 +29,17 @@ function join(
       const batch = FLAWS[flaw]!(proposed)
       if (batch === undefined) return
       // The first batch waits until the others have started.
-      const delay = index === 0 ? 500 : flaw === 'rolls dice' ? Math.random() : 0
+      const delay = index === 0 ? 500 : flaw === 'rolls dice' ? 20 * Math.random() : 0
       const message = { index: ++index, batch }
       host.setTimer('send', delay, () => {
         for (const member of host.members) host.send(member, message)
       })
     },
-    receive(_, { index, batch }) {
-      const at = flaw === 'forks under load' && batch.length > 100_000 ? Buffer.from(batch).indexOf('.'.repeat(16)) : -1
+    receive(leader, { index, batch }) {
+      const at =
+        flaw === 'forks under load' && leader !== host.node && batch.length > 100_000
+          ? Buffer.from(batch).indexOf('.'.repeat(16))
+          : -1
       // These bits leave the checksum as it was.
       if (at >= 0) for (const [i, bits] of [0x41, 0x06, 0x71, 0xdb, 0x01].entries()) batch[at + i]! ^= bits
       host.commit(index, batch)

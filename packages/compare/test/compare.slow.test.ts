@@ -94,7 +94,7 @@ it('reports a fork that only a heavy load causes, and a plugin that is not deter
   const [forks, dice] = await run({ plugins, nodes: 2, size: 30_000, bandwidth: 100, load: 10, scenarios: ['data-center'] })
   expect(forks).toMatchObject({
     safe: false,
-    load: { capacity: null, problem: expect.stringMatching(/^in a burst .*: validity/) },
+    load: { capacity: null, problem: expect.stringMatching(/^in a burst .*: (validity|agreement)/) },
   })
   expect(dice).toMatchObject({ safe: true, problem: expect.stringMatching(/^two runs of the same seed differ/) })
 })

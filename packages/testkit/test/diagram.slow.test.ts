@@ -71,8 +71,11 @@ describe('a recording', () => {
 
   it('gives a timeline without repeats that ends with the violation', () => {
     const lines = timeline(diagram).trimEnd().split('\n')
-    expect(lines.filter((line) => /orderer0 +to 1, 2: hello text=hi/.test(line))).toHaveLength(2)
+    expect(lines.filter((line) => /orderer0 +to 1, 2: hello text=hi/.test(line))).toHaveLength(1)
     expect(lines.at(-1)).toMatch(/checker +liveness/)
+    expect(diagram.from, 'the stall starts with the first envelope').toBe(
+      diagram.events.find(({ type }) => type === 'client')!.time,
+    )
     expect(diagram.unanswered).toEqual(['tx0', 'tx1'])
   })
 

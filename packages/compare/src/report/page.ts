@@ -3,7 +3,7 @@ import { type Figure, plots } from './plots.ts'
 import { COLUMNS, growthTable, scenarioTable, type Table } from './tables.ts'
 
 const STYLE = `
-:root { color-scheme: light dark; font: 15px/1.5 system-ui, sans-serif }
+:root { color-scheme: light dark; background: Canvas; font: 15px/1.5 system-ui, sans-serif }
 body { max-width: 1120px; margin: 0 auto; padding: 1rem 1rem 3rem }
 h2 { margin: 2.5rem 0 0 }
 p, li { max-width: 52rem; overflow-wrap: anywhere }
