@@ -10,7 +10,7 @@ import {
   CATCH_UP_SOURCE_TIMEOUT_MS,
   RECOVERY_PROBE_TIMEOUT_MS,
 } from '@heddle/api/internal/ordering/limits'
-import { Block, DecodeError, SeekBehavior, SeekInfo } from '@heddle/api/model'
+import { Block, DecodeError, SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
 import type { Tip } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Transport } from '@heddle/api/transport'
@@ -257,11 +257,13 @@ export async function* fetchBlocks(
   member: string,
   { channel, from, to }: { readonly channel: string; readonly from: number; readonly to: number },
   signal: AbortSignal,
+  contentType: number = SeekContentType.BLOCK,
 ): AsyncGenerator<Block, void, undefined> {
   const request = SeekInfo.encode({
     start: { specified: { number: from } },
     stop: { specified: { number: to } },
     behavior: SeekBehavior.FAIL_IF_NOT_READY,
+    contentType,
   })
   for await (const bytes of transport.stream({ to: member, service: 'deliver', channel }, request, signal))
     yield Block.decode(bytes)

@@ -1,6 +1,6 @@
 import { ManualClock } from '@heddle/api/internal/environment/clock'
 import type { Block } from '@heddle/api/model'
-import { SeekInfo } from '@heddle/api/model'
+import { SeekContentType, SeekInfo } from '@heddle/api/model'
 import { sleep } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
@@ -127,6 +127,23 @@ describe('onboarding', () => {
     expect(newcomer.removed).toBe(0)
   })
 
+  it('loads no genesis block from which the join block does not descend', async () => {
+    const wire = new Wire()
+    const texts = Array.from({ length: 9 }, (_, i) => `text ${i}`)
+    await using honest = await orderer(wire, 'honest', texts)
+    const invented = testGenesis(bftDefinition())
+    const liar = wire.node('liar', plainSigner('OrdererMSP', 'orderer', 'liar').identity)
+    liar.onStream('deliver', CHANNEL, async function* (_from, message) {
+      const { start, stop } = SeekInfo.decode(message)
+      for (let number = Number(start!.specified!.number); number <= Number(stop!.specified!.number); number++)
+        yield (number === 0 ? invented : honest.store.blocks[number]!).encode()
+    })
+    const newcomer = new Newcomer(wire)
+    await newcomer.join(honest.store.blocks[9]!, ['liar', 'honest'])
+    expect(hashes(newcomer.store)).toEqual(hashes(honest.store))
+    expect(newcomer.removed, 'an invented genesis block was stored').toBe(0)
+  })
+
   it('rejects the join block of a BFT channel only if more orderers contradict it than may lie', async () => {
     const wire = new Wire()
     const joinBlock = testGenesis(bftDefinition())
@@ -151,9 +168,10 @@ describe('onboarding', () => {
     relay.onStream('deliver', CHANNEL, async function* (_from, message, signal) {
       const from = Number(SeekInfo.decode(message).start!.specified!.number)
       const to = Number(SeekInfo.decode(message).stop!.specified!.number)
-      if (from !== to) asked.push(from)
+      const wantsBlocks = SeekInfo.decode(message).contentType === SeekContentType.BLOCK
+      if (wantsBlocks && from !== to) asked.push(from)
       for (let number = from; number <= to; number++) {
-        if (number === 3 && from === 1) {
+        if (wantsBlocks && number === 3 && from === 1) {
           abort.abort()
           return
         }
@@ -192,7 +210,7 @@ describe('onboarding', () => {
     let pulls = 0
     const faulty = wire.node('faulty', plainSigner('OrdererMSP', 'orderer', 'faulty').identity)
     faulty.onStream('deliver', CHANNEL, async function* (_from, message) {
-      const { start, stop } = SeekInfo.decode(message)
+      const { start, stop, contentType } = SeekInfo.decode(message)
       const [from, to] = [Number(start!.specified!.number), Number(stop!.specified!.number)]
       if (from !== to) pulls++
       for (let number = from; number <= to; number++)

@@ -8,7 +8,7 @@ import {
   ONBOARDING_INITIAL_BACKOFF_MS,
   ONBOARDING_MAX_BACKOFF_MS,
 } from '@heddle/api/internal/ordering/limits'
-import type { Block } from '@heddle/api/model'
+import { type Block, SeekContentType } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Environment, Logger } from '@heddle/api/utilities'
 import { backoffDelay, sleep } from '@heddle/api/utilities'
@@ -16,6 +16,9 @@ import { checkChain, checkData, isConfigBlock } from '../../channel/block/block-
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { CatchUp, fetchBlocks } from './catch-up.ts'
 import { OrderedChain } from './ordered-chain.ts'
+
+/** The most headers in one request, which has the time for one block. A source reads the whole block of each. */
+const MAX_HEADERS_PER_REQUEST = 1024
 
 export interface OnboardingDeps {
   readonly channel: string
@@ -31,8 +34,9 @@ export interface OnboardingDeps {
 }
 
 /**
- * Fetches a channel's blocks up to the join block, before the orderer does anything else on the channel. Each block is
- * verified as in catch-up, and the chain is known to be the right one when it ends in the join block.
+ * Fetches a channel's blocks up to the join block, before the orderer does anything else on the channel. The headers lead
+ * back from the join block to the genesis block. From there, each block is verified as in catch-up, and the chain is known to be the right
+ * one when it ends in the join block.
  *
  * Fabric: orderer/common/follower.
  */
@@ -40,9 +44,12 @@ export class Onboarding {
   private readonly deps: OnboardingDeps
   private readonly logger: Logger
   private store: BlockStore | undefined
+  /** The lowest block whose hash is known from the join block. */
+  private vouched: { readonly number: number; readonly hash: Uint8Array }
 
   constructor(deps: OnboardingDeps) {
     this.deps = deps
+    this.vouched = { number: deps.joinBlock.number, hash: deps.joinBlock.hash() }
     this.logger = deps.environment.logger.child({ subsystem: 'order', channel: deps.channel })
   }
 
@@ -170,20 +177,54 @@ export class Onboarding {
   private async fetchGenesis(members: readonly string[], signal: AbortSignal): Promise<boolean> {
     const { channel, provider } = this.deps
     for (const name of members) {
-      const block = await this.fetchBlock(name, 0, signal)
-      if (block === undefined) continue
+      let block: Block | undefined
       try {
+        // Nobody signs a genesis block, and an invented config can take minutes to load.
+        await this.traceBack(name, signal)
+        block = await this.fetchBlock(name, 0, signal)
+        if (block === undefined) continue
+        if (Buffer.compare(block.hash(), this.vouched.hash) !== 0) throw new Error('the join block does not descend from it')
         checkChain(block, { height: 0, lastHash: undefined })
         checkData(block, channel)
         channelConfigFromBlock(block, provider)
       } catch (err) {
-        this.logger.warn({ err, orderer: name }, 'orderer sent an invalid genesis block')
+        this.logger.warn({ err, orderer: name }, 'failed to get a valid genesis block from an orderer')
         continue
       }
       await this.store!.append(block)
       return true
     }
     return false
+  }
+
+  /**
+   * Follows an orderer's headers down to the hash of the genesis block. What it has proved is kept if it fails.
+   *
+   * @throws Error if the orderer does not send them in time, or sends others
+   */
+  private async traceBack(name: string, signal: AbortSignal): Promise<void> {
+    const { channel, environment } = this.deps
+    // Each attempt starts with few headers, so that it makes progress however large the blocks are.
+    for (let count = 1; this.vouched.number > 0; count = Math.min(2 * count, MAX_HEADERS_PER_REQUEST)) {
+      const { number: to, hash } = this.vouched
+      const from = Math.max(1, to - count + 1)
+      const follow = async (bounded: AbortSignal): Promise<Uint8Array> => {
+        const range = { channel, from, to }
+        let [height, lastHash, start]: [number, Uint8Array?, Uint8Array?] = [from]
+        for await (const block of fetchBlocks(environment.transport, name, range, bounded, SeekContentType.HEADER_WITH_SIG)) {
+          start ??= block.header.previousHash
+          checkChain(block, { height: height++, lastHash: lastHash ?? start })
+          lastHash = block.hash()
+          if (height > to && Buffer.compare(lastHash, hash) === 0) return start
+          if (height > to) break
+        }
+        throw new Error(`its headers ${from} to ${to} do not lead to the join block`)
+      }
+      this.vouched = {
+        number: from - 1,
+        hash: await withTimeout(environment.clock, ONBOARDING_BLOCK_TIMEOUT_MS, follow, { signal }),
+      }
+    }
   }
 }
 
