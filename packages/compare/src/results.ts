@@ -18,7 +18,7 @@ export interface LoadCurve {
   readonly risesAt: number | null
   /** The rate at which it commits a burst of up to 3,000 transactions. It includes one latency, so distant nodes sustain more. Null if it has failed. */
   readonly capacity: number | null
-  /** Why the burst or a step has failed. */
+  /** Why the burst or a step has failed, or that the scenario's own load is too high. */
   readonly problem?: string
 }
 

@@ -99,6 +99,11 @@ it('reports a fork that only a heavy load causes, and a plugin that is not deter
   expect(dice).toMatchObject({ safe: true, problem: expect.stringMatching(/^two runs of the same seed differ/) })
 })
 
+it('says when the load of a scenario is more than a plugin can carry', async () => {
+  const [raft] = await run({ plugins: ['raft'], nodes: 3, bandwidth: 2, load: 100, scenarios: ['data-center'] })
+  expect(raft!.load).toMatchObject({ risesAt: raft!.load!.capacity, problem: expect.stringMatching(/exceeds its capacity/) })
+})
+
 it('measures the pause also under a load that sends nothing after the fault', async () => {
   const [raft] = await run({ plugins: ['raft'], load: 1, duration: 100, scenarios: ['crashed-leader'] })
   expect(raft!.pause).toBeGreaterThan(400)

@@ -28,11 +28,18 @@ export async function loadCurve(
   const capacity = latency === undefined || latency.max === 0 ? null : round((1000 * count!) / latency.max, 2)
   let problem = burstProblem && `in a burst of ${Math.round(burst)} transactions: ${burstProblem}`
   const steps = [{ load: base.load, p50 }]
+  if (capacity !== null && capacity < base.load)
+    return {
+      steps,
+      risesAt: capacity,
+      capacity,
+      problem: 'the load exceeds its capacity, so its latencies grow with the duration',
+    }
   for (let load = 2 * base.load; load < (capacity ?? 0) || steps.at(-1)!.p50 <= 2 * p50; load *= 2) {
     const transactions = Math.max(MIN_TRANSACTIONS, (load * Math.max(MIN_STEP_MS, STEP_LATENCIES * p50)) / 1000)
     if (transactions > most) break
     const step = await run({ ...base, load, duration: (1000 * transactions) / load })
-    if (step.latency === undefined) {
+    if (step.latency === undefined || step.problem !== undefined) {
       problem ??= `at ${load} transactions/s: ${step.problem}`
       break
     }

@@ -67,7 +67,9 @@ export class ScenarioRunner {
             ? figures
             : await run(shortened({ ...experiment, nodes: size }, GROWTH_TRANSACTIONS))
       growth.push(
-        latency && perTransaction ? { nodes: size, p50: latency.p50, perTransaction } : { nodes: size, problem: problem! },
+        latency && perTransaction && problem === undefined
+          ? { nodes: size, p50: latency.p50, perTransaction }
+          : { nodes: size, problem: problem! },
       )
     }
     return { ...outcome, load, growth, safe }

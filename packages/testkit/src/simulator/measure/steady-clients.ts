@@ -93,19 +93,22 @@ export class SteadyClients {
       retry()
       return
     }
-    machines.at(node, machines.compute(node, CPU_COSTS.submission), () =>
-      node.host!.broadcast(record.bytes).then(
-        ({ blockNumber }) => {
-          world.checker.acknowledged(node.name, record, blockNumber)
-          if (!counts()) return
-          transaction.latency = world.scheduler.now - transaction.sentAt
-          this.waiting.delete(transaction)
-        },
-        (error: unknown) => {
-          if (error instanceof HeddleError && error.duty !== 'fix-input') retry()
-          else world.violate('duties', `${node.name} refused ${record.name}, which is good: ${String(error)}`)
-        },
-      ),
+    machines.at(
+      node,
+      machines.compute(node, CPU_COSTS.submission),
+      () =>
+        void node.host!.broadcast(record.bytes).then(
+          ({ blockNumber }) => {
+            world.checker.acknowledged(node.name, record, blockNumber)
+            if (!counts()) return
+            transaction.latency = world.scheduler.now - transaction.sentAt
+            this.waiting.delete(transaction)
+          },
+          (error: unknown) => {
+            if (error instanceof HeddleError && error.duty !== 'fix-input') retry()
+            else world.violate('duties', `${node.name} refused ${record.name}, which is good: ${String(error)}`)
+          },
+        ),
     )
   }
 }
