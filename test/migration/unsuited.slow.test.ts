@@ -162,6 +162,24 @@ test('a rehearsal has the real names of the orderers, and the old organization c
   await expectIntact(network, [])
 })
 
+test('a plugin with the consensus type of solo is rehearsed too, under any timeout', async () => {
+  const network = await dataFolder()(SETUPS.raft)
+  const channels: string[] = []
+  const ordering: Ordering = definePlugin({
+    ...declaring(paxos, { consensusType: 'solo' }),
+    async create(context, options) {
+      const consenter = await paxos.create(context, options)
+      const join = (host: ChannelHost): OrderingService => {
+        channels.push(host.channel)
+        return consenter.join(host)
+      }
+      return { ...consenter, join }
+    },
+  })
+  await network.channel('main').migrate({ ordering, orderers: 1, dryRun: true, timeout: Number.POSITIVE_INFINITY })
+  expect(channels).toEqual(['main'])
+})
+
 test('a migration tries the external systems of each orderer once, before it pauses writes', async () => {
   const network = await dataFolder()(SETUPS.solo)
   const channel = network.channel('main')

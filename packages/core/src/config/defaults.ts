@@ -154,7 +154,7 @@ export const CONSORTIUM_ORDERING = [
   { consensusType: 'BFT', name: '@heddle/consensus-bft', faultModel: 'byzantine' },
 ] as const
 
-/** The short names of Heddle's own plugins, by kind. They play no part in finding a plugin. */
+/** The short names of Heddle's own plugins, by kind. They only correct a misspelled name, and play no part in finding a plugin. */
 export const SUGGESTED_PLUGINS: Readonly<Record<string, readonly string[]>> = {
   ordering: ['solo', 'raft', 'bft', 'kafka'],
   stateDb: ['level', 'memory', 'couchdb', 'postgres'],

@@ -32,8 +32,8 @@ export async function checkCanOrder(
     const message = `${plugin.name} refuses the configuration with which it would order channel ${channel}: ${messageOf(cause)}`
     throw new PluginError('PLUGIN_NOT_SUITED', message, { plugin: plugin.name, channel }, { cause })
   } finally {
-    // The orderers report a consenter that cannot stop.
-    await Promise.allSettled([(async () => consenter.stop())()])
+    // The orderers report a consenter that cannot stop, or never does.
+    void Promise.allSettled([(async () => consenter.stop())()])
   }
 }
 

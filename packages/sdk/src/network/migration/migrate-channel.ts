@@ -1,5 +1,4 @@
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
-import { SUGGESTED_PLUGINS } from '@heddle/core/internal/config/defaults'
 import type { MigrationTarget } from '../../admin/migration/connection.ts'
 import { migrationRefused } from '../../admin/migration/connection.ts'
 import { Migration } from '../../admin/migration/migration.ts'
@@ -36,11 +35,12 @@ export async function migrateChannel(
     const plugin = await setups.load(to)
     const names = scheme.orderersOf(to, channel)
     await checkCanOrder(plugin, next, names)
-    // A plugin that is not simulable reaches beyond its node, where a rehearsal could do harm.
-    if (isRehearsal || !plugin.capabilities.simulable || isShipped(to)) return
+    // A plugin that is not simulable reaches beyond its node, where a rehearsal could do harm. Heddle's own have their test suites.
+    if (isRehearsal || !plugin.capabilities.simulable || plugin.name.startsWith('@heddle/')) return
     const mspOf = (name: string): string =>
       (to.orderers.find(({ nodes }) => nodes.includes(name)) ?? deps.directory.get(name)!).mspId
     await rehearse(plugin, {
+      channel,
       orderers: names.map((name) => ({ name, mspId: mspOf(name) })),
       timeout: options.timeout,
       migrate: (network, name, target) => migrateChannel(network, name, target, true),
@@ -78,9 +78,4 @@ export async function migrateChannel(
   const { height, ...result } = await new Migration(orderers, signers, options).run(targetFrom)
   if (height !== undefined) await waitForHeight(nodes.channelPeers(channel), height)
   return result
-}
-
-/** Returns whether a setup names one of Heddle's own plugins, which its test suites have migrated to. */
-function isShipped({ reference: { use } }: OrderingSetup): boolean {
-  return typeof use === 'string' && SUGGESTED_PLUGINS.ordering!.includes(use)
 }

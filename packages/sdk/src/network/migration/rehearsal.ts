@@ -1,22 +1,25 @@
 import { NetworkError, PluginError } from '@heddle/api/internal/ports/network-errors'
 import { messageOf, systemClock } from '@heddle/api/utilities'
 import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
-import { DEFAULTS } from '@heddle/core/internal/config/defaults'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { MIGRATION_STALL_TIMEOUT_MS } from '../../admin/limits.ts'
 import type { MigrateOptions } from '../../admin/migration/types.ts'
 import { poll } from '../../admin/poll.ts'
+import { loadPlugin } from '../../compose/plugins/builtin-plugins.ts'
 import { resolveConfig } from '../../config/resolve-config.ts'
 import type { NetworkComponents } from '../components.ts'
 import { openNetwork, startNodes } from '../open-network.ts'
 
-/** The name of the channel and the chaincode, and the start of the names of the organizations. */
+/** The name of the chaincode, and the start of the names of the organizations. */
 const NAME = 'heddle-rehearsal'
 /** The plugin starts, orders two config updates and a transaction, and stops. Each may take a timeout. */
 const STEPS = 5
+/** The longest delay of a timer. */
+const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
 interface Rehearsal {
-  /** The orderers that would run the plugin. Its options may refer to either of their names, so a rehearsal keeps both. */
+  readonly channel: string
+  /** The orderers that would run the plugin. Its options may refer to any of these names, so a rehearsal keeps them. */
   readonly orderers: readonly { readonly name: string; readonly mspId: string }[]
   /** The milliseconds that one step may take. */
   readonly timeout: number | undefined
@@ -31,25 +34,26 @@ interface Rehearsal {
  * @throws PluginError PLUGIN_NOT_SUITED
  */
 export async function rehearse(plugin: LoadedPlugin<'ordering'>, rehearsal: Rehearsal): Promise<void> {
-  const { orderers, timeout = MIGRATION_STALL_TIMEOUT_MS, migrate } = rehearsal
-  const [before, configuration] = configurationsOf(plugin, orderers)
+  const { channel, orderers, migrate } = rehearsal
+  const timeout = Math.min(rehearsal.timeout ?? MIGRATION_STALL_TIMEOUT_MS, MAX_TIMEOUT_MS)
+  const [before, configuration] = await configurationsOf(plugin, rehearsal)
   const ended = new AbortController()
   const failure = Promise.withResolvers<never>()
   const order = async (network: NetworkComponents): Promise<void> => {
     await startNodes(network, false, () => {})
-    await network.chaincodes.deploy(NAME, NAME, { chaincode: { invoke: () => ({ status: 200 }) } })
+    await network.chaincodes.deploy(channel, NAME, { chaincode: { invoke: () => ({ status: 200 }) } })
     const { organizations, gateways } = network
     const client = organizations.clientIdentity(organizations.get(NAME).member('admin', { role: 'admin' }))
     const contract = gateways.connect(client, { timeouts: { submit: timeout } }).contract(NAME)
     // A real chain has more blocks than consenters, which matters to a protocol that derives its leader from the height.
     for (const _ of orderers) await contract.submit(NAME)
-    await migrate(network, NAME, { configuration, timeout, allowWeakerFaultModel: true })
+    await migrate(network, channel, { configuration, timeout, allowWeakerFaultModel: true })
     await contract.submit(NAME)
     await network.scope.stop()
   }
   try {
     const opened = openNetwork(before, {}, undefined, (network) => {
-      failOnHalt(network, STEPS * timeout, ended.signal).catch(failure.reject)
+      failOnHalt(network, channel, STEPS * timeout, ended.signal).catch(failure.reject)
       return Promise.race([order(network), failure.promise])
     })
     // A plugin that has failed may also keep its network from stopping.
@@ -66,11 +70,11 @@ export async function rehearse(plugin: LoadedPlugin<'ordering'>, rehearsal: Rehe
 }
 
 /** Returns the configurations before and after the migration. */
-function configurationsOf(
+async function configurationsOf(
   { plugin, options, name, capabilities }: LoadedPlugin<'ordering'>,
-  planned: Rehearsal['orderers'],
-): [NetworkConfig, NetworkConfig] {
-  const base = { organizations: [NAME], channels: { [NAME]: {} }, log: { level: 'silent' as const } }
+  { channel, orderers: planned }: Rehearsal,
+): Promise<[NetworkConfig, NetworkConfig]> {
+  const base = { organizations: [NAME], channels: { [channel]: {} }, log: { level: 'silent' as const } }
   const first = resolveConfig({ ...base, orderers: { organization: `${NAME}-first` } }, { from: 'code' })
   const orderers = [...Map.groupBy(planned, ({ mspId }) => mspId)].map(([mspId, nodes], index) => ({
     name: `${NAME}-${index}`,
@@ -81,13 +85,14 @@ function configurationsOf(
   }))
   const target = { ...first, ordering: { use: plugin, options } as NetworkConfig['ordering'], orderers }
   // A channel cannot migrate to the consensus type that it has.
-  return [(capabilities.consensusType ?? name) === DEFAULTS['ordering.use'].value ? target : first, target]
+  const { consensusType } = (await loadPlugin('ordering', first.ordering)).capabilities
+  return [(capabilities.consensusType ?? name) === consensusType ? target : first, target]
 }
 
 /** Rejects when an orderer halts, which would otherwise end in a timeout that does not name the cause, or when the time is up. */
-async function failOnHalt({ nodes }: NetworkComponents, waitMs: number, closed: AbortSignal): Promise<void> {
+async function failOnHalt({ nodes }: NetworkComponents, channel: string, waitMs: number, closed: AbortSignal): Promise<void> {
   const halted = await poll({ clock: systemClock, closed }, waitMs, async () =>
-    [...nodes.orderers.values()].map((orderer) => orderer.host(NAME)?.status().halted).find((each) => each !== undefined),
+    [...nodes.orderers.values()].map((orderer) => orderer.host(channel)?.status().halted).find((each) => each !== undefined),
   )
   if (!closed.aborted) throw new Error(halted ? `an orderer has halted: ${halted.message}` : `it has not ended in ${waitMs} ms`)
 }
