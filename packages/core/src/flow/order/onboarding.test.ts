@@ -212,9 +212,10 @@ describe('onboarding', () => {
     faulty.onStream('deliver', CHANNEL, async function* (_from, message) {
       const { start, stop, contentType } = SeekInfo.decode(message)
       const [from, to] = [Number(start!.specified!.number), Number(stop!.specified!.number)]
-      if (from !== to) pulls++
+      const wantsBlocks = contentType === SeekContentType.BLOCK
+      if (wantsBlocks && from !== to) pulls++
       for (let number = from; number <= to; number++)
-        yield (isTrue(from === to, number) ? first : other).store.blocks[number]!.encode()
+        yield (!wantsBlocks || isTrue(from === to, number) ? first : other).store.blocks[number]!.encode()
     })
     const newcomer = new Newcomer(wire)
     expect((await newcomer.join(first.store.blocks[3]!, ['faulty', 'first']))?.number).toBe(0)
