@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os'
-import { messageOf } from '@heddle/api/utilities'
+import { MAX_TIMER_MS, messageOf } from '@heddle/api/utilities'
 import { resolveModule } from '@heddle/sdk/host'
 import { modelNotes } from './report/model.ts'
 import type { Comparison, Result } from './results.ts'
@@ -80,11 +80,8 @@ export async function compare(options: CompareOptions = {}): Promise<Comparison>
   const waiting = contenders.values()
   const work = async (): Promise<void> => {
     for (const { use, options, label: plugin } of waiting) {
-      // A short name stays as it is, because it stands for several packages.
-      const module = await resolveModule(use, base).then(
-        (url) => (/^(@heddle\/[\w-]+|[a-z][\w-]*)$/.test(use) ? use : url),
-        () => use,
-      )
+      // The thread expands a short name, and reports a module that cannot be found.
+      const module = /^[a-z]+$/.test(use) ? use : await resolveModule(use, base).catch(() => use)
       await using thread = new PluginThread({ module, options }, timeout)
       const loaded = await thread.load().catch(messageOf)
       hasKafka ||= typeof loaded !== 'string' && loaded.isKafka
@@ -121,7 +118,7 @@ function check(
   if (![...sizes, seed, jobs].every(Number.isInteger)) throw badOptions('nodes, seed and jobs must be whole numbers')
   for (const size of sizes) checkRange('nodes', size, [1, MAX_NODES])
   checkRange('jobs', jobs, [1, 1024])
-  checkRange('timeout', timeout, [1, 2 ** 31 - 1])
+  checkRange('timeout', timeout, [1, MAX_TIMER_MS])
   for (const { name, load, duration, size } of scenarios)
     if (((load * duration) / 1000) * (size + 1000) * sizes[0]! > MAX_STORED_BYTES)
       throw badOptions(

@@ -101,7 +101,7 @@ it('reports a fork that only a heavy load causes, and a plugin that is not deter
 
 it('says when the load of a scenario is more than a plugin can carry', async () => {
   const [raft] = await run({ plugins: ['raft'], nodes: 3, bandwidth: 2, load: 100, scenarios: ['data-center'] })
-  expect(raft!.load).toMatchObject({ risesAt: raft!.load!.capacity, problem: expect.stringMatching(/exceeds its capacity/) })
+  expect(raft!.load).toMatchObject({ risesAt: raft!.load!.capacity, problem: expect.stringMatching(/exceeds the rate/) })
 })
 
 it('measures the pause also under a load that sends nothing after the fault', async () => {

@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { inspect } from 'node:util'
+import { MAX_TIMER_MS } from '@heddle/api/utilities'
 import { unlessStalled, withWaits } from './wait.ts'
 import { watched } from './watched.ts'
 
@@ -89,7 +90,6 @@ export interface Suite<S> {
 
 /** After a failure, cleanup gets only this long: a broken plugin often cannot close, and the failure must be shown. */
 const CLEANUP_AFTER_FAILURE_MS = 1000
-const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** Returns the time limit of one rule, in milliseconds. */
 export function ruleTimeout({ timeoutMs }: SuiteOptions): number {

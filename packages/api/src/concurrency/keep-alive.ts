@@ -1,14 +1,11 @@
-import type { Clock } from '../ports/clock.ts'
-
-/** The longest delay that a Node.js timer supports. */
-const MAX_TIMER_DELAY_MS = 2 ** 31 - 1
+import { type Clock, MAX_TIMER_MS } from '../ports/clock.ts'
 
 /**
  * Keeps the process alive until `work` settles. Nodes wait on timers that do not hold the event loop (such as election
  * timers), so an otherwise idle program would exit in the middle of an `await`.
  */
 export async function keepAlive<T>(clock: Clock, work: Promise<T>): Promise<T> {
-  const timer = clock.setTimer(MAX_TIMER_DELAY_MS, () => {}, true)
+  const timer = clock.setTimer(MAX_TIMER_MS, () => {}, true)
   try {
     return await work
   } finally {

@@ -43,7 +43,7 @@ export {
 } from '../files/segment-file.ts'
 export type { Address } from '../model/address.ts'
 export { type ErrorFamily, errorFamily, HeddleError, messageOf } from '../model/errors.ts'
-export type { Clock, Timer } from '../ports/clock.ts'
+export { type Clock, MAX_TIMER_MS, type Timer } from '../ports/clock.ts'
 export type { Disk, DiskFile, OpenOptions } from '../ports/disk.ts'
 export { DiskError } from '../ports/disk-errors.ts'
 export type { Environment } from '../ports/environment.ts'

@@ -1,7 +1,4 @@
-import type { Clock, Timer } from '../ports/clock.ts'
-
-/** The longest delay of a Node.js timer, about 25 days. Node.js treats a longer delay as 1 ms. */
-const MAX_TIMER_MS = 2 ** 31 - 1
+import { type Clock, MAX_TIMER_MS, type Timer } from '../ports/clock.ts'
 
 /** The system clock. Timer delays are capped at about 25 days. */
 export const systemClock: Clock = {

@@ -24,3 +24,6 @@ export interface Clock {
    */
   setTimer(delay: number, task: () => void, hold?: boolean): Timer
 }
+
+/** The longest delay of a Node.js timer, about 25 days. Node.js treats a longer delay as 1 ms. */
+export const MAX_TIMER_MS = 2 ** 31 - 1

@@ -460,8 +460,8 @@ export interface Consenter extends Lifecycle {
    */
   decodeMessage?(genesisHash: Uint8Array, bytes: Uint8Array): object | undefined
   /**
-   * Returns whether a node takes part in consensus under a configuration. A node that does not may still join, and
-   * follows the chain with `pull`.
+   * Returns whether a node takes part in consensus. One that does not may still join, and follows the chain with `pull`. If the config does
+   * not identify each consenter, return true for an empty `identity`. The network's configuration then decides which orderers run the channel.
    */
   isConsenter(config: OrderingConfig, identity: Uint8Array): boolean
   /**

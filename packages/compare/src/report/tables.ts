@@ -22,7 +22,6 @@ const WORK: Record<string, (work: Work) => number> = {
 }
 
 const NUMBER = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 3 })
-const MAX_PROBLEM_LENGTH = 400
 const TERMINAL_COLUMNS = 120
 
 const shown = (value: number | null | undefined): string => (value === undefined || value === null ? '-' : NUMBER.format(value))
@@ -30,7 +29,7 @@ const verdict = (holds: boolean | null): string => (holds === null ? '-' : holds
 const workCells = (work: Work | undefined): string[] => Object.values(WORK).map((of) => shown(work && of(work)))
 const riseOf = (load: Result['load']): string =>
   load?.risesAt === null ? `> ${shown(load.steps.at(-1)!.load)}` : shown(load?.risesAt)
-const note = (plugin: string, problem: string): string => `${plugin}: ${problem.slice(0, MAX_PROBLEM_LENGTH)}`
+const note = (plugin: string, problem: string): string => `${plugin}: ${problem}`
 
 /** Returns the table of a scenario. */
 export function scenarioTable(scenario: Scenario, all: readonly Result[]): Table {
@@ -94,7 +93,7 @@ function formatTable({ title, description, header, rows, notes }: Table): string
 
 /** Text from a plugin could otherwise move the cursor, and so forge a row. */
 function printable(text: string): string {
-  return text.replace(/\p{Cc}+/gu, ' ')
+  return text.replace(/[\p{Cc}\p{Bidi_Control}]+/gu, ' ')
 }
 
 function wrap(text: string): string {

@@ -4,7 +4,7 @@ import type { Result } from '../results.ts'
 
 const TIMELINE_POINTS = 100
 /** A problem quotes the errors of a plugin, which may be of any length. */
-const MAX_PROBLEM_LENGTH = 1_000
+const MAX_PROBLEM_LENGTH = 400
 
 /** The part of a result that one run gives. */
 export interface Figures extends Pick<Result, 'safe' | 'live' | 'problem' | 'latency' | 'pause' | 'perTransaction' | 'timeline'> {

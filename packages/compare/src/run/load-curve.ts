@@ -33,7 +33,7 @@ export async function loadCurve(
       steps,
       risesAt: capacity,
       capacity,
-      problem: 'the load exceeds its capacity, so its latencies grow with the duration',
+      problem: 'the load exceeds the rate that it reached in a burst, so its latencies may grow with the duration',
     }
   for (let load = 2 * base.load; load < (capacity ?? 0) || steps.at(-1)!.p50 <= 2 * p50; load *= 2) {
     const transactions = Math.max(MIN_TRANSACTIONS, (load * Math.max(MIN_STEP_MS, STEP_LATENCIES * p50)) / 1000)

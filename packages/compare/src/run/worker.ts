@@ -18,9 +18,10 @@ Error.stackTraceLimit = 0
 
 const target: SimulationTarget = workerData
 const port = parentPort!
-const isKafka = /^(@heddle\/consensus-)?kafka$/.test(target.module)
-const kafka = isKafka ? await loadPlugin('ordering', { use: target.module, options: target.options ?? {} }) : undefined
-const subject = kafka === undefined ? await loadTarget(target) : kafkaModel(kafka.plugin, kafka.options as object)
+// A target that is a subject, or that cannot be loaded, is left to `loadTarget`.
+const loaded = await loadPlugin('ordering', { use: target.module, options: target.options ?? {} }).catch(() => undefined)
+const isKafka = loaded?.name === '@heddle/consensus-kafka'
+const subject = isKafka ? kafkaModel(loaded.plugin, loaded.options as object) : await loadTarget(target)
 const { options } = subject.plan?.(new Rng('comparison')) ?? {}
 
 let reportedAt = 0

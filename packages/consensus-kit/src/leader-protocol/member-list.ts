@@ -53,8 +53,8 @@ export function checkMembers(previous: OrderingConfig | undefined, next: Orderin
 }
 
 /**
- * Returns whether an identity may be that of a member. It tells the organization of its node, but not the name. The host takes the empty
- * identity's answer to mean that it cannot learn the consenters here.
+ * The `isConsenter` of a protocol with a member list. An identity names its organization but not its node, so the list cannot identify each
+ * consenter, and `Consenter.isConsenter` requires true for the empty identity.
  */
 export function isOfMembers(config: OrderingConfig, identity: Uint8Array): boolean {
   return identity.length === 0 || [...membersOf(config).values()].includes(SerializedIdentity.decode(identity).mspid)

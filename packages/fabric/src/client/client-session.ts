@@ -1,7 +1,6 @@
 import { type ClientDuplexStream, Metadata, type ServiceError, status as statusNames } from '@grpc/grpc-js'
-import { messageOf } from '@heddle/api/utilities'
+import { MAX_TIMER_MS, messageOf } from '@heddle/api/utilities'
 import type { Cancellation } from '@heddle/sdk/host'
-import { MAX_TIMER_MS } from '../grpc/deadline.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES } from '../grpc/limits.ts'
 import {
   RequestBatch,

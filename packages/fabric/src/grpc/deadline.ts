@@ -1,10 +1,8 @@
+import { MAX_TIMER_MS } from '@heddle/api/utilities'
 import { GrpcStatus, Status } from './status.ts'
 
 /** The length of each `grpc-timeout` unit, in milliseconds. */
 const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 }
-
-/** The longest delay of a Node.js timer. */
-export const MAX_TIMER_MS = 2 ** 31 - 1
 
 /**
  * Parses a `grpc-timeout` header, which has at most eight digits and a unit.

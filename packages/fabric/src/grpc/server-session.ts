@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { decoded, type Input, requestDecodeLimits } from '@heddle/api/model'
+import { MAX_TIMER_MS } from '@heddle/api/utilities'
 import { requestScheduler } from '@heddle/sdk/host'
-import { MAX_TIMER_MS } from './deadline.ts'
 import { checkMessageSize } from './frame-reader.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_FOLLOW_UP_BYTES, MAX_RECORD_BYTES, MIN_COUNTED_BYTES } from './limits.ts'
 import type { SessionMethod, SessionState, StreamCall, StreamReceiver, UnaryMethod } from './method.ts'

@@ -1,5 +1,5 @@
 import type { EnvelopeRecord } from './envelope.ts'
-import { calmPlan } from './measure/calm-plan.ts'
+import { faultFreePlan } from './measure/fault-free-plan.ts'
 import { Rng } from './rng.ts'
 import { Scheduler } from './scheduler.ts'
 import type { OrderingSubject } from './subject.ts'
@@ -99,7 +99,7 @@ export async function measureLinkCut(subject: OrderingSubject, given: LinkCutOpt
 
 function start(subject: OrderingSubject, { options, nodes = 3, latency = 0.5, syncTime = 1, seed = 1 }: MeasureOptions) {
   const scheduler = new Scheduler()
-  const plan = calmPlan(subject, { nodes, latency, syncTime, options, seed })
+  const plan = faultFreePlan(subject, { nodes, latency, syncTime, options, seed })
   const world = new SimWorld(subject, plan, scheduler, new Rng(`failover ${seed}`))
   const rng = new Rng(`failover ${seed} moments`)
   const until = async (what: string, holds: () => boolean): Promise<void> => {

@@ -17,12 +17,12 @@ export function schemeOf(deps: MigrationDeps, channel: string, options: MigrateO
   return deps.topology.isConsortium ? new ConsortiumScheme(deps) : new ConfiguredScheme(deps, channel, options)
 }
 
-/** Runs `NetworkChannel.migrate`. */
+/** Runs `NetworkChannel.migrate`. `tryOut` runs a plugin before the channel is handed to it. */
 export async function migrateChannel(
   deps: MigrationDeps,
   channel: string,
   options: MigrateOptions,
-  isRehearsal = false,
+  tryOut = rehearse,
 ): Promise<MigrationResult> {
   const { setups, organizations, nodes } = deps
   const scheme = schemeOf(deps, channel, options)
@@ -36,14 +36,14 @@ export async function migrateChannel(
     const names = scheme.orderersOf(to, channel)
     await checkCanOrder(plugin, next, names)
     // A plugin that is not simulable reaches beyond its node, where a rehearsal could do harm. Heddle's own have their test suites.
-    if (isRehearsal || !plugin.capabilities.simulable || plugin.name.startsWith('@heddle/')) return
+    if (!plugin.capabilities.simulable || plugin.name.startsWith('@heddle/')) return
     const mspOf = (name: string): string =>
       (to.orderers.find(({ nodes }) => nodes.includes(name)) ?? deps.directory.get(name)!).mspId
-    await rehearse(plugin, {
+    await tryOut(plugin, {
       channel,
       orderers: names.map((name) => ({ name, mspId: mspOf(name) })),
       timeout: options.timeout,
-      migrate: (network, name, target) => migrateChannel(network, name, target, true),
+      migrate: (network, name, target) => migrateChannel(network, name, target, async () => {}),
     })
   }
   const committed = Math.max(-1, ...nodes.channelPeers(channel).map(({ config }) => config.sequence))

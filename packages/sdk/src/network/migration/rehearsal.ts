@@ -1,5 +1,5 @@
 import { NetworkError, PluginError } from '@heddle/api/internal/ports/network-errors'
-import { messageOf, systemClock } from '@heddle/api/utilities'
+import { MAX_TIMER_MS, messageOf, systemClock } from '@heddle/api/utilities'
 import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { MIGRATION_STALL_TIMEOUT_MS } from '../../admin/limits.ts'
@@ -14,8 +14,6 @@ import { openNetwork, startNodes } from '../open-network.ts'
 const NAME = 'heddle-rehearsal'
 /** The plugin starts, orders two config updates and a transaction, and stops. Each may take a timeout. */
 const STEPS = 5
-/** The longest delay of a timer. */
-const MAX_TIMEOUT_MS = 2 ** 31 - 1
 
 interface Rehearsal {
   readonly channel: string
@@ -35,7 +33,7 @@ interface Rehearsal {
  */
 export async function rehearse(plugin: LoadedPlugin<'ordering'>, rehearsal: Rehearsal): Promise<void> {
   const { channel, orderers, migrate } = rehearsal
-  const timeout = Math.min(rehearsal.timeout ?? MIGRATION_STALL_TIMEOUT_MS, MAX_TIMEOUT_MS)
+  const timeout = Math.min(rehearsal.timeout ?? MIGRATION_STALL_TIMEOUT_MS, MAX_TIMER_MS)
   const [before, configuration] = await configurationsOf(plugin, rehearsal)
   const ended = new AbortController()
   const failure = Promise.withResolvers<never>()

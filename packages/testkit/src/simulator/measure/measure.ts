@@ -3,11 +3,11 @@ import { Scheduler } from '../scheduler.ts'
 import { guarded, optionsOf } from '../simulate.ts'
 import type { OrderingSubject } from '../subject.ts'
 import { SimWorld } from '../world.ts'
-import { calmPlan } from './calm-plan.ts'
 import type { Experiment, Measurement, Work } from './experiment.ts'
+import { faultFreePlan } from './fault-free-plan.ts'
+import { injectFaults, leaderOf, offerRivalBlock } from './inject-faults.ts'
 import { CPU_COSTS, Machines } from './machines.ts'
 import { SteadyClients } from './steady-clients.ts'
-import { leaderOf, offerRivalBlock, strikeAll } from './strike.ts'
 
 /** How long a cluster gets for its first transactions, and for its last ones after the load has ended. */
 const SETTLE_TIMEOUT_MS = 30_000
@@ -31,7 +31,7 @@ export async function measure(
 ): Promise<Measurement> {
   const { latency, load, duration, faults, seed } = experiment
   const scheduler = new Scheduler()
-  const plan = calmPlan(subject, { ...experiment, latency: 0, options: await optionsOf(subject, options) })
+  const plan = faultFreePlan(subject, { ...experiment, latency: 0, options: await optionsOf(subject, options) })
   const world = new SimWorld(subject, plan, scheduler, new Rng(`measurement ${seed}`), (own) => new Machines(own, experiment))
   const machines = world.interposer as Machines
   const clients = new SteadyClients(world, machines, experiment.size)
@@ -64,7 +64,7 @@ export async function measure(
     clients.run(load, duration)
     if (!(await run(start + FAULT_SHARE * duration))) return
     const leader = leaderOf(world)
-    clients.avoid(strikeAll(world, machines, faults, leader))
+    clients.avoid(injectFaults(world, machines, faults, leader))
     // Under a light load, no other transaction may show what the faults have done.
     if (faults.length > 0) clients.sendOne()
     if ((await drain(start + duration, 'the last was sent')) && faults.includes('malicious-leader'))

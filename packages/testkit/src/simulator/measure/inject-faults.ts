@@ -21,15 +21,15 @@ export function leaderOf(world: SimWorld): SimNode {
 }
 
 /** Starts lasting faults, and returns the nodes that they strike. Each fault of a follower strikes another one, while there is one. */
-export function strikeAll(world: SimWorld, machines: Machines, faults: readonly MeasuredFault[], leader: SimNode): SimNode[] {
+export function injectFaults(world: SimWorld, machines: Machines, faults: readonly MeasuredFault[], leader: SimNode): SimNode[] {
   const followers = world.nodes.filter((node) => node !== leader)
   return faults.flatMap((fault) => {
     const victim = fault.endsWith('follower') ? followers.pop() : leader
-    return victim === undefined ? [] : strike(world, machines, fault, victim)
+    return victim === undefined ? [] : injectFault(world, machines, fault, victim)
   })
 }
 
-function strike(world: SimWorld, machines: Machines, fault: MeasuredFault, victim: SimNode): readonly SimNode[] {
+function injectFault(world: SimWorld, machines: Machines, fault: MeasuredFault, victim: SimNode): readonly SimNode[] {
   const { network, nodes, plan } = world
   const followers = nodes.filter((node) => node !== victim)
   switch (fault) {

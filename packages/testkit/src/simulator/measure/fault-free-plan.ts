@@ -15,7 +15,7 @@ interface Cluster {
 }
 
 /** Returns a plan without faults or load, with the default limits of a channel. */
-export function calmPlan({ name, plugin }: OrderingSubject, { nodes, seed, latency, syncTime, options }: Cluster): Plan {
+export function faultFreePlan({ name, plugin }: OrderingSubject, { nodes, seed, latency, syncTime, options }: Cluster): Plan {
   const each = <T>(value: T): T[] => Array.from({ length: nodes }, () => value)
   const byzantine = { faulty: [], twins: [], forgetful: [], timeoutMs: FOREVER_MS }
   return {
