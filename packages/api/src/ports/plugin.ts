@@ -122,7 +122,13 @@ export interface Plugin<K extends PluginKind = PluginKind, O = unknown> {
   readonly api: number
   readonly capabilities: PluginKinds[K]['capabilities']
   readonly options?: OptionsSchema
-  create(context: PluginContext, options: O): Awaitable<PluginKinds[K]['product']>
+  /** @param wrapped the product of the plugin that `wraps` selects */
+  create(context: PluginContext, options: O, wrapped?: PluginKinds[K]['product']): Awaitable<PluginKinds[K]['product']>
+  /**
+   * For identity plugins that add to any other one: returns the plugin that the options select. The host loads and checks both together,
+   * and passes the other's product to `create`. The pair has the capabilities of the other plugin. It must be a pure function.
+   */
+  wraps?(options: O): PluginReference<K>
   /**
    * For ordering plugins, returns the consensus metadata for the genesis block of a new channel, in the plugin's own
    * format. Fabric's configtxlator can decode the channel's config only if that is protobuf. It must be a pure function. Default: empty metadata.

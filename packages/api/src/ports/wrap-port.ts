@@ -11,6 +11,8 @@
 export function wrapPort<T extends object>(inner: T, changes: NoInfer<Partial<T>>): T {
   const isPlain = Object.getPrototypeOf(changes) === Object.prototype
   const ownerOf = (name: PropertyKey): object => (name in changes && !(name in Object.prototype) ? changes : inner)
+  // A method is bound once, because the host builds its guard of a method again whenever the method has changed.
+  const methods = new WeakMap<object, unknown>()
   // The target is empty because a proxy must not contradict a frozen target.
   return new Proxy(Object.create(null), {
     has: (_, name) => name in changes || name in inner,
@@ -19,7 +21,9 @@ export function wrapPort<T extends object>(inner: T, changes: NoInfer<Partial<T>
     get(_, name, combined) {
       const owner = ownerOf(name)
       const value = Reflect.get(owner, name)
-      return typeof value === 'function' ? value.bind(isPlain && owner === changes ? combined : owner) : value
+      if (typeof value !== 'function') return value
+      if (!methods.has(value)) methods.set(value, value.bind(isPlain && owner === changes ? combined : owner))
+      return methods.get(value)
     },
   })
 }

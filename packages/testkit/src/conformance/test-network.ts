@@ -61,7 +61,7 @@ export class TestNetwork {
     source: ChaincodeSource = { kind: 'module', url: CHAINCODE },
   ): Promise<TestNetwork> {
     if (source.kind !== 'module') throw new NotTested('a network gives only modules to the runtime that `chaincodeRuntime` names')
-    const create: typeof plugin.create = async (context, options) => watched(await plugin.create(context, options), 'plugin.')
+    const create: typeof plugin.create = async (...args) => watched(await plugin.create(...args), 'plugin.')
     const choice = { use: { ...plugin, create }, options: fixture.options }
     const kind: string = plugin.provides
     // A network loads a CA plugin only if it serves a CA.

@@ -44,16 +44,18 @@ export async function loadFromCatalog<K extends PluginKind>(
   const plugin = checkMetadata(kind, value, label)
   const options = effectiveOptions(plugin, reference.options)
   await checkOptions(plugin, options, reference.options)
+  const wrapped = plugin.wraps && (await loadFromCatalog(catalog, kind, plugin.wraps(options as never), base))
   return {
     name: plugin.name,
     kind,
-    capabilities: plugin.capabilities,
+    capabilities: (wrapped ?? plugin).capabilities,
     options,
     plugin,
-    nodeFolders: () => plugin.nodeFolders?.(options as never) ?? [],
+    nodeFolders: () => [...(plugin.nodeFolders?.(options as never) ?? []), ...(wrapped?.nodeFolders() ?? [])],
     async create(context) {
+      const inner = await wrapped?.create(context)
       const product = await pluginStep(plugin, context, async () => {
-        const created = await plugin.create(context, options as never)
+        const created = await plugin.create(context, options as never, inner)
         // A plugin in plain JavaScript may lack a method.
         const missing = missingMethod(PLUGIN_KINDS[kind].product, created)
         if (missing !== undefined) throw new Error(`the created object has no function '${missing}'`)
