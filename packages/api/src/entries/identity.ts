@@ -21,3 +21,4 @@ export type {
 } from '../ports/identity.ts'
 export { IdentityError } from '../ports/identity-errors.ts'
 export { definePlugin, type PluginContext, type PluginFactory } from '../ports/plugin.ts'
+export type { MessageSigner, SignatureCheck, SignatureFormat, SignatureVerifier } from '../ports/signature-format.ts'

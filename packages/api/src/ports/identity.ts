@@ -1,5 +1,6 @@
 import type { PublicKey } from './crypto-provider.ts'
 import type { Awaitable } from './lifecycle.ts'
+import type { SignatureFormat } from './signature-format.ts'
 
 /** Signs on behalf of one identity. The key may be in a file, in an HSM or in an offline signer. */
 export interface Signer {
@@ -155,6 +156,8 @@ export interface IdentityProvider extends ExternalKeys {
    * another's envelope. The result does not say that the signature is valid. Default: every signature that verifies is canonical.
    */
   isCanonicalSignature?(key: PublicKey, signature: Uint8Array): boolean
+  /** Returns a further signature format, which channels may then enable by its capability. Default: none. */
+  signatureFormat?(): SignatureFormat
   /** Creates a signer from a serialized identity and its private key (PKCS#8 DER). */
   signer(serialized: Uint8Array, privateKey: Uint8Array): Signer
   close(): Promise<void>

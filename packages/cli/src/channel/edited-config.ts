@@ -65,6 +65,7 @@ export interface Edits {
   readonly add?: readonly string[]
   readonly remove?: readonly string[]
   readonly recertify?: readonly string[]
+  readonly capability?: readonly string[]
   readonly blockSigners?: true
   readonly allowConflicts?: true
 }
@@ -89,7 +90,7 @@ export async function editedConfig(
   if (file === undefined && steps === 0)
     throw new CommandError(
       'COMMAND_BAD_ARGUMENT',
-      'specify a change: --file FILE, --set path=value, --add BUNDLE or NAME, --remove NAME, --recertify NAME, --block-signers, or --crl, --authority or --addresses ORGANIZATION',
+      'specify a change: --file FILE, --set path=value, --add BUNDLE or NAME, --remove NAME, --recertify NAME, --capability NAME, --block-signers, or --crl, --authority or --addresses ORGANIZATION',
     )
   let document: unknown = configDocument(current)
   let signatures: readonly ConfigSignature[] = []
@@ -131,6 +132,7 @@ export async function editedConfig(
       edited,
       ordering.filter((each) => remove.includes(each) && add.includes(each)),
     )
+    for (const each of edits.capability ?? []) edited = configEdits.addCapability(edited, each)
     for (const each of recertify) edited = await withBftConsenter(edited, 'recertify', each, network)
     for (const each of addresses) edited = await withAddressesOf(edited, each, before, network)
     for (const each of authority) edited = await withAuthorityOf(edited, each, network)
@@ -156,8 +158,11 @@ export function signaturesIn({ signatures = [] }: Inspected): ConfigSignature[] 
 }
 
 /** Returns the number of changes that options other than `--file` make. */
-export function countEdits({ set, crl, authority, addresses, add, remove, recertify, blockSigners }: Edits): number {
-  return [set, crl, authority, addresses, add, remove, recertify].flatMap((each) => each ?? []).length + (blockSigners ? 1 : 0)
+export function countEdits({ set, crl, authority, addresses, add, remove, recertify, capability, blockSigners }: Edits): number {
+  return (
+    [set, crl, authority, addresses, add, remove, recertify, capability].flatMap((each) => each ?? []).length +
+    (blockSigners ? 1 : 0)
+  )
 }
 
 /** A name in network.yaml takes precedence over a file of that name. */

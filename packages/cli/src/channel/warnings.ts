@@ -1,6 +1,6 @@
 import { ConfigUpdate } from '@heddle/api/model'
 import type { ChannelConfig } from '@heddle/sdk'
-import { fewestSignatures, isForced } from '@heddle/sdk/host'
+import { fewestSignatures, isForced, pluginCapabilities } from '@heddle/sdk/host'
 
 const ENDORSEMENT_POLICIES = {
   '/Channel/Application/Endorsement': 'transactions of chaincodes without a policy of their own',
@@ -19,6 +19,11 @@ export function warningsOf(update: Uint8Array, configs?: readonly [ChannelConfig
     if (before === undefined || after === undefined || after <= before || !Number.isFinite(after)) return []
     return `! ${what} will need the endorsements of ${after} peers instead of ${before}, and fail unless that many run and can endorse them`
   })
+  const [had, has] = (configs ?? []).map(({ capabilities }) => pluginCapabilities(capabilities.channel))
+  for (const name of has?.filter((each) => !had!.includes(each)) ?? [])
+    warnings.push(
+      `! ${name} can never be removed: the ledger cannot return to Fabric, and a node without its plugin halts the channel`,
+    )
   if (isForced(ConfigUpdate.decode(update)))
     warnings.push('! the update is forced: it is accepted even if it stops the channel for good')
   return warnings

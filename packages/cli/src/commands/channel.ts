@@ -63,8 +63,12 @@ export function channelCommand(program: Command, output: Output): void {
     )
     .option('--remove <name>', 'remove an organization with its consenters, or one consenter', collect)
     .option('--recertify <orderer>', 'apply the current certificate of a BFT consenter from the data folder', collect)
+    .option('--capability <name>', "add a channel capability, such as V3_0 or that of a plugin's signature format", collect)
     .option('--block-signers', "set the BlockValidation policy so that exactly the channel's orderers can sign blocks")
-    .option('--force', 'apply the update even if too few of the consenters that it leaves respond now')
+    .option(
+      '--force',
+      "apply the update even if too few of the consenters that it leaves respond now, or a node may lack a capability's plugin",
+    )
     .option('--allow-conflicts', 'with --add, admit a bundle although a member lists its CA, node name or address')
     .option(
       '--signed-by <organizations>',

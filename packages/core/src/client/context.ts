@@ -6,7 +6,7 @@ import { backoffDelay, InFlightSet, messageOf, sleep, withJitter } from '@heddle
 import type { GatewayConnection } from './connection.ts'
 import { GatewayError } from './errors.ts'
 import { withLowS } from './low-s.ts'
-import type { ClientIdentity, StepTimeouts } from './options.ts'
+import type { ClientIdentity, GatewayOptions, StepTimeouts } from './options.ts'
 import type { StepSemaphores } from './semaphore.ts'
 
 const NONCE_BYTES = 24
@@ -27,6 +27,8 @@ export class GatewayContext {
   /** Aborted when the gateway's network stops. */
   private readonly ended: AbortSignal | undefined
   readonly random: Random
+  /** Signs proposals and transactions, if the gateway has a signature format. */
+  private readonly formatSigner: ClientIdentity['signer']
   private readonly semaphores: StepSemaphores
   private readonly cancellations = new InFlightSet<Cancellation>()
   private nonces: Uint8Array = new Uint8Array(0)
@@ -41,7 +43,10 @@ export class GatewayContext {
     random: Random,
     semaphores: StepSemaphores,
     ended?: AbortSignal,
+    format?: GatewayOptions['signatureFormat'],
   ) {
+    // A format encloses the ordinary signature, which cannot be normalized afterward.
+    this.formatSigner = signer && format?.signer({ sign: async (message) => withLowS(await signer.sign(message)) })
     this.connection = connection
     this.#identity = identity
     this.clock = clock
@@ -112,7 +117,7 @@ export class GatewayContext {
     signal: AbortSignal | undefined,
     timeoutError: (cause: unknown) => Error,
   ): Awaitable<Uint8Array> {
-    const { signer } = this
+    const signer = step === 'commitStatus' ? this.signer : (this.formatSigner ?? this.signer)
     if (signer === undefined)
       throw new GatewayError(
         'GATEWAY_NO_SIGNER',

@@ -150,6 +150,7 @@ export function connectWithLimits(
     random,
     semaphores,
     ended,
+    options.signatureFormat,
   )
   return new Gateway(context, channel)
 }

@@ -1,4 +1,4 @@
-import type { Signer } from '@heddle/api/identity'
+import type { SignatureFormat, Signer } from '@heddle/api/identity'
 import type { Clock, Random } from '@heddle/api/utilities'
 import { GatewayError } from './errors.ts'
 
@@ -43,6 +43,11 @@ export interface GatewayOptions {
   readonly timeouts?: Partial<StepTimeouts>
   /** The channel used by `gateway.contract()`. Default: the only channel. */
   readonly channel?: string
+  /**
+   * Signs proposals and transactions in a format that an identity plugin provides, such as batched signatures. Every channel that the gateway
+   * uses must have the format's capability. Default: ordinary signatures, which every channel accepts.
+   */
+  readonly signatureFormat?: Pick<SignatureFormat, 'signer'>
   readonly clock?: Clock
   readonly random?: Random
 }
@@ -91,7 +96,7 @@ const CALL_OPTIONS = [
   'nonce',
   'signal',
 ]
-const GATEWAY_OPTIONS = ['timeouts', 'channel', 'clock', 'random', 'ended']
+const GATEWAY_OPTIONS = ['timeouts', 'channel', 'signatureFormat', 'clock', 'random', 'ended']
 
 /** A parsed call. */
 export interface Call {
@@ -199,7 +204,9 @@ const MAX_TIMEOUT_MS = 2_147_483_647
  */
 export function checkGateway(identity: ClientIdentity, options: GatewayOptions): void {
   checkNames('gateway', options, GATEWAY_OPTIONS)
-  const { timeouts = {} } = options
+  const { timeouts = {}, signatureFormat } = options
+  if (signatureFormat !== undefined && typeof signatureFormat?.signer !== 'function')
+    throw badArgument('the option signatureFormat must be the format that a plugin exports, which has a function `signer`')
   if (typeof identity?.mspId !== 'string' || identity.mspId === '' || !(identity.identity instanceof Uint8Array))
     throw badArgument('an identity needs an mspId and the bytes of a SerializedIdentity')
   for (const [step, timeout] of Object.entries(timeouts)) {

@@ -158,7 +158,7 @@ export const CONSORTIUM_ORDERING = [
 export const SUGGESTED_PLUGINS: Readonly<Record<string, readonly string[]>> = {
   ordering: ['solo', 'raft', 'bft', 'kafka'],
   stateDb: ['level', 'memory', 'couchdb', 'postgres'],
-  identity: ['x509', 'pkcs11'],
+  identity: ['x509', 'pkcs11', 'batched-signatures'],
   chaincodeRuntime: ['inline', 'worker', 'sandbox'],
   blockStore: ['files'],
   dissemination: ['deliver', 'gossip'],

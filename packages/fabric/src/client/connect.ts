@@ -56,7 +56,19 @@ export interface ConnectOptions extends GatewayOptions {
   readonly clientTls?: { readonly certificate: Pem; readonly privateKey: Pem }
 }
 
-const OPTIONS = ['organization', 'user', 'identity', 'peer', 'session', 'clientTls', 'channel', 'timeouts', 'clock', 'random']
+const OPTIONS = [
+  'organization',
+  'user',
+  'identity',
+  'peer',
+  'session',
+  'clientTls',
+  'channel',
+  'timeouts',
+  'signatureFormat',
+  'clock',
+  'random',
+]
 
 interface Remote {
   readonly peers: readonly GatewayPeer[]

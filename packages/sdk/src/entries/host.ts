@@ -15,6 +15,7 @@ export type { EventLoop, FairScheduler } from '@heddle/api/internal/transport/fa
 export { type ErrorEntry, errorCatalog } from '@heddle/api/model'
 export { countRefusal, decodeError, encodeError, requestScheduler } from '@heddle/api/transport'
 export { lastConfigOf } from '@heddle/core/internal/channel/block/block-metadata'
+export { pluginCapabilities } from '@heddle/core/internal/channel/config/capabilities'
 export { type ConfigChain, ConfigHistory } from '@heddle/core/internal/channel/config/config-history'
 export { withListsFromChain } from '@heddle/core/internal/channel/config/earlier-lists'
 export {

@@ -6,6 +6,7 @@ import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel
 import { type Policy, RejectPolicy } from '@heddle/core/internal/channel/policy/policy'
 import { RuleMarker } from '@heddle/core/internal/channel/policy/rule-marker'
 import { verifiedIdentities } from '@heddle/core/internal/channel/policy/signed-data'
+import { transactionVerifier } from '@heddle/core/internal/channel/policy/transaction-signatures'
 import { readDefinition } from '@heddle/core/internal/flow/lifecycle/definitions'
 import { type ChaincodePolicies, EndorsementPolicies, isLifecycle } from '@heddle/core/internal/flow/validate/chaincode-policies'
 import { keyPolicy } from '@heddle/core/internal/flow/validate/endorsement'
@@ -40,12 +41,9 @@ export async function findPolicyFailure(
   return undefined
 }
 
-async function checkEndorsements(
-  action: ActionView,
-  { membership }: ChannelConfig,
-  provider: IdentityProvider,
-  budget: WorkBudget,
-) {
+async function checkEndorsements(action: ActionView, config: ChannelConfig, provider: IdentityProvider, budget: WorkBudget) {
+  const { membership } = config
+  const verifier = transactionVerifier(provider, config)
   const endorsers: Identity[] = []
   const rejected: PolicyFailure['rejected'][number][] = []
   for (const { endorser, signature } of action.endorsements.slice(0, MAX_LIST_ITEMS)) {
@@ -54,7 +52,7 @@ async function checkEndorsements(
     try {
       const { id } = membership.identity(endorser)
       const data = Buffer.concat([action.proposalResponsePayload, endorser])
-      const [identity] = await verifiedIdentities(membership, provider, [{ identity: endorser, data, signature }])
+      const [identity] = await verifiedIdentities(membership, verifier, [{ identity: endorser, data, signature }])
       if (identity === undefined) reject('the signature does not match the results')
       else if (endorsers.some((each) => each.id === id)) reject('the same identity has endorsed already')
       else endorsers.push(identity)

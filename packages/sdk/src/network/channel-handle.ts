@@ -8,6 +8,7 @@ import type { BatchLimits, PolicyDefinition } from '@heddle/core/internal/channe
 import { checkEditedConfig, checkOrdererRemovable } from '@heddle/core/internal/channel/update/check-lock-out'
 import { computeConfigUpdate } from '@heddle/core/internal/channel/update/compute-update'
 import {
+  addCapability,
   addOrganization,
   revokeCertificates,
   setAcls,
@@ -74,7 +75,7 @@ export interface UpdateOptions {
   readonly signedBy?: readonly string[]
   /**
    * Applies the update even if too few of the consenters that it leaves respond now. The channel then orders nothing until enough of them
-   * run. Default: false.
+   * run. It also adds a capability whose plugin some node may lack. Default: false.
    */
   readonly force?: boolean
 }
@@ -267,6 +268,14 @@ export class NetworkChannel {
   /** Sets the policies that control access to resources, for example `{ 'event/Block': '/Channel/Application/Readers' }`. */
   setAcls(acls: Readonly<Record<string, string>>, options?: UpdateOptions): Promise<UpdateResult> {
     return this.update((config) => setAcls(config, acls), options)
+  }
+
+  /**
+   * Adds a name to `/Channel/Capabilities`. The capability of a plugin's signature format can never be removed, and the ledger cannot return
+   * to Fabric afterward. The orderer refuses it on a channel that is shared with Fabric and, without `force`, unless every node has the plugin.
+   */
+  addCapability(name: string, options?: UpdateOptions): Promise<UpdateResult> {
+    return this.update((config) => addCapability(config, name), options)
   }
 
   /**

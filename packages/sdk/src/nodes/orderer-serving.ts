@@ -28,6 +28,7 @@ import type { DirectorySyncDeps } from '../rpc/directory-sync.ts'
 import { serveBroadcast } from '../rpc/orderer-over-transport.ts'
 import { progressAsker, serveProgress } from '../rpc/progress-over-transport.ts'
 import { serveStatus } from '../rpc/status-over-transport.ts'
+import { capabilityProblem } from '../status/capability-problem.ts'
 import { ChannelObserver, ChannelObserverToken } from '../status/channel-observer.ts'
 import { ChannelMigration } from './channel-migration.ts'
 import { ConsenterSetToken } from './consenter-set.ts'
@@ -223,11 +224,12 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
       stop: (observer) => observer.stop(),
     },
   ),
-  useStep('ReportDivergence', [ChainSupportToken, ChannelObserverToken], (support, observer) => {
+  useStep('CheckOtherNodes', [ChainSupportToken, ChannelObserverToken], (support, observer) => {
     support.divergence = async () => {
       const finding = (await observer.status()).ownFindings.find(({ kind }) => kind === 'diverged')
       return finding && `${finding.problem}; ${finding.remedy}`
     }
+    support.capabilityProblem = async (capability) => capabilityProblem((await observer.status()).nodes, capability)
   }),
   useStep('ServeProgress', [Transport, ChannelObserverToken], serveProgress),
   useStep('ServeStatus', [Transport, ChannelObserverToken], serveStatus),

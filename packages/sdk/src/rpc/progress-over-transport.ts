@@ -30,6 +30,7 @@ const Details = message('heddle.NodeDetails', {
   recovery: embed(6, Recovery),
   hasLostState: bool(7),
   hasExternalLog: bool(8),
+  pluginCapability: string(9),
 })
 const Progress = message('heddle.NodeProgress', {
   height: uint64(1),

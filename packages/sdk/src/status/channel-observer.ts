@@ -80,13 +80,16 @@ export class ChannelObserver {
   /** Returns what this node tells a member of an organization. */
   async progress(callerMspId: string): Promise<NodeProgress> {
     const { lastRound } = this
-    const { self, environment } = this.deps
+    const { self, environment, provider, isSharedWithFabric } = this.deps
     const end = await this.comparer.end()
     const { details, ...report } = this.deps.report()
     const isRecent = lastRound !== undefined && environment.clock.monotonic() - lastRound.at < OBSERVATION_LIFETIME_MS
     const unreachable = isRecent && lastRound.silent.length <= MAX_REPORTED_NAMES ? lastRound.silent : undefined
     const reason = callerMspId === self.mspId ? details.reason : undefined
-    return { ...report, ...end, details: { ...details, reason, unreachable, time: Math.floor(environment.clock.now()) } }
+    // The orderer that is asked to add the capability may not have been told of Fabric's nodes.
+    const pluginCapability = isSharedWithFabric ? undefined : provider.signatureFormat?.().capability
+    const time = Math.floor(environment.clock.now())
+    return { ...report, ...end, details: { ...details, reason, unreachable, time, pluginCapability } }
   }
 
   /** Asks all nodes, for 1.2 s at most. Concurrent calls share one round, so clients cannot multiply the requests. */

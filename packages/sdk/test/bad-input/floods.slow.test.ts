@@ -148,18 +148,16 @@ describe('signatures that are expensive to verify', () => {
     const endorser = network.peers[0]!.identity.identity
     const envelope = await heavy(1_000_000, Array(3_000).fill(endorser))
     const calls: number[] = []
-    const checks = new SignatureChecks(
-      {
-        keyOf: () => ({ provider: 'none', raw: new Uint8Array(65) }),
-        verifyAll: (items: readonly { data: Uint8Array }[]) => {
-          calls.push(items.reduce((sum, { data }) => sum + data.length, 0))
-          return items.map(() => true)
-        },
-      } as never,
-      undefined,
-    )
+    const provider = {
+      keyOf: () => ({ provider: 'none', raw: new Uint8Array(65) }),
+      verifyAll: (items: readonly { data: Uint8Array }[]) => {
+        calls.push(items.reduce((sum, { data }) => sum + data.length, 0))
+        return items.map(() => true)
+      },
+    } as never
+    const checks = new SignatureChecks(provider, undefined)
     const slots = finish(checks.add(checkStructure(new EnvelopeView(envelope))))
-    const verdicts = await checks.start()
+    const verdicts = await checks.verify(provider)
     const MB = 1024 * 1024
     // The bound covers one chunk, the messages concatenated in advance, and the payload that the creator signed.
     expect(Math.max(...calls)).toBeLessThan(140 * MB)

@@ -1,5 +1,6 @@
 import type { SignaturePool } from '../crypto-provider.ts'
 import type { ExternalKeys, IdentityProvider, Membership, Signer } from '../identity.ts'
+import type { MessageSigner, SignatureFormat, SignatureVerifier } from '../signature-format.ts'
 import { CLOSE, describePort, READ, SYNC, VERDICT } from './descriptor.ts'
 import { BOOLEAN, isBoolean, isBytes, isString, objectWith, onePerItem, optional } from './result-tests.ts'
 
@@ -23,6 +24,23 @@ const MEMBERSHIP = describePort<Membership>({
   },
 })
 
+// Deadlines and retries apply to the ordinary signer and verifier, on which these wait.
+const MESSAGE_SIGNER = describePort<MessageSigner>({
+  name: 'MessageSigner',
+  methods: ['sign'],
+  contracts: { sign: { result: SIGNATURE } },
+})
+const VERIFIER = describePort<SignatureVerifier>({
+  name: 'SignatureVerifier',
+  methods: ['verifyAll'],
+  contracts: { verifyAll: { result: VERDICTS }, isCanonicalSignature: { ...SYNC, result: BOOLEAN } },
+})
+const SIGNATURE_FORMAT = describePort<SignatureFormat>({
+  name: 'SignatureFormat',
+  methods: ['signer', 'verifier'],
+  contracts: { signer: { ...SYNC, returns: MESSAGE_SIGNER }, verifier: { ...SYNC, returns: VERIFIER } },
+})
+
 export const IDENTITY_PROVIDER = describePort<IdentityProvider & ExternalKeys>({
   name: 'IdentityProvider',
   methods: ['createMembership', 'keyOf', 'verifyAll', 'signer', 'close'],
@@ -32,6 +50,7 @@ export const IDENTITY_PROVIDER = describePort<IdentityProvider & ExternalKeys>({
     keyOf: { ...SYNC, result: ['return a PublicKey or undefined', optional(objectWith({}))] },
     verifyAll: { ...READ, result: VERDICTS },
     isCanonicalSignature: { ...SYNC, result: BOOLEAN },
+    signatureFormat: { ...SYNC, returns: SIGNATURE_FORMAT },
     signer: { ...SYNC, returns: SIGNER },
     generateKey: { hasDeadline: true, result: ['return a public key or undefined', optional(isBytes)] },
     signWith: { ...READ, result: SIGNATURE },

@@ -38,14 +38,21 @@ export function isCurrent(section: CapabilitySection, names: ReadonlySet<string>
   return CURRENT[section].some((name) => names.has(name))
 }
 
-/** @throws ChannelError CHANNEL_UNKNOWN_CAPABILITY, CHANNEL_CAPABILITY_TOO_OLD */
-export function checkCapabilities(section: CapabilitySection, names: ReadonlySet<string>): void {
+/** Returns the channel capabilities that Fabric does not know. In a config that has loaded, a plugin provides them. */
+export function pluginCapabilities(names: ReadonlySet<string>): string[] {
+  return [...names].filter((name) => !KNOWN.channel.has(name))
+}
+
+/**
+ * @param provided a capability that a plugin of this node provides in the section
+ * @throws ChannelError CHANNEL_UNKNOWN_CAPABILITY, CHANNEL_CAPABILITY_TOO_OLD
+ */
+export function checkCapabilities(section: CapabilitySection, names: ReadonlySet<string>, provided?: string): void {
   for (const name of names) {
-    if (KNOWN[section].has(name)) continue
-    throw new ChannelError('CHANNEL_UNKNOWN_CAPABILITY', `the channel requires the unknown ${section} capability ${name}`, {
-      section,
-      capability: name,
-    })
+    if (KNOWN[section].has(name) || name === provided) continue
+    const remedy = section === 'channel' ? '; configure the identity plugin that provides it, or upgrade Heddle' : ''
+    const message = `the channel requires the unknown ${section} capability ${name}${remedy}`
+    throw new ChannelError('CHANNEL_UNKNOWN_CAPABILITY', message, { section, capability: name })
   }
   requireOneOf(section, names, [...LEGACY[section], ...CURRENT[section]])
 }

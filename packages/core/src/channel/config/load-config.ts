@@ -30,23 +30,21 @@ const BLOCK_WIDTH = 0xffffffff
 const ENDPOINTS_SINCE = ['V1_4_2', 'V1_4_3', 'V2_0', 'V3_0']
 const GROUPS: ReadonlySet<string> = new Set(['Orderer', 'Application'])
 
+type ConfigProvider = Pick<IdentityProvider, 'createMembership' | 'signatureFormat'>
+
 /**
  * Decodes and validates a configuration.
  *
  * @throws ChannelError
  */
-export function channelConfigFrom(
-  channel: string,
-  config: Config,
-  provider: Pick<IdentityProvider, 'createMembership'>,
-): ChannelConfig {
+export function channelConfigFrom(channel: string, config: Config, provider: ConfigProvider): ChannelConfig {
   checkChannelName(channel)
   const root = channelGroupOf(config)
   // Rejects illegal names anywhere in the tree.
   configMap(root)
   const { sequence } = config
   if (typeof sequence !== 'number') throw new ChannelError('CHANNEL_MALFORMED', `config sequence ${sequence}`)
-  const channelSection = readChannel(root)
+  const channelSection = readChannel(root, provider.signatureFormat?.().capability)
   const msps = new MspDefinitions(provider, {
     ed25519: channelSection.capabilities.has('V3_0'),
     twoRoles: !isCurrent('channel', channelSection.capabilities),
@@ -90,7 +88,7 @@ export function channelConfigFrom(
  *
  * @throws ChannelError CHANNEL_NOT_A_CONFIG_BLOCK, or as `channelConfigFrom`
  */
-export function channelConfigFromBlock(block: Block, provider: Pick<IdentityProvider, 'createMembership'>): ChannelConfig {
+export function channelConfigFromBlock(block: Block, provider: ConfigProvider): ChannelConfig {
   const { channel, config } = readConfigBlock(block)
   return channelConfigFrom(channel, config, provider)
 }
@@ -136,14 +134,14 @@ function section(root: ConfigGroup, name: string): ConfigGroup {
   return group
 }
 
-function readChannel(root: ConfigGroup): { capabilities: ReadonlySet<string>; addresses: readonly string[]; consortium: string } {
+function readChannel(root: ConfigGroup, providedCapability: string | undefined) {
   const values = groupValues(`/${ROOT}`, root, CHANNEL_VALUES)
   const hashing = required(values.HashingAlgorithm, `/${ROOT}/HashingAlgorithm`).name
   checkValue(HASHING_ALGORITHMS.has(hashing), `/${ROOT}/HashingAlgorithm`, `unknown algorithm '${hashing}'`)
   const { width } = required(values.BlockDataHashingStructure, `/${ROOT}/BlockDataHashingStructure`)
   checkValue(width === BLOCK_WIDTH, `/${ROOT}/BlockDataHashingStructure`, `width ${width}, must be ${BLOCK_WIDTH}`)
   return {
-    capabilities: capabilitiesOf('channel', values.Capabilities),
+    capabilities: capabilitiesOf('channel', values.Capabilities, providedCapability),
     addresses: values.OrdererAddresses?.addresses ?? [],
     consortium: values.Consortium?.name ?? '',
   }
@@ -218,9 +216,9 @@ function readApplication(group: ConfigGroup, msps: MspDefinitions) {
   }
 }
 
-function capabilitiesOf(section: CapabilitySection, value: Capabilities | undefined): ReadonlySet<string> {
+function capabilitiesOf(section: CapabilitySection, value: Capabilities | undefined, provided?: string): ReadonlySet<string> {
   const names = new Set([...(value?.capabilities.keys() ?? [])].sort(compareUtf8))
-  checkCapabilities(section, names)
+  checkCapabilities(section, names, provided)
   return names
 }
 

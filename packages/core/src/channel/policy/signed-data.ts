@@ -1,5 +1,5 @@
-import type { Identity, IdentityProvider } from '@heddle/api'
-import type { Membership, PublicKey, SignedData } from '@heddle/api/identity'
+import type { Identity } from '@heddle/api'
+import type { Membership, PublicKey, SignatureVerifier, SignedData } from '@heddle/api/identity'
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { isVerdict } from '@heddle/api/internal/model/errors'
 import { BASE_SIGNERS, MAX_SIGNATURES_PER_SIGNER, MAX_SIGNERS_PER_MSP } from '@heddle/api/internal/model/protocol-limits'
@@ -45,7 +45,7 @@ interface Signer {
  */
 export async function verifiedIdentities(
   membership: Membership,
-  provider: IdentityProvider,
+  provider: SignatureVerifier,
   signed: readonly SignedData[],
 ): Promise<readonly Identity[]> {
   return (await verifiedSigners(membership, provider, signed)).map(({ identity }) => identity)
@@ -60,7 +60,7 @@ export interface VerifiedSigner {
 /** Like {@link verifiedIdentities}, with the positions of the signatures. */
 export async function verifiedSigners(
   membership: Membership,
-  provider: IdentityProvider,
+  provider: SignatureVerifier,
   signed: readonly SignedData[],
 ): Promise<readonly VerifiedSigner[]> {
   if (signed.length === 1) {
@@ -99,7 +99,7 @@ export async function verifiedSigners(
 }
 
 async function verifyInChunks(
-  provider: IdentityProvider,
+  provider: SignatureVerifier,
   checks: readonly { readonly identity: Identity; readonly item: SignedData }[],
 ): Promise<readonly boolean[]> {
   const verdicts: boolean[] = []

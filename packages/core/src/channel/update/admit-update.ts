@@ -3,6 +3,7 @@ import { decodingUpdate } from '@heddle/api/internal/channel/config-envelope'
 import { ChannelError, ConfigUpdateError } from '@heddle/api/internal/channel/errors'
 import type { EnvelopeView } from '@heddle/api/model'
 import { type ConfigGroup, type ConfigUpdate, ConfigUpdateEnvelope } from '@heddle/api/model'
+import { pluginCapabilities } from '../config/capabilities.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { type ConfigElement, type ConfigMap, configMap } from '../config/config-map.ts'
 import { checkConsensusMigration } from '../config/config-transition.ts'
@@ -46,6 +47,7 @@ export async function admitConfigUpdate(
   const applied = loadUpdate(current, authorized, provider)
   checkConsensusMigration(current, applied.next, update)
   checkConsenters(current, applied.next)
+  checkCapabilitiesKept(current, applied.next)
   return applied
 }
 
@@ -61,6 +63,14 @@ export function checkNotStale(current: ChannelConfig, envelope: EnvelopeView): v
   } catch (error) {
     if (!(error instanceof ConfigUpdateError) || error.data.isAhead !== true) throw error
   }
+}
+
+/** A node may start from a snapshot or a later config block, and must still learn that it needs a plugin for the blocks before. */
+function checkCapabilitiesKept(current: ChannelConfig, next: ChannelConfig): void {
+  const [capability] = pluginCapabilities(current.capabilities.channel).filter((name) => !next.capabilities.channel.has(name))
+  if (capability === undefined) return
+  const message = `the capability ${capability} cannot be removed, because the ledger may have signatures that need it`
+  throw new ConfigUpdateError('CONFIG_UPDATE_FORBIDDEN', message, { capability })
 }
 
 function framingLimit(root: ConfigGroup): number {

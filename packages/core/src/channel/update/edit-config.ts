@@ -302,6 +302,12 @@ export function setCapabilities(
   return editConfig(config, (root) => change(groupAt(root, path), 'Capabilities', Capabilities, () => ({ capabilities })))
 }
 
+/** Adds a name to `/Channel/Capabilities`. Every node of the channel must know it, or halts there. */
+export function addCapability(config: Config, name: string): Config {
+  const known = Capabilities.decode(config.channelGroup?.values.get('Capabilities')?.value ?? new Uint8Array(0)).capabilities
+  return setCapabilities(config, 'channel', [...known.keys(), name])
+}
+
 /** Sets the consensus type and its metadata. Orderers accept a new type only as part of a migration. */
 export function setConsensusType(config: Config, type: string, metadata: Uint8Array): Config {
   return editConsensus(config, (current) => ({ ...current, type, metadata }))

@@ -1,6 +1,6 @@
-import type { Identity, IdentityProvider } from '@heddle/api'
+import type { Identity } from '@heddle/api'
 import { HeddleError } from '@heddle/api'
-import type { Membership, SignedData } from '@heddle/api/identity'
+import type { Membership, SignatureVerifier, SignedData } from '@heddle/api/identity'
 import { callerOf } from '@heddle/api/internal/channel/preverify'
 import { EndorserError } from '@heddle/api/internal/endorsement/errors'
 import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
@@ -76,13 +76,13 @@ export function refuseCreator(cause: unknown): never {
 export async function signerOf(
   { identity: serialized, data, signature }: SignedData,
   membership: Membership,
-  provider: IdentityProvider,
+  verifier: SignatureVerifier,
   now: number,
 ): Promise<Identity> {
   const pending = membership.preverify?.(serialized, 'request')
   if (pending !== undefined) await pending
   const identity = validMember(serialized, membership, now)
-  const [isValid] = await provider.verifyAll([{ key: identity.publicKey, data, signature }])
+  const [isValid] = await verifier.verifyAll([{ key: identity.publicKey, data, signature }])
   if (isValid === true) return identity
   const { mspId } = identity
   throw new EndorserError('ENDORSER_BAD_SIGNATURE', `the request has an invalid signature for its creator (${mspId})`, { mspId })

@@ -17,7 +17,7 @@ it('rejects private data in Init', async () => {
 })
 
 it('rejects a purge on a channel without the capability V2_5', async () => {
-  const config = { ...fakeConfig(['Org1MSP']), capabilities: { application: new Set(['V2_0']) } }
+  const config = { ...fakeConfig(['Org1MSP']), capabilities: { channel: new Set(['V2_0']), application: new Set(['V2_0']) } }
   expect((await invoke((stub) => stub.purgePrivateData(OWN, 'k'), { config })).message).toContain('V2_5 or later is required')
 })
 

@@ -17,7 +17,7 @@ export interface EndorserChannelConfig {
   /** The serialized common.Config. */
   readonly configBytes?: Uint8Array
   readonly ordering?: { readonly batchSize: { readonly absoluteMaxBytes: number } }
-  readonly capabilities: { readonly application: ReadonlySet<string> }
+  readonly capabilities: { readonly channel: ReadonlySet<string>; readonly application: ReadonlySet<string> }
   readonly organizations: { readonly application: readonly { readonly mspId: string }[] }
 }
 

@@ -1,4 +1,4 @@
-import type { Identity, IdentityProvider } from '@heddle/api'
+import type { Identity } from '@heddle/api'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import type { Membership, Signer } from '@heddle/api/identity'
 import { Deadlines, type Expiring } from '@heddle/api/internal/concurrency/deadlines'
@@ -16,9 +16,11 @@ import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import type { ProposalResponse } from '@heddle/api/model'
 import type { Awaitable, Clock, Environment } from '@heddle/api/utilities'
 import { FairPool, InFlightSet, type Lease } from '@heddle/api/utilities'
+import { enabledFormat, type FormatProvider, transactionVerifier } from '../../channel/policy/transaction-signatures.ts'
 import { inject, injectable } from '../../injection.ts'
 import { type OwnSignatures, OwnSignaturesToken } from '../validate/own-signatures.ts'
 import { checkAccess, refuseCreator, validMember } from './access-control.ts'
+import { EndorsementSigner } from './endorsement-signer.ts'
 import type { EndorserChannel, EndorserChannelConfig } from './endorser-channel.ts'
 import { EndorserMetrics } from './endorser-metrics.ts'
 import { checkKeyPolicies } from './key-policy-check.ts'
@@ -84,6 +86,7 @@ export class Endorser {
   private active = 0
   /** The invocations that have not responded yet. */
   private readonly invocations = new InFlightSet<Invocation>()
+  private readonly endorsements: EndorsementSigner
   private readonly deadlines: Deadlines
   private readonly metrics: EndorserMetrics
   /** Set while `stop` waits for the last proposal. */
@@ -93,11 +96,12 @@ export class Endorser {
   /** @param ownSignatures lets validation skip this peer's own endorsements when they come back in a block */
   constructor(
     @inject(PortTokens.Signer) private readonly signer: Signer,
-    @inject(PortTokens.IdentityProvider) private readonly identityProvider: Pick<IdentityProvider, 'verifyAll'>,
+    @inject(PortTokens.IdentityProvider) private readonly identityProvider: FormatProvider,
     @inject(PortTokens.Environment) { clock, metrics }: Pick<Environment, 'clock' | 'metrics'>,
     @inject(EndorserOptionsToken) private readonly options: EndorserOptions,
-    @inject(OwnSignaturesToken) private readonly ownSignatures?: OwnSignatures,
+    @inject(OwnSignaturesToken) ownSignatures?: OwnSignatures,
   ) {
+    this.endorsements = new EndorsementSigner(signer, identityProvider, ownSignatures)
     this.clock = clock
     this.timeLimit = options.timeLimit ?? 30_000
     this.deadlines = new Deadlines(clock, this.timeLimit)
@@ -170,10 +174,10 @@ export class Endorser {
       const pending = this.membershipFor(channel).preverify?.(parsed.creator, 'request')
       if (pending !== undefined) await pending.catch(refuseCreator)
       const creator = this.identify(parsed.creator, this.membershipFor(channel))
-      const verdicts = await this.identityProvider.verifyAll([
+      const verdicts = await transactionVerifier(this.identityProvider, channel?.config).verifyAll([
         { key: creator.publicKey, data: parsed.proposalBytes, signature: parsed.signature },
       ])
-      if (verdicts[0] !== true) throw badSignature(creator)
+      if (verdicts[0] !== true) throw badSignature(creator, this.identityProvider, channel?.config)
       checkCreator(parsed, creator)
       checkTimestamp(parsed, this.clock.now(), this.options.timeWindow ?? PROPOSAL_TIME_WINDOW_MS)
       slot = this.slots.take(creator)
@@ -196,14 +200,8 @@ export class Endorser {
         return answer
       }
       // Signing can queue for a long time, so the simulation has already released its snapshot.
-      const { signer } = this
-      // Read the identity before signing, because the certificate may be renewed meanwhile.
-      const { identity } = signer
-      const message = Buffer.concat([answer.payload, identity])
-      const signature = await signer.sign(message)
-      this.ownSignatures?.remember(message, signature)
+      answer.endorsement = await this.endorsements.sign(answer.payload, channel?.config)
       answer.version = 1
-      answer.endorsement = { endorser: identity, signature }
       this.metrics.responded(name, parsed.chaincode, 'endorsed', started)
       return answer
     } catch (cause) {
@@ -388,8 +386,10 @@ function isInstallation({ chaincode, args }: ParsedProposal): boolean {
   return chaincode === LIFECYCLE_NAMESPACE && Buffer.from(args[0] ?? NONE).toString() === 'InstallChaincode'
 }
 
-function badSignature({ mspId }: Identity): EndorserError {
-  const message = `the proposal has an invalid signature for its creator (${mspId})`
+function badSignature({ mspId }: Identity, provider: FormatProvider, config: EndorserChannelConfig | undefined): EndorserError {
+  const missing = enabledFormat(provider, config) === undefined ? provider.signatureFormat?.().capability : undefined
+  const hint = missing === undefined ? '' : `; a client with a signatureFormat needs a channel with the capability ${missing}`
+  const message = `the proposal has an invalid signature for its creator (${mspId})${hint}`
   return new EndorserError('ENDORSER_BAD_SIGNATURE', message, { mspId })
 }
 

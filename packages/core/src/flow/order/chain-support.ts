@@ -80,6 +80,8 @@ export class ChainSupport {
   listener: ChainListener | undefined
   /** See `ConfigProcessorDeps.divergence`. It is set once the orderer compares its chain with others. */
   divergence = async (): Promise<string | undefined> => undefined
+  /** See `ConfigProcessorDeps.capabilityProblem`. It is set together with `divergence`. */
+  capabilityProblem = async (_capability: string): Promise<string | undefined> => undefined
   private signer:
     | { readonly config: ChannelConfig; readonly identity: Uint8Array; readonly problem: string | undefined }
     | undefined
@@ -103,6 +105,7 @@ export class ChainSupport {
       filters,
       config: () => chain.config,
       divergence: () => this.divergence(),
+      capabilityProblem: (capability) => this.capabilityProblem(capability),
       checkQuorum: (current, next) => checkQuorumRemains({ ...deps, members, identityOf }, current, next),
     })
     const mspIdOf = (node: string): string | undefined => {

@@ -1,5 +1,5 @@
 import type { Identity, IdentityProvider } from '@heddle/api'
-import type { PublicKey } from '@heddle/api/identity'
+import type { PublicKey, SignatureVerifier } from '@heddle/api/identity'
 import { BATCH_CEILING } from '@heddle/api/internal/ordering/block-cutter'
 import { MAX_CONFIG_SIZE_FACTOR, MAX_PENDING_SLOW_SIGNATURES } from '@heddle/api/internal/ordering/limits'
 import { costRefusal, envelopeSize } from '@heddle/api/internal/ordering/submission'
@@ -9,6 +9,7 @@ import { OrderError } from '@heddle/api/ordering-service'
 import type { Clock } from '@heddle/api/utilities'
 import { InFlightMap, InFlightSet, microtask } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { transactionVerifier } from '../../channel/policy/transaction-signatures.ts'
 import { isOverfull } from '../../channel/update/organization-quota.ts'
 import { memberOf, preverifyCaller, refusalOfContents } from './member-of.ts'
 
@@ -210,7 +211,7 @@ export class IngressFilters {
     }
     this.assertAffordable(config, envelope)
     const sender = this.sender(config, envelope, expiry === 'check-expiry' ? this.clock.now() : Number.NEGATIVE_INFINITY)
-    if (this.provider.isCanonicalSignature?.(sender.publicKey, envelope.signature) !== false) return sender
+    if (this.verifierOf(config, envelope).isCanonicalSignature?.(sender.publicKey, envelope.signature) !== false) return sender
     // Anybody can add bytes to a signature, which would be ordered at the expense of its signer.
     throw new OrderError('ORDER_FORBIDDEN', 'the envelope signature is invalid, or is not in its canonical encoding', {
       signatureBytes: envelope.signature.length,
@@ -246,6 +247,10 @@ export class IngressFilters {
     }
     if (this.checks.length === 0) microtask(() => this.flush())
     this.checks.push({ envelope, config, key: identity.publicKey, data: envelope.payload, signature: envelope.signature, done })
+  }
+
+  private verifierOf(config: ChannelConfig, { type }: EnvelopeView): SignatureVerifier {
+    return type === HeaderType.ENDORSER_TRANSACTION ? transactionVerifier(this.provider, config) : this.provider
   }
 
   /**
@@ -307,15 +312,16 @@ export class IngressFilters {
 
   /** A batch ends with its slowest check. Among slow keys, one forged envelope would hold up the sender that it names. */
   private flush(): void {
-    const batches = Map.groupBy(this.checks, ({ key }) => key.provider)
+    const byVerifier = Map.groupBy(this.checks, ({ config, envelope }) => this.verifierOf(config, envelope))
     this.checks = []
-    for (const checks of batches.values()) this.verify(checks)
+    for (const [verifier, all] of byVerifier)
+      for (const checks of Map.groupBy(all, ({ key }) => key.provider).values()) this.verify(verifier, checks)
   }
 
-  private verify(checks: readonly SignatureCheck[]): void {
+  private verify(verifier: SignatureVerifier, checks: readonly SignatureCheck[]): void {
     let verdicts: readonly boolean[] | Promise<readonly boolean[]>
     try {
-      verdicts = this.provider.verifyAll(checks)
+      verdicts = verifier.verifyAll(checks)
     } catch (error) {
       this.fail(checks, error)
       return

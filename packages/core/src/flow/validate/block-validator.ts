@@ -6,6 +6,7 @@ import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import type { Block } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+import { transactionVerifier } from '../../channel/policy/transaction-signatures.ts'
 import { validateConfigTransaction } from '../../channel/update/config-transaction.ts'
 import { inject, injectable } from '../../injection.ts'
 import { BlockValidation, type ConfigCheck, type PreparedBlock, type ValidationContext } from './block-validation.ts'
@@ -50,12 +51,14 @@ export class BlockValidator {
     const structures: TransactionStructure[] = new Array(block.data.length)
     const signatures: SignatureSlots[] = new Array(block.data.length)
     const checks = new SignatureChecks(this.provider, this.own)
+    // An earlier block may yet change the config, so `validate` checks this guess.
+    const verifier = transactionVerifier(this.provider, this.policies?.config)
     function* decode(): Steps<Promise<SignatureVerdicts>> {
       for (let i = 0; i < structures.length; i++) {
         structures[i] = yield* checkStructureInSteps(block.envelope(i))
         signatures[i] = yield* checks.add(structures[i]!)
       }
-      return checks.start()
+      return checks.verify(verifier)
     }
     // The caller may discard a prepared block without awaiting the verdicts.
     return { block, structures, signatures, verdicts: handled(Promise.resolve(inSlices(decode()))) }
@@ -67,7 +70,7 @@ export class BlockValidator {
    * @throws ValidationHalted
    */
   async validate(prepared: PreparedBlock, context: ValidationContext): Promise<ValidatedBlock> {
-    const verdicts = await prepared.verdicts
+    const verdicts = await (await prepared.verdicts).by(transactionVerifier(this.provider, context.config))
     try {
       const validation = new BlockValidation(
         prepared,

@@ -1,8 +1,9 @@
 import type { IdentityProvider } from '@heddle/api'
-import type { PublicKey } from '@heddle/api/identity'
+import type { PublicKey, SignatureVerifier } from '@heddle/api/identity'
 import { joinBytes } from '@heddle/api/internal/model/byte-slab'
 import { MAX_ENDORSED_BYTES, MAX_ENDORSEMENTS } from '@heddle/api/internal/model/protocol-limits'
 import type { Steps } from '@heddle/api/internal/model/steps'
+import { HeaderType } from '@heddle/api/model'
 import type { Awaitable } from '@heddle/api/utilities'
 import { ValidationHalted } from './errors.ts'
 import type { OwnSignatures } from './own-signatures.ts'
@@ -23,6 +24,8 @@ export interface SignatureSlots {
 /** The verification results for a block's signatures. They show that a key signed, not that its owner is trusted. */
 export interface SignatureVerdicts {
   isValid(slot: number): boolean
+  /** Returns the results of a `transactionVerifier`. It verifies the signatures again unless that one has given these results. */
+  by(verifier: SignatureVerifier): Awaitable<SignatureVerdicts>
 }
 
 const NO_ENDORSEMENTS: readonly number[] = Object.freeze([])
@@ -67,13 +70,15 @@ class Item {
 }
 
 /**
- * Collects all signatures of a block and verifies them in one call. Verification does not depend on the channel
- * configuration, so it may run before the previous block is committed.
+ * Collects all signatures of a block and verifies them in one call. Verification depends on the channel
+ * configuration only through the signature format, so it may run before the previous block is committed.
  */
 export class SignatureChecks {
   private readonly provider: IdentityProvider
   private readonly own: OwnSignatures | undefined
   private readonly items: Item[] = []
+  /** The slots of the signatures that no format applies to, which are those of envelopes other than transactions. */
+  private readonly ordinary: number[] = []
   private readonly signers = new SeenSigners()
   /** The total size of the messages that must be joined. */
   private joined = 0
@@ -88,6 +93,7 @@ export class SignatureChecks {
     if (header !== undefined) return { creator: NO_KEY, endorsements: NO_ENDORSEMENTS }
     const creatorKey = this.keyOf(view.creator, view.signature)
     const creator = this.check(creatorKey, view.payload, undefined, view.signature)
+    if (creator >= 0 && view.type !== HeaderType.ENDORSER_TRANSACTION) this.ordinary.push(creator)
     yield this.signers.stepsFor(creatorKey)
     if (body !== undefined || action === undefined || action.results !== undefined)
       return { creator, endorsements: NO_ENDORSEMENTS }
@@ -111,11 +117,6 @@ export class SignatureChecks {
     return this.check(key, payload, endorser, signature)
   }
 
-  /** Starts verification. The result rejects with ValidationHalted if the provider fails. */
-  start(): Promise<SignatureVerdicts> {
-    return this.verify()
-  }
-
   private keyOf(identity: Uint8Array, signature: Uint8Array): PublicKey | undefined {
     return signature.length === 0 ? undefined : this.provider.keyOf(identity)
   }
@@ -125,11 +126,11 @@ export class SignatureChecks {
   }
 
   /** Verifies in one call if the signed messages fit in memory together, and otherwise in batches. */
-  private verifyAll(): Awaitable<readonly boolean[]> {
-    return this.joined <= MAX_JOINED_BYTES ? this.provider.verifyAll(this.items) : this.verifyInBatches()
+  private verifyAll(verifier: SignatureVerifier): Awaitable<readonly boolean[]> {
+    return this.joined <= MAX_JOINED_BYTES ? verifier.verifyAll(this.items) : this.verifyInBatches(verifier)
   }
 
-  private async verifyInBatches(): Promise<readonly boolean[]> {
+  private async verifyInBatches(verifier: SignatureVerifier): Promise<readonly boolean[]> {
     const { items } = this
     let verdicts: readonly boolean[] = []
     for (let from = 0; from < items.length; ) {
@@ -139,18 +140,32 @@ export class SignatureChecks {
         if (item.second !== undefined) bytes += item.first.length + item.second.length
         batch.push(item)
       }
-      verdicts = verdicts.concat(await this.provider.verifyAll(batch))
+      verdicts = verdicts.concat(await verifier.verifyAll(batch))
     }
     return verdicts
   }
 
-  private async verify(): Promise<SignatureVerdicts> {
+  /** Returns the verdicts, with those of the provider itself for the signatures that no format applies to. */
+  private async withOrdinary(verdicts: readonly boolean[]): Promise<readonly boolean[]> {
+    const ordinary = await this.provider.verifyAll(this.ordinary.map((slot) => this.items[slot]!))
+    const corrected = [...verdicts]
+    for (const [i, slot] of this.ordinary.entries()) corrected[slot] = ordinary[i] === true
+    return corrected
+  }
+
+  /** Verifies the signatures with a `transactionVerifier`. It rejects with ValidationHalted if that fails. */
+  async verify(verifier: SignatureVerifier): Promise<SignatureVerdicts> {
     let verdicts: readonly boolean[]
     try {
-      verdicts = await this.verifyAll()
+      verdicts = await this.verifyAll(verifier)
+      if (verifier !== this.provider && this.ordinary.length > 0) verdicts = await this.withOrdinary(verdicts)
     } catch (cause) {
       throw new ValidationHalted('VALIDATION_SIGNATURES_UNAVAILABLE', 'failed to verify the signatures of a block', {}, { cause })
     }
-    return { isValid: (slot) => slot === OWN || verdicts[slot] === true }
+    const result: SignatureVerdicts = {
+      isValid: (slot) => slot === OWN || verdicts[slot] === true,
+      by: (other) => (other === verifier ? result : this.verify(other)),
+    }
+    return result
   }
 }

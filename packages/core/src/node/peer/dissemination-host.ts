@@ -9,11 +9,12 @@ import type {
   VerificationResult,
   VerifyBlockOptions,
 } from '@heddle/api/dissemination'
-import type { Signer } from '@heddle/api/identity'
+import type { SignatureVerifier, SignedData, Signer } from '@heddle/api/identity'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import type { Block } from '@heddle/api/model'
 import type { Environment } from '@heddle/api/utilities'
 import type { AnchorPeerAddress } from '../../channel/config/channel-config.ts'
+import { transactionVerifier } from '../../channel/policy/transaction-signatures.ts'
 import type { ConsenterLookup, ConsenterNodes } from '../../client/orderers/broadcast-endpoint.ts'
 import { inject, injectable } from '../../injection.ts'
 import { NodeError } from '../errors.ts'
@@ -117,11 +118,18 @@ export class DisseminationHost implements PeerChannelHost {
     return channelMember(identity, this.committer.config, this.environment.clock.now())
   }
 
-  async verify(identity: Uint8Array, message: Uint8Array, signature: Uint8Array): Promise<boolean> {
+  verify(identity: Uint8Array, message: Uint8Array, signature: Uint8Array): Promise<boolean> {
+    return this.verifyWith(this.identityProvider, { identity, data: message, signature })
+  }
+
+  /** Like `verify`, for a proposal or an endorsement, which may be in the channel's signature format. */
+  verifyInTransaction(signed: SignedData): Promise<boolean> {
+    return this.verifyWith(transactionVerifier(this.identityProvider, this.committer.config), signed)
+  }
+
+  private async verifyWith(verifier: SignatureVerifier, { identity, data, signature }: SignedData): Promise<boolean> {
     const key = this.identityProvider.keyOf(identity)
-    if (key === undefined) return false
-    const [isValid] = await this.identityProvider.verifyAll([{ key, data: message, signature }])
-    return isValid === true
+    return key !== undefined && (await verifier.verifyAll([{ key, data, signature }]))[0] === true
   }
 
   anchorPeers(): readonly AnchorPeerEndpoint[] {

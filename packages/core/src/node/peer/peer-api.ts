@@ -4,6 +4,7 @@ import type { Membership, SignedData } from '@heddle/api/identity'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block, ProposalResponse } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
+import { transactionVerifier } from '../../channel/policy/transaction-signatures.ts'
 import type { GatewayConnection } from '../../client/connection.ts'
 import { DeliverService } from '../../flow/deliver/deliver-service.ts'
 import { checkAccess, checkPeerAccess, signerOf, validMember } from '../../flow/endorse/access-control.ts'
@@ -78,13 +79,13 @@ export class PeerApi {
   }
 
   /**
-   * Returns the signer of a request, if that is a valid member of the channel.
+   * Returns the signer of a proposal, if that is a valid member of the channel.
    * It grants no access; a server uses it to charge its limits.
    */
   async signer(channel: string, request: SignedData): Promise<Identity | undefined> {
     try {
       const { config, environment } = this.channelOf(channel)
-      return await signerOf(request, config.membership, this.provider, environment.clock.now())
+      return await signerOf(request, config.membership, transactionVerifier(this.provider, config), environment.clock.now())
     } catch (error) {
       if (error instanceof HeddleError) return undefined
       throw error

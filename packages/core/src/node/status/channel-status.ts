@@ -32,6 +32,8 @@ export interface NodeDetails {
   readonly hasLostState?: boolean | undefined
   /** Whether an orderer builds its blocks from a log in another system, such as Kafka. */
   readonly hasExternalLog?: boolean | undefined
+  /** The channel capability of the signature format that its identity plugin provides. */
+  readonly pluginCapability?: string | undefined
 }
 
 /** A peer or orderer of a channel, as another node sees it. */

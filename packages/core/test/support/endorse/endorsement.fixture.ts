@@ -97,7 +97,7 @@ export function fakeConfig(mspIds: readonly string[], acls: Record<string, strin
     membership: fakeMembership(mspIds),
     policies: { policy: (path) => policies[path] },
     acls: new Map(Object.entries(acls)),
-    capabilities: { application: new Set(['V2_5']) },
+    capabilities: { channel: new Set(['V2_0']), application: new Set(['V2_5']) },
     organizations: { application: mspIds.map((mspId) => ({ mspId })) },
   }
 }

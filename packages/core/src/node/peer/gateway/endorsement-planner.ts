@@ -276,7 +276,7 @@ function endorsementCheck({ config, host }: PeerChannel, policies: readonly Poli
     if (signer === undefined) return false
     const signers = all.map((each) => (each === one ? signer : each.candidate.identity))
     if (signer.id !== one.candidate.identity.id && !policies.every((policy) => policy.evaluate(signers))) return false
-    return host.verify(endorser, Buffer.concat([payload, endorser]), signature)
+    return host.verifyInTransaction({ identity: endorser, data: Buffer.concat([payload, endorser]), signature })
   }
 }
 

@@ -91,7 +91,8 @@ export class ProposalHold {
   private async isGenuine(): Promise<boolean> {
     const { host, ledger } = this.peer
     const { creator, proposalBytes, signature, chaincode } = this.proposal
-    const checks = Promise.all([host.verify(creator, proposalBytes, signature), readDefinition(ledger.state, chaincode)])
+    const signed = { identity: creator, data: proposalBytes, signature }
+    const checks = Promise.all([host.verifyInTransaction(signed), readDefinition(ledger.state, chaincode)])
     return checks.then(
       (results) => results.every(Boolean),
       () => false,
