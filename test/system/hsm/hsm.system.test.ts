@@ -6,6 +6,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
+import { batchedFormat, batchedSignatures } from '@heddle/batched-signatures'
 import ca from '@heddle/ca'
 import { bft } from '@heddle/consensus-bft'
 import { raft } from '@heddle/consensus-raft'
@@ -16,6 +17,7 @@ import { createNetwork, defineChaincode, loadConfigFile, type Network, type Netw
 import { openStoredCas } from '@heddle/sdk/host'
 import { conformance, freePorts } from '@heddle/testkit'
 import { afterEach, beforeAll, beforeEach, describe, it } from 'vitest'
+import { batchedIn } from '../../batched-signatures/signatures.fixture.ts'
 import { foundAndCommit } from '../../founding/founding.ts'
 import { isFull } from '../support/settings.ts'
 import { createTokens, importKey, LIBRARY, PIN } from './soft-hsm.ts'
@@ -115,6 +117,15 @@ it('Raft orderers, gossip peers and CAs run over TCP without a key file, and aga
     await write(network, TRANSACTIONS)
     await network.stop()
   }
+  assert.deepEqual(signingKeys(folder), [])
+})
+
+it('a peer whose key is in the token batches its endorsements', async () => {
+  const network = await start(definition({ identity: batchedSignatures({ identity: hsm() }) }))
+  const channel = network.channel('main')
+  const { blockNumber } = await channel.addCapability(batchedFormat.capability)
+  await write(network, 64)
+  assert.ok((await batchedIn(channel.blocks(blockNumber + 1))).endorsements)
   assert.deepEqual(signingKeys(folder), [])
 })
 
