@@ -13,6 +13,9 @@ export interface ClientPlan {
   readonly checkout: string
   readonly target: string | PeerEndpoint
   readonly options: ConnectOptions
+  /** The identities that take turns, each with a gateway of its own. Default: that of `options`. */
+  readonly identities?: readonly NonNullable<ConnectOptions['identity']>[]
+  readonly isBatched?: boolean
   readonly chaincode: string
   readonly function: string
 }
@@ -24,11 +27,15 @@ type Submit = (key: string) => Promise<unknown>
 const VALUE_BYTES = 256
 
 async function open(plan: ClientPlan): Promise<Submit> {
-  const entry = createRequire(join(plan.checkout, 'package.json')).resolve('@heddle/fabric/client')
-  const client: { connect: typeof connect } = await import(pathToFileURL(entry).href)
-  const contract = (await client.connect(plan.target, plan.options)).contract(plan.chaincode)
+  const load = (name: string) => import(pathToFileURL(createRequire(join(plan.checkout, 'package.json')).resolve(name)).href)
+  const client: { connect: typeof connect } = await load('@heddle/fabric/client')
+  const format = plan.isBatched ? { signatureFormat: (await load('@heddle/batched-signatures')).batchedFormat } : {}
+  const all = plan.identities?.map((identity) => ({ ...plan.options, identity })) ?? [plan.options]
+  const gateways = await Promise.all(all.map((options) => client.connect(plan.target, { ...options, ...format })))
+  const contracts = gateways.map((gateway) => gateway.contract(plan.chaincode))
+  let turn = 0
   // The value is text, because most chaincodes read their arguments as strings.
-  return (key) => contract.submit(plan.function, key, randomBytes(VALUE_BYTES / 2).toString('hex'))
+  return (key) => contracts[turn++ % contracts.length]!.submit(plan.function, key, randomBytes(VALUE_BYTES / 2).toString('hex'))
 }
 
 /** `submit` rejects unless its transaction is committed as VALID, and the first rejection fails the run. */

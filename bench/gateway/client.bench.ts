@@ -1,18 +1,21 @@
-// Measures an application that calls `connect()`, with a session and with ordinary (unary) calls, on the network of `bench processes`.
-// Each mode has a client process of its own, and the two take turns on one network.
+// Measures an application that calls `connect()`, on the network of `bench processes`: with a session, with ordinary (unary) calls, and
+// with a session and batched signatures. Each mode has a client process of its own, and they take turns. The first two share a network.
 import { randomUUID } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { percentile, runBenchmark } from '@heddle/testkit/benchmark'
 import type { ClientPlan } from './client-load.ts'
 import { compare, type Figure, optionChecks, type Say, type Subject } from './comparison.ts'
 import type { LoadResult } from './load-process.ts'
 import { MeasuredProcess } from './measured-process.ts'
-import { NetworkOfProcesses, THIS_CHECKOUT } from './network-of-processes.ts'
+import { clientIdentity, NetworkOfProcesses, THIS_CHECKOUT } from './network-of-processes.ts'
 
 const USAGE = `usage: npm run bench -- client [OPTION...]
   --against CHECKOUT  alternate with the nodes and the connect() of another built checkout, which becomes the reference
   --rounds N          report the median and the spread of N rounds (default: 1, or 3 with --against)
   --transactions N    measured transactions of each mode; the other phases scale with it (default: 20000)
+  --keys N            divide the calls between N clients, each with its own key and gateway (default: 1)
   --json              print one JSON object
 To drive a running network, such as one of Fabric, instead of starting one:
   --profile FILE      its connection profile
@@ -40,11 +43,21 @@ interface Phase extends LoadResult {
   readonly nodesCpu: number
 }
 
+/** A client process with the nodes that it calls. */
+interface Mode {
+  readonly client: MeasuredProcess
+  /** Ends the names of its rows. */
+  readonly suffix: string
+  readonly nodes: readonly MeasuredProcess[]
+  readonly warmUpShare: number
+}
+
 const { values: options } = parseArgs({
   options: {
     against: { type: 'string' },
     rounds: { type: 'string' },
     transactions: { type: 'string' },
+    keys: { type: 'string' },
     profile: { type: 'string' },
     msp: { type: 'string' },
     channel: { type: 'string' },
@@ -58,13 +71,17 @@ const check = optionChecks(USAGE, options.help)
 const { against, profile } = options
 const rounds = check.count('rounds', options.rounds ?? (against === undefined ? 1 : 3))
 const transactions = check.count('transactions', options.transactions ?? 20_000)
+const keys = check.count('keys', options.keys ?? 1)
 const running = runningNetwork()
 const reference = against === undefined ? undefined : subject(check.checkout(against))
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
 
 await runBenchmark('client', (say) => {
-  const standIns = ['throughput', 'cpu', 'cpu-client', 'p50-lone'].map((metric) => [`${metric}-session`, `${metric}-unary`])
+  const standIns = ['throughput', 'cpu', 'cpu-client', 'p50-lone'].flatMap((metric) => [
+    [`${metric}-session`, `${metric}-unary`],
+    [`${metric}-batched`, `${metric}-session`],
+  ])
   return compare(
     subject({ name: 'this checkout', checkout: THIS_CHECKOUT }),
     reference,
@@ -91,59 +108,73 @@ function subject({ name, checkout }: { name: string; checkout: string }): Subjec
 async function measureRunning(plan: ClientPlan, say: Say): Promise<Figure[]> {
   await using client = startClient('client')
   await connect(client, plan)
-  return await measure(new Map([[client, '']]), [], PROFILE_IN_FLIGHT, say)
+  return await measure([{ client, suffix: '', nodes: [], warmUpShare: WARM_UP_SHARE }], PROFILE_IN_FLIGHT, say)
 }
 
 async function measureModes(checkout: string, say: Say): Promise<Figure[]> {
-  say('starting the network')
-  await using network = await NetworkOfProcesses.start({ processes: 'each', ordering: '@heddle/consensus-raft', checkout })
-  const { peers, channel, chaincode, mspId, certificate, privateKey } = network.plan
-  const { host, port, ca, servername } = peers[0]!
-  const target = { address: `${host}:${port}`, tls: { roots: ca, serverName: servername } }
-  const plan = {
-    checkout,
-    target,
-    options: { channel, identity: { mspId, certificate, privateKey } },
-    chaincode,
-    function: 'put',
+  await using started = new AsyncDisposableStack()
+  const modes: Mode[] = []
+  const addMode = (name: string, { nodes }: NetworkOfProcesses, warmUpShare = WARM_UP_SHARE): MeasuredProcess => {
+    const client = started.use(startClient(name))
+    modes.push({ client, suffix: `-${name}`, nodes, warmUpShare })
+    return client
   }
-  await using session = startClient('session')
-  await using unary = startClient('unary')
-  await connect(session, plan)
-  const withoutSession = { ...plan.options, session: false }
-  await connect(unary, { ...plan, options: withoutSession }).catch((error: Error) => {
+  say('starting the network')
+  const network = started.use(await startNetwork(checkout, false))
+  const plan = await planFor(network, checkout)
+  await connect(addMode('session', network), plan)
+  const unary = addMode('unary', network)
+  await connect(unary, { ...plan, options: { ...plan.options, session: false } }).catch((error: Error) => {
     if (checkout === THIS_CHECKOUT || !/\bsession\b/.test(error.message)) throw error
     // Both clients still run, so that these nodes get as warm as the ones that they are compared with.
     say('this connect() has no option `session`, so both clients make ordinary calls')
     return connect(unary, plan)
   })
-  return await measure(new Map([session, unary].map((client) => [client, `-${client.name}`])), network.nodes, IN_FLIGHT, say)
+  if (existsSync(join(checkout, 'packages/batched-signatures'))) {
+    say('starting the network with batched signatures')
+    const batched = started.use(await startNetwork(checkout, true))
+    // Two clients warm up the other network.
+    await connect(addMode('batched', batched, 2 * WARM_UP_SHARE), { ...(await planFor(batched, checkout)), isBatched: true })
+  } else say('this checkout has no batched signatures')
+  return await measure(modes, IN_FLIGHT, say)
 }
 
-/** @param suffixes the clients, each with the suffix of its rows */
-async function measure(
-  suffixes: ReadonlyMap<MeasuredProcess, string>,
-  nodes: readonly MeasuredProcess[],
-  inFlight: number,
-  say: Say,
-): Promise<Figure[]> {
-  const inTurns = async (name: string, phases: number, share: number, concurrency: number) => {
-    const count = Math.ceil((transactions * share) / phases)
-    const results = new Map([...suffixes.keys()].map((client) => [client, [] as Phase[]]))
+function otherClients(): string[] {
+  return Array.from({ length: keys - 1 }, (_, i) => `client${i + 1}`)
+}
+
+function startNetwork(checkout: string, batched: boolean): Promise<NetworkOfProcesses> {
+  const clients = keys > 1 ? { clients: otherClients() } : {}
+  return NetworkOfProcesses.start({ processes: 'each', ordering: '@heddle/consensus-raft', checkout, batched, ...clients })
+}
+
+async function planFor({ plan, folder }: NetworkOfProcesses, checkout: string): Promise<ClientPlan> {
+  const { host, port, ca, servername } = plan.peers[0]!
+  const target = { address: `${host}:${port}`, tls: { roots: ca, serverName: servername } }
+  const identities = await Promise.all(['Client', ...otherClients()].map((name) => clientIdentity(folder, 'Org1', name)))
+  return { checkout, target, options: { channel: plan.channel }, identities, chaincode: plan.chaincode, function: 'put' }
+}
+
+async function measure(modes: readonly Mode[], inFlight: number, say: Say): Promise<Figure[]> {
+  const inTurns = async (name: string, phases: number, shareOf: (mode: Mode) => number, concurrency: number) => {
+    const results = new Map(modes.map((mode) => [mode, [] as Phase[]]))
     for (let i = 1; i <= phases; i++)
       // Swapping the order cancels a steady drift in the speed of the machine or of the nodes.
-      for (const [client, done] of i % 2 === 1 ? results : [...results].reverse()) {
+      for (const [mode, done] of i % 2 === 1 ? results : [...results].reverse()) {
+        const { client, nodes } = mode
+        const count = Math.ceil((transactions * shareOf(mode)) / phases)
         const phase = await run(client, nodes, count, concurrency)
         done.push(phase)
         say(`${name} ${i} of ${phases}, ${client.name}: ${count} transactions, ${rateOf([phase]).toFixed(0)}/s`)
       }
     return results
   }
-  await inTurns('warm-up', 1, WARM_UP_SHARE, inFlight)
-  const loaded = await inTurns('load', PHASES, 1, inFlight)
-  const lone = await inTurns('single', PHASES, SEQUENTIAL_SHARE, 1)
-  return [...suffixes].flatMap(([client, suffix]) => {
-    const phases = loaded.get(client)!
+  await inTurns('warm-up', 1, (mode) => mode.warmUpShare, inFlight)
+  const loaded = await inTurns('load', PHASES, () => 1, inFlight)
+  const lone = await inTurns('single', PHASES, () => SEQUENTIAL_SHARE, 1)
+  return modes.flatMap((mode) => {
+    const { suffix, nodes } = mode
+    const phases = loaded.get(mode)!
     const mean = (cpu: 'clientCpu' | 'nodesCpu'): number => sum(phases.map((each) => each[cpu])) / latenciesOf(phases).length
     // A row that is NaN is left out. The nodes of a running network are not observed, so there is no total.
     const total = nodes.length === 0 ? Number.NaN : mean('clientCpu') + mean('nodesCpu')
@@ -151,7 +182,7 @@ async function measure(
       { metric: `throughput${suffix}`, unit: 'transactions/s', value: rateOf(phases) },
       { metric: `cpu${suffix}`, unit: 'us/transaction', value: total },
       { metric: `cpu-client${suffix}`, unit: 'us/transaction', value: mean('clientCpu') },
-      { metric: `p50-lone${suffix}`, unit: 'ms', value: percentile(latenciesOf(lone.get(client)!), 0.5) },
+      { metric: `p50-lone${suffix}`, unit: 'ms', value: percentile(latenciesOf(lone.get(mode)!), 0.5) },
     ]
   })
 }

@@ -3,6 +3,7 @@ import type { Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { batchedFormat } from '@heddle/batched-signatures'
 import { freePorts } from '@heddle/testkit'
 import { Child } from '../../packages/testkit/src/child.ts'
 import { delayProxy } from './delay-proxy.ts'
@@ -42,6 +43,10 @@ export interface ProcessLayout {
   readonly checkout?: string
   /** The source of the chaincode's module. Default: a store of keys and values. */
   readonly chaincode?: string
+  /** Whether the channel has batched signatures. Default: false. */
+  readonly batched?: boolean
+  /** The names of the clients of Org1 besides `Client`. Default: none. */
+  readonly clients?: readonly string[]
 }
 
 /** Two organizations with a peer each, and their orderers, with Fabric's services over TLS. */
@@ -77,7 +82,8 @@ export class NetworkOfProcesses {
     await writeFile(
       file,
       JSON.stringify({
-        organizations: ['Org1', 'Org2'],
+        organizations: [layout.clients ? { name: 'Org1', clients: ['client', ...layout.clients] } : 'Org1', 'Org2'],
+        identity: layout.batched ? 'batched-signatures' : undefined,
         ordering,
         dissemination: gossip ? '@heddle/gossip' : undefined,
         chaincodes: { kv: { module: './chaincode.mjs', endorsement: "AND('Org1MSP.peer','Org2MSP.peer')", version: '1' } },
@@ -103,6 +109,7 @@ export class NetworkOfProcesses {
           nodes.push(MeasuredProcess.heddle(name, cli, ['node', 'start', '--node', name, ...common]))
       await Promise.all(nodes.map(ready))
       if (processes === 'each') await run('chaincode', 'deploy')
+      if (layout.batched) await run('channel', 'update', '--capability', batchedFormat.capability, '--yes')
       const target = async (role: string, organization: string, name: string): Promise<Target> => ({
         host: HOST,
         port: servicePort(name),
@@ -152,9 +159,9 @@ export class NetworkOfProcesses {
 }
 
 /** Reads the identity of an organization's client, which `heddle node prepare` has written. */
-export async function clientIdentity(folder: string, organization: 'Org1' | 'Org2') {
+export async function clientIdentity(folder: string, organization: 'Org1' | 'Org2', name = 'Client') {
   const domain = organization.toLowerCase()
-  const msp = join(folder, `data/organizations/peerOrganizations/${domain}/users/Client@${domain}/msp`)
+  const msp = join(folder, `data/organizations/peerOrganizations/${domain}/users/${name}@${domain}/msp`)
   const onlyFile = async (name: string) => readFile(join(msp, name, (await readdir(join(msp, name)))[0]!), 'utf8')
   return { mspId: `${organization}MSP`, certificate: await onlyFile('signcerts'), privateKey: await onlyFile('keystore') }
 }
