@@ -79,7 +79,12 @@ export function genesisBlock(definition: GenesisDefinition, { timestamp = 0, non
     },
     data: ConfigEnvelope.encode({ config }),
   })
-  return Block.create(0, NONE, [Envelope.encode({ payload })]).withMetadata({
+  return genesisBlockOf([Envelope.encode({ payload })])
+}
+
+/** Creates the genesis block with this data, and with the metadata that every genesis block has. */
+export function genesisBlockOf(data: readonly Uint8Array[]): Block {
+  return Block.create(0, NONE, data).withMetadata({
     [BlockMetadataIndex.SIGNATURES]: Metadata.encode({ value: OrdererBlockMetadata.encode({ lastConfig: { index: 0 } }) }),
     [BlockMetadataIndex.LAST_CONFIG]: Metadata.encode({ value: LastConfig.encode({ index: 0 }) }),
   })

@@ -15,7 +15,7 @@ import type { Tip } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Transport } from '@heddle/api/transport'
 import type { Environment } from '@heddle/api/utilities'
-import { backoffDelay, sleep } from '@heddle/api/utilities'
+import { backoffDelay, messageOf, sleep } from '@heddle/api/utilities'
 import { acceptBlock, isConfigBlock } from '../../channel/block/block-acceptance.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { validateConfigTransaction } from '../../channel/update/config-transaction.ts'
@@ -32,6 +32,8 @@ export interface CatchUpDeps {
   readonly peers?: () => readonly string[]
   /** Returns the MSP ID of a node, if it is known. */
   readonly mspIdOf?: (node: string) => string | undefined
+  /** Throws to refuse a block that is correctly signed. It is called before a config in the block is loaded. */
+  readonly check?: (block: Block) => void
   readonly adopted: (tip: Tip, block: Block, durable: Promise<void>) => void
   readonly channel: string
 }
@@ -157,12 +159,12 @@ export class CatchUp {
   }
 
   private async pullFrom(member: string, from: number, to: number, round: SourceRound, signal: AbortSignal): Promise<void> {
-    const { chain, provider } = this.deps
+    const { chain } = this.deps
     let durable = Promise.resolve()
     for await (const fetched of this.fetchInTime(member, from, to, round, signal)) {
       // Consensus may have decided this block in the meantime.
       if (fetched.number <= chain.tip.number) continue
-      const { block, next } = await verifyFetchedBlock(fetched, chain.tip, chain.config, provider)
+      const { block, next } = await verifyFetchedBlock(fetched, chain.tip, chain.config, this.deps)
       const { adopted, durable: stored } = chain.adopt(block, next)
       if (!adopted) continue
       durable = stored
@@ -228,7 +230,7 @@ async function verifyFetchedBlock(
   fetched: Block,
   tip: Tip,
   config: ChannelConfig,
-  provider: IdentityProvider,
+  { provider, check }: CatchUpDeps,
 ): Promise<{ readonly block: Block; readonly next?: ChannelConfig }> {
   let block = fetched
   const rejection = (reason: string, cause: unknown): OrderError =>
@@ -239,6 +241,11 @@ async function verifyFetchedBlock(
     if (cause instanceof BlockRefused) throw rejection(cause.message, cause)
     if (cause instanceof DecodeError) throw rejection('its metadata cannot be decoded', cause)
     throw cause
+  }
+  try {
+    check?.(block)
+  } catch (cause) {
+    throw rejection(messageOf(cause), cause)
   }
   if (!isConfigBlock(block)) return { block }
   try {

@@ -1,10 +1,11 @@
 import { ManualClock } from '@heddle/api/internal/environment/clock'
-import type { Block } from '@heddle/api/model'
-import { SeekContentType, SeekInfo } from '@heddle/api/model'
+import { ONBOARDING_MAX_BACKOFF_MS } from '@heddle/api/internal/ordering/limits'
+import { Block, BlockMetadataIndex, SeekContentType, SeekInfo, SignatureHeader } from '@heddle/api/model'
 import { sleep } from '@heddle/api/utilities'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
+import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
-import { bftDefinition } from '../../../test/support/order/bft.fixture.ts'
+import { BftOrderers, bftDefinition } from '../../../test/support/order/bft.fixture.ts'
 import {
   envelope,
   HeldStore,
@@ -15,6 +16,11 @@ import {
   textsOf,
   Wire,
 } from '../../../test/support/order/ordering.fixture.ts'
+import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
+import { applyConfigUpdate } from '../../channel/update/config-transaction.ts'
+import { setBatchTimeout } from '../../channel/update/edit-config.ts'
+import { configEnvelope } from '../../channel/update/sign-update.ts'
+import { ordererMetadata, sealBlock, signedBytes } from './block-assembly.ts'
 import { Onboarding } from './onboarding.ts'
 
 const CHANNEL = 'trade'
@@ -77,6 +83,33 @@ class Newcomer {
 }
 
 const hashes = (store: HeldStore) => store.blocks.map((block) => Buffer.from(block.hash()).toString('hex'))
+
+const liarSigner = plainSigner('OrdererMSP', 'orderer', 'liar')
+
+/** Adds the orderer `liar`, which has the true chain and sends true headers, but replaces one of the blocks. */
+function addLiar(wire: Wire, chain: readonly Block[], replacement: Block): void {
+  wire.node('liar', liarSigner.identity).onStream('deliver', CHANNEL, async function* (_from, message) {
+    const { start, stop, contentType } = SeekInfo.decode(message)
+    for (let number = Number(start!.specified!.number); number <= Number(stop!.specified!.number); number++)
+      yield (contentType === SeekContentType.BLOCK && number === replacement.number ? replacement : chain[number]!).encode()
+  })
+}
+
+/** Unless a channel is BFT, the signature of one orderer suffices. */
+async function signedByLiar(block: Block, lastConfig: number): Promise<Block> {
+  const metadata = ordererMetadata(lastConfig, new Uint8Array(0))
+  const signatureHeader = SignatureHeader.encode({ creator: liarSigner.identity, nonce: new Uint8Array(24) })
+  const signature = await liarSigner.sign(signedBytes(metadata, signatureHeader, block.headerBytes()))
+  return sealBlock(block, lastConfig, metadata, [{ signatureHeader, signature }])
+}
+
+/** Returns a valid transaction that changes the configuration of a genesis block. */
+async function configTransaction(genesis: Block): Promise<Uint8Array> {
+  const config = channelConfigFromBlock(genesis, plainProvider)
+  const update = await updateTo(config, setBatchTimeout(config.config, 700), ordererAdmin)
+  const { configEnvelope: data } = await applyConfigUpdate(config, update, plainProvider)
+  return configEnvelope(CHANNEL, data, liarSigner, { timestamp: 0, nonce: new Uint8Array(24) })
+}
 
 describe('onboarding', () => {
   it('fetches blocks up to the join block and no further', async () => {
@@ -144,6 +177,65 @@ describe('onboarding', () => {
     expect(newcomer.removed, 'an invented genesis block was stored').toBe(0)
   })
 
+  it.each([
+    ['cannot be decoded', BlockMetadataIndex.SIGNATURES],
+    ['marks its transaction as invalid', BlockMetadataIndex.TRANSACTIONS_FILTER],
+  ])('does not store metadata of the genesis block that %s', async (_, slot) => {
+    await using orderers = await BftOrderers.create()
+    await orderers.order([await envelope('a')])
+    const chain = orderers.first.store.blocks
+    addLiar(orderers.wire, chain, chain[0]!.withMetadata({ [slot]: Uint8Array.of(0xff) }))
+    const genesis = await new Newcomer(orderers.wire).join(chain[1]!, ['liar', 'orderer0'])
+    expect(genesis?.metadata).toEqual(chain[0]!.metadata)
+  })
+
+  it('loads no later config block from which the join block does not descend', async () => {
+    const wire = new Wire()
+    await using honest = await orderer(wire, 'honest', ['a', 'b'])
+    const chain = honest.store.blocks
+    const invented = Block.create(1, chain[0]!.hash(), [await configTransaction(chain[0]!)])
+    addLiar(wire, chain, await signedByLiar(invented, 1))
+    using loads = vi.spyOn(plainProvider, 'createMembership')
+    await new Newcomer(wire).join(chain[2]!, ['honest'])
+    const expected = loads.mock.calls.length
+    loads.mockClear()
+    await new Newcomer(wire).join(chain[2]!, ['liar', 'honest'])
+    expect(loads).toHaveBeenCalledTimes(expected)
+  })
+
+  it.each([
+    ['refuses a true block that names a wrong last config block', 2, 1, ['liar', 'honest']],
+    ['refuses a join block that names no last config block', 5, 0, ['liar', 'honest']],
+    ['accepts an earlier block that names none, like those of Fabric 1.4.0', 4, 0, ['liar']],
+  ])('%s', async (_, number, lastConfig, sources) => {
+    const wire = new Wire()
+    await using honest = await orderer(wire, 'honest', ['a', 'b'])
+    const chain = honest.store.blocks
+    const batch = { envelopes: [await configTransaction(chain[0]!)], isConfig: true }
+    await honest.consensus.host.decide({ batch, consenterMetadata: new Uint8Array(0) }).durable
+    await order(honest, 'c')
+    await order(honest, 'd')
+    addLiar(wire, chain, await signedByLiar(chain[number]!, lastConfig))
+    const newcomer = new Newcomer(wire)
+    await newcomer.join(chain[5]!, sources)
+    await using joined = await testOrderer({ store: newcomer.store })
+    expect(joined.host.config.sequence).toBe(1)
+  })
+
+  it('does not back off further while it gets more headers', async () => {
+    const wire = new Wire()
+    await using honest = await orderer(new Wire(), 'honest', [...'abcdefghijklmnopqrstuvwxyz'])
+    const newcomer = new Newcomer(wire)
+    // Each attempt gets three headers before a request fails, as if the blocks were too large to read in time.
+    wire.node('slow', liarSigner.identity).onStream('deliver', CHANNEL, async function* (_from, message) {
+      const { start, stop, contentType } = SeekInfo.decode(message)
+      const blocks = honest.store.blocks.slice(Number(start!.specified!.number), Number(stop!.specified!.number) + 1)
+      for (const block of contentType === SeekContentType.BLOCK ? blocks : blocks.slice(0, 2)) yield block.encode()
+    })
+    await newcomer.join(honest.store.blocks[26]!, ['slow'])
+    expect(newcomer.clock.monotonic()).toBeLessThan(ONBOARDING_MAX_BACKOFF_MS / 3)
+  })
+
   it('rejects the join block of a BFT channel only if more orderers contradict it than may lie', async () => {
     const wire = new Wire()
     const joinBlock = testGenesis(bftDefinition())
@@ -200,10 +292,20 @@ describe('onboarding', () => {
     expect(newcomer.store.height).toBe(0)
   })
 
+  it.each([2, 4])('removes %i blocks of another chain that an earlier attempt has stored', async (height) => {
+    const wire = new Wire()
+    await using first = await orderer(wire, 'first', ['a', 'b', 'c'])
+    await using other = await orderer(new Wire(), 'other', ['x', 'y', 'z'])
+    const newcomer = new Newcomer(wire)
+    newcomer.store = new HeldStore(other.store.blocks.slice(0, height))
+    await newcomer.join(first.store.blocks[3]!, ['first'])
+    expect(hashes(newcomer.store)).toEqual(hashes(first.store))
+  })
+
   it.each([
     ['the join block does not continue', (_isAlone: boolean, number: number) => number === 3],
     ['ends in a different block with the same number', (isAlone: boolean) => isAlone],
-  ])('starts over with another orderer after being served a chain that %s', async (_what, isTrue) => {
+  ])('stores nothing of a chain that %s', async (_what, isTrue) => {
     const wire = new Wire()
     await using first = await orderer(wire, 'first', ['a', 'b', 'c'])
     await using other = await orderer(new Wire(), 'other', ['x', 'y', 'z'])
@@ -219,7 +321,7 @@ describe('onboarding', () => {
     })
     const newcomer = new Newcomer(wire)
     expect((await newcomer.join(first.store.blocks[3]!, ['faulty', 'first']))?.number).toBe(0)
-    expect(newcomer.removed).toBe(1)
+    expect(newcomer.removed).toBe(0)
     expect(hashes(newcomer.store)).toEqual(hashes(first.store))
 
     // With no other source available, the retries back off.

@@ -14,11 +14,14 @@ import type { Environment, Logger } from '@heddle/api/utilities'
 import { backoffDelay, sleep } from '@heddle/api/utilities'
 import { checkChain, checkData, isConfigBlock } from '../../channel/block/block-acceptance.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
+import { genesisBlockOf } from '../../channel/genesis/genesis-block.ts'
+import { tipOf } from './block-assembly.ts'
 import { CatchUp, fetchBlocks } from './catch-up.ts'
 import { OrderedChain } from './ordered-chain.ts'
 
 /** The most headers in one request, which has the time for one block. A source reads the whole block of each. */
 const MAX_HEADERS_PER_REQUEST = 1024
+const HASH_BYTES = 32
 
 export interface OnboardingDeps {
   readonly channel: string
@@ -34,9 +37,11 @@ export interface OnboardingDeps {
 }
 
 /**
- * Fetches a channel's blocks up to the join block, before the orderer does anything else on the channel. The headers lead
- * back from the join block to the genesis block. From there, each block is verified as in catch-up, and the chain is known to be the right
- * one when it ends in the join block.
+ * Fetches a channel's blocks up to the join block, before the orderer does anything else on the channel.
+ *
+ * It first follows the headers back from the join block, to learn the hash of every block. Signatures would not suffice: a genesis block
+ * has none, one orderer can sign the blocks from before a migration to BFT, and an invented config can take minutes to load. It then
+ * fetches the blocks in order, and also verifies each as in catch-up.
  *
  * Fabric: orderer/common/follower.
  */
@@ -44,12 +49,14 @@ export class Onboarding {
   private readonly deps: OnboardingDeps
   private readonly logger: Logger
   private store: BlockStore | undefined
-  /** The lowest block whose hash is known from the join block. */
-  private vouched: { readonly number: number; readonly hash: Uint8Array }
+  /** The hashes of the blocks up to the join block, concatenated. It is allocated once an orderer has the join block. */
+  private hashes = new Uint8Array(0)
+  /** The lowest block whose entry in `hashes` follows from the join block. */
+  private trustedFrom: number
 
   constructor(deps: OnboardingDeps) {
     this.deps = deps
-    this.vouched = { number: deps.joinBlock.number, hash: deps.joinBlock.hash() }
+    this.trustedFrom = deps.joinBlock.number
     this.logger = deps.environment.logger.child({ subsystem: 'order', channel: deps.channel })
   }
 
@@ -71,6 +78,7 @@ export class Onboarding {
     this.store = await blocks.open(channel)
     try {
       while (!signal.aborted) {
+        const { trustedFrom } = this
         const sources =
           this.height > number ? [] : await this.findSources([...others.slice(first), ...others.slice(0, first)], signal)
         const consistent = sources.length === 0 || (await this.pull(sources, signal))
@@ -81,8 +89,8 @@ export class Onboarding {
           // one first.
           await this.reset()
           first = (first + 1) % others.length
-        } else if (this.height > highest) {
-          highest = this.height
+        } else if (this.height > highest || this.trustedFrom < trustedFrom) {
+          highest = Math.max(highest, this.height)
           retry = 0
         }
         if (signal.aborted) break
@@ -157,10 +165,21 @@ export class Onboarding {
   /** Extends the stored chain as far as possible. Returns false if the fetched blocks do not follow from the stored ones. */
   private async pull(members: readonly string[], signal: AbortSignal): Promise<boolean> {
     const { joinBlock, environment } = this.deps
+    if (!(await this.fetchHashes(members, signal))) return true
     if (this.height === 0 && !(await this.fetchGenesis(members, signal))) return true
     const events = { durable: () => {}, configured: () => {}, halted: () => {} }
     const chain = await OrderedChain.open({ ...this.deps, store: this.store!, random: environment.random }, events)
-    const catchUp = new CatchUp({ ...this.deps, chain, members: () => members, adopted: () => {} })
+    let { lastConfig } = chain.tip
+    const check = (block: Block): void => {
+      this.checkHash(block)
+      // The hash does not cover the number of the last config block, and a chain with a wrong one cannot be opened. The number reads as 0
+      // in blocks of Fabric up to 1.4.0. That is harmless except in the join block, from which the orderer will find its configuration.
+      const [named, expected] = [tipOf(block).lastConfig, isConfigBlock(block) ? block.number : lastConfig]
+      if (named !== expected && (named !== 0 || block.number === joinBlock.number))
+        throw new Error('it names a wrong last config block')
+      lastConfig = expected
+    }
+    const catchUp = new CatchUp({ ...this.deps, chain, members: () => members, check, adopted: () => {} })
     try {
       await catchUp.pull(chain.tip.number + 1, joinBlock.number, signal)
       return true
@@ -173,22 +192,19 @@ export class Onboarding {
     }
   }
 
-  /** Fetches and stores the genesis block. Returns false if no orderer provides a valid one. */
+  /** Fetches and stores the genesis block. Returns false if no orderer provides it. */
   private async fetchGenesis(members: readonly string[], signal: AbortSignal): Promise<boolean> {
-    const { channel, provider } = this.deps
     for (const name of members) {
-      let block: Block | undefined
+      const fetched = await this.fetchBlock(name, 0, signal)
+      if (fetched === undefined) continue
+      // No hash or signature covers the metadata of a genesis block, so only the data is taken from the source.
+      const block = genesisBlockOf(fetched.data)
       try {
-        // Nobody signs a genesis block, and an invented config can take minutes to load.
-        await this.traceBack(name, signal)
-        block = await this.fetchBlock(name, 0, signal)
-        if (block === undefined) continue
-        if (Buffer.compare(block.hash(), this.vouched.hash) !== 0) throw new Error('the join block does not descend from it')
-        checkChain(block, { height: 0, lastHash: undefined })
-        checkData(block, channel)
-        channelConfigFromBlock(block, provider)
+        this.checkHash(block)
+        checkData(block, this.deps.channel)
+        channelConfigFromBlock(block, this.deps.provider)
       } catch (err) {
-        this.logger.warn({ err, orderer: name }, 'failed to get a valid genesis block from an orderer')
+        this.logger.warn({ err, orderer: name }, 'orderer sent an invalid genesis block')
         continue
       }
       await this.store!.append(block)
@@ -197,33 +213,57 @@ export class Onboarding {
     return false
   }
 
+  private checkHash(block: Block): void {
+    if (Buffer.compare(block.hash(), this.hashOf(block.number)) !== 0) throw new Error('the join block does not descend from it')
+  }
+
+  /** Returns a view of the place of a block's hash in `hashes`. */
+  private hashOf(number: number): Uint8Array {
+    return this.hashes.subarray(number * HASH_BYTES, (number + 1) * HASH_BYTES)
+  }
+
+  /** Returns whether the hashes of all missing blocks are trusted, after asking the orderers in turn. */
+  private async fetchHashes(members: readonly string[], signal: AbortSignal): Promise<boolean> {
+    const { joinBlock } = this.deps
+    if (this.hashes.length === 0) this.hashes = new Uint8Array((joinBlock.number + 1) * HASH_BYTES)
+    this.hashOf(joinBlock.number).set(joinBlock.hash())
+    for (const name of members) {
+      try {
+        await this.verifyHeaders(name, signal)
+        return true
+      } catch (err) {
+        if (!signal.aborted) this.logger.warn({ err, orderer: name }, 'failed to get valid block headers from an orderer')
+      }
+    }
+    return false
+  }
+
   /**
-   * Follows an orderer's headers down to the hash of the genesis block. What it has proved is kept if it fails.
+   * Verifies an orderer's headers backward from the join block, until the hashes of all missing blocks are trusted. Those that it has
+   * verified stay trusted if it fails.
    *
    * @throws Error if the orderer does not send them in time, or sends others
    */
-  private async traceBack(name: string, signal: AbortSignal): Promise<void> {
+  private async verifyHeaders(name: string, signal: AbortSignal): Promise<void> {
     const { channel, environment } = this.deps
     // Each attempt starts with few headers, so that it makes progress however large the blocks are.
-    for (let count = 1; this.vouched.number > 0; count = Math.min(2 * count, MAX_HEADERS_PER_REQUEST)) {
-      const { number: to, hash } = this.vouched
-      const from = Math.max(1, to - count + 1)
-      const follow = async (bounded: AbortSignal): Promise<Uint8Array> => {
+    for (let count = 1; this.trustedFrom > this.height; count = Math.min(2 * count, MAX_HEADERS_PER_REQUEST)) {
+      const to = this.trustedFrom
+      const from = Math.max(this.height + 1, to - count + 1)
+      const verify = async (bounded: AbortSignal): Promise<void> => {
         const range = { channel, from, to }
-        let [height, lastHash, start]: [number, Uint8Array?, Uint8Array?] = [from]
+        let [height, lastHash]: [number, Uint8Array?] = [from]
         for await (const block of fetchBlocks(environment.transport, name, range, bounded, SeekContentType.HEADER_WITH_SIG)) {
-          start ??= block.header.previousHash
-          checkChain(block, { height: height++, lastHash: lastHash ?? start })
+          const { previousHash } = block.header
+          checkChain(block, { height, lastHash: lastHash ?? previousHash })
+          this.hashOf(height - 1).set(previousHash)
+          if (height++ === to) return this.checkHash(block)
           lastHash = block.hash()
-          if (height > to && Buffer.compare(lastHash, hash) === 0) return start
-          if (height > to) break
         }
-        throw new Error(`its headers ${from} to ${to} do not lead to the join block`)
+        throw new Error(`it did not send header ${height}`)
       }
-      this.vouched = {
-        number: from - 1,
-        hash: await withTimeout(environment.clock, ONBOARDING_BLOCK_TIMEOUT_MS, follow, { signal }),
-      }
+      await withTimeout(environment.clock, ONBOARDING_BLOCK_TIMEOUT_MS, verify, { signal })
+      this.trustedFrom = from - 1
     }
   }
 }
