@@ -28,14 +28,18 @@ it('the `contention` benchmark reports its workloads', async () => {
   expect(JSON.parse(stdout).rows).toMatchObject([{ metric: 'valid-skew-0.8' }, { metric: 'invalid-per-valid' }])
 })
 
-it('the `client` benchmark compares a session with ordinary calls', async () => {
+it('the `client` benchmark compares a session with ordinary calls, and with batched signatures', async () => {
   const client = new URL('../bench/gateway/client.bench.ts', import.meta.url)
-  const stdout = await Child.node('the benchmark', client, ['--transactions', '40', '--json']).output()
+  const stdout = await Child.node('the benchmark', client, ['--transactions', '40', '--keys', '2', '--json']).output()
   const { rows } = JSON.parse(stdout) as { rows: { metric: string; value: number; referenceValue: number | null }[] }
   for (const name of ['throughput', 'p50-lone', ...(process.platform === 'linux' ? ['cpu', 'cpu-client'] : [])]) {
-    const [session, unary] = ['session', 'unary'].map((mode) => rows.find(({ metric }) => metric === `${name}-${mode}`))
+    const [session, unary, batched] = ['session', 'unary', 'batched'].map((mode) =>
+      rows.find(({ metric }) => metric === `${name}-${mode}`),
+    )
     expect(session?.value).toBeGreaterThan(0)
     expect(unary?.value).toBeGreaterThan(0)
+    expect(batched?.value).toBeGreaterThan(0)
     expect(session?.referenceValue).toBe(unary?.value)
+    expect(batched?.referenceValue).toBe(session?.value)
   }
 }, 300_000)

@@ -13,12 +13,21 @@ const PROVIDED: Readonly<Record<string, () => Promise<{ readonly default: unknow
   '@heddle/rest': () => import('@heddle/rest'),
   '@heddle/transport-tcp': () => import('@heddle/transport-tcp'),
   '@heddle/gossip': () => import('@heddle/gossip'),
+  '@heddle/batched-signatures': () => import('@heddle/batched-signatures'),
   '@heddle/ca': () => import('@heddle/ca'),
   '@heddle/statedb-couchdb': () => import('@heddle/statedb-couchdb'),
   '@heddle/statedb-postgres': () => import('@heddle/statedb-postgres'),
 }
 
-const SLOTS = ['ordering', 'stateDb', 'dissemination', 'chaincodeRuntime', 'transport', 'certificateAuthority'] as const
+const SLOTS = [
+  'ordering',
+  'stateDb',
+  'identity',
+  'dissemination',
+  'chaincodeRuntime',
+  'transport',
+  'certificateAuthority',
+] as const
 
 /**
  * Loads a network file. A plugin that the project has installed takes precedence over the bundled one.
