@@ -107,7 +107,8 @@ async function run(options: Options, reporter: Reporter): Promise<Summary> {
 
     reporter.heading('Verification from the genesis block')
     const reports = new Map<string, VerifyReport>()
-    for (const [peer, { ledger }] of seen) reports.set(peer, await verifyFolder(ledger))
+    for (const [peer, { ledger }] of seen)
+      reports.set(peer, await verifyFolder(ledger, { identity: config.identity, base: config.base }))
     const verified = [...seen].every(([peer, { commitHash, contentHash }]) => {
       const report = reports.get(peer)
       return report?.verified === true && report.commitHash === commitHash && report.contentHash === contentHash

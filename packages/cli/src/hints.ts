@@ -1,3 +1,6 @@
+const NAME_PLUGIN = "name the network's identity plugin with --identity PLUGIN or --identity network.yaml"
+const UNKNOWN_CAPABILITY = `the channel needs a newer release, or an identity plugin that this command lacks; ${NAME_PLUGIN}`
+
 /** CLI-specific advice by error code. Other errors get the advice for their duty. */
 const BY_CODE: Readonly<Record<string, string>> = {
   COMMAND_NO_CHAINCODE: 'specify the folder of a Node.js, Go or Java chaincode project, such as `heddle dev path/to/chaincode`',
@@ -19,6 +22,9 @@ const BY_CODE: Readonly<Record<string, string>> = {
   NETWORK_MIGRATION_REFUSED: 'remove the cause, then run `heddle channel migrate` again',
   NETWORK_NOT_PREPARED: 'run `heddle node prepare` once on the machine with the CAs, and copy the folders that it lists',
   DISK_LOCKED: 'another process uses this folder: stop it first, or use its services',
+  VERIFY_IDENTITY_PLUGIN_MISSING: `${NAME_PLUGIN}; if that is the one in use, the ledger is forged`,
+  CHANNEL_UNKNOWN_CAPABILITY: UNKNOWN_CAPABILITY,
+  VALIDATION_CAPABILITY_UNKNOWN: UNKNOWN_CAPABILITY,
   LEDGER_DIFFERS: "move the node's data aside and run `heddle restore`, or let the peer fetch the chain again",
 }
 
@@ -54,6 +60,9 @@ export function hintOf({ code, duty, message, meaning, data }: HintInput): strin
     return 'keep a copy of the folder, then stop the peer and run `heddle node rebuild --node PEER`'
   if (difference?.what === 'flags' && difference.block === 0 && String(difference.got).startsWith('none'))
     return "this is expected of an orderer's blocks, so change nothing; verify a peer's ledger, and compare orderers with `heddle status`"
+  // A plugin may change only whom peers accept, or only the signatures of clients.
+  if (difference?.what === 'flags' && difference.got === 'VALID' && difference.expected === 'BAD_CREATOR_SIGNATURE')
+    return `unless the network uses x509, ${NAME_PLUGIN}; otherwise ${BY_CODE[code]}`
   // A node that sends a status of 500 or above is running.
   if (code === 'COMMAND_UNREACHABLE' && Number(data?.status) >= 500)
     return "retry; if it fails again, see `heddle status` and the node's log"

@@ -1,11 +1,13 @@
 import { ConfigUpdate } from '@heddle/api/model'
 import { configEdits, createNetwork } from '@heddle/sdk'
-import { computeConfigUpdate, forced, readChannelConfig } from '@heddle/sdk/host'
+import { computeConfigUpdate, forced, openIdentity, readChannelConfig } from '@heddle/sdk/host'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { configDiff, exactYaml, readableText } from '../src/channel/config-diff.ts'
 import { warningsOf } from '../src/channel/warnings.ts'
+
+const { provider } = await openIdentity({})
 
 it('heads each change with its path, and shows certificates by subject and fingerprint', async () => {
   await using network = await createNetwork({ organizations: ['Org1', 'Org2'] })
@@ -30,7 +32,7 @@ it('shows whose certificates a policy names', async () => {
 it('warns if an update raises the number of endorsements, or is forced', async () => {
   await using network = await createNetwork({ organizations: ['Org1', 'Org2'] })
   const both = network.channel('main').config
-  const one = readChannelConfig('main', configEdits.removeOrganization(both.config, 'application', 'Org2'))
+  const one = readChannelConfig('main', configEdits.removeOrganization(both.config, 'application', 'Org2'), provider)
   const update = computeConfigUpdate('main', one.config, both.config)
   const more = expect.stringContaining('endorsements of 2 peers instead of 1')
   expect(warningsOf(ConfigUpdate.encode(update), [one, both])).toEqual([more, more])

@@ -4,11 +4,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ConfigEnvelope } from '@heddle/api/model'
 import { type ChannelConfig, exportBundle, foundChannel, loadConfigFile, prepareNetwork } from '@heddle/sdk'
-import { readChannelConfig } from '@heddle/sdk/host'
+import { openIdentity, readChannelConfig } from '@heddle/sdk/host'
 import { configDocument } from '@heddle/sdk/inspect'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { channelMembers, consentersOf } from '../src/channel/channel-members.ts'
 import { type Edits, editedConfig } from '../src/channel/edited-config.ts'
+
+const { provider } = await openIdentity({})
 
 let root: string
 let founded: ChannelConfig
@@ -36,6 +38,7 @@ async function edited(at: string, edits: Omit<Edits, 'config'>) {
   const channel = readChannelConfig(
     'main',
     (await editedConfig('main', founded.config, { config: configOf(at), ...edits })).config,
+    provider,
   )
   return {
     members: channelMembers(channel).map(({ section, name, nodes }) => `${section} ${name} ${nodes.length}`),
@@ -47,7 +50,7 @@ beforeAll(async () => {
   root = await mkdtemp(join(tmpdir(), 'heddle-edits-'))
   const bundles = [await organization('a', 2), await organization('b', 1), await organization('c', 0)]
   const genesis = await foundChannel({ name: 'main', bundles })
-  founded = readChannelConfig('main', ConfigEnvelope.decode(genesis.envelope(0).data).config!)
+  founded = readChannelConfig('main', ConfigEnvelope.decode(genesis.envelope(0).data).config!, provider)
 })
 afterAll(() => rm(root, { recursive: true }))
 
@@ -121,7 +124,7 @@ it('empties a list with `nodes: []`, and leaves it current if the field is delet
     const { config } = await editedConfig('main', founded.config, { config: configOf('c'), file: '-', document })
     config.channelGroup!.groups.get('Application')!.groups.get('c')!.values.get('AnchorPeers')!.version = 1
     expect(configDocument(config)).toEqual(document)
-    return readChannelConfig('main', config, founded).organizations.application[2]!.nodes.length
+    return readChannelConfig('main', config, provider, founded).organizations.application[2]!.nodes.length
   }
   expect(await peersAfter((value) => (value.nodes = []))).toBe(0)
   expect(await peersAfter((value) => delete value.nodes)).toBe(1)

@@ -1,9 +1,7 @@
-import { createPrivateKey } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { sha256Hex } from '@heddle/api/model'
-import { signerOfKey } from '@heddle/identity-x509'
 import { type ClientIdentity, type PeerHost, serializeIdentity } from '@heddle/sdk'
 import { readMspFolder } from '@heddle/sdk/host'
 import type { FastifyRequest } from 'fastify'
@@ -102,11 +100,8 @@ async function readIdentity(peer: PeerHost, folder: string, mspId: string): Prom
   const accepted = peer.mspIdsOf(certificate)
   if (accepted.length > 0 && !accepted.includes(mspId))
     throw new Error(`its certificate belongs to ${accepted.join(' and ')}, not to ${mspId}; set mspId: ${accepted[0]}`)
-  const pem = createPrivateKey({ key: Buffer.from(privateKey), format: 'der', type: 'pkcs8' }).export({
-    format: 'pem',
-    type: 'pkcs8',
-  })
-  return { mspId, identity: serializeIdentity(mspId, certificate), signer: { sign: signerOfKey(pem.toString()) } }
+  const identity = serializeIdentity(mspId, certificate)
+  return { mspId, identity, signer: peer.signer(identity, privateKey) }
 }
 
 async function hashOf({ env, file, sha256: hash }: TokenOption, base: string | undefined): Promise<string> {

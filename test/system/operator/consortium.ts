@@ -15,12 +15,14 @@ import {
   resolveConfig,
   startNetwork,
 } from '@heddle/sdk'
-import { readChannelConfig } from '@heddle/sdk/host'
+import { openIdentity, readChannelConfig } from '@heddle/sdk/host'
 import { eventually } from '../support/halt.ts'
 import { freePortRange } from '../support/ports.ts'
 import { asFromConfigtxgen } from './fabric-tools.ts'
 import { CHAINCODES, CHANNEL, DISSEMINATION, type Layout, MEMBERS, type Node, ORDERERS } from './layout.ts'
 import type { Plan } from './plan.ts'
+
+const { provider } = await openIdentity({})
 
 type OptionsOf = (node: string, dataFolder: string) => CodeOptions
 
@@ -120,7 +122,7 @@ export class Consortium implements Layout {
     // On a channel from Fabric that edit only adds nodes, so the operator drops the former ones by hand.
     const edit: typeof list = (config, current) => {
       const edited = list(config, current)
-      const listed = readChannelConfig(CHANNEL, edited, current).organizations.application.find(
+      const listed = readChannelConfig(CHANNEL, edited, provider, current).organizations.application.find(
         ({ name }) => name === organization,
       )
       const kept = listed?.nodes.filter(({ name }) => own.nodes.some((each) => each.name === name))

@@ -6,6 +6,7 @@ import { BytesCache } from './bytes-cache.ts'
 import { HeaderType } from './messages/common.ts'
 import { decoded } from './protobuf/errors.ts'
 import { MAX_MESSAGE_DEPTH } from './protocol-limits.ts'
+import { extraSignatureBytes } from './signature-size.ts'
 
 /**
  * The cost of a transaction, by cause. One unit stands for roughly a microsecond of a peer's CPU time. Work that depends on
@@ -47,6 +48,8 @@ const LOOKUP = 60
 /** An organization has about 15 elements, which an update may list twice. */
 const CONFIG_ELEMENT = 100
 const SIGNATURE = 100
+/** For each byte beyond the default size. It covers Node's ML-DSA and SLH-DSA, which take up to 400 µs for 4,627 bytes and 950 µs for 17,088. */
+const LONG_SIGNATURE_BYTE = 1 / 12
 /** The built-in identity plugin refuses the certificates and CAs that would take longer. One with P-256 keys takes about 1,000. */
 const CERTIFICATE = 8_000
 
@@ -61,7 +64,7 @@ interface Shape {
   /** The cost of each occurrence, which counts toward `keys`. */
   readonly price?: number
   /** `signed` is what the signatures cover, and `name` is stored with every key. */
-  readonly is?: 'key' | 'name' | 'signed' | 'signature' | 'endorsement'
+  readonly is?: 'key' | 'name' | 'signed' | 'signature' | 'endorsement' | 'signature bytes'
   /** By field number. */
   readonly fields?: Record<number, Shape>
 }
@@ -70,6 +73,7 @@ interface Shape {
 const FLAT: Shape = { fields: {} }
 const KEY: Shape = { is: 'key' }
 const NAME: Shape = { is: 'name' }
+const SIGNATURE_BYTES: Shape = { is: 'signature bytes' }
 const KV_READ: Shape = { price: READ, fields: { 1: KEY, 2: FLAT } }
 const ENTRY: Shape = { price: METADATA_ENTRY, fields: { 1: KEY } }
 const KV_RWSET: Shape = {
@@ -95,7 +99,7 @@ const NS_RWSET: Shape = {
   fields: { 1: NAME, 2: KV_RWSET, 3: { price: LOOKUP, fields: { 1: NAME, 2: HASHED_RWSET } } },
 }
 const CHAINCODE_ACTION: Shape = { fields: { 1: { fields: { 2: NS_RWSET } }, 2: FLAT, 3: FLAT, 4: FLAT } }
-const ENDORSEMENT: Shape = { is: 'endorsement', fields: { 1: FLAT } }
+const ENDORSEMENT: Shape = { is: 'endorsement', fields: { 1: FLAT, 2: SIGNATURE_BYTES } }
 const ENDORSER_TAG = 0x0a
 const SIGNATURE_TAG = 0x12
 const ENDORSED_ACTION: Shape = { fields: { 1: { is: 'signed', fields: { 2: CHAINCODE_ACTION } }, 2: ENDORSEMENT } }
@@ -111,7 +115,7 @@ CONFIG_GROUP.fields = { 2: mapEntry(CONFIG_GROUP), 3: mapEntry(FLAT), 4: mapEntr
 const CONFIG_UPDATE_ENVELOPE: Shape = {
   fields: {
     1: { is: 'signed', fields: { 2: CONFIG_GROUP, 3: CONFIG_GROUP, 5: mapEntry({}) } },
-    2: { is: 'signature', fields: { 1: { fields: { 1: FLAT } } } },
+    2: { is: 'signature', fields: { 1: { fields: { 1: FLAT } }, 2: SIGNATURE_BYTES } },
   },
 }
 
@@ -134,20 +138,22 @@ class Tally {
   private longestName = 0
   private signedBytes = 0
   private signatures = 0
+  private longSignatureBytes = 0
   private readonly endorsers: Uint8Array[] = []
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes
   }
 
-  /** Returns the cost of an envelope with these bytes as its payload. */
-  cost(payload: Shape): Cost {
+  /** Returns the cost of an envelope with these bytes as its payload, and a signature of this size. */
+  cost(payload: Shape, signatureBytes: number | undefined): Cost {
     this.scan(this.bytes.length, payload.fields!, 0)
     const bytes = Math.ceil(this.bytes.length * BYTE + this.signedBytes * this.signatures * SIGNED_BYTE)
     const elements = Math.ceil(this.fields * FIELD + this.contents * CONTENT)
     const keys = Math.ceil(this.prices + (this.keyBytes + this.longestName * this.keys) * KEY_BYTE)
     // The creator signs too.
-    const signatures = (1 + this.signatures) * SIGNATURE
+    const longBytes = this.longSignatureBytes + extraSignatureBytes(signatureBytes)
+    const signatures = (1 + this.signatures) * SIGNATURE + Math.ceil(longBytes * LONG_SIGNATURE_BYTE)
     const certificates = (1 + this.signatures) * CERTIFICATE
     const total = bytes + elements + keys + signatures + certificates
     return { bytes, elements, keys, signatures, certificates, total, endorsers: this.endorsers }
@@ -184,6 +190,7 @@ class Tally {
     if (is === 'key') this.keyBytes += length
     else if (is === 'name') this.longestName = Math.max(this.longestName, length)
     else if (is === 'signed') this.signedBytes += length
+    else if (is === 'signature bytes') this.longSignatureBytes += extraSignatureBytes(length)
     else if (is === 'signature' || is === 'endorsement') this.signatures++
     if (is === 'endorsement' && this.endorsers.length < MAX_ENDORSERS_IN_BLOCK) this.noteEndorser(this.pos + length)
   }
@@ -213,19 +220,27 @@ class Tally {
   }
 }
 
-/** Computes the cost of an endorser transaction from the serialized common.Payload that its creator signs. It never throws. */
-export function payloadCost(payload: Uint8Array): Cost {
-  return new Tally(payload).cost(TRANSACTION_PAYLOAD)
+/**
+ * Computes the cost of an endorser transaction from the serialized common.Payload that its creator signs. It never throws.
+ *
+ * @param signatureBytes the most that the creator's signature will have
+ */
+export function payloadCost(payload: Uint8Array, signatureBytes?: number): Cost {
+  return new Tally(payload).cost(TRANSACTION_PAYLOAD, signatureBytes)
 }
 
 /** Computes the cost of an envelope in one pass over its bytes. It never throws. `EnvelopeView.cost` caches the result. */
 export function envelopeCost(envelope: {
   readonly bytes: Uint8Array
   readonly payload: Uint8Array
+  readonly signature: Uint8Array
   readonly type: number
 }): Cost {
   const isUpdate = decoded(() => envelope.type) === HeaderType.CONFIG_UPDATE
-  return new Tally(decoded(() => envelope.payload) ?? envelope.bytes).cost(isUpdate ? CONFIG_UPDATE_PAYLOAD : TRANSACTION_PAYLOAD)
+  return new Tally(decoded(() => envelope.payload) ?? envelope.bytes).cost(
+    isUpdate ? CONFIG_UPDATE_PAYLOAD : TRANSACTION_PAYLOAD,
+    decoded(() => envelope.signature.length),
+  )
 }
 
 /**
@@ -260,6 +275,7 @@ const DEFAULT_ABSOLUTE_MAX_BYTES = 10 * 1024 * 1024
 /** The parts of a channel's configuration on which the maximum cost depends. */
 export interface CostContext {
   readonly membership: { readonly mspIds: readonly string[] }
+  readonly maxSignatureBytes?: number
   readonly ordering?: { readonly batchSize: { readonly absoluteMaxBytes: number } }
 }
 
@@ -280,11 +296,12 @@ const REMEDIES: Record<Part, string> = {
 }
 
 /** Returns why orderers refuse a transaction of this cost, or undefined if they accept it. */
-export function costExcess(cost: Cost, { membership, ordering }: CostContext): CostExcess | undefined {
+export function costExcess(cost: Cost, { membership, ordering, maxSignatureBytes }: CostContext): CostExcess | undefined {
   if (cost.total <= MAX_TRANSACTION_COST) return undefined
   const extraSize = Math.max(0, (ordering?.batchSize.absoluteMaxBytes ?? 0) / DEFAULT_ABSOLUTE_MAX_BYTES - 1)
+  const longSignature = Math.ceil(extraSignatureBytes(maxSignatureBytes) * (LONG_SIGNATURE_BYTE + BYTE))
   const maximum =
-    Math.max(MAX_TRANSACTION_COST, membership.mspIds.length * MAX_COST_PER_ORGANIZATION) +
+    Math.max(MAX_TRANSACTION_COST, membership.mspIds.length * (MAX_COST_PER_ORGANIZATION + longSignature)) +
     Math.min(cost.bytes, Math.floor(extraSize * MAX_TRANSACTION_COST))
   if (cost.total <= maximum) return undefined
   const largestPart = (Object.keys(REMEDIES) as Part[]).reduce((a, b) => (cost[b] > cost[a] ? b : a))

@@ -127,6 +127,11 @@ export interface ExternalKeys {
 export interface IdentityProvider extends ExternalKeys {
   readonly name: string
   /**
+   * The size of the longest signature that this provider's signers make, up to 32,768. Nodes leave room for it in their messages, so it is
+   * the same on all nodes. Default: 1,024.
+   */
+  readonly maxSignatureBytes?: number
+  /**
    * Builds a Membership from the serialized msp.MSPConfig of every organization in a channel.
    *
    * @throws IdentityError IDENTITY_BAD_MSP_CONFIG
@@ -151,8 +156,8 @@ export interface IdentityProvider extends ExternalKeys {
     items: readonly { readonly key: PublicKey; readonly data: Uint8Array; readonly signature: Uint8Array }[],
   ): Awaitable<readonly boolean[]>
   /**
-   * Returns whether a signature is in the one encoding that signers of this key produce. `verifyAll` may accept further encodings, as
-   * Fabric does, and anyone can turn a signature into those. Orderers refuse them from clients, so that nobody can add bytes to
+   * Returns false for a signature in another encoding than the one that signers of this key produce. `verifyAll` may accept further encodings,
+   * as Fabric does, and anyone can turn a signature into those. Orderers refuse them from clients, so that nobody can add bytes to
    * another's envelope. The result does not say that the signature is valid. Default: every signature that verifies is canonical.
    */
   isCanonicalSignature?(key: PublicKey, signature: Uint8Array): boolean

@@ -282,6 +282,8 @@ export interface BlockProposalSupport {
  * Verification runs in the signature pool, and fails for a consenter that is unknown or revoked.
  */
 export interface QuorumSupport {
+  /** The size of the longest signature that a message must be able to carry. It is at least 1,024, and the same on all consenters. */
+  readonly maxSignatureBytes: number
   /** Returns the name of a consenter's node, for `send`, or undefined if the network has no such node. */
   nodeOf(consenter: ConsenterInfo): string | undefined
   /**

@@ -74,9 +74,9 @@ async function hasBase({ newest, configAt }: KnownChannel, { block, sequence }: 
 }
 
 async function editAndSign(network: NetworkConfig, known: KnownChannel, options: UpdateOptions, output: Output): Promise<void> {
-  const { channel, chain, unverified } = known
+  const { channel, chain, provider, unverified } = known
   const { config, block } = known.newest!
-  const current = chain === undefined ? readChannelConfig(channel, config) : await withNodeLists(chain, known.newest!)
+  const current = chain === undefined ? readChannelConfig(channel, config, provider) : await withNodeLists(chain, known.newest!)
   // Orderers send no blocks to peers during maintenance, not even the one that starts it.
   const isPeerCutOff = chain?.peer !== undefined && (await isInMaintenance(chain.peer))
   if (isPeerCutOff)
@@ -88,24 +88,24 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
   const update = ConfigUpdate.encode(isToBeForced(options, channel) ? forced(computed) : computed)
   using connection = chain && grpcConnection(chain)
   if (connection !== undefined && edited.base !== config) {
-    const blockNumber = await findUpdate(connection, readChannelConfig(channel, edited.base), update)
+    const blockNumber = await findUpdate(connection, readChannelConfig(channel, edited.base, provider), update)
     if (blockNumber !== undefined) {
       if (options.json === true) return output.json({ event: 'updated', channel, blockNumber, wasApplied: true })
       return output.print(`channel ${channel} already has this update, since block ${blockNumber}\n`)
     }
   }
   // A file may be older than the configuration. This fails only if something that its update reads has changed.
-  const { next: updated } = await previewConfigUpdate(current, update, [])
+  const { next: updated } = await previewConfigUpdate(current, update, [], provider)
   const changes = configDiff(config, updated)
   if (options.json !== true) output.print(`${changes.join('\n')}\n`)
-  checkConfigEdit(channel, config, updated, await ordererIdentities(network, current))
-  const next = readChannelConfig(channel, updated, current)
+  checkConfigEdit(channel, config, updated, provider, await ordererIdentities(network, current))
+  const next = readChannelConfig(channel, updated, provider, current)
   const warnings = warningsOf(update, [current, next])
   if (options.json !== true) for (const warning of warnings) output.print(`${warning}\n`)
   const diff = [...changes, ...warnings]
-  const signers = await administrators(network, config, options.signedBy)
+  const signers = await administrators(network, provider, config, options.signedBy)
   const signed = await signUpdate({ update, signatures: edited.signatures }, signers, systemRandom())
-  const { signedBy, missing } = await previewConfigUpdate(current, update, signed.signatures)
+  const { signedBy, missing } = await previewConfigUpdate(current, update, signed.signatures, provider)
   const summary = { channel, diff, signedBy, ...(chain === undefined ? { missing: undefined, unverified } : { missing }) }
   if (options.dryRun === true || options.output !== undefined) {
     const base = { channel, block: edited.baseBlock ?? block, sequence: Number(edited.base.sequence) }
@@ -158,7 +158,7 @@ function isToBeForced({ force, document }: UpdateOptions, channel: string): bool
 /** Signs the update in a file whose base this machine lacks. The file's `config` cannot be checked, so it is ignored. */
 async function signWithoutBase(
   network: NetworkConfig,
-  { channel, newest, unverified }: KnownChannel,
+  { channel, provider, newest, unverified }: KnownChannel,
   file: Inspected,
   options: UpdateOptions,
   output: Output,
@@ -168,8 +168,8 @@ async function signWithoutBase(
     throw new CommandError('COMMAND_UNREACHABLE', message, { channel })
   }
   const collected = signedUpdateIn(file, channel)
-  const signed = await signUpdate(collected, await administrators(network, undefined, options.signedBy), systemRandom())
-  const { text } = await reviewUpdate('', signed, newest && readChannelConfig(channel, newest.config))
+  const signed = await signUpdate(collected, await administrators(network, provider, undefined, options.signedBy), systemRandom())
+  const { text } = await reviewUpdate('', signed, newest && readChannelConfig(channel, newest.config, provider), provider)
   if (options.json !== true) output.print(text)
   const signedBy = [...new Set(signed.signatures.map(mspIdOf))].map(printable)
   const summary = { channel, diff: text.trimEnd().split('\n'), signedBy, missing: undefined, unverified }

@@ -10,11 +10,13 @@ import {
 } from '@heddle/sdk/inspect'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectTo, withCommandErrors } from '../network/client.ts'
+import { identityOption, openIdentityOf } from '../network/identity.ts'
 import { type Output, printable, shownKey } from '../output.ts'
 import { readLedger } from './explore.ts'
 
 export interface ExplainOptions extends ClientOptions {
   readonly ledger?: string
+  readonly identity?: string
   readonly json?: true
 }
 
@@ -27,7 +29,7 @@ const LABEL_WIDTH = 14
 export async function explain(id: string, options: ExplainOptions, output: Output): Promise<void> {
   const view = await (options.ledger === undefined
     ? withCommandErrors(() => askPeer(id, options))
-    : read(id, options.ledger, output))
+    : read(id, options.ledger, options.identity, output))
   if (options.json === true) return output.json(view)
   const { failure } = view
   const paragraphs: readonly (readonly Line[])[] = [
@@ -49,8 +51,9 @@ async function askPeer(id: string, options: ClientOptions): Promise<TransactionV
   return JSON.parse(Buffer.from(view).toString()) as TransactionView
 }
 
-async function read(id: string, folder: string, output: Output): Promise<TransactionView> {
-  const view = await LedgerInspector.of(await readLedger(folder, output)).transaction(id)
+async function read(id: string, folder: string, plugin: string | undefined, output: Output): Promise<TransactionView> {
+  using identity = await openIdentityOf(await identityOption(plugin))
+  const view = await LedgerInspector.of(await readLedger(folder, identity.provider, output)).transaction(id)
   if (view !== undefined) return view
   throw new CommandError('COMMAND_BAD_ARGUMENT', `the ledger in ${folder} has no transaction ${id}`)
 }

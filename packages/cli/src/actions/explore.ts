@@ -1,18 +1,22 @@
+import type { IdentityProvider } from '@heddle/api'
 import { type OfflineLedger, openOfflineLedger } from '@heddle/sdk/inspect'
 import { CommandError } from '../errors.ts'
+import { identityOption, openIdentityOf } from '../network/identity.ts'
 import { type Output, printable, signaled } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
 export interface ExploreOptions {
   readonly port?: string
+  readonly identity?: string
   readonly json?: true
 }
 
 /** Serves the explorer for a ledger folder until interrupted. */
-export async function explore(folder: string, { port, json }: ExploreOptions, output: Output): Promise<void> {
+export async function explore(folder: string, { port, json, identity: plugin }: ExploreOptions, output: Output): Promise<void> {
   if (port !== undefined && !(/^\d+$/.test(port) && Number(port) <= 65535))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--port ${port}: expected a number up to 65535`)
-  const ledger = await readLedger(folder, output)
+  using identity = await openIdentityOf(await identityOption(plugin))
+  const ledger = await readLedger(folder, identity.provider, output)
   const { serveExplorer } = await import('@heddle/explorer')
   await using server = await serveExplorer({ ledger }, port === undefined ? {} : { port: Number(port) })
   const stopped = signaled()
@@ -22,12 +26,24 @@ export async function explore(folder: string, { port, json }: ExploreOptions, ou
   await stopped
 }
 
-/** Reads a ledger folder with a progress line, and reports if it is damaged. */
-export async function readLedger(folder: string, output: Output, replayed?: string): Promise<OfflineLedger> {
+/** Reads a ledger folder with a progress line, and reports if it is damaged or needs another identity plugin. */
+export async function readLedger(
+  folder: string,
+  provider: IdentityProvider,
+  output: Output,
+  replayed?: string,
+): Promise<OfflineLedger> {
   const progress = progressLine()
-  const ledger = await openOfflineLedger(folder, (blocks) => progress.show(`reading: ${blocks} blocks`), replayed).finally(() =>
-    progress.clear(),
-  )
+  const ledger = await openOfflineLedger(
+    folder,
+    (blocks) => progress.show(`reading: ${blocks} blocks`),
+    replayed,
+    provider,
+  ).finally(() => progress.clear())
   if (ledger.damage !== undefined) output.log(`${printable(ledger.damage)}; only the blocks before it are used`)
+  if (ledger.needsIdentityPlugin)
+    output.log(
+      'the ledger seems to need another identity plugin, without which good signatures look invalid; name it with --identity',
+    )
   return ledger
 }

@@ -4,10 +4,12 @@ import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import { Block } from '@heddle/api/model'
 import { foundChannel, inspectConfigBlock, joinChannel, loadConfigFile, readBundle } from '@heddle/sdk'
+import type { IdentitySource } from '@heddle/sdk/host'
 import { createFileAtomic, readConfigFile } from '@heddle/sdk/host'
 import type { ConfigBlockSummary } from '@heddle/sdk/types'
 import { CommandError } from '../errors.ts'
 import { MAX_BLOCK_FILE_BYTES } from '../limits.ts'
+import { identityOption, openIdentityOf } from '../network/identity.ts'
 import { joinRunning } from '../network/join-running.ts'
 import { orBundled } from '../network/load-network.ts'
 import { type Output, printable, table } from '../output.ts'
@@ -41,7 +43,8 @@ export async function found(name: string, files: readonly string[], options: Fou
     const message = `${file} already exists, and members may have joined with it; to found the channel again, choose another file with -o`
     throw new CommandError('COMMAND_BAD_ARGUMENT', message, { file })
   }
-  const summary = inspectConfigBlock(genesis)
+  using identity = await openIdentityOf(settings as IdentitySource)
+  const summary = inspectConfigBlock(genesis, identity.provider)
   if (options.json === true) return output.json({ event: 'founded', file, ...summary })
   output.print(
     `${description(summary)}\nwrote ${file}\nnext  each member runs: heddle channel join ${file} --hash ${summary.hash}\n`,
@@ -49,8 +52,13 @@ export async function found(name: string, files: readonly string[], options: Fou
 }
 
 /** Describes a genesis block or a later config block. */
-export async function inspectBlock(file: string, options: { readonly json?: true }, output: Output): Promise<void> {
-  const summary = inspectConfigBlock(await readBlock(file))
+export async function inspectBlock(
+  file: string,
+  options: { readonly json?: true; readonly identity?: string },
+  output: Output,
+): Promise<void> {
+  using identity = await openIdentityOf(await identityOption(options.identity))
+  const summary = inspectConfigBlock(await readBlock(file), identity.provider)
   if (options.json === true) return output.json(summary)
   const section = (title: string, entries: Readonly<Record<string, string>>): string => {
     const rows = Object.entries(entries).map(([path, value]) => [`  ${printable(path)}`, printable(value)])

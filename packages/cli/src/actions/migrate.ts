@@ -13,6 +13,7 @@ import { CommandError } from '../errors.ts'
 import type { Migrate } from '../network/control-socket.ts'
 import { runningMigrations } from '../network/control-socket.ts'
 import { setUpEngine } from '../network/engine.ts'
+import { openIdentityOf } from '../network/identity.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
 
@@ -134,13 +135,21 @@ async function addSignatures(config: NetworkConfig, options: MigrateCommandOptio
   const signed: ChannelUpdates[] = []
   const steps: ReviewedStep[] = []
   const unverified = new Set<string>()
-  const signers = await administrators(config, undefined, options.signedBy)
+  using identity = await openIdentityOf(config)
+  const { provider } = identity
+  const signers = await administrators(config, provider, undefined, options.signedBy)
   for (const { channel, updates } of await readMigrationFile(options.file!)) {
     const withOwn = updates.map(async (each) => ({ ...each, ...(await signUpdate(each, signers, systemRandom())) }))
     signed.push({ channel, updates: await Promise.all(withOwn) })
     using known = await lastKnownChannel({ config: options.config, channel }, output)
     for (const each of known.unverified) unverified.add(each)
-    steps.push(...(await reviewSteps(signed.at(-1)!.updates, known.newest && readChannelConfig(channel, known.newest.config))))
+    steps.push(
+      ...(await reviewSteps(
+        signed.at(-1)!.updates,
+        known.newest && readChannelConfig(channel, known.newest.config, provider),
+        provider,
+      )),
+    )
   }
   if (steps.some(({ preview }) => preview === undefined))
     unverified.add('the effect of the steps that were not compared with the ledger')

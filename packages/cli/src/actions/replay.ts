@@ -11,6 +11,7 @@ import type { ReplayOptions, ReplayResult } from '@heddle/sdk/types'
 import { typeOfProject } from '../chaincode/project.ts'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
+import { identityOption, openIdentityOf } from '../network/identity.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { type Output, printable, shownKey } from '../output.ts'
 import { readLedger } from './explore.ts'
@@ -21,6 +22,7 @@ export interface ReplayCommandOptions {
   readonly peer?: string
   readonly channel?: string
   readonly ledger?: string
+  readonly identity?: string
   readonly chaincode?: readonly string[]
   readonly transient?: readonly string[]
   readonly runtime?: 'sandbox'
@@ -42,7 +44,8 @@ export async function replay(id: string, options: ReplayCommandOptions, output: 
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--inspect ${options.inspect}: expected a port`)
   const needsConfig = options.ledger === undefined || (options.chaincode === undefined && existsSync(options.config))
   const config = needsConfig ? await loadNetwork(options.config) : undefined
-  const ledger = await readLedger(options.ledger ?? ledgerFolder(config!, options), output, id)
+  using identity = await openIdentityOf(options.identity === undefined ? (config ?? {}) : await identityOption(options.identity))
+  const ledger = await readLedger(options.ledger ?? ledgerFolder(config!, options), identity.provider, output, id)
   const called = (await LedgerInspector.of(ledger).transaction(id))?.chaincode ?? ''
   const defined = (await LedgerInspector.of(ledger).chaincodes()).map(({ name }) => name)
   const chaincodes: Record<string, Code> = {}

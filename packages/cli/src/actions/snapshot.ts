@@ -7,6 +7,7 @@ import { exportSnapshot, SnapshotError } from '@heddle/sdk'
 import type { SnapshotInfo, SnapshotProgress } from '@heddle/sdk/types'
 import { CommandError } from '../errors.ts'
 import type { ClientOptions, NetworkClient } from '../network/client.ts'
+import { identityOption } from '../network/identity.ts'
 import { type Output, table } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
@@ -20,6 +21,7 @@ export interface SnapshotExportOptions {
   readonly output: string
   readonly block?: string
   readonly fromSnapshot?: string
+  readonly identity?: string
   readonly json?: true
 }
 
@@ -64,6 +66,7 @@ export async function join(folder: string, options: SnapshotOptions, output: Out
 export async function exportLedger(ledger: string, options: SnapshotExportOptions, output: Output): Promise<void> {
   const progress = progressLine()
   const info = await exportSnapshot(ledger, {
+    ...(await identityOption(options.identity)),
     output: options.output,
     block: blockOf(options),
     snapshot: options.fromSnapshot,

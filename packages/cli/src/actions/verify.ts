@@ -4,6 +4,7 @@ import { verifyPeer } from '@heddle/sdk/host'
 import type { VerifyFolderOptions } from '@heddle/sdk/types'
 import { VerificationFailed } from '../errors.ts'
 import { Exit } from '../exit.ts'
+import { identityOption } from '../network/identity.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
 import { progressLine } from '../progress.ts'
@@ -15,7 +16,12 @@ import { progressLine } from '../progress.ts'
  */
 export async function verify(
   folder: string,
-  { json, fromSnapshot, config }: { readonly json?: true; readonly fromSnapshot?: string; readonly config?: string },
+  {
+    json,
+    fromSnapshot,
+    config,
+    identity,
+  }: { readonly json?: true; readonly fromSnapshot?: string; readonly config?: string; readonly identity?: string },
   output: Output,
 ): Promise<void> {
   const progress = progressLine()
@@ -23,11 +29,11 @@ export async function verify(
     snapshot: fromSnapshot,
     progress: ({ blocks, transactions }) => progress.show(`verifying: ${blocks} blocks, ${transactions} transactions`),
   }
-  const reading = (
-    config === undefined
-      ? verifyFolder(folder, options)
-      : loadNetwork(config).then((network) => verifyPeer(network, folder, options))
-  ).finally(() => progress.clear())
+  const read = async () => {
+    const all = { ...options, ...(await identityOption(identity)) }
+    return config === undefined ? verifyFolder(folder, all) : verifyPeer(await loadNetwork(config), folder, all)
+  }
+  const reading = read().finally(() => progress.clear())
   if (json === true) {
     const result = await reading.catch((error: unknown) =>
       error instanceof HeddleError ? { verified: false, error: error.toJSON() } : Promise.reject(error),

@@ -1,3 +1,4 @@
+import type { IdentityProvider } from '@heddle/api'
 import { type Config, type ConfigSignature, SerializedIdentity, SignatureHeader } from '@heddle/api/model'
 import { type ChannelConfig, type NetworkConfig, type Signer, serializeIdentity } from '@heddle/sdk'
 import { describeMissing, mspIdsIn } from '@heddle/sdk/host'
@@ -14,6 +15,7 @@ import { type LocalOrganization, organizationsOf, unknownChoice } from '../netwo
  */
 export async function administrators(
   config: NetworkConfig,
+  provider: IdentityProvider,
   current: Config | undefined,
   given: string | undefined,
 ): Promise<readonly Signer[]> {
@@ -21,7 +23,7 @@ export async function administrators(
   let missing: unknown = new CommandError('COMMAND_NO_IDENTITY', 'no organization in network.yaml is a member of the channel')
   for (const organization of signersOf(config, current, given)) {
     try {
-      collected.push(await signerOf(config.folder!, organization, 'admin'))
+      collected.push(await signerOf(provider, config.folder!, organization, 'admin'))
     } catch (error) {
       // A missing key is an error only for an organization that was named explicitly.
       if (given !== undefined || !(error instanceof CommandError)) throw error

@@ -19,6 +19,7 @@ import { configDocument, type GroupDocument } from '@heddle/sdk/inspect'
 import type { OrganizationBundle } from '@heddle/sdk/types'
 import { parse } from 'yaml'
 import { CommandError } from '../errors.ts'
+import { openIdentityOf } from '../network/identity.ts'
 import { organizationsOf } from '../network/selection.ts'
 import { mspIdOf, ordererIdentities } from './administrators.ts'
 import { withBundle } from './admission.ts'
@@ -111,14 +112,19 @@ export async function editedConfig(
   let edited = applyDocument(base, document)
   if (steps > set.length) {
     const network = await loadConfigFile(edits.config)
-    const before = readChannelConfig(channel, base, lists)
+    using identity = await openIdentityOf(network)
+    const { provider } = identity
+    const before = readChannelConfig(channel, base, provider, lists)
     if (edits.blockSigners)
-      edited = withOrderersAsBlockSigners(readChannelConfig(channel, edited, before), await ordererIdentities(network, before))
+      edited = withOrderersAsBlockSigners(
+        readChannelConfig(channel, edited, provider, before),
+        await ordererIdentities(network, before),
+      )
     for (const each of remove) edited = await withRemoval(edited, each, before, network)
     const admitted: OrganizationBundle[] = []
     for (const each of add) {
       if (!isBundlePath(each, network)) {
-        edited = await withMember(edited, each, before, network)
+        edited = await withMember(edited, each, before, network, provider)
         continue
       }
       const bundle = await readBundle(each)

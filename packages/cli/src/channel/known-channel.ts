@@ -1,3 +1,4 @@
+import type { IdentityProvider } from '@heddle/api'
 import type { Config } from '@heddle/api/model'
 import { ConfigEnvelope } from '@heddle/api/model'
 import { loadConfigFile } from '@heddle/sdk'
@@ -6,6 +7,7 @@ import { CommandError } from '../errors.ts'
 import type { Chain } from '../network/chain.ts'
 import { configAt, currentConfig } from '../network/chain.ts'
 import { withCommandErrors } from '../network/client.ts'
+import { openIdentityOf } from '../network/identity.ts'
 import type { ChainOptions } from '../network/open-chain.ts'
 import { openChain } from '../network/open-chain.ts'
 import type { Output } from '../output.ts'
@@ -13,6 +15,7 @@ import type { Output } from '../output.ts'
 /** What the organization knows of a channel's configuration, from one of its nodes or else from its data folder. */
 export interface KnownChannel extends Disposable {
   readonly channel: string
+  readonly provider: IdentityProvider
   /** The node that answered; undefined if none did. */
   readonly chain: Chain | undefined
   /** The newest configuration and the number of its block; undefined if this machine has none. */
@@ -33,6 +36,7 @@ export async function liveChannel(options: ChainOptions): Promise<KnownChannel> 
   try {
     return {
       channel: chain.channel,
+      provider: chain.provider,
       chain,
       newest: await withCommandErrors(() => currentConfig(chain)),
       configAt: (block) => configAt(chain, block),
@@ -67,12 +71,14 @@ export async function lastKnownChannel(
     newest === undefined
       ? `what the update replaces, since this machine has no block of channel ${channel}`
       : `that channel ${channel} is unchanged since block ${newest.block}, the last config block on this machine`
+  const identity = await openIdentityOf(network)
   return {
     channel,
+    provider: identity.provider,
     chain: undefined,
     newest,
     configAt: async (number) => (await read(number))?.config,
     unverified: [base, 'the signatures of other organizations, and which are still needed'],
-    [Symbol.dispose]() {},
+    [Symbol.dispose]: () => identity[Symbol.dispose](),
   }
 }

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import type { IdentityProvider } from '@heddle/api'
 import { type Config, ConsensusType, EtcdRaftConfigMetadata } from '@heddle/api/model'
 import { type ChannelConfig, configEdits, mspConfig, type NetworkConfig, nodeListEdit, serializeIdentity } from '@heddle/sdk'
 import {
@@ -27,7 +28,13 @@ type Option = 'add' | 'authority'
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT
  */
-export async function withMember(config: Config, name: string, current: ChannelConfig, network: NetworkConfig): Promise<Config> {
+export async function withMember(
+  config: Config,
+  name: string,
+  current: ChannelConfig,
+  network: NetworkConfig,
+  provider: IdentityProvider,
+): Promise<Config> {
   const organization = network.organizations.find((each) => each.name === name)
   if (organization !== undefined) {
     const { group, mspId } = organization
@@ -46,7 +53,8 @@ export async function withMember(config: Config, name: string, current: ChannelC
   }
   const certificate = (await certificateOf(network.folder ?? '', 'orderer', owner.name, name)).toString()
   const listing = listedNodes(network, owner.name, 'orderer', () => certificate).find((each) => each.name === name)
-  const listed = listing === undefined ? config : withListing(readChannelConfig(current.channel, config, current), owner, listing)
+  const listed =
+    listing === undefined ? config : withListing(readChannelConfig(current.channel, config, provider, current), owner, listing)
   if (configEdits.readConsenterMapping(config).length > 0) return withBftConsenter(listed, 'add', name, network)
   const { addConsenter } = await import('@heddle/consensus-raft')
   const identity = serializeIdentity(owner.mspId, certificate)

@@ -1,6 +1,7 @@
 // What an administrator sees before signing a file. It comes from the bytes that are signed, because anyone could have edited the rest
 // of the file.
 
+import type { IdentityProvider } from '@heddle/api'
 import type { Config } from '@heddle/api/model'
 import { type ConfigGroup, ConfigUpdate } from '@heddle/api/model'
 import { type ChannelConfig, ConfigUpdateError } from '@heddle/sdk'
@@ -25,10 +26,11 @@ export async function reviewUpdate(
   label: string,
   { update, signatures }: SignedUpdate,
   before: ChannelConfig | undefined,
+  provider: IdentityProvider,
 ): Promise<ReviewedStep> {
   const preview =
     before &&
-    (await previewConfigUpdate(before, update, signatures).catch((error: unknown) =>
+    (await previewConfigUpdate(before, update, signatures, provider).catch((error: unknown) =>
       error instanceof ConfigUpdateError ? undefined : Promise.reject(error),
     ))
   const heading = printable(`channel ${ConfigUpdate.decode(update).channelId}${label}`)
@@ -37,7 +39,7 @@ export async function reviewUpdate(
       text: `${heading} was not compared with the ledger, so its effect is unverified. It writes:\n${writesOf(update, before?.config)}`,
       preview,
     }
-  const after = readChannelConfig(before.channel, preview.next)
+  const after = readChannelConfig(before.channel, preview.next, provider)
   const lines = [...configDiff(before.config, preview.next), ...warningsOf(update, [before, after])]
   // The signature also holds for any other content that has the same version one day, and would then restore this one.
   for (const { path, keys, element } of writtenElements(update))
@@ -49,6 +51,7 @@ export async function reviewUpdate(
 export async function reviewSteps(
   updates: readonly MigrationUpdate[],
   current: ChannelConfig | undefined,
+  provider: IdentityProvider,
 ): Promise<ReviewedStep[]> {
   const reviewed: ReviewedStep[] = []
   // The updates that abort branch off before the handover.
@@ -56,11 +59,11 @@ export async function reviewSteps(
   for (const { step, update, signatures } of updates) {
     if (step === 'hand-over') aborting = forward
     const before = step === 'abort' ? aborting : forward
-    const review = await reviewUpdate(`, step ${step}`, { update, signatures }, before)
+    const review = await reviewUpdate(`, step ${step}`, { update, signatures }, before, provider)
     reviewed.push(review)
     const { preview } = review
     if (before === undefined || preview === undefined) continue
-    const after = readChannelConfig(before.channel, preview.next)
+    const after = readChannelConfig(before.channel, preview.next, provider)
     if (step === 'abort') aborting = after
     else forward = after
   }

@@ -5,7 +5,7 @@ import type { FoundOptions, JoinOptions } from '../actions/founding.ts'
 import type { MigrateCommandOptions } from '../actions/migrate.ts'
 import type { RecoverCommandOptions } from '../actions/recover.ts'
 import type { Output } from '../output.ts'
-import { CONFIG, collect, example, withChain } from './options.ts'
+import { CONFIG, collect, example, IDENTITY, withChain } from './options.ts'
 
 /** `heddle channel ...` */
 export function channelCommand(program: Command, output: Output): void {
@@ -23,12 +23,13 @@ export function channelCommand(program: Command, output: Output): void {
       '--block <file>',
       'show the members, root fingerprints, orderers and policies in a genesis or config block; needs no network',
     )
+    .option(...IDENTITY)
     .option('--json', 'print one JSON object')
     .addHelpText(
       'after',
       example('heddle channel inspect --channel main > main.yaml', 'heddle channel inspect --block main.block'),
     )
-    .action(async (options: JsonChainOptions & { block?: string }) =>
+    .action(async (options: JsonChainOptions & { block?: string; identity?: string }) =>
       options.block === undefined
         ? (await import('../actions/channel.ts')).inspect(options, output)
         : (await import('../actions/founding.ts')).inspectBlock(options.block, options, output),

@@ -3,6 +3,12 @@ import type { Command } from 'commander'
 /** The option that names the configuration file. `findNetwork` may replace its default. */
 export const CONFIG = ['-c, --config <file>', 'network.yaml or network.json', 'network.yaml'] as const
 
+/** The option of a command that reads blocks without a network file. */
+export const IDENTITY = [
+  '--identity <plugin>',
+  "the network's identity plugin: its name, its path, or a network.yaml that configures it (default: x509)",
+] as const
+
 /** Formats example command lines for the end of a help text. */
 export function example(...lines: readonly string[]): string {
   return `\n${lines.length > 1 ? 'Examples' : 'Example'}:\n${lines.map((line) => `  $ ${line}\n`).join('')}`.trimEnd()

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { SnapshotExportOptions, SnapshotOptions } from '../actions/snapshot.ts'
 import type { Output } from '../output.ts'
-import { example, withClient } from './options.ts'
+import { example, IDENTITY, withClient } from './options.ts'
 
 const JSON_OPTION = ['--json', 'print one JSON object'] as const
 
@@ -46,6 +46,7 @@ export function snapshotCommand(program: Command, output: Output): void {
     .requiredOption('--output <folder>', 'folder to create')
     .option('--block <number>', 'last block that the snapshot includes (default: the last one)')
     .option('--from-snapshot <folder>', 'snapshot that the blocks follow, if they do not start at 0')
+    .option(...IDENTITY)
     .option(...JSON_OPTION)
     .addHelpText('after', example('heddle snapshot export data/nodes/peer0.org1 --block 1000 --output snapshot-1000'))
     .action(async (ledger: string, options: SnapshotExportOptions) => (await actions()).exportLedger(ledger, options, output))

@@ -5,6 +5,7 @@ import { DataFolder, nodesOf, storedConfigBlock, validateConfigBlock } from '@he
 import { addInputs } from '../compose/inputs.ts'
 import { newService, type Project } from '../compose/project.ts'
 import { CommandError } from '../errors.ts'
+import { openIdentityOf } from '../network/identity.ts'
 import { inCluster, type PodListener, resourceName } from './listeners.ts'
 import { type Files, filesBelow, inputFiles, inputVariables, keyFolders, POD_DATA } from './secrets.ts'
 
@@ -92,8 +93,9 @@ export async function planRelease(
 
 /** Returns 0 if a channel cannot order without one of the organization's consenters, according to the stored configs, and otherwise 1. */
 async function spareOrderers(network: NetworkConfig, mspId: string): Promise<number> {
+  using identity = await openIdentityOf(network)
   for (const { name } of network.channels) {
-    const config = validateConfigBlock((await storedConfigBlock(network, name))!)
+    const config = validateConfigBlock((await storedConfigBlock(network, name))!, identity.provider)
     const orderers = nodesOf(config).filter(({ role }) => role === 'orderer')
     const consenters = orderers.filter(({ isConsenter }) => isConsenter)
     // To lose one, BFT needs four and Raft three. Orderers without a quorum only need each other to serve.

@@ -1,3 +1,4 @@
+import type { IdentityProvider } from '@heddle/api'
 import { Config, ConfigEnvelope, HeaderType } from '@heddle/api/model'
 import type { Block, ChannelConfig, NetworkConfig } from '@heddle/sdk'
 import { hasAllLists, lastConfigOf, listsIn, readChannelConfig, withEarlierLists, withListsFromChain } from '@heddle/sdk/host'
@@ -17,6 +18,7 @@ interface ChainInfo {
 /** The blocks of a channel at one running peer or orderer. */
 export interface Chain extends Disposable {
   readonly network: NetworkConfig
+  readonly provider: IdentityProvider
   readonly node: string
   readonly channel: string
   /** Undefined for an orderer, whose blocks have no validation codes. */
@@ -60,7 +62,7 @@ export async function withNodeLists(
   chain: Chain,
   newest: { readonly config: Config; readonly block: number },
 ): Promise<ChannelConfig> {
-  const config = await withPeerLists(chain.peer, readChannelConfig(chain.channel, newest.config))
+  const config = await withPeerLists(chain.peer, readChannelConfig(chain.channel, newest.config, chain.provider))
   // Orderers, and the peers of Fabric and of release 0.3, have only the blocks.
   return hasAllLists(config) ? config : withListsFromChain(config, await blocksUpTo(chain, newest.block))
 }

@@ -1,4 +1,5 @@
 import type * as grpc from '@grpc/grpc-js'
+import type { IdentityProvider } from '@heddle/api'
 import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedProposal } from '@heddle/api/model'
 import {
   ConnectError,
@@ -24,6 +25,7 @@ import {
 } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
 import { EVALUATE_TIMEOUT_MS, MAX_BLOCK_BYTES, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
+import { openIdentityOf } from './identity.ts'
 import { channelOf, type LocalOrganization, organizationOf } from './selection.ts'
 
 const PROCESS_PROPOSAL = '/protos.Endorser/ProcessProposal'
@@ -44,6 +46,7 @@ export interface ClientOptions {
 /** A connection to a running network, as one of its users. */
 export interface NetworkClient extends Disposable {
   readonly network: NetworkConfig
+  readonly provider: IdentityProvider
   readonly gateway: Gateway
   readonly channel: string
   /** The MSP ID of the user's organization. */
@@ -103,7 +106,9 @@ async function connectAs(config: NetworkConfig, selected: LocalOrganization, opt
   const { endpoint, readUser } = await peerOf(config, organization, { peer: options.peer, user: options.as }).catch(
     asCommandError,
   )
-  const user = await readUser().catch(asCommandError)
+  const identity = await openIdentityOf(config)
+  const { provider } = identity
+  const user = await readUser(provider).catch(asCommandError)
   const peer = endpoint.name
   const connection = new GrpcChannel(endpoint, MAX_BLOCK_BYTES)
   const signer = async (message: Uint8Array) => user.sign(message)
@@ -137,6 +142,7 @@ async function connectAs(config: NetworkConfig, selected: LocalOrganization, opt
   }
   return {
     network: config,
+    provider,
     gateway,
     // Some commands, such as `chaincode install`, work before the organization is on any channel.
     get channel() {
@@ -154,6 +160,7 @@ async function connectAs(config: NetworkConfig, selected: LocalOrganization, opt
     [Symbol.dispose]: () => {
       gateway.close()
       connection.close()
+      identity[Symbol.dispose]()
     },
   }
 }
@@ -172,8 +179,13 @@ export function tlsRootOf(folder: string, kind: 'peer' | 'orderer', organization
  *
  * @throws CommandError COMMAND_NO_IDENTITY
  */
-export async function signerOf(folder: string, { kind, name, mspId }: LocalOrganization, user: string): Promise<Signer> {
-  return signerIn(mspFolderOf(folder, kind, name, 'user', user), mspId, user).catch(asCommandError)
+export async function signerOf(
+  provider: IdentityProvider,
+  folder: string,
+  { kind, name, mspId }: LocalOrganization,
+  user: string,
+): Promise<Signer> {
+  return signerIn(provider, mspFolderOf(folder, kind, name, 'user', user), mspId, user).catch(asCommandError)
 }
 
 /**

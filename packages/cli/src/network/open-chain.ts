@@ -3,6 +3,7 @@ import { loadConfigFile } from '@heddle/sdk'
 import { CommandError } from '../errors.ts'
 import type { Chain } from './chain.ts'
 import { type ClientOptions, connectTo, signerOf } from './client.ts'
+import { openIdentityOf } from './identity.ts'
 import { ordererChain } from './orderer-chain.ts'
 import { localOrderer } from './orderer-services.ts'
 import { peerChain } from './peer-chain.ts'
@@ -38,7 +39,8 @@ export async function openChain(options: ChainOptions): Promise<Chain> {
       orderers.flatMap(({ nodes }) => nodes),
     )
   const user = options.as ?? 'admin'
-  const reader = await signerOf(network.folder ?? '', organization, user)
+  const identity = await openIdentityOf(network)
+  const reader = await signerOf(identity.provider, network.folder ?? '', organization, user)
   const tls = await userTls(network.folder ?? '', organization.kind, organization.name, user)
-  return ordererChain(network, await localOrderer(network, owner.name, node, tls), reader, options.channel)
+  return ordererChain(network, identity, await localOrderer(network, owner.name, node, tls), reader, options.channel)
 }

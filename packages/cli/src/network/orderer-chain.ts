@@ -1,7 +1,7 @@
 import { hash, randomBytes, X509Certificate } from 'node:crypto'
 import { BlockMessage, DeliverResponse, HeaderType, SeekInfo } from '@heddle/api/model'
 import { Block, type NetworkConfig, type Signer } from '@heddle/sdk'
-import { signedEnvelope } from '@heddle/sdk/host'
+import { type OpenIdentity, signedEnvelope } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { MAX_BLOCK_BYTES, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import { callOrderer, type OrdererService } from './broadcast-call.ts'
@@ -14,9 +14,16 @@ const NOT_FOUND = 404
 /**
  * Reads the chain of an orderer, which is all that an organization without peers has.
  *
+ * @param identity is closed with the chain
  * @param wanted the channel; by default the network's first
  */
-export function ordererChain(network: NetworkConfig, orderer: OrdererService, reader: Signer, wanted?: string): Chain {
+export function ordererChain(
+  network: NetworkConfig,
+  identity: OpenIdentity,
+  orderer: OrdererService,
+  reader: Signer,
+  wanted?: string,
+): Chain {
   const { node, user } = orderer
   const tlsCertHash = user?.cert && hash('sha256', new X509Certificate(user.cert).raw, 'buffer')
 
@@ -41,6 +48,7 @@ export function ordererChain(network: NetworkConfig, orderer: OrdererService, re
 
   const chain: Chain = {
     network,
+    provider: identity.provider,
     node,
     get channel() {
       return channelOf(network, wanted)
@@ -69,7 +77,7 @@ export function ordererChain(network: NetworkConfig, orderer: OrdererService, re
         if (!signal.aborted) throw error
       }
     },
-    [Symbol.dispose]() {},
+    [Symbol.dispose]: () => identity[Symbol.dispose](),
   }
   return chain
 }

@@ -9,6 +9,7 @@ import type { NetworkClient } from './client.ts'
 export function peerChain(client: NetworkClient): Chain {
   return {
     network: client.network,
+    provider: client.provider,
     node: client.peer,
     get channel() {
       return client.channel

@@ -81,7 +81,7 @@ async function viewAt(options: ClientOptions, timeoutMs: number): Promise<Channe
     const config = client
       .readPeer('', 'cscc', 'GetChannelConfig', channel, STATUS_TIMEOUT_MS)
       .finally(() => clearInterval(timer))
-      .then((bytes) => withPeerLists(client, readChannelConfig(channel, Config.decode(bytes))))
+      .then((bytes) => withPeerLists(client, readChannelConfig(channel, Config.decode(bytes), client.provider)))
       .catch((error: Error) => error)
     return { channel, peer, status: await statusAt(client), config: await config }
   }

@@ -6,8 +6,6 @@ export const MAX_CONSENTERS = 256
 /** A message that is more heights ahead than this is dropped. A consenter that lags so far fetches blocks instead. */
 export const MAX_HEIGHTS_AHEAD = 64
 
-/** Bounds signatures and nonces, and so what a stored vote costs. */
-export const MAX_SIGNATURE_BYTES = 1024
 /** Bounds the name of a protocol's step, which each vote carries. */
 export const MAX_STEP_BYTES = 32
 /** A protocol's votes are repeated, and a missing batch is requested, this many times per round timeout. */
@@ -20,8 +18,8 @@ export const VOTE_SEGMENT_BYTES = 16 * 1024 * 1024
 
 /** A message may quote this many votes of each consenter: enough for the reports of a quorum and two certificates. */
 export const QUOTES_PER_CONSENTER = 3
-/** The bytes that a message may have beyond its envelopes, for each consenter. They hold its quoted votes. */
-export const OVERHEAD_BYTES_PER_CONSENTER = 2 * QUOTES_PER_CONSENTER * MAX_SIGNATURE_BYTES
+/** The room that a message may take beyond its envelopes, for each consenter, in the longest signatures. It holds the quoted votes. */
+export const OVERHEAD_SIGNATURES_PER_CONSENTER = 2 * QUOTES_PER_CONSENTER
 /** The bytes of framing per envelope that do not count toward the channel's batch size. */
 export const ENVELOPE_OVERHEAD_BYTES = 16
 

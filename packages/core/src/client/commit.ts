@@ -6,7 +6,6 @@ import { withCallerStack } from './caller-stack.ts'
 import type { CommitOutcome, Conflict } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { CommitError, CommitStatusError } from './errors.ts'
-import { withLowS } from './low-s.ts'
 import { checkBytes, checkSignature } from './options.ts'
 import { explainPolicyFailure } from './policy-failure.ts'
 import { problemList } from './timeout-suffix.ts'
@@ -66,7 +65,7 @@ export class Commit {
   withSignature(signature: Uint8Array): Commit {
     checkSignature(signature)
     const signed = new Commit(this.context, this.channel, this.transactionId, this.signal)
-    signed.signature = withLowS(signature)
+    signed.signature = this.context.withLowS(signature)
     return signed
   }
 

@@ -43,10 +43,11 @@ export class GatewayContext {
     random: Random,
     semaphores: StepSemaphores,
     ended?: AbortSignal,
-    format?: GatewayOptions['signatureFormat'],
+    private readonly options: Pick<GatewayOptions, 'identityProvider' | 'signatureFormat'> = {},
   ) {
     // A format encloses the ordinary signature, which cannot be normalized afterward.
-    this.formatSigner = signer && format?.signer({ sign: async (message) => withLowS(await signer.sign(message)) })
+    this.formatSigner =
+      signer && options.signatureFormat?.signer({ sign: async (message) => this.withLowS(await signer.sign(message)) })
     this.connection = connection
     this.#identity = identity
     this.clock = clock
@@ -136,13 +137,18 @@ export class GatewayContext {
     return within(this.deadlines[step], signal, () => signed, timeoutError)
   }
 
+  /** Returns a signature of this identity as it is sent. */
+  withLowS(signature: Uint8Array): Uint8Array {
+    return withLowS(signature, this.#identity.identity, this.options.identityProvider)
+  }
+
   /**
    * Signs a request for a commit status or for events.
    *
    * @throws GatewayError GATEWAY_NO_SIGNER, GATEWAY_SIGNER_FAILED
    */
   async signRequest(request: Uint8Array): Promise<Uint8Array> {
-    return withLowS(await this.sign(request, 'commitStatus', undefined, () => this.signerFailed('it timed out')))
+    return this.withLowS(await this.sign(request, 'commitStatus', undefined, () => this.signerFailed('it timed out')))
   }
 
   /**

@@ -150,7 +150,7 @@ export function connectWithLimits(
     random,
     semaphores,
     ended,
-    options.signatureFormat,
+    options,
   )
   return new Gateway(context, channel)
 }

@@ -1,3 +1,4 @@
+import type { IdentityProvider } from '@heddle/api'
 import type { SignatureFormat, Signer } from '@heddle/api/identity'
 import type { Clock, Random } from '@heddle/api/utilities'
 import { GatewayError } from './errors.ts'
@@ -50,6 +51,11 @@ export interface GatewayOptions {
   readonly signatureFormat?: Pick<SignatureFormat, 'signer'>
   readonly clock?: Clock
   readonly random?: Random
+  /**
+   * Decides whether a signature that looks like ECDSA with a high S is normalized. Default: the network's own for `network.gateway`, and
+   * otherwise every such signature is.
+   */
+  readonly identityProvider?: IdentityProvider
 }
 
 /** The options of one transaction, passed as the last argument of `submit`, `evaluate` or `newProposal`. */
@@ -96,7 +102,7 @@ const CALL_OPTIONS = [
   'nonce',
   'signal',
 ]
-const GATEWAY_OPTIONS = ['timeouts', 'channel', 'signatureFormat', 'clock', 'random', 'ended']
+const GATEWAY_OPTIONS = ['timeouts', 'channel', 'signatureFormat', 'clock', 'random', 'identityProvider', 'ended']
 
 /** A parsed call. */
 export interface Call {

@@ -4,7 +4,6 @@ import { describeSubject, type PolicySubject } from '../channel/policy/policy-su
 import { describeLack, type RuleView } from '../channel/policy/rule-marker.ts'
 import type { GatewayContext } from './context.ts'
 import { encodeProposal } from './encode-proposal.ts'
-import { withLowS } from './low-s.ts'
 
 /**
  * Asks the peer which policy an invalid transaction did not satisfy. Fabric's commit status has no room for that, so it takes a query.
@@ -25,7 +24,7 @@ export async function explainPolicyFailure(
     const args = ['ExplainTransaction', channel, invalidId]
     const now = context.clock.now()
     const proposalBytes = encodeProposal({ ...target, creator, nonce, now, args, transient: undefined, isInit: false })
-    const signature = withLowS(await context.sign(proposalBytes, 'evaluate', signal, unanswered))
+    const signature = context.withLowS(await context.sign(proposalBytes, 'evaluate', signal, unanswered))
     const call = { ...target, proposalBytes, signature, organizations: undefined, timeout: Math.ceil(context.timeouts.evaluate) }
     const { payload } = await within(
       context.deadlines.evaluate,

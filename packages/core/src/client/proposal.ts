@@ -18,7 +18,6 @@ import type { PreparedTransaction, ProposalCall } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { encodeProposal } from './encode-proposal.ts'
 import { EndorseError, EvaluateError, GatewayError } from './errors.ts'
-import { withLowS } from './low-s.ts'
 import { type Call, checkBytes, checkSignature } from './options.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
 import { Transaction } from './transaction.ts'
@@ -160,7 +159,9 @@ export class Proposal {
   ): Promise<ProposalCall> {
     this.context.checkOpen()
     const { channel, chaincode, transactionId: id, proposalBytes, organizations, avoidConflicts, signal } = this.data
-    const signature = withLowS(this.signature ?? (await this.context.sign(proposalBytes, step, signal, timeoutError)))
+    const signature = this.context.withLowS(
+      this.signature ?? (await this.context.sign(proposalBytes, step, signal, timeoutError)),
+    )
     const timeout = Math.ceil(this.context.timeouts[step])
     return {
       channel,

@@ -15,7 +15,6 @@ import { Commit } from './commit.ts'
 import type { PreparedTransaction } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { GatewayError, SubmitError } from './errors.ts'
-import { withLowS } from './low-s.ts'
 import { checkBytes, checkSignature } from './options.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
 
@@ -97,7 +96,7 @@ export class Transaction {
       const message = `transaction ${draft.transactionId} was not sent: ${why}`
       return new SubmitError('SUBMIT_UNAVAILABLE', message, { transactionId: draft.transactionId, details: [] }, { cause })
     }
-    this.signature = withLowS(this.signature ?? (await context.sign(payload, 'submit', draft.signal, unsent)))
+    this.signature = context.withLowS(this.signature ?? (await context.sign(payload, 'submit', draft.signal, unsent)))
     if (draft.signal?.aborted === true) throw unsent(draft.signal.reason)
     const problems: string[] = []
     const { channel, transactionId } = draft

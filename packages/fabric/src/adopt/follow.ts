@@ -1,8 +1,9 @@
 import { X509Certificate } from 'node:crypto'
+import type { IdentityProvider } from '@heddle/api'
 import { Block, Status as FabricStatus, HeddleError } from '@heddle/api/model'
 import { silentLogger, systemClock } from '@heddle/api/utilities'
 import { systemRandom } from '@heddle/sdk'
-import { lastConfigOf, newTlsAuthority, storedConfigBlock, validateConfigBlock } from '@heddle/sdk/host'
+import { lastConfigOf, newTlsAuthority, openIdentity, storedConfigBlock, validateConfigBlock } from '@heddle/sdk/host'
 import { Connections } from '../bridge/connections.ts'
 import { FabricNode } from '../bridge/fabric-node.ts'
 import { signerIn } from '../client/credentials.ts'
@@ -56,7 +57,8 @@ export async function prepareFollower(options: FollowOptions): Promise<string> {
   const stored = before && Object.hasOwn(before.fabric, channel) && (await storedConfigBlock(before, channel, 0))
   if (stored) return checked(stored)
 
-  const known = await fetchChannel(options, user)
+  using identity = await openIdentity(before ?? {})
+  const known = await fetchChannel(options, user, identity.provider)
   const hash = checked(known.genesis)
   checkMember(known.config, user)
   if (!known.config.organizations.application.some((each) => each.mspId === mspId))
@@ -96,9 +98,10 @@ function guessMspId({ certificate }: AdoptedCredentials): string {
 async function fetchChannel(
   { address, channel, tlsRoot, msp, addressOverrides }: FollowOptions,
   { definition, client }: AdoptedCredentials,
+  provider: IdentityProvider,
 ): Promise<KnownChannel> {
   const { mspId, tlsRoots = [], tlsIntermediates = [] } = definition
-  const signer = await signerIn(msp, mspId, 'the user')
+  const signer = await signerIn(provider, msp, mspId, 'the user')
   const authorities = tlsRoot === undefined ? [...tlsRoots, ...tlsIntermediates].join('\n') : await readSourceFile(tlsRoot)
   using connections = new Connections(() => client, silentLogger)
   const connect = () => connections.connect({ address, dial: addressOverrides?.[address] ?? address, mspId: '', authorities })
@@ -118,8 +121,8 @@ async function fetchChannel(
         "check the address and the node's TLS root (--tls-root); mutual TLS needs client.crt and client.key in a tls folder beside the MSP folder"
       throw new AdoptionError('ADOPT_NO_ACCESS', `${cause.message}; ${remedy}`, { address }, { cause })
     })
-  const config = validateConfigBlock(configBlock)
-  if (genesis.number !== 0 || [validateConfigBlock(genesis), config].some((each) => each.channel !== channel))
+  const config = validateConfigBlock(configBlock, provider)
+  if (genesis.number !== 0 || [validateConfigBlock(genesis, provider), config].some((each) => each.channel !== channel))
     throw badSource(`${address} sent blocks of another channel`)
   return { genesis, configBlock, config }
 }

@@ -20,6 +20,7 @@ import {
   keyFingerprint,
   type LedgerNode,
   nodesOf,
+  openIdentity,
   parseAddress,
   parseChaincodePackage,
   privateKeyFingerprint,
@@ -106,8 +107,9 @@ export async function importNode(options: ImportOptions): Promise<ImportReport> 
   const sources = [...heights].map(([channel, height]) => ledgerSource(blocks, channel, height, { committed, transient }))
   const progress = (stage: 'checking' | 'importing') => (channel: string, done: number) =>
     options.onProgress?.({ stage, channel, blocks: done, height: Math.max(done, heights.get(channel)!) })
+  using identity = await openIdentity(file.before ?? {})
   const channels: CheckedChain[] = []
-  for (const source of sources) channels.push(await checkChain(source, progress('checking')))
+  for (const source of sources) channels.push(await checkChain(source, identity.provider, progress('checking')))
   for (const { config } of channels) checkMember(config, own)
   const packages = []
   for await (const bytes of packagesIn(data)) {

@@ -2,6 +2,7 @@ import { existsSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
 import { fileURLToPath } from 'node:url'
+import type { IdentityProvider } from '@heddle/api'
 import { serverNameOf } from '@heddle/api/utilities'
 import {
   type ClientIdentity,
@@ -13,7 +14,15 @@ import {
   type NetworkConfig,
   type NetworkNames,
 } from '@heddle/sdk'
-import { checkNames, DEFAULT_TIMEOUTS, type OrganizationConfig, parseAddress, readConfigFile } from '@heddle/sdk/host'
+import {
+  checkNames,
+  DEFAULT_TIMEOUTS,
+  type IdentitySource,
+  type OrganizationConfig,
+  openIdentity,
+  parseAddress,
+  readConfigFile,
+} from '@heddle/sdk/host'
 import { ConnectError } from '../errors.ts'
 import { type ConnectionProfile, readProfile } from './connection-profile.ts'
 import { type Credentials, clientIdentity, identityOf, type Pem, readPem } from './credentials.ts'
@@ -38,13 +47,15 @@ export interface PeerEndpoint {
 export type ConnectTarget = Network | string | URL | ConnectionProfile | PeerEndpoint | readonly PeerEndpoint[]
 
 /** The options of {@link connect}. */
-export interface ConnectOptions extends GatewayOptions {
+export interface ConnectOptions extends Omit<GatewayOptions, 'identityProvider'> {
   /** The name or MSP ID of the client's organization. Default: that of `identity`, the profile's client, or the first whose folder has `user`. */
   readonly organization?: string
   /** A user whose key the network or its data folder has. Default: the organization's first client, or else its administrator. */
   readonly user?: string
   /** Replaces `user`. A connection profile and an endpoint require it. */
   readonly identity?: Credentials | ClientIdentity
+  /** The identity plugin that signs with the key, as in a network's configuration. Default: that of the network or its file, or else `x509`. */
+  readonly identityPlugin?: IdentitySource['identity']
   /**
    * The peer or peers to call, among those in the file or profile, in the order in which they are tried. Default: all peers of the
    * organization. A peer sees transient data and is believed, so name one of another organization only if you trust it.
@@ -60,6 +71,7 @@ const OPTIONS = [
   'organization',
   'user',
   'identity',
+  'identityPlugin',
   'peer',
   'session',
   'clientTls',
@@ -71,8 +83,10 @@ const OPTIONS = [
 ]
 
 interface Remote {
-  readonly peers: readonly GatewayPeer[]
-  readonly identity: ClientIdentity
+  /** A peer without an MSP ID belongs to the client's organization. */
+  readonly peers: readonly (Omit<GatewayPeer, 'mspId'> & { readonly mspId: string | undefined })[]
+  readonly network?: NetworkConfig
+  identity(provider: IdentityProvider): Promise<ClientIdentity>
   readonly channels: readonly string[]
   readonly hasUnlistedChannels: boolean
 }
@@ -89,26 +103,42 @@ export function connect<N extends NetworkNames = NetworkNames>(
 ): Promise<Gateway<N>>
 export async function connect(target: ConnectTarget, options: ConnectOptions = {}): Promise<Gateway> {
   checkNames('connect', options, OPTIONS)
-  const { organization, user, identity, peer, session = true, clientTls, ...common } = options
+  const { organization, user, identity, identityPlugin, peer, session = true, clientTls, ...common } = options
   if (user !== undefined && (typeof user !== 'string' || identity !== undefined))
     throw new ConnectError('CONNECT_BAD_ARGUMENT', 'user: expected a name, and no option identity beside it')
   if (Array.isArray(peer) && peer.length === 0) throw new ConnectError('CONNECT_BAD_ARGUMENT', 'peer: expected at least one name')
   if (typeof session !== 'boolean') throw new ConnectError('CONNECT_BAD_ARGUMENT', 'session: expected true or false')
-  let remote: Remote
-  if (typeof target === 'string' || target instanceof URL)
-    remote = await fromPath(target instanceof URL ? fileURLToPath(target) : target, options)
-  else if (typeof target !== 'object' || target === null || (Array.isArray(target) && target.length === 0))
-    throw new ConnectError('CONNECT_BAD_ARGUMENT', 'target: expected a network, a path, a connection profile or endpoints')
-  else if ('gateway' in target) {
+  if (typeof target === 'object' && target !== null && 'gateway' in target) {
+    if (identityPlugin !== undefined)
+      throw new ConnectError('CONNECT_BAD_ARGUMENT', 'identityPlugin: a network in this process signs with its own plugin')
     const { name, mspId } = organizationOf(target.config, options)
-    const client = identity === undefined ? name : await identityOf(identity, mspId)
+    const client = identity === undefined ? name : await identityOf(identity, target.identityProvider, mspId)
     return target.gateway(client, { ...common, ...(user !== undefined && { as: user }) })
-  } else if ('address' in target || 'length' in target)
-    remote = await fromEndpoints({ peers: [target].flat().map((endpoint) => ({ endpoint })) }, options)
-  else remote = await fromEndpoints(readProfile(target, '.', options), options)
-  const timeouts = { ...DEFAULT_TIMEOUTS, ...common.timeouts }
-  const connection = new GrpcGateway(new Failover(remote.peers, session), remote.channels, remote.hasUnlistedChannels, timeouts)
-  return connectOver(connection, remote.identity, common)
+  }
+  const remote = await remoteOf(target, options)
+  const opened = await openIdentity(identityPlugin === undefined ? (remote.network ?? {}) : { identity: identityPlugin })
+  const close = () => opened[Symbol.dispose]()
+  try {
+    const { channels, hasUnlistedChannels } = remote
+    const client = await remote.identity(opened.provider)
+    const peers = remote.peers.map((each) => ({ ...each, mspId: each.mspId ?? client.mspId }))
+    const timeouts = { ...DEFAULT_TIMEOUTS, ...common.timeouts }
+    const connection = new GrpcGateway(new Failover(peers, session), channels, hasUnlistedChannels, timeouts, close)
+    return connectOver(connection, client, { ...common, identityProvider: opened.provider })
+  } catch (error) {
+    close()
+    throw error
+  }
+}
+
+function remoteOf(target: Exclude<ConnectTarget, Network>, options: ConnectOptions): Promise<Remote> {
+  if (typeof target === 'string' || target instanceof URL)
+    return fromPath(target instanceof URL ? fileURLToPath(target) : target, options)
+  if (typeof target !== 'object' || target === null || (Array.isArray(target) && target.length === 0))
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', 'target: expected a network, a path, a connection profile or endpoints')
+  if ('address' in target || 'length' in target)
+    return fromEndpoints({ peers: [target].flat().map((endpoint) => ({ endpoint })) }, options)
+  return fromEndpoints(readProfile(target, '.', options), options)
 }
 
 async function fromPath(path: string, options: ConnectOptions): Promise<Remote> {
@@ -128,9 +158,10 @@ async function fromPath(path: string, options: ConnectOptions): Promise<Remote> 
   // Without any, `peerOf` says what is missing.
   const names = new Set([options.peer ?? (serving.length > 0 ? serving : undefined)].flat())
   const found = await Promise.all([...names].map((peer) => peerOf(config, organization, { ...options, peer, tls })))
-  const identity = await identityOf(options.identity ?? clientIdentity(await found[0]!.readUser()), organization.mspId)
+  const identity: Remote['identity'] = async (provider) =>
+    identityOf(options.identity ?? clientIdentity(await found[0]!.readUser(provider)), provider, organization.mspId)
   const peers = found.map(({ endpoint }) => endpoint)
-  return { peers, identity, channels: config.channels.map(({ name }) => name), hasUnlistedChannels: false }
+  return { peers, network: config, identity, channels: config.channels.map(({ name }) => name), hasUnlistedChannels: false }
 }
 
 interface Endpoints {
@@ -151,10 +182,9 @@ async function fromEndpoints({ peers, mspId, channels = [] }: Endpoints, options
       return { name: name ?? address, mspId, address, tls, proxy: await proxyFor(address) }
     }),
   )
-  const identity = await identityOf(options.identity, mspId)
   return {
-    peers: loaded.map((peer) => ({ ...peer, mspId: peer.mspId ?? identity.mspId })),
-    identity,
+    peers: loaded,
+    identity: (provider) => identityOf(options.identity, provider, mspId),
     channels,
     hasUnlistedChannels: true,
   }

@@ -2,8 +2,8 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { IdentityProvider } from '@heddle/api'
 import { messageOf } from '@heddle/api/utilities'
-import { signerOfKey } from '@heddle/identity-x509'
 import { type ClientIdentity, type Signer, serializeIdentity } from '@heddle/sdk'
 import { checkNames, hasPrivateKey, readMspFolder } from '@heddle/sdk/host'
 import { ConnectError } from '../errors.ts'
@@ -12,7 +12,7 @@ import { ConnectError } from '../errors.ts'
 export type Pem = string | Uint8Array
 
 /**
- * A user's MSP folder, or its certificate with a P-256 key or a signer. With a certificate alone, every step must be signed offline. `mspId`
+ * A user's MSP folder, or its certificate with a key or a signer. With a certificate alone, every step must be signed offline. `mspId`
  * defaults to that of the selected organization.
  */
 export type Credentials = { readonly mspId?: string } & (
@@ -36,6 +36,7 @@ export async function readPem(option: string, given: Pem | undefined): Promise<B
 /** @throws ConnectError */
 export async function identityOf(
   given: Credentials | ClientIdentity | undefined,
+  provider: IdentityProvider,
   defaultMspId?: string,
 ): Promise<ClientIdentity> {
   if (typeof given !== 'object' || given === null)
@@ -44,7 +45,7 @@ export async function identityOf(
   checkNames('identity', given, 'mspFolder' in given ? ['mspId', 'mspFolder'] : ['mspId', 'certificate', 'privateKey', 'signer'])
   const { mspId = defaultMspId } = given
   if (typeof mspId !== 'string') throw new ConnectError('CONNECT_NO_IDENTITY', 'identity.mspId: expected an MSP ID')
-  if ('mspFolder' in given) return clientIdentity(await signerIn(String(given.mspFolder), mspId))
+  if ('mspFolder' in given) return clientIdentity(await signerIn(provider, String(given.mspFolder), mspId))
   const certificate = String(await readPem('identity.certificate', given.certificate))
   const key = given.privateKey === undefined ? undefined : String(await readPem('identity.privateKey', given.privateKey))
   try {
@@ -52,8 +53,10 @@ export async function identityOf(
       throw new Error('the certificate contains a private key, which every transaction would publish')
     const parsed = new X509Certificate(certificate)
     if (key !== undefined && !parsed.checkPrivateKey(createPrivateKey(key))) throw new Error('the key is for another certificate')
-    const signer = key === undefined ? given.signer : { sign: signerOfKey(key) }
-    return { mspId, identity: serializeIdentity(mspId, certificate), ...(signer && { signer }) }
+    const identity = serializeIdentity(mspId, certificate)
+    const signer =
+      key === undefined ? given.signer : provider.signer(identity, createPrivateKey(key).export({ format: 'der', type: 'pkcs8' }))
+    return { mspId, identity, ...(signer && { signer }) }
   } catch (cause) {
     throw new ConnectError('CONNECT_NO_IDENTITY', `identity: ${messageOf(cause)}`, {}, { cause })
   }
@@ -68,12 +71,10 @@ export function clientIdentity(signer: Signer): ClientIdentity {
  *
  * @throws ConnectError CONNECT_NO_IDENTITY
  */
-export async function signerIn(mspFolder: string, mspId: string, user?: string): Promise<Signer> {
+export async function signerIn(provider: IdentityProvider, mspFolder: string, mspId: string, user?: string): Promise<Signer> {
   const { certificate, privateKey } = await certificateIn(mspFolder, user)
   if (privateKey === undefined) throw noIdentity(join(mspFolder, 'keystore'), user)
-  const key = createPrivateKey({ key: Buffer.from(privateKey), format: 'der', type: 'pkcs8' })
-  const sign = signerOfKey(String(key.export({ format: 'pem', type: 'pkcs8' })))
-  return { mspId, identity: serializeIdentity(mspId, certificate), sign }
+  return provider.signer(serializeIdentity(mspId, certificate), privateKey)
 }
 
 /**

@@ -41,6 +41,7 @@ export class GrpcGateway implements GatewayConnection {
     readonly channels: readonly string[],
     readonly hasUnlistedChannels: boolean,
     private readonly timeouts: StepTimeouts,
+    private readonly onClosed: () => void,
   ) {
     this.#peers = peers
   }
@@ -116,6 +117,7 @@ export class GrpcGateway implements GatewayConnection {
 
   gatewayClosed(): void {
     this.#peers.close()
+    this.onClosed()
   }
 
   /**

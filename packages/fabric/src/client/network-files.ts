@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import type { IdentityProvider } from '@heddle/api'
 import { serverNameOf } from '@heddle/api/utilities'
 import type { NetworkConfig, Signer } from '@heddle/sdk'
 import {
@@ -55,7 +56,7 @@ export async function peerOf(
   { folder, organizations, services }: NetworkConfig,
   organization: OrganizationConfig,
   options: { readonly peer?: string | undefined; readonly user?: string | undefined; readonly tls?: UserTls | undefined },
-): Promise<{ readonly endpoint: GatewayPeer; readUser(): Promise<Signer> }> {
+): Promise<{ readonly endpoint: GatewayPeer; readUser(provider: IdentityProvider): Promise<Signer> }> {
   const peer = options.peer ?? organization.peers.find((name) => services.some((each) => each.name === name))
   const owner = organizations.find(({ peers }) => peers.includes(peer ?? ''))
   const allPeers = organizations.flatMap((each) => each.peers)
@@ -78,7 +79,8 @@ export async function peerOf(
   const secure = { ...tls, roots, serverName: serverNameOf(service.address.host) || peer, verify }
   return {
     endpoint: { name: peer, mspId: owner.mspId, address, tls: secure, proxy: await proxyFor(address) },
-    readUser: () => signerIn(mspFolderOf(folder, 'peer', organization.name, 'user', user), organization.mspId, user),
+    readUser: (provider) =>
+      signerIn(provider, mspFolderOf(folder, 'peer', organization.name, 'user', user), organization.mspId, user),
   }
 }
 

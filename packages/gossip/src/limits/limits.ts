@@ -61,8 +61,8 @@ export const ISOLATION_WARNING_MS = 60_000
 export const MAX_CLOCK_SKEW_MS = 60_000
 /** The number of peers whose claims are remembered. Leaders change rarely, and a flood of identities must not exhaust memory. */
 export const MAX_TRACKED_CLAIMANTS = 256
-/** The largest claim that is forwarded. It leaves room for an identity of 16 KiB, and fits in a control message. */
-export const MAX_CLAIM_MESSAGE_BYTES = 32 * 1024
+/** The largest claim that is forwarded. It leaves room for an identity of 16 KiB and a signature of 32 KiB, and fits in a control message. */
+export const MAX_CLAIM_MESSAGE_BYTES = 52 * 1024
 /** The claims of another organization that a peer forwards. Its leader sends one per second. */
 export const FOREIGN_CLAIMS = { burst: 20, perSecond: 5 }
 /** The time without a new block, while neighbors advertise some, after which the leader stops waiting for them. */

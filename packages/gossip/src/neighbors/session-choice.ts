@@ -10,11 +10,13 @@ export function bindingsFor(session: Session, sessions: Iterable<Session>, rando
     const j = Math.floor(random.float() * (i + 1))
     ;[others[i], others[j]] = [others[j]!, others[i]!]
   }
-  // A member can pad its binding, and the neighbor would ban this peer for a message that is too large.
-  return others
-    .map(({ authenticated }) => authenticated!.binding.signed)
-    .filter(({ statement, signature }) => statement.length + signature.length <= maxBytes / (PEER_EXCHANGE_SIZE + 1))
-    .slice(0, PEER_EXCHANGE_SIZE)
+  const sizeOf = ({ statement, signature }: Signed): number => statement.length + signature.length
+  const bindings = others.slice(0, PEER_EXCHANGE_SIZE).map(({ authenticated }) => authenticated!.binding.signed)
+  // Bindings may be long or padded, and the neighbor would ban this peer for a message that is too large. The longest are left out.
+  bindings.sort((a, b) => sizeOf(a) - sizeOf(b))
+  const room = (maxBytes * PEER_EXCHANGE_SIZE) / (PEER_EXCHANGE_SIZE + 1)
+  while (bindings.reduce((sum, each) => sum + sizeOf(each), 0) > room) bindings.pop()
+  return bindings
 }
 
 /** If other organizations have more than their share of the connections, returns the oldest of the one that has the most. */

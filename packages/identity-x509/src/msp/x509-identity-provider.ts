@@ -9,7 +9,7 @@ import type { Awaitable } from '@heddle/api/utilities'
 import { normalizePrivateKey } from '../crypto/private-key.ts'
 import { type CryptoChoice, cryptoProvider } from '../crypto/providers.ts'
 import { certificateOutline, parsePublicKey } from './fast-certificate-parser.ts'
-import { withoutTrailingBytes } from './lax-signature.ts'
+import { scalarsOf, withoutTrailingBytes } from './lax-signature.ts'
 import { MspCache } from './msp-cache.ts'
 import { checkMspCost } from './msp-cost.ts'
 import { NonP256Key } from './non-p256-key.ts'
@@ -102,7 +102,9 @@ export class X509IdentityProvider implements IdentityProvider {
   }
 
   isCanonicalSignature(key: PublicKey, signature: Uint8Array): boolean {
-    return key instanceof NonP256Key ? key.isCanonical(signature) : isCanonicalSignature(signature)
+    if (key instanceof NonP256Key) return key.isCanonical(signature)
+    // What is not ECDSA at all is left to `verifyAll`, which a plugin with another scheme may have replaced.
+    return isCanonicalSignature(signature) || scalarsOf(signature) === undefined
   }
 
   /** Throws CRYPTO_BAD_KEY if the private key is invalid or does not match the identity. */

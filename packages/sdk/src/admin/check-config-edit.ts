@@ -4,8 +4,6 @@ import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel
 import { type NodeLists, withEarlierLists } from '@heddle/core/internal/channel/config/listed-nodes'
 import { channelConfigFrom } from '@heddle/core/internal/channel/config/load-config'
 import { checkEditedConfig } from '@heddle/core/internal/channel/update/check-lock-out'
-import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
-import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
 import { previewUpdate, type UpdatePreview } from '../inspect/update-preview.ts'
 
 /**
@@ -16,8 +14,13 @@ import { previewUpdate, type UpdatePreview } from '../inspect/update-preview.ts'
  * @param orderers the serialized identities of the channel's orderers, as far as they are known
  * @throws ConfigUpdateError CONFIG_UPDATE_LOCKS_OUT
  */
-export function checkConfigEdit(channel: string, current: Config, edited: Config, orderers: readonly Uint8Array[] = []): void {
-  const provider = x509Provider()
+export function checkConfigEdit(
+  channel: string,
+  current: Config,
+  edited: Config,
+  provider: IdentityProvider,
+  orderers: readonly Uint8Array[] = [],
+): void {
   checkEditedConfig(channelConfigFrom(channel, current, provider), edited, provider, orderers)
 }
 
@@ -27,8 +30,13 @@ export function checkConfigEdit(channel: string, current: Config, edited: Config
  * @param earlier has the lists of nodes that the config may lack: those of the same config, or of the one that it was edited from
  * @throws ChannelError
  */
-export function readChannelConfig(channel: string, config: Config, earlier?: NodeLists): ChannelConfig {
-  const loaded = channelConfigFrom(channel, config, x509Provider())
+export function readChannelConfig(
+  channel: string,
+  config: Config,
+  provider: IdentityProvider,
+  earlier?: NodeLists,
+): ChannelConfig {
+  const loaded = channelConfigFrom(channel, config, provider)
   return earlier === undefined ? loaded : withEarlierLists(loaded, earlier)
 }
 
@@ -41,10 +49,7 @@ export function previewConfigUpdate(
   current: ChannelConfig,
   update: Uint8Array,
   signatures: readonly ConfigSignature[],
+  provider: IdentityProvider,
 ): Promise<UpdatePreview> {
-  return previewUpdate(current, update, signatures, x509Provider())
-}
-
-function x509Provider(): IdentityProvider {
-  return new X509IdentityProvider(new InlineSignaturePool())
+  return previewUpdate(current, update, signatures, provider)
 }

@@ -303,7 +303,7 @@ export function resolveChaincode(
   return config
 }
 
-function reference<K extends PluginKind>(
+export function reference<K extends PluginKind>(
   choice: PluginChoice<K> | Pick<PluginReference, 'options'> | undefined,
   fallback: string,
 ): PluginReference<K> {

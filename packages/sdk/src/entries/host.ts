@@ -127,6 +127,7 @@ export { findUpdate, type SignedUpdate, signUpdate, submitUpdate, updateEnvelope
 export type { ChannelConnection, LifecycleCalls } from '../admin/connection.ts'
 export { resolveModule } from '../compose/plugins/builtin-plugins.ts'
 export { loadPlugins } from '../compose/plugins/load-plugins.ts'
+export { type IdentitySource, type OpenIdentity, openIdentity } from '../compose/plugins/open-identity.ts'
 export { projectType } from '../compose/plugins/project-type.ts'
 export { nodesOnChannel } from '../config/channel-nodes.ts'
 export { editorSchema, type SchemaPlugin } from '../config/editor-schema.ts'

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { HeddleError } from '@heddle/api'
+import { HeddleError, type IdentityProvider } from '@heddle/api'
 import type { TransactionLocation } from '@heddle/api/block-store'
 import { inSlices } from '@heddle/api/internal/concurrency/work-slices'
 import { systemRandom } from '@heddle/api/internal/environment/random'
@@ -13,14 +13,14 @@ import { historyWrites, keyHistory } from '@heddle/core/internal/flow/commit/key
 import { StateWriter } from '@heddle/core/internal/flow/commit/state-writer'
 import { restoreState } from '@heddle/core/internal/flow/snapshot/restore-state'
 import { replay } from '@heddle/core/internal/flow/validate/replay'
-import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
-import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
 import { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
 import { MemoryHistory } from '@heddle/storage/internal/history/memory-history'
 import { PrivateFileStore, privateFileName } from '@heddle/storage/internal/private-data/private-file-store'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
+import { openIdentity } from '../compose/plugins/open-identity.ts'
 import { VerifyError } from '../ledger-tools/offline/errors.ts'
 import { openLedgerWithBase, stateFolderIn } from '../ledger-tools/offline/ledger-folder.ts'
+import { hasOtherScheme, isUnreadableMsp, pluginMissing } from '../ledger-tools/offline/other-identity-plugin.ts'
 import { blockSummary, codeOf } from './block-view.ts'
 import { hex } from './field-views.ts'
 import type { InspectedLedger } from './inspected-ledger.ts'
@@ -29,6 +29,8 @@ import type { InspectedLedger } from './inspected-ledger.ts'
 export interface OfflineLedger extends InspectedLedger {
   /** Why the ledger ends before the last block of the folder, if it does. */
   readonly damage: string | undefined
+  /** Whether the ledger seems to need another identity plugin. Views may then call good signatures invalid, or the ledger may end early. */
+  readonly needsIdentityPlugin: boolean
 }
 
 /**
@@ -38,14 +40,16 @@ export interface OfflineLedger extends InspectedLedger {
  *
  * @param progress called after each block with the number of blocks so far
  * @param replayed the ID of a transaction to replay. The result then ends with its block, and has the private write sets of a Heddle peer.
+ * @param provider that of the network, from `openIdentity`. Default: `x509`.
  * @throws VerifyError if the folder has no readable ledger, several, or that of an orderer, or is damaged before `replayed`
  */
 export async function openOfflineLedger(
   folder: string,
   progress?: (blocks: number) => void,
   replayed?: string,
+  provider?: IdentityProvider,
 ): Promise<OfflineLedger> {
-  const identityProvider = new X509IdentityProvider(new InlineSignaturePool())
+  const identityProvider = provider ?? (await openIdentity({})).provider
   const state = new MemoryStateDB()
   const history = new MemoryHistory()
   const writer = new StateWriter(state)
@@ -60,6 +64,7 @@ export async function openOfflineLedger(
   const numbers = new Map<string, number>()
   const transactions = new Map<string, TransactionLocation>()
   let damage: string | undefined
+  let needsIdentityPlugin = false
   for await (const { number, bytes, problem } of blocks) {
     try {
       if (bytes === undefined) throw unreadable(folder, problem ?? 'it is missing')
@@ -68,6 +73,8 @@ export async function openOfflineLedger(
       if (problem !== undefined || !block.hasDataHash()) throw unreadable(folder, 'it is damaged; see `heddle verify`')
       if (number > 0 && block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER).length !== block.data.length)
         throw unreadable(folder, "it has no validation codes, like an orderer's blocks; open the ledger of a peer")
+      if (number === Math.max(1, first) && config !== undefined)
+        needsIdentityPlugin = await hasOtherScheme(block, config, identityProvider)
       const updates = await replay(block, state)
       if (blockSummary(block).isConfig) config = channelConfigFromBlock(block, identityProvider)
       await writer.commit(block, updates)
@@ -84,6 +91,11 @@ export async function openOfflineLedger(
     } catch (error) {
       if (!(error instanceof HeddleError)) throw error
       damage = `block ${first + encoded.length} cannot be read: ${error.message}`
+      const isUnknown = error.code === 'CHANNEL_UNKNOWN_CAPABILITY' && error.data.section === 'channel'
+      if (isUnknown || isUnreadableMsp(error)) {
+        if (config === undefined || replayed !== undefined) throw pluginMissing(damage)
+        needsIdentityPlugin = true
+      }
       break
     }
   }
@@ -100,6 +112,7 @@ export async function openOfflineLedger(
     identityProvider,
     state,
     damage,
+    needsIdentityPlugin,
     block,
     blockByHash: (hash) => block(numbers.get(hex(hash)) ?? -1),
     transaction: async (id) => transactions.get(id),

@@ -81,7 +81,7 @@ export class NetworkGateways {
     const { clock = environment.clock, random = environment.random } = options
     const connection =
       !topology.hasAllNodes && nodes.peers.size === 0 ? this.remoteGateway(identity) : this.ofOrganization(identity.mspId)
-    const settings = { ...options, clock, random, ended: this.stopped.signal }
+    const settings = { identityProvider: this.deps.organizations.provider, ...options, clock, random, ended: this.stopped.signal }
     const signer = config.folder === undefined ? revertibleSigner(identity, generation) : identity.signer
     return connectWithLimits(this.retrying(connection, options.timeouts?.submit), identity, settings, this.semaphores, signer)
   }

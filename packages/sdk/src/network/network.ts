@@ -1,3 +1,4 @@
+import type { IdentityProvider } from '@heddle/api'
 import type { AuthorityEndpoint } from '@heddle/api/certificate-authority'
 import type { DeliverEndpoint } from '@heddle/api/dissemination'
 import type { SignaturePool } from '@heddle/api/identity'
@@ -93,6 +94,11 @@ export class Network<out N extends NetworkNames = NetworkNames> {
   /** The resolved configuration, with all defaults filled in. */
   get config(): NetworkConfig {
     return this.components.config
+  }
+
+  /** The product of the identity plugin that signs for the clients of this process. The network closes it. */
+  get identityProvider(): IdentityProvider {
+    return this.components.organizations.provider
   }
 
   /**

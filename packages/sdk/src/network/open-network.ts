@@ -9,6 +9,7 @@ import { NETWORK_PROVIDERS } from '../compose/network.ts'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
 import { joinedChannelNames } from '../config/consortium.ts'
 import { hasKey } from '../pki/identities.ts'
+import { checkSignatureSize } from './check-signature-size.ts'
 import { assemble, type NetworkComponents } from './components.ts'
 import { publishIdentities } from './publish-identities.ts'
 import { stopAll } from './start-nodes.ts'
@@ -65,6 +66,7 @@ export async function startNodes(
   if (missed)
     throw new ConfigError('CONFIG_INVALID', `channel ${missed} was joined after the configuration was loaded; load it again`)
   checkKeys(network)
+  await checkSignatureSize(network.organizations, network.scope.get(Context.Plugins).ordering.capabilities)
   // A faulty gateway override should fail the start, not the first client.
   for (const { mspId } of config.organizations) gateways.ofOrganization(mspId)
   scope.own('orderers', () => stopAll(nodes.orderers.values()))

@@ -33,6 +33,7 @@ export function peerHost(deps: PeerHostDeps, peer: PeerSupervisor): PeerHost {
     },
     gateway: gateways.ofPeer(peer),
     connect: (identity) => gateways.connect(identity, {}),
+    signer: (identity, privateKey) => organizations.provider.signer(identity, privateKey),
     users: () => localUsers(organizations),
     isAdministrator(serialized) {
       const membership = peer.localMembership?.()

@@ -40,14 +40,16 @@ export interface ReplayOptions {
 
 /** Chooses the peer, the ledger and the code of a replay. See `NetworkChannel.replay`. */
 export async function replayOnPeer(
-  { nodes, channels, config }: Pick<NetworkComponents, 'nodes' | 'channels' | 'config'>,
+  { nodes, channels, config, organizations }: Pick<NetworkComponents, 'nodes' | 'channels' | 'config' | 'organizations'>,
   first: PeerChannel,
   transactionId: string,
   options: ReplayOptions,
 ): Promise<ReplayResult> {
   const { chaincodes = {}, timeout = DEFAULTS['chaincodes.timeout'].value } = options
   const given =
-    typeof options.ledger === 'string' ? await openOfflineLedger(options.ledger, undefined, transactionId) : options.ledger
+    typeof options.ledger === 'string'
+      ? await openOfflineLedger(options.ledger, undefined, transactionId, organizations.provider)
+      : options.ledger
   const peers = nodes.channelPeers(first.channel)
   const named = peers.find(({ node }) => node === options.peer)
   if (options.peer !== undefined && named === undefined)

@@ -3,8 +3,16 @@ import { FabricMSPConfig, MSPConfig, MSPPrincipalClassification, SerializedIdent
 import { blockSignatures } from '@heddle/core/internal/channel/block/block-acceptance'
 import { acceptsBlocksOf } from '@heddle/core/internal/channel/block/block-signers'
 import { type ChannelConfig, configEdits, createNetwork, type Network } from '@heddle/sdk'
-import { blockSignerProblems, checkConfigEdit, readChannelConfig, withOrderersAsBlockSigners } from '@heddle/sdk/host'
+import {
+  blockSignerProblems,
+  checkConfigEdit,
+  openIdentity,
+  readChannelConfig,
+  withOrderersAsBlockSigners,
+} from '@heddle/sdk/host'
 import { expect, it } from 'vitest'
+
+const { provider } = await openIdentity({})
 
 const POLICY = '/Channel/Orderer/BlockValidation'
 const ROLES = ['admin', 'client', 'peer', 'orderer'] as const
@@ -56,7 +64,8 @@ it('lets only orderers sign blocks after a migration from BFT', async () => {
 it('judges a policy by what it accepts, and repairs it', async () => {
   await using network = await start()
   const { config } = network.channel('main').config
-  const withPolicy = (text: string, base = config) => readChannelConfig('main', configEdits.setPolicy(base, POLICY, text))
+  const withPolicy = (text: string, base = config) =>
+    readChannelConfig('main', configEdits.setPolicy(base, POLICY, text), provider)
   const weak = ['ANY Writers', 'ANY Admins', "OR('BuyerMSP.orderer', 'BuyerMSP.peer')", "OR('SellerMSP.orderer')"]
   for (const text of [...weak, "OutOf(0, 'BuyerMSP.orderer')"]) {
     expect(blockSignerProblems(withPolicy(text)), text).toEqual([expect.stringContaining('no orderer of the channel has signed')])
@@ -80,10 +89,10 @@ it.each(['solo', 'raft'])('names the certificates of an MSP without NodeOUs unde
       value.value = MSPConfig.encode({ config: FabricMSPConfig.encode({ ...msp, admins, fabricNodeOus: undefined }) })
     }
   })
-  const unknown = readChannelConfig('main', withoutRoles)
+  const unknown = readChannelConfig('main', withoutRoles, provider)
   if (ordering === 'solo')
     expect(() => withOrderersAsBlockSigners(unknown, [])).toThrow('has no orderer role and lists no orderers')
-  const named = readChannelConfig('main', withOrderersAsBlockSigners(unknown, [orderer]))
+  const named = readChannelConfig('main', withOrderersAsBlockSigners(unknown, [orderer]), provider)
   expect(await accepted(network, named, POLICY)).toEqual([])
   expect(acceptsBlocksOf(named, [orderer])).toBe(true)
   expect(blockSignerProblems(named)).toEqual([])
@@ -95,10 +104,10 @@ it.each(['solo', 'raft'])('names the certificates of an MSP without NodeOUs unde
   ).toEqual([0])
   // A tool that knows only the orderer's next key must not bring back the first certificate, which may be revoked.
   const current = withOrderersAsBlockSigners(named, [renewed])
-  if (ordering === 'raft') expect(withOrderersAsBlockSigners(readChannelConfig('main', current), [])).toEqual(current)
+  if (ordering === 'raft') expect(withOrderersAsBlockSigners(readChannelConfig('main', current, provider), [])).toEqual(current)
   const foreign = SerializedIdentity.decode(network.organization('Seller').identity('admin').identity)
   const unusable = configEdits.setBlockSigners(current, [SerializedIdentity.encode({ ...foreign, mspid })])
-  expect(() => checkConfigEdit('main', current, unusable)).toThrow('no one could sign blocks')
+  expect(() => checkConfigEdit('main', current, unusable, provider)).toThrow('no one could sign blocks')
 })
 
 it('signs under the certificate that the policy names for its key', async () => {

@@ -3,7 +3,7 @@ import { MAX_CONFIG_SIZE_FACTOR } from '@heddle/api/internal/ordering/limits'
 import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'
 import type { AtHeight, Envelopes } from '../agreement/types.ts'
-import { ENVELOPE_OVERHEAD_BYTES, MAX_HEIGHTS_AHEAD, OVERHEAD_BYTES_PER_CONSENTER } from '../limits.ts'
+import { ENVELOPE_OVERHEAD_BYTES, MAX_HEIGHTS_AHEAD, OVERHEAD_SIGNATURES_PER_CONSENTER } from '../limits.ts'
 import type { Replica } from '../replica/replica.ts'
 import { type Codec, type Heartbeat, isForward, isHeartbeat, type WireMessage } from '../replica/wire.ts'
 import type { BftMetrics } from './bft-metrics.ts'
@@ -84,8 +84,10 @@ export class ClusterLink {
   }
 
   private get maxMessageBytes(): number {
-    const { batchSize, consenters } = this.deps.host.config
-    const overhead = batchSize.maxMessageCount * ENVELOPE_OVERHEAD_BYTES + consenters.length * OVERHEAD_BYTES_PER_CONSENTER
+    const { config, maxSignatureBytes } = this.deps.host
+    const { batchSize, consenters } = config
+    const quotes = consenters.length * OVERHEAD_SIGNATURES_PER_CONSENTER * maxSignatureBytes
+    const overhead = batchSize.maxMessageCount * ENVELOPE_OVERHEAD_BYTES + quotes
     return Math.max(batchSize.absoluteMaxBytes, batchSize.preferredMaxBytes) + overhead
   }
 
@@ -121,7 +123,7 @@ export class ClusterLink {
     // A config transaction may exceed absoluteMaxBytes.
     const allowance = (MAX_CONFIG_SIZE_FACTOR - 1) * host.config.batchSize.absoluteMaxBytes
     if (bytes.length > this.maxMessageBytes + allowance) return 'oversized'
-    const decoded = codec.decodeMessage(host.genesisHash, bytes, host.config.batchSize.maxMessageCount)
+    const decoded = codec.decodeMessage(host.genesisHash, bytes, host.config.batchSize.maxMessageCount, host.maxSignatureBytes)
     if (typeof decoded === 'string') return decoded
     const { sequence, message } = decoded
     const sender = findConsenter(host.config, identity)

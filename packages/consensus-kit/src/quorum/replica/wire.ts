@@ -6,7 +6,6 @@
 import { asBuffer, ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
 import { isSeal } from '../agreement/height.ts'
 import type { AtHeight, BlockValue, Envelopes, Seal, ValueWithBatch } from '../agreement/types.ts'
-import { MAX_SIGNATURE_BYTES } from '../limits.ts'
 
 /** A signature of `signer` over `statement`. */
 export interface SignedStatement {
@@ -62,6 +61,16 @@ const DIGEST_BYTES = 32
 export const isForward = (message: { readonly type: string }): message is ForwardedEnvelopes => message.type === 'forward'
 export const isHeartbeat = (message: { readonly type: string }): message is Heartbeat => message.type === 'heartbeat'
 
+/** Reads a message from another node. It takes the limit for signatures through a protocol's `MessageFormat` to `readSignature`. */
+class MessageReader extends ByteReader {
+  readonly maxSignatureBytes: number
+
+  constructor(bytes: Uint8Array, maxSignatureBytes: number) {
+    super(bytes)
+    this.maxSignatureBytes = maxSignatureBytes
+  }
+}
+
 /** Encodes and decodes the messages and records of one protocol. */
 export class Codec<Message extends AtHeight, VoteRecord extends AtHeight> {
   readonly format: MessageFormat<Message, VoteRecord>
@@ -91,14 +100,16 @@ export class Codec<Message extends AtHeight, VoteRecord extends AtHeight> {
    * Decodes a message, or returns why it cannot be used. The envelopes in the result are views of `bytes`.
    *
    * @param maxEnvelopes the largest number of envelopes in a batch
+   * @param maxSignatureBytes bounds signatures and nonces, and so what a stored or quoted vote costs
    */
   decodeMessage(
     genesisHash: Uint8Array,
     bytes: Uint8Array,
     maxEnvelopes = Number.POSITIVE_INFINITY,
+    maxSignatureBytes = Number.POSITIVE_INFINITY,
   ): { readonly sequence: number; readonly message: WireMessage<Message> } | 'malformed' | 'wrong-version' | 'wrong-chain' {
     try {
-      const reader = new ByteReader(bytes)
+      const reader = new MessageReader(bytes, maxSignatureBytes)
       if (reader.u8() !== VERSION) return 'wrong-version'
       if (Buffer.compare(reader.raw(CHAIN_TAG_BYTES), genesisHash.subarray(0, CHAIN_TAG_BYTES)) !== 0) return 'wrong-chain'
       const sequence = reader.varint()
@@ -149,7 +160,8 @@ export function readValue(reader: ByteReader): BlockValue {
 /** Returns a copy, because a stored signature must not keep a large message in memory. */
 export function readSignature(reader: ByteReader): Uint8Array {
   const signature = reader.bytes()
-  if (signature.length > MAX_SIGNATURE_BYTES) throw new MalformedError('signature is too long')
+  if (reader instanceof MessageReader && signature.length > reader.maxSignatureBytes)
+    throw new MalformedError('signature is too long')
   return new Uint8Array(signature)
 }
 

@@ -47,6 +47,8 @@ export interface OrdererOrganization extends ListingOrganization {
 /** A validated, decoded and immutable channel configuration. Each config block produces a new one. */
 export interface ChannelConfig {
   readonly channel: string
+  /** The size that codecs allow for a signature. It comes from the identity plugin, not from the ledger. */
+  readonly maxSignatureBytes: number
   readonly sequence: number
   readonly config: Config
   /** `config` in its deterministic encoding. */

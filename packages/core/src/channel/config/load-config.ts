@@ -3,6 +3,7 @@ import { readConsenters } from '@heddle/api/internal/channel/consenters'
 import { parseDuration } from '@heddle/api/internal/channel/duration'
 import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
+import { signatureLimit } from '@heddle/api/internal/model/signature-size'
 import type { Block, Capabilities } from '@heddle/api/model'
 import {
   Config,
@@ -30,7 +31,7 @@ const BLOCK_WIDTH = 0xffffffff
 const ENDPOINTS_SINCE = ['V1_4_2', 'V1_4_3', 'V2_0', 'V3_0']
 const GROUPS: ReadonlySet<string> = new Set(['Orderer', 'Application'])
 
-type ConfigProvider = Pick<IdentityProvider, 'createMembership' | 'signatureFormat'>
+type ConfigProvider = Pick<IdentityProvider, 'createMembership' | 'maxSignatureBytes' | 'signatureFormat'>
 
 /**
  * Decodes and validates a configuration.
@@ -79,6 +80,7 @@ export function channelConfigFrom(channel: string, config: Config, provider: Con
     consenters: orderer.consenters,
     kafkaBrokers: orderer.kafkaBrokers,
     maxChannels: orderer.maxChannels,
+    maxSignatureBytes: signatureLimit(provider),
   })
 }
 

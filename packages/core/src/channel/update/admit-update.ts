@@ -1,6 +1,7 @@
 import type { IdentityProvider } from '@heddle/api'
 import { decodingUpdate } from '@heddle/api/internal/channel/config-envelope'
 import { ChannelError, ConfigUpdateError } from '@heddle/api/internal/channel/errors'
+import { extraSignatureBytes } from '@heddle/api/internal/model/signature-size'
 import type { EnvelopeView } from '@heddle/api/model'
 import { type ConfigGroup, type ConfigUpdate, ConfigUpdateEnvelope } from '@heddle/api/model'
 import { pluginCapabilities } from '../config/capabilities.ts'
@@ -12,7 +13,7 @@ import { checkConsenters } from './check-consenters.ts'
 import { checkMspCosts, checkSignerCosts } from './check-cost.ts'
 import { computeConfigUpdate } from './compute-update.ts'
 import { type AppliedUpdate, authorizeEnvelope, loadUpdate, readUpdate } from './config-transaction.ts'
-import { MAX_UPDATE_FRAMING_BYTES, MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION } from './limits.ts'
+import { MAX_UPDATE_FRAMING_BYTES, MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION, SIGNATURES_PER_ORGANIZATION } from './limits.ts'
 import { checkQuotas, organizationGroups } from './organization-quota.ts'
 import { checkPrecondition } from './precondition.ts'
 
@@ -40,7 +41,7 @@ export async function admitConfigUpdate(
   checkAllApplied(update, changes, configMap(channelGroup))
   // This throws CONFIG_UPDATE_NO_CHANGE if only versions differ.
   computeConfigUpdate(current.channel, current.config, { ...current.config, channelGroup })
-  checkFraming(envelope, changes, channelGroup)
+  checkFraming(envelope, changes, framingLimit(channelGroup, current))
   // The quotas bound the work of loading the result.
   decodingUpdate(() => checkQuotas(current, channelGroup))
   checkMspCosts(current, channelGroup, provider)
@@ -73,8 +74,9 @@ function checkCapabilitiesKept(current: ChannelConfig, next: ChannelConfig): voi
   throw new ConfigUpdateError('CONFIG_UPDATE_FORBIDDEN', message, { capability })
 }
 
-function framingLimit(root: ConfigGroup): number {
-  return MAX_UPDATE_FRAMING_BYTES + organizationGroups(root).size * MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION
+function framingLimit(root: ConfigGroup, { maxSignatureBytes }: ChannelConfig): number {
+  const extra = SIGNATURES_PER_ORGANIZATION * extraSignatureBytes(maxSignatureBytes)
+  return MAX_UPDATE_FRAMING_BYTES + organizationGroups(root).size * (MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION + extra)
 }
 
 /**
@@ -94,10 +96,9 @@ function checkAllApplied({ writeSet }: ConfigUpdate, changes: ConfigMap, result:
 }
 
 /** Rejects padding, such as unknown fields and surplus signatures. The envelope stays in a config block, which every node keeps. */
-function checkFraming(envelope: EnvelopeView, changes: ConfigMap, result: ConfigGroup): void {
+function checkFraming(envelope: EnvelopeView, changes: ConfigMap, limit: number): void {
   const changed = [...changes.values()].reduce((sum, each) => sum + contentOf(each).length + each.item.modPolicy.length, 0)
   const found = envelope.bytes.length - changed
-  const limit = framingLimit(result)
   if (found <= limit) return
   const message = `the update has ${found} bytes apart from the values and policies that it changes; the maximum is ${limit}`
   throw new ChannelError('CHANNEL_TOO_LARGE', message, { found, limit })

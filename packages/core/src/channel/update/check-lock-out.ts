@@ -2,6 +2,7 @@ import type { IdentityProvider } from '@heddle/api'
 import { listedBlockSigners } from '@heddle/api/internal/channel/edit-block-signers'
 import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
 import { ConfigUpdateError } from '@heddle/api/internal/channel/errors'
+import { extraSignatureBytes } from '@heddle/api/internal/model/signature-size'
 import { Config, type ConfigGroup, type MSPPrincipal, MSPPrincipalClassification, SerializedIdentity } from '@heddle/api/model'
 import { BLOCK_VALIDATION, canSignBlocks } from '../block/block-signers.ts'
 import { isCurrent } from '../config/capabilities.ts'
@@ -125,10 +126,16 @@ function checkOrderers(before: Ordering, after: Ordering): void {
 
 /**
  * Estimates the size of the next config transaction, which holds the whole configuration and the update. The update is
- * mostly one signature per organization, which is smaller than that organization's share of the configuration.
+ * mostly one signature per organization, which is smaller than that organization's share of the configuration, unless
+ * signatures are long. The submitter and the orderer sign too.
  */
-export function estimateUpdateBytes({ configBytes }: Pick<ChannelConfig, 'configBytes'>): number {
-  return 2 * configBytes.length + UPDATE_OVERHEAD_BYTES
+export function estimateUpdateBytes({
+  configBytes,
+  organizations,
+  maxSignatureBytes,
+}: Pick<ChannelConfig, 'configBytes'> & Partial<ChannelConfig>): number {
+  const signers = 2 + (organizations?.application.length ?? 0) + (organizations?.orderer.length ?? 0)
+  return 2 * configBytes.length + UPDATE_OVERHEAD_BYTES + signers * extraSignatureBytes(maxSignatureBytes)
 }
 
 /** Growth within an organization's group does not count: quotas bound it, and one could otherwise block the others' revocations. */

@@ -23,3 +23,5 @@ export const MAX_EXPENSIVE_SIGNERS = 4
 export const MAX_UPDATE_FRAMING_BYTES = 64 * 1024
 /** The further framing for each organization: enough for several signatures. */
 export const MAX_UPDATE_FRAMING_BYTES_PER_ORGANIZATION = 8 * 1024
+/** That framing grows for this many signatures, if they are longer than the default. */
+export const SIGNATURES_PER_ORGANIZATION = 4

@@ -5,6 +5,7 @@ import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
 import { OrdererList, PeerList } from '@heddle/api/internal/model/messages/node-list'
 import { MAX_MSP_CERTIFICATES, MAX_MSP_CRL_BYTES, MAX_MSP_CRLS } from '@heddle/api/internal/model/protocol-limits'
+import { extraSignatureBytes } from '@heddle/api/internal/model/signature-size'
 import {
   AnchorPeers,
   Config,
@@ -107,10 +108,12 @@ export function organizationGroups(root: ConfigGroup): ReadonlyMap<string, Confi
 }
 
 /** Divides a config transaction between the groups and the update, which may repeat both groups of one organization. */
-function shareBytes({ config, configBytes, ordering }: ChannelConfig): number {
+function shareBytes({ config, configBytes, ordering, maxSignatureBytes }: ChannelConfig): number {
   const groups = [...organizationGroups(channelGroupOf(config)).values()]
   const shared = groups.reduce((rest, group) => rest - Config.encode({ channelGroup: group }).length, configBytes.length)
-  const reserved = shared + UPDATE_OVERHEAD_BYTES + groups.length * SIGNATURE_ALLOWANCE_BYTES
+  // The submitter and the orderer sign too.
+  const longSignatures = (groups.length + 2) * extraSignatureBytes(maxSignatureBytes)
+  const reserved = shared + UPDATE_OVERHEAD_BYTES + groups.length * SIGNATURE_ALLOWANCE_BYTES + longSignatures
   return Math.max(0, Math.floor((ordering.batchSize.absoluteMaxBytes - reserved) / (groups.length + 2)))
 }
 

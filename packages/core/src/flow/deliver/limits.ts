@@ -1,3 +1,6 @@
+import { extraSignatureBytes } from '@heddle/api/internal/model/signature-size'
+import type { ChannelConfig } from '../../channel/config/channel-config.ts'
+
 /** The number of recent blocks that stay cached after all readers have read them. */
 export const MIN_CACHED_BLOCKS = 12
 /** Bounds on the blocks cached for a lagging reader. A reader that is further behind reads from the store. */
@@ -19,3 +22,8 @@ export const IDLE_CHECK_INTERVAL_MS = 5_000
 
 /** The largest answer in which another node shows the end of its chain: a block's header and signatures, or less. */
 export const MAX_TIP_BYTES = 1024 * 1024
+
+/** Returns the limit of such an answer on a channel, whose consenters may all sign a block with long signatures. */
+export function tipBytes({ consenters, maxSignatureBytes }: ChannelConfig): number {
+  return MAX_TIP_BYTES + consenters.length * extraSignatureBytes(maxSignatureBytes)
+}

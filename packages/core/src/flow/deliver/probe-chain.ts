@@ -12,7 +12,7 @@ import { lastConfigOf } from '../../channel/block/block-metadata.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { commitHashIn } from '../commit/commit-hash.ts'
-import { MAX_TIP_BYTES } from './limits.ts'
+import { tipBytes } from './limits.ts'
 
 /**
  * What a node has shown of its chain:
@@ -179,7 +179,7 @@ class ChainProbe {
   private async fetch(at: number | 'newest', contentType: number): Promise<Block | 'missing' | 'pruned'> {
     const { transport, channel, config } = this.deps
     // A config block arrives whole even if only its header is requested.
-    const maxResponseBytes = config.ordering.batchSize.absoluteMaxBytes + MAX_TIP_BYTES
+    const maxResponseBytes = config.ordering.batchSize.absoluteMaxBytes + tipBytes(config)
     const route = {
       to: this.node,
       service: 'deliver',

@@ -34,7 +34,10 @@ export function respond(
  */
 export function checkCost(proposal: ParsedProposal, payload: Uint8Array, endorser: Uint8Array, config: CostContext): void {
   if (proposal.bytes.length + payload.length < MIN_COSTLY_BYTES) return
-  const excess = costExcess(payloadCost(encodeTransactionPayload(proposal, payload, [{ endorser, signature: NONE }])), config)
+  const excess = costExcess(
+    payloadCost(encodeTransactionPayload(proposal, payload, [{ endorser, signature: NONE }]), config.maxSignatureBytes),
+    config,
+  )
   if (excess !== undefined) throw new EndorserError('ENDORSER_RESULT_TOO_COSTLY', excess.message, excess.data)
 }
 

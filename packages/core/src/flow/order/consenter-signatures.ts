@@ -2,6 +2,7 @@ import type { Identity, IdentityProvider } from '@heddle/api'
 import type { Signer } from '@heddle/api/identity'
 import { findConsenter } from '@heddle/api/internal/channel/consenters'
 import { MAX_VERIFIED_BLOCK_SIGNATURES } from '@heddle/api/internal/ordering/limits'
+import { PluginError } from '@heddle/api/internal/ports/network-errors'
 import { blockHeaderBytes, IdentifierHeader, type MetadataSignature, sha256Hex } from '@heddle/api/model'
 import type { BlockDraft, BlockSignature } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
@@ -32,7 +33,7 @@ export class ConsenterSignatures {
   }
 
   async signVote(config: ChannelConfig, vote: Uint8Array): Promise<Uint8Array> {
-    return this.deps.signer.sign(this.voteBytes(config, this.ownId(config), vote))
+    return this.sign(config, this.voteBytes(config, this.ownId(config), vote))
   }
 
   verifyVote(config: ChannelConfig, consenter: number, vote: Uint8Array, signature: Uint8Array): Promise<boolean> {
@@ -41,7 +42,7 @@ export class ConsenterSignatures {
 
   async signBlock(config: ChannelConfig, draft: BlockDraft): Promise<BlockSignature> {
     const unsigned = { consenter: this.ownId(config), nonce: this.deps.random.bytes(NONCE_BYTES) }
-    const signed = { ...unsigned, signature: await this.deps.signer.sign(blockBytes(draft, unsigned)) }
+    const signed = { ...unsigned, signature: await this.sign(config, blockBytes(draft, unsigned)) }
     this.verified.set(cacheKey(config, draft, signed), true)
     return signed
   }
@@ -87,6 +88,14 @@ export class ConsenterSignatures {
   private voteBytes({ sequence }: ChannelConfig, consenter: number, vote: Uint8Array): Uint8Array {
     const chain = Buffer.from(this.deps.genesisHash).toString('hex')
     return Buffer.from(`heddle vote ${chain} ${sequence} ${consenter} ${sha256Hex(vote)}`)
+  }
+
+  /** The other consenters would drop a longer signature as malformed, and the channel would stall without a reason in any log. */
+  private async sign({ channel, maxSignatureBytes }: ChannelConfig, data: Uint8Array): Promise<Uint8Array> {
+    const signature = await this.deps.signer.sign(data)
+    if (signature.length <= maxSignatureBytes) return signature
+    const message = `a signature has ${signature.length} bytes, but BFT carries ${maxSignatureBytes}; the identity plugin must declare its size in maxSignatureBytes`
+    throw new PluginError('PLUGIN_NOT_SUITED', message, { channel, signatureBytes: signature.length })
   }
 
   private async verify(identity: Identity | undefined, data: Uint8Array, signature: Uint8Array): Promise<boolean> {

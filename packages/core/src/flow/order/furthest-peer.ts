@@ -12,7 +12,7 @@ import { checkBlockSignatures, checkData } from '../../channel/block/block-accep
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { DeliverServiceDeps } from '../deliver/deliver-service.ts'
 import { DeliverService } from '../deliver/deliver-service.ts'
-import { MAX_TIP_BYTES } from '../deliver/limits.ts'
+import { tipBytes } from '../deliver/limits.ts'
 import { tipOf } from './block-assembly.ts'
 import { fetchBlocks } from './catch-up.ts'
 import type { OrderedChain } from './ordered-chain.ts'
@@ -137,7 +137,7 @@ export class FurthestPeerFinder {
     const { environment, channel } = this.deps
     try {
       const response = await environment.transport.request(
-        { to: peer, service: SERVICE, channel, maxResponseBytes: MAX_TIP_BYTES },
+        { to: peer, service: SERVICE, channel, maxResponseBytes: tipBytes(this.deps.chain.config) },
         EMPTY,
         signal,
       )

@@ -66,6 +66,10 @@ export class PluginHost implements ChannelHost {
     return this.deps.chain.config.ordering
   }
 
+  get maxSignatureBytes(): number {
+    return this.deps.chain.config.maxSignatureBytes
+  }
+
   get tip(): Tip {
     const { tip, epoch } = this.deps.chain
     // A handover block that a BFT quorum signed holds the metadata of the previous plugin.

@@ -10,9 +10,8 @@ import { withListsFromChain } from '@heddle/core/internal/channel/config/earlier
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { clearRecovery, readRecovery, unmarkFounded, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
-import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
-import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
+import { openIdentity } from '../../compose/plugins/open-identity.ts'
 import { commonNameOf, nodesOf, qualifiedName } from '../../directory/channel-nodes.ts'
 import { foundOn } from '../../nodes/found-on.ts'
 import { readMspFolder } from '../../pki/msp-folder.ts'
@@ -91,7 +90,8 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
   if (peerHeight !== undefined && !(Number.isSafeInteger(peerHeight) && peerHeight > 0))
     throw impossible('the height of the peers counts the genesis block, so it must be a whole number of 1 or more')
   const genesis = await findGenesis(config.folder!, channel)
-  const configOf = (block: Block) => channelConfigFromBlock(block, new X509IdentityProvider(new InlineSignaturePool()))
+  using identity = await openIdentity(config)
+  const configOf = (block: Block) => channelConfigFromBlock(block, identity.provider)
   const isEmpty = await Promise.all(names.map((name) => startsEmpty(config, name, channel)))
   if (peerHeight === 1 && options.lost?.length === 0 && from === undefined && genesis !== undefined && !isEmpty.includes(false)) {
     const { consensusType } = configOf(genesis).ordering

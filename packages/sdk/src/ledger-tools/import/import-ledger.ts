@@ -17,11 +17,10 @@ import { BlockValidator } from '@heddle/core/internal/flow/validate/block-valida
 import { writeImport, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
 import { PeerExchange } from '@heddle/core/internal/node/peer/private-data/peer-exchange'
 import { type MissingPrivateData, Reconciler } from '@heddle/core/internal/node/peer/private-data/reconciler'
-import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
-import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
 import { ThreadedSignaturePool } from '@heddle/identity-x509/internal/signature-pool/threaded-signature-pool'
 import { openHistory } from '@heddle/storage/internal/history/open-history'
 import { PrivateFileStore } from '@heddle/storage/internal/private-data/private-file-store'
+import { openIdentity } from '../../compose/plugins/open-identity.ts'
 import type { PushedWriteSet } from '../../rpc/bridge.ts'
 import { VerifyError } from '../offline/errors.ts'
 import { configuredNodes, openStoppedNode, type StoppedNode, stateDbOf } from '../stopped-node.ts'
@@ -131,9 +130,12 @@ export interface CheckedChain {
  *
  * @throws VerifyError VERIFY_IMPORT_DIFFERS; ChannelError for a config that Heddle does not support
  */
-export async function checkChain(source: LedgerSource, onBlock: ImportLedgersOptions['onBlock']): Promise<CheckedChain> {
+export async function checkChain(
+  source: LedgerSource,
+  provider: IdentityProvider,
+  onBlock: ImportLedgersOptions['onBlock'],
+): Promise<CheckedChain> {
   const { channel } = source
-  const provider = new X509IdentityProvider(new InlineSignaturePool())
   let chain: Pick<CheckedChain, 'genesis' | 'configBlock' | 'config'> | undefined
   let last: Block | undefined
   const configHashes = new Map<number, Uint8Array>()
@@ -255,7 +257,8 @@ async function commitBlocks(
   const history = own(await openHistory(disk, channel))
   const ledger = await PeerLedger.open({ channel, blocks, state, history, privateStore, clock, logger })
   own({ close: () => ledger.privateData.stop() })
-  const provider = new X509IdentityProvider(own(new ThreadedSignaturePool()))
+  using identity = await openIdentity(network, own(new ThreadedSignaturePool()))
+  const { provider } = identity
   const validator = new BlockValidator(channel, provider)
   const found: { otherCommitHashFrom?: number } = {}
   let config: ChannelConfig | undefined

@@ -20,5 +20,10 @@ export class VerifyError extends errorFamily('VerifyError', {
     meaning:
       'The ledger lacks the blocks before a snapshot. Name the snapshot if the command has `--from-snapshot`, or use the ledger of a peer that has all blocks.',
   },
+  VERIFY_IDENTITY_PLUGIN_MISSING: {
+    duty: 'fix-input',
+    meaning:
+      "The ledger seems to need another identity plugin than the tool has, so it is not verified. Name the network's plugin. If that is the one that was used, the ledger is forged.",
+  },
   VERIFY_FOLDER_UNREADABLE: { duty: 'fix-input', meaning: 'The folder, or a file in it, cannot be read.' },
 }) {}

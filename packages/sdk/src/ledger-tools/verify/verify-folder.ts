@@ -1,11 +1,12 @@
 import { ThreadedSignaturePool } from '@heddle/identity-x509/internal/signature-pool/threaded-signature-pool'
+import { type IdentitySource, openIdentity } from '../../compose/plugins/open-identity.ts'
 import { openLedgerWithBase, stateFolderIn } from '../offline/ledger-folder.ts'
 import type { VerifyReport } from './report.ts'
 import { openStateCopy } from './stored-state.ts'
 import type { LedgerVerifier, VerifyOptions } from './verify-ledger.ts'
 
 /** Options for `verifyFolder`. */
-export interface VerifyFolderOptions extends Pick<VerifyOptions, 'progress'> {
+export interface VerifyFolderOptions extends Pick<VerifyOptions, 'progress'>, IdentitySource {
   /**
    * The folder of a snapshot to start from. The snapshot is trusted, and only the later blocks are needed and verified. Default: the
    * snapshot that the peer's chain starts after, if any.
@@ -18,7 +19,7 @@ export interface VerifyFolderOptions extends Pick<VerifyOptions, 'progress'> {
  * files and verifies all certificates and signatures itself, without using a running node's caches. If the folder contains
  * the peer's LevelDB state, a temporary copy of it is compared with the replayed state.
  *
- * @throws VerifyError if there is no ledger or more than one; SnapshotError
+ * @throws VerifyError if there is no ledger or more than one, or if it needs another identity plugin; SnapshotError; PluginError
  * @throws ValidationHalted if a block cannot be validated
  */
 export async function verifyFolder(folder: string, options: VerifyFolderOptions = {}): Promise<VerifyReport> {
@@ -33,13 +34,13 @@ export async function replayFolder(
   folder: string,
   options: VerifyFolderOptions & Pick<VerifyOptions, 'state' | 'until'>,
 ): Promise<LedgerVerifier> {
-  // These load the default state database and identity provider, which the SDK's main entry must not.
+  // This loads the default state database, which the SDK's main entry must not.
   const { verifyLedger } = await import('./verify-ledger.ts')
-  const { X509IdentityProvider } = await import('@heddle/identity-x509')
   const { base, blocks } = await openLedgerWithBase(folder, options.snapshot)
   const signatures = new ThreadedSignaturePool()
   try {
-    return await verifyLedger(blocks, { ...options, base, provider: new X509IdentityProvider(signatures) })
+    using identity = await openIdentity(options, signatures)
+    return await verifyLedger(blocks, { ...options, base, provider: identity.provider })
   } finally {
     await signatures.close()
   }

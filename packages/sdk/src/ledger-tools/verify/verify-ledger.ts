@@ -19,6 +19,7 @@ import type { SnapshotContent } from '@heddle/core/internal/flow/snapshot/snapsh
 import { BlockValidator } from '@heddle/core/internal/flow/validate/block-validator'
 import { replay } from '@heddle/core/internal/flow/validate/replay'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
+import { acceptsBlockSignature, hasOtherScheme, isUnreadableMsp, pluginMissing } from '../offline/other-identity-plugin.ts'
 import type { StoredBlock } from '../offline/stored-block.ts'
 import { chainDifferences, dataDifference, lastConfigAfter, metadataDifferences, readStored } from './block-checks.ts'
 import type { Difference, DifferenceKind, VerifyReport } from './report.ts'
@@ -56,6 +57,7 @@ const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
  *
  * @param blocks the stored blocks in order, starting at 0 or after `options.base`
  * @returns the verifier, which has the report and the ledger that it has recomputed
+ * @throws VerifyError VERIFY_IDENTITY_PLUGIN_MISSING if the hash chain is intact, and the provider can check none of its signatures
  * @throws ValidationHalted if a block cannot be validated, for example because a chaincode has a custom validation
  * plugin
  * @throws ChannelError CHANNEL_CAPABILITY_TOO_OLD, CHANNEL_UNKNOWN_CAPABILITY, CHANNEL_UNKNOWN_GROUP if the channel
@@ -67,6 +69,7 @@ export async function verifyLedger(blocks: AsyncIterable<StoredBlock>, options: 
   for await (const stored of blocks) {
     if (verifier.height > (options.until ?? Number.POSITIVE_INFINITY) || !(await verifier.add(stored))) break
   }
+  verifier.checkProvider()
   return verifier
 }
 
@@ -99,6 +102,8 @@ export class LedgerVerifier {
   private complete = true
   private first: Difference | null = null
   private differences = 0
+  /** Why the provider seems to be the wrong one. While this is set, only the hash chain is followed, in search of real damage. */
+  private doubt: string | undefined
 
   constructor(options: VerifyOptions) {
     this.options = options
@@ -131,6 +136,11 @@ export class LedgerVerifier {
     }
   }
 
+  /** @throws VerifyError VERIFY_IDENTITY_PLUGIN_MISSING if nothing differs but what another identity plugin would explain */
+  checkProvider(): void {
+    if (this.doubt !== undefined && this.differences === 1) throw pluginMissing(`its hash chain is intact, but ${this.doubt}`)
+  }
+
   /** Returns false if verification cannot continue. */
   async add(stored: StoredBlock): Promise<boolean> {
     const before = this.differences
@@ -154,8 +164,9 @@ export class LedgerVerifier {
       })
     }
     for (const difference of chainDifferences(block, this.height, this.lastHash)) this.record(difference)
+    if (this.doubt !== undefined) return this.followChain(block)
     const config = this.config ?? this.genesisConfig(block)
-    if (config === undefined) return false
+    if (config === undefined) return this.doubt !== undefined && this.followChain(block)
     const inData = dataDifference(block, config.channel)
     if (inData !== undefined) this.record(inData)
     this.lastConfig = lastConfigAfter(block, this.lastConfig)
@@ -163,12 +174,27 @@ export class LedgerVerifier {
     if (this.height === 0) await this.commitGenesis(block)
     else {
       const prepared = this.validator!.prepare(block)
+      const isFirstSigned = this.first === null && this.height === Math.max(1, this.firstBlock)
       await this.checkSignatures(block, config)
+      if (isFirstSigned && this.first !== null && (await hasOtherScheme(block, config, this.options.provider))) {
+        this.doubt = 'the one in use accepts none of the signatures on its blocks'
+        return this.followChain(block)
+      }
       await this.validateAndCommit(prepared, config)
     }
     this.remember(block)
     if (block.number === this.stateBlock) await this.compareState(this.options.state!)
     this.options.progress?.({ blocks: this.height - this.firstBlock, transactions: this.transactions })
+    return true
+  }
+
+  /** Passes a block without validating it. A signature that the provider accepts shows that it is the right one after all. */
+  private async followChain(block: Block): Promise<boolean> {
+    this.complete = false
+    if (this.config !== undefined && (await acceptsBlockSignature(block, this.config, this.options.provider)))
+      this.doubt = undefined
+    if (this.doubt === undefined || this.differences > 1) return false
+    this.remember(block)
     return true
   }
 
@@ -227,6 +253,7 @@ export class LedgerVerifier {
       if (!(error instanceof HeddleError)) throw error
       const isUnknown = error instanceof ChannelError && UNSUPPORTED_CHANNEL_CODES.has(error.code)
       if (isUnknown && this.first === null) throw error
+      if (isUnreadableMsp(error) && this.first === null) this.doubt = `the one in use cannot read its members: ${error.message}`
       this.stop({ block: 0, transaction: 0, what: 'config', expected: 'a channel configuration', got: error.message })
       return undefined
     }

@@ -9,17 +9,14 @@ import type { VerifyReport } from './report.ts'
 import { replayFolder, type VerifyFolderOptions, verifyFolder } from './verify-folder.ts'
 
 /**
- * Like `verifyFolder`, but compares the state in whichever database the configuration gives the peer. Unless that is
+ * Like `verifyFolder`, but uses the network's identity plugin, and compares the state in whichever database the configuration gives the peer. Unless that is
  * LevelDB, the peer must be stopped.
  *
  * @param folder a folder of one of the network's peers that contains one ledger
  * @throws VerifyError; DiskError DISK_LOCKED if the peer is running; StateError if the database cannot be reached
  */
-export async function verifyPeer(
-  config: NetworkConfig,
-  folder: string,
-  options: VerifyFolderOptions = {},
-): Promise<VerifyReport> {
+export async function verifyPeer(config: NetworkConfig, folder: string, given: VerifyFolderOptions = {}): Promise<VerifyReport> {
+  const options = given.identity === undefined ? { ...given, identity: config.identity, base: config.base } : given
   const nodes = new DataFolder(config.folder ?? '').nodes
   // NODE/ledgers/CHANNEL/state
   const [node = '', , channel] = relative(nodes, (await stateFolderIn(folder)) ?? nodes).split(sep)

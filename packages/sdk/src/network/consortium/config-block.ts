@@ -1,3 +1,4 @@
+import type { IdentityProvider } from '@heddle/api'
 import { ETCDRAFT, readEtcdraftMetadata } from '@heddle/api/internal/channel/consensus-metadata'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
 import { fabricMspOf } from '@heddle/api/internal/channel/fabric-msp'
@@ -53,14 +54,15 @@ export interface ConfigBlockSummary {
 /**
  * Validates a config block without a network.
  *
+ * @param provider that of the network. Default: the rules of `x509`.
  * @throws ChannelError; NetworkError NETWORK_BAD_ARGUMENT
  */
-export function validateConfigBlock(block: Block): ChannelConfig {
+export function validateConfigBlock(block: Block, provider?: IdentityProvider): ChannelConfig {
   if (typeof block?.envelope !== 'function')
     throw new NetworkError('NETWORK_BAD_ARGUMENT', 'expected a Block; decode bytes with Block.decode from @heddle/api/model')
   if (!block.hasDataHash())
     throw new ChannelError('CHANNEL_NOT_A_CONFIG_BLOCK', 'the block is damaged: its data does not match its header')
-  return channelConfigFromBlock(block, standaloneMemberships())
+  return channelConfigFromBlock(block, provider ?? standaloneMemberships())
 }
 
 /** An organization's group in one section of a channel config. */
@@ -116,10 +118,11 @@ export function summarizeCertificate(pem: string | Uint8Array): CertificateSumma
  * Validates a genesis block or a later config block, and describes its members, orderers and policies. It does not verify the signatures
  * of a later block.
  *
+ * @param provider that of the network, from `openIdentity`. Default: the rules of `x509`.
  * @throws ChannelError
  */
-export function inspectConfigBlock(block: Block): ConfigBlockSummary {
-  const config = validateConfigBlock(block)
+export function inspectConfigBlock(block: Block, provider?: IdentityProvider): ConfigBlockSummary {
+  const config = validateConfigBlock(block, provider)
   const { consensusType, batchSize, batchTimeout } = config.ordering
   const root = config.config.channelGroup!
   const voters =

@@ -10,6 +10,7 @@ import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presente
 import { loadPlugin } from '../../compose/plugins/builtin-plugins.ts'
 import { checkCanOrder } from '../../compose/plugins/check-consenter.ts'
 import { checkOrderers } from '../../compose/plugins/load-plugins.ts'
+import { openIdentity } from '../../compose/plugins/open-identity.ts'
 import { ordererNames } from '../../compose/plugins/ordering-setup.ts'
 import { resolveConfig } from '../../config/resolve-config.ts'
 import { checkBundles, type OrganizationBundle, parseBundle } from '../../pki/bundle.ts'
@@ -26,6 +27,8 @@ export interface FoundChannelOptions extends Pick<ChannelDefinition, 'batch' | '
   readonly bundles: readonly OrganizationBundle[]
   /** The ordering plugin, which is checked but not started. Default: `raft`. */
   readonly ordering?: PluginChoice<'ordering'>
+  /** The identity plugin of the members, which checks the block. Default: `x509`. */
+  readonly identity?: PluginChoice<'identity'>
   /** The location from which a plugin's name is resolved: pass `import.meta.url`. Default: the working directory. */
   readonly base?: string | URL
 }
@@ -47,13 +50,14 @@ export async function foundChannel(options: FoundChannelOptions): Promise<Block>
   const organizations = new Map(bundles.map((bundle) => [bundle.name, identitiesOf(bundle)]))
   const genesis = createGenesis(config, config.channels[0]!, ordering, organizations, new Map(), systemClock)
   // A block that no member could load or order must not be sent around.
-  await checkCanOrder(ordering, validateConfigBlock(genesis), ordererNames(config))
+  using identity = await openIdentity(config)
+  await checkCanOrder(ordering, validateConfigBlock(genesis, identity.provider), ordererNames(config))
   return genesis
 }
 
 /** Describes the members as one network, so that the channel is validated and built like one in a file that lists them all. */
 function definitionOf(bundles: readonly OrganizationBundle[], options: FoundChannelOptions): NetworkDefinition {
-  const { name: channel, bundles: _, base: __, ordering = CONSORTIUM_ORDERING[0].name, ...settings } = options
+  const { name: channel, bundles: _, base: __, identity, ordering = CONSORTIUM_ORDERING[0].name, ...settings } = options
   const inSection = (section: 'application' | 'orderer', role: string) => {
     const members = bundles.filter(({ sections }) => sections.includes(section))
     if (members.length === 0)
@@ -78,6 +82,7 @@ function definitionOf(bundles: readonly OrganizationBundle[], options: FoundChan
     })),
     channels: { [channel]: settings },
     ordering,
+    ...(identity !== undefined && { identity }),
     nodes: Object.fromEntries(nodes.map(({ name, address }) => [name, address])),
     services: Object.fromEntries(nodes.flatMap(({ name, service }) => (service === undefined ? [] : [[name, service]]))),
   }

@@ -3,6 +3,7 @@ import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Block } from '@heddle/api/model'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { ConsortiumError } from '@heddle/core/internal/node/consortium-errors'
+import { openIdentity } from '../../compose/plugins/open-identity.ts'
 import { foundOn } from '../../nodes/found-on.ts'
 import { findGenesis, readJoinBlock, storeJoined } from '../../pki/stored-genesis.ts'
 import { fabricSettings } from '../../rpc/shared-channel.ts'
@@ -70,14 +71,15 @@ export async function joinChannel(
   }
   if (replace && configHash === undefined)
     throw new NetworkError('NETWORK_BAD_ARGUMENT', 'replace (--replace) requires a config block and the hashes of both blocks')
-  const { channel } = validateConfigBlock(genesis)
+  using identity = await openIdentity(config)
+  const { channel } = validateConfigBlock(genesis, identity.provider)
   const foreign = (message: string) => new ConsortiumError('CONSORTIUM_FOREIGN_BLOCK', message, { channel })
   if (genesis.number !== 0)
     throw new ChannelError('CHANNEL_NOT_A_CONFIG_BLOCK', `block ${genesis.number} is not a genesis block; give that one first`, {
       channel,
     })
   const given = configBlock ?? genesis
-  const givenConfig = validateConfigBlock(given)
+  const givenConfig = validateConfigBlock(given, identity.provider)
   if (givenConfig.channel !== channel)
     throw foreign(`the blocks belong to different channels, ${channel} and ${givenConfig.channel}`)
   if (given.number === 0 && hashOf(given) !== hashOf(genesis))
@@ -111,7 +113,7 @@ export async function joinChannel(
     checkServable(givenConfig)
     await claimConsenters(config, givenConfig)
   }
-  const nodes = nodesIn(config, isAccepted ? validateConfigBlock(stored) : givenConfig)
+  const nodes = nodesIn(config, isAccepted ? validateConfigBlock(stored, identity.provider) : givenConfig)
   // A repeated join says nothing about the chain, and a later config block shows that it has begun.
   if (known === undefined && given.number === 0) await foundOn(folder, nodes.orderers, channel)
   checkSame(await storeJoined(folder, channel, genesis, isAccepted || given.number === 0 ? undefined : given))

@@ -10,6 +10,8 @@ import { readConfigBlock } from '@heddle/core/internal/channel/config/load-confi
 import { groupNameOf } from '@heddle/core/internal/channel/config/msp-ids'
 import { setAnchorPeers, setEndpoints, setNodes } from '@heddle/core/internal/channel/update/edit-config'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
+import { readChannelConfig } from '../../admin/check-config-edit.ts'
+import { openIdentity } from '../../compose/plugins/open-identity.ts'
 import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import { fabricSettings } from '../../rpc/shared-channel.ts'
@@ -40,16 +42,17 @@ export async function nodeListEdit(
   const genesis = folder === undefined ? undefined : await findGenesis(folder, channel)
   // Imported nodes keep their separate folders after the last of Fabric's has gone.
   const isShared = [network, { ...network, fabric: {} }].some((each) => fabricSettings(each, channel, genesis) !== undefined)
-  // It loads the default identity provider, which the SDK's main entry must not.
-  const { readChannelConfig } = await import('../../admin/check-config-edit.ts')
+  // The edit runs after this is closed, but only reads configs, for which a provider must need no backend.
+  using identity = await openIdentity(network)
+  const { provider } = identity
   return (config, current) => {
     const [ofPeers, ofOrderers] = (['Application', 'Orderer'] as const).map((section) =>
       groupNameOf(config, section, { mspId, group }),
     )
     if (ofPeers === undefined && ofOrderers === undefined)
       throw new NetworkError('NETWORK_UNKNOWN_NAME', `${name} is not a member of channel ${channel}`, { name, channel })
-    const { organizations } = readChannelConfig(channel, config, current)
-    const founded = genesis && readChannelConfig(channel, readConfigBlock(genesis).config).organizations
+    const { organizations } = readChannelConfig(channel, config, provider, current)
+    const founded = genesis && readChannelConfig(channel, readConfigBlock(genesis).config, provider).organizations
     const [peers, firstPeers] = [organizations, founded].map((all) => all?.application.find((each) => each.name === ofPeers))
     const [orderers, firstOrderers] = [organizations, founded].map((all) => all?.orderer.find((each) => each.name === ofOrderers))
     let edited = config

@@ -6,6 +6,7 @@ import type { MigrateOptions, MigrationEnd, MigrationResult } from '../../admin/
 import { checkCanOrder } from '../../compose/plugins/check-consenter.ts'
 import type { OrderingSetup } from '../../compose/plugins/ordering-setup.ts'
 import { waitForHeight } from '../channel-peers.ts'
+import { checkSignatureSize } from '../check-signature-size.ts'
 import { ChannelOrderers } from './channel-orderers.ts'
 import { ConfiguredScheme } from './configured-scheme.ts'
 import { ConsortiumScheme } from './consortium-scheme.ts'
@@ -35,6 +36,7 @@ export async function migrateChannel(
     const plugin = await setups.load(to)
     const names = scheme.orderersOf(to, channel)
     await checkCanOrder(plugin, next, names)
+    await checkSignatureSize(organizations, plugin.capabilities)
     // A plugin that is not simulable reaches beyond its node, where a rehearsal could do harm. Heddle's own have their test suites.
     if (!plugin.capabilities.simulable || plugin.name.startsWith('@heddle/')) return
     const mspOf = (name: string): string =>

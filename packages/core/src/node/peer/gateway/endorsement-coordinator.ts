@@ -281,7 +281,8 @@ function checkCost(
   { transactionId }: ProposalCall,
   { payload }: PreparedTransaction,
 ): void {
-  const excess = payload.length < MIN_COSTLY_BYTES ? undefined : costExcess(payloadCost(payload), config)
+  const excess =
+    payload.length < MIN_COSTLY_BYTES ? undefined : costExcess(payloadCost(payload, config.maxSignatureBytes), config)
   if (excess === undefined) return
   const { message, data } = excess
   const code = 'ENDORSER_RESULT_TOO_COSTLY'

@@ -1,3 +1,4 @@
+import type { Signer } from '@heddle/api/identity'
 import type { Environment } from '@heddle/api/utilities'
 import type { GatewayConnection } from '../../../client/connection.ts'
 import type { Gateway } from '../../../client/gateway.ts'
@@ -24,6 +25,8 @@ export interface PeerHost {
   readonly gateway: GatewayConnection
   /** Returns a client that prefers the peers of the identity's organization, and shares the concurrency limits of this process. */
   connect(identity: ClientIdentity): Gateway
+  /** Returns the identity plugin's signer for a serialized identity and its private key (PKCS#8 DER). */
+  signer(identity: Uint8Array, privateKey: Uint8Array): Signer
   /** Returns the users of all organizations whose keys this process has. A node that runs by itself may have none. */
   users(): readonly LocalUser[]
   /** Returns whether a serialized identity is a valid, unexpired administrator of the peer's organization. */
