@@ -9,7 +9,7 @@ import { FabricMSPConfig, MSPConfig, SerializedIdentity } from '@heddle/api/mode
 import { type Environment, silentLogger, systemClock } from '@heddle/api/utilities'
 import { createNetwork, defineChaincode, type Plugin } from '@heddle/sdk'
 import { describe, expect, it } from 'vitest'
-import { chaincodeRuntimeConformance, identityConformance, type TestApi } from '../packages/testkit/src/index.ts'
+import { chaincodeRuntimeConformance, conformance, identityConformance, type TestApi } from '../packages/testkit/src/index.ts'
 import { root } from './source-tree.ts'
 
 const folder = join(root, '.cache', 'docs-plugins')
@@ -42,6 +42,7 @@ describe('the plugin guide', () => {
       'state-db.ts',
       'identity.ts',
       'banning-identity.ts',
+      'ed448-identity.ts',
       'chaincode-runtime.ts',
       'dissemination.ts',
     ])
@@ -91,6 +92,8 @@ const api: TestApi = { describe, it }
 // Run the page's own conformance suites for its ordering, state database and dissemination plugins.
 const { register } = (await load('conformance.ts')) as { register(api: TestApi): void }
 register(api)
+
+conformance((await load('ed448-identity.ts')).default as Plugin<'identity'>, api)
 
 chaincodeRuntimeConformance(api, {
   name: 'the example of the plugin guide',

@@ -53,6 +53,7 @@ interface Summary {
   readonly dissemination: string
   readonly stateDb: string
   readonly chaincodeRuntime: string
+  readonly identity: string
   readonly ledger: string
 }
 
@@ -136,6 +137,7 @@ async function run(options: Options, reporter: Reporter): Promise<Summary> {
       dissemination: status.dissemination,
       stateDb: status.stateDb,
       chaincodeRuntime,
+      identity: typeof config.identity.use === 'string' ? config.identity.use : config.identity.use.name,
       ledger,
     }
     reporter.facts([

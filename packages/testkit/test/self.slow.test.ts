@@ -168,6 +168,7 @@ testSuiteDetects<IdentityProvider>(
       /a signature is canonical/,
       (good) => like(good, { isCanonicalSignature: () => true }),
     ],
+    ['declares too small a size', /no signature is longer/, (good) => like(good, { maxSignatureBytes: 64 })],
     ['refuses no MSP for its cost', /refuses an MSP with 30 roots/, (good) => like(good, { screenMsp() {} })],
     ['grants every role', /a role principal matches/, (good) => membershipLike(good, () => ({ satisfies: () => true }))],
     ['grants no role', /a role principal matches/, (good) => membershipLike(good, () => ({ satisfies: () => false }))],

@@ -20,6 +20,7 @@ import { uncoveredPairs } from './pairs.ts'
 
 const EXAMPLE = join(root, 'examples/letter-of-credit')
 const MODULE = join(EXAMPLE, 'dist/chaincode.js')
+const LONG_SIGNATURES = join(root, 'packages/sdk/test/support/long-signatures.fixture.ts')
 const ORDERERS = { solo: 1, raft: 3, bft: 4, kafka: 2 }
 /** It only catches hangs. */
 const START_TIMEOUT_MS = 600_000
@@ -60,7 +61,7 @@ for (const features of combinations)
     const summary = await runExample(withFeatures(features))
     assert.equal(summary.contentHash, expectedHash)
     // The run reports what it used, so a setting that was ignored does not count as covered.
-    const used = [summary.ordering, summary.stateDb, summary.chaincodeRuntime, summary.dissemination]
+    const used = [summary.ordering, summary.stateDb, summary.chaincodeRuntime, summary.dissemination, summary.identity]
     for (const [i, value] of Object.values(features).entries()) assert.match(used[i]!, new RegExp(value))
   })
 
@@ -73,7 +74,7 @@ interface Definition {
   readonly chaincodes: { readonly letters: { readonly module: string } }
 }
 
-function withFeatures({ ordering, state, runtime, dissemination }: Features): object {
+function withFeatures({ ordering, state, runtime, dissemination, identity }: Features): object {
   const { module, ...letters } = definition.chaincodes.letters
   const [store, code] = [fixtures.stores[state], fixtures.code[runtime]]
   const [first, ...others] = definition.organizations
@@ -85,6 +86,7 @@ function withFeatures({ ordering, state, runtime, dissemination }: Features): ob
     ordering: { use: ordering, options: ordering === 'kafka' ? { ...fixtures.kafka, topicPrefix: `${randomUUID()}.` } : {} },
     stateDb: store === undefined ? state : { use: `@heddle/statedb-${state}`, options: store.options() },
     dissemination,
+    identity: identity === 'x509' ? identity : LONG_SIGNATURES,
     ...(code === undefined && { chaincodeRuntime: runtime }),
     chaincodes: { letters: { ...letters, ...(code ?? { module }) } },
   }

@@ -8,6 +8,7 @@ import { Endorsement } from './messages/proposal-response.ts'
 import { TxReadWriteSet } from './messages/rwset.ts'
 import { decoded } from './protobuf/errors.ts'
 import { decodeTxRwSet } from './rwset-view.ts'
+import { MAX_SIGNATURE_BYTES } from './signature-size.ts'
 import { BlockCost, type Cost, costExcess, MAX_BLOCK_COST, MAX_TRANSACTION_COST, payloadCost } from './transaction-cost.ts'
 
 const MIB = 1024 * 1024
@@ -28,6 +29,14 @@ function blockCost(costs: readonly Cost[]): number {
 }
 const withResults = (results: Uint8Array) => transaction({}, { action: (action) => ({ ...action, results }) })
 
+it('prices the bytes of a signature beyond the default size', async () => {
+  const withSize = (bytes: number) => ({ ...endorsedBy(2), endorsement: () => new Uint8Array(bytes) })
+  const signatures = async (bytes: number) => (await costOf(transaction(writes(1, 8), withSize(bytes)))).signatures
+  expect([await signatures(72), await signatures(1024), await signatures(1024 + 1200)]).toEqual([300, 300, 500])
+  const { payload } = new EnvelopeView(await transaction(writes(1, 8), withSize(72)))
+  expect(new EnvelopeView(Envelope.encode({ payload, signature: new Uint8Array(1024 + 1200) })).cost.signatures).toBe(400)
+})
+
 describe('honest work fits', () => {
   it.each([
     ['the largest value with 20 endorsements', writes(1, 8 * MIB), 20, channel()],
@@ -37,6 +46,11 @@ describe('honest work fits', () => {
     ['the largest value of a channel with large transactions', writes(1, 97 * MIB), 3, channel(2, 99 * MIB)],
   ])('%s', async (_, plan, endorsers, config) => {
     expect(costExcess(await costOf(transaction(plan, endorsedBy(endorsers))), config)).toBeUndefined()
+  })
+
+  it('the longest signature from each of 100 organizations', async () => {
+    const longest = { ...endorsedBy(100), endorsement: () => new Uint8Array(MAX_SIGNATURE_BYTES) }
+    expect(costExcess(await costOf(transaction(writes(1, 8), longest)), channel(100))).toBeUndefined()
   })
 
   it("a block of Fabric's usual size is far from the maximum", async () => {

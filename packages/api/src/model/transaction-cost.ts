@@ -267,7 +267,7 @@ export class BlockCost {
 export const MAX_TRANSACTION_COST = 1_000_000
 /** No result of a simulation that is smaller comes near the maximum, so endorsers and gateways need not measure ordinary transactions. */
 export const MIN_COSTLY_BYTES = 16 * 1024
-/** A larger channel has this maximum for each organization, so that all of them can sign one transaction. */
+/** A larger channel has this maximum for each organization, so that all of them can sign one transaction, also with the longest signatures. */
 const MAX_COST_PER_ORGANIZATION = 12_500
 /** Fabric's default AbsoluteMaxBytes. A channel that allows larger transactions may spend proportionally more, but only on `bytes`. */
 const DEFAULT_ABSOLUTE_MAX_BYTES = 10 * 1024 * 1024
@@ -296,12 +296,11 @@ const REMEDIES: Record<Part, string> = {
 }
 
 /** Returns why orderers refuse a transaction of this cost, or undefined if they accept it. */
-export function costExcess(cost: Cost, { membership, ordering, maxSignatureBytes }: CostContext): CostExcess | undefined {
+export function costExcess(cost: Cost, { membership, ordering }: CostContext): CostExcess | undefined {
   if (cost.total <= MAX_TRANSACTION_COST) return undefined
   const extraSize = Math.max(0, (ordering?.batchSize.absoluteMaxBytes ?? 0) / DEFAULT_ABSOLUTE_MAX_BYTES - 1)
-  const longSignature = Math.ceil(extraSignatureBytes(maxSignatureBytes) * (LONG_SIGNATURE_BYTE + BYTE))
   const maximum =
-    Math.max(MAX_TRANSACTION_COST, membership.mspIds.length * (MAX_COST_PER_ORGANIZATION + longSignature)) +
+    Math.max(MAX_TRANSACTION_COST, membership.mspIds.length * MAX_COST_PER_ORGANIZATION) +
     Math.min(cost.bytes, Math.floor(extraSize * MAX_TRANSACTION_COST))
   if (cost.total <= maximum) return undefined
   const largestPart = (Object.keys(REMEDIES) as Part[]).reduce((a, b) => (cost[b] > cost[a] ? b : a))

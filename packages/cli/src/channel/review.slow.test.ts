@@ -75,7 +75,7 @@ describe('a migration file', () => {
 
 describe('the review of an update', () => {
   it('names an element that is written without a change', async () => {
-    const { text } = await reviewUpdate('', { update: rewriteMsp(1), signatures: [] }, current())
+    const { text } = await reviewUpdate('', { update: rewriteMsp(1), signatures: [] }, current(), network.identityProvider)
     expect(text).toContain('! /Channel/Application/Org2/MSP is written without a change')
   })
 
@@ -86,7 +86,14 @@ describe('the review of an update', () => {
     policies.set('Org2', copy().channelGroup!.policies.get('Readers')!)
     for (const set of [update.readSet!, update.writeSet!]) set.groups.get('Application')!.version++
     const review = async (known = false) =>
-      (await reviewUpdate('', { update: ConfigUpdate.encode(update), signatures: [] }, known ? current() : undefined)).text
+      (
+        await reviewUpdate(
+          '',
+          { update: ConfigUpdate.encode(update), signatures: [] },
+          known ? current() : undefined,
+          network.identityProvider,
+        )
+      ).text
     expect(await review()).toMatch(/unverified.*! \/Channel\/Application keeps only group Org1, (?!.*group Org2)/s)
     expect(await review(true)).toMatch(/unverified.*! \/Channel\/Application loses the group Org2/s)
   })

@@ -99,6 +99,8 @@ export const changeRules: Rules<IdentitySubject> = {
   },
 
   'signs with ECDSA in DER with low S, and rejects high S, as Fabric does': async ({ provider, organizations }) => {
+    if (provider.maxSignatureBytes !== undefined)
+      throw new NotTested('the provider declares a size, so it has a scheme of its own')
     const member = organizations[0]!.members[0]!
     const key = p256Key(member)
     const signer = provider.signer(member.identity, member.privateKey)

@@ -59,6 +59,19 @@ export const costRules: Rules<IdentitySubject> = {
     }
   },
 
+  'no signature is longer than maxSignatureBytes, which is at most 32,768 and by default 1,024': async ({
+    provider,
+    organizations,
+  }) => {
+    const { maxSignatureBytes: limit = 1024 } = provider
+    assert.ok(Number.isInteger(limit) && limit > 0 && limit <= 32_768, `maxSignatureBytes is ${limit}`)
+    // The size may depend on the key, on the message and on chance.
+    for (const [i, { identity, privateKey }] of organizations.flatMap(({ members }) => members).entries()) {
+      const { length } = await provider.signer(identity, privateKey).sign(new Uint8Array(i % 2 === 0 ? i : 100_000))
+      assert.ok(length <= limit, `a signature has ${length} bytes, and the limit is ${limit}`)
+    }
+  },
+
   'refuses no ordinary MSP or member for its cost, and preverifying changes no verdict': async ({
     provider,
     organizations,

@@ -101,6 +101,7 @@ export class LedgerVerifier {
   private unreadableState: StateDifference | undefined
   private complete = true
   private first: Difference | null = null
+  private second: Difference | undefined
   private differences = 0
   /** Why the provider seems to be the wrong one. While this is set, only the hash chain is followed, in search of real damage. */
   private doubt: string | undefined
@@ -138,7 +139,10 @@ export class LedgerVerifier {
 
   /** @throws VerifyError VERIFY_IDENTITY_PLUGIN_MISSING if nothing differs but what another identity plugin would explain */
   checkProvider(): void {
-    if (this.doubt !== undefined && this.differences === 1) throw pluginMissing(`its hash chain is intact, but ${this.doubt}`)
+    if (this.doubt === undefined) return
+    if (this.second === undefined) throw pluginMissing(`its hash chain is intact, but ${this.doubt}`)
+    // Real damage takes the place of a difference that the right provider might not find.
+    this.first = this.second
   }
 
   /** Returns false if verification cannot continue. */
@@ -374,6 +378,7 @@ export class LedgerVerifier {
 
   private record(difference: Difference): void {
     this.first ??= difference
+    if (this.differences === 1) this.second = difference
     this.differences++
   }
 
