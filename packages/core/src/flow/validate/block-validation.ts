@@ -186,7 +186,7 @@ export class BlockValidation {
         // follow.
         if (error instanceof ChannelError && error.code === 'CHANNEL_UNKNOWN_CAPABILITY') {
           const { number } = this.prepared.block
-          const message = `block ${number} requires a newer version: ${error.message}`
+          const message = `block ${number} cannot be validated here: ${error.message}`
           throw new ValidationHalted('VALIDATION_CAPABILITY_UNKNOWN', message, { block: number, ...error.data }, { cause: error })
         }
         if (!isVerdict(error)) throw error

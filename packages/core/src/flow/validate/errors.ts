@@ -27,7 +27,7 @@ export class ValidationHalted extends errorFamily('ValidationHalted', {
   VALIDATION_CAPABILITY_UNKNOWN: {
     duty: 'tell-operator',
     meaning:
-      'The channel requires a capability that this version does not support. Upgrade the node; it then validates the block.',
+      'The channel requires a capability that this node does not know. Configure the identity plugin that provides it, or upgrade the node; it then validates the block.',
   },
 }) {}
 
