@@ -153,6 +153,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'package-versions.ts',
     'config',
     'observability',
+    'compose/plugins/builtin-plugins.ts compose/plugins/open-identity.ts',
     'ledger-tools/offline ledger-tools/snapshot-folder.ts',
     'pki',
     'inspect',

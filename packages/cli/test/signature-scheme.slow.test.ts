@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { Block, BlockMetadataIndex } from '@heddle/api/model'
 import { serveConfigured } from '@heddle/fabric'
 import { connect } from '@heddle/fabric/client'
+import { mspFolderOf } from '@heddle/fabric/grpc-client'
 import { openLedgerFolder } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { expect, it } from 'vitest'
@@ -13,7 +14,7 @@ import { Site } from './backup.fixture.ts'
 
 const PLUGIN = fileURLToPath(new URL('../../sdk/test/support/long-signatures.fixture.ts', import.meta.url))
 const IDENTITY = `identity: ${JSON.stringify(PLUGIN)}`
-const CLIENT = 'data/organizations/peerOrganizations/Org1/users/client@Org1/msp'
+const CLIENT = mspFolderOf('data', 'peer', 'Org1', 'user', 'client')
 
 /** Runs a command that takes no network file. */
 async function heddle(...args: string[]): Promise<{ status: number; text: string }> {
@@ -53,8 +54,11 @@ it('clients and administrators sign with the plugin, also across a migration to 
   const token = 'a-token-of-some-length'
   await writeFile(site.path('token'), token)
   const options = { port: rest, tokens: [{ file: 'token', identity: { msp: CLIENT } }] }
-  const more = `ordering: bft\norderers: 4\npeerServices: ${JSON.stringify([{ use: 'rest', peers: ['peer0.org1'], options }])}\n`
-  await writeFile(site.path('network.yaml'), `${await readFile(site.path('network.yaml'))}${more}batch: { timeout: 30 }\n`)
+  const more = `ordering: bft\norderers: 4\npeerServices: ${JSON.stringify({ rest: { use: 'rest', peers: ['peer0.org1'], options } })}\n`
+  await writeFile(
+    site.path('network.yaml'),
+    `${await readFile(site.path('network.yaml'))}${more}channels: { main: { batch: { timeout: 30 } } }\n`,
+  )
   expect(await site.heddle('channel', 'migrate', '--yes')).not.toHaveProperty('error')
   await site.restart()
   await site.write('bft')
@@ -62,7 +66,7 @@ it('clients and administrators sign with the plugin, also across a migration to 
   const response = await fetch(`http://127.0.0.1:${rest}/channels/main/chaincodes/notes/evaluate/read`, {
     method: 'POST',
     headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
-    body: JSON.stringify({ arguments: ['bft'] }),
+    body: JSON.stringify({ args: ['bft'] }),
   })
   expect(await response.text()).toContain('private bft')
   await site.network.stop()

@@ -159,10 +159,7 @@ export interface Decided {
   readonly number: number
   /** The new block, or undefined if the chain already had a block with this number and the decision was ignored. */
   readonly block: Block | undefined
-  /**
-   * Resolves when the block is on stable storage, and rejects if the channel halts first. It is safe to leave a
-   * rejection unhandled.
-   */
+  /** Resolves when the block is on stable storage, and rejects if the channel halts first. It is safe to leave a rejection unhandled. */
   readonly durable: Promise<void>
 }
 

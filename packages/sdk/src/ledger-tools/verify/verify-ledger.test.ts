@@ -3,6 +3,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { IdentityProvider } from '@heddle/api'
+import { IdentityError } from '@heddle/api/identity'
 import { Block, BlockMetadataIndex, ConfigEnvelope, Envelope, Metadata, Payload } from '@heddle/api/model'
 import { genesisBlock } from '@heddle/core/internal/channel/genesis/genesis-block'
 import { newGroup } from '@heddle/core/internal/channel/genesis/group-builder'
@@ -282,5 +283,35 @@ describe('block files in a folder', () => {
     const numbers: number[] = []
     for await (const { number } of await openLedgerFolder(VECTORS)) numbers.push(number)
     expect(numbers).toEqual(files.map((_, number) => number))
+  })
+})
+
+describe('a provider that is not that of the ledger', () => {
+  const verifyWith = async (changes: Partial<IdentityProvider>, blocks: readonly Uint8Array[]) => {
+    async function* source() {
+      for (const [number, bytes] of blocks.entries()) yield { number, place: `block ${number}`, bytes }
+    }
+    return (await verifyLedger(source(), { provider: { ...provider, ...changes } })).report()
+  }
+  const unreadable = (): never => {
+    throw new IdentityError('IDENTITY_BAD_MSP_CONFIG', 'unknown kind of key')
+  }
+
+  it.each<[string, Partial<IdentityProvider>]>([
+    ['accepts no signature', { verifyAll: (items) => items.map(() => false) }],
+    ['cannot read the MSPs', { createMembership: unreadable }],
+  ])('is named as the reason if it %s, unless the chain is broken', async (_, changes) => {
+    await expect(verifyWith(changes, files)).rejects.toMatchObject({ code: 'VERIFY_IDENTITY_PLUGIN_MISSING' })
+    const { firstDifference } = await verifyWith(changes, files.toSpliced(20, 1))
+    expect(firstDifference).toMatchObject({ block: 20, what: 'number' })
+  })
+
+  it('is not blamed if only the first block has lost all its signatures', async () => {
+    const first = Block.decode(files[1]!)
+    const [ofOrderer] = Metadata.decode(first.metadataAt(BlockMetadataIndex.SIGNATURES)).signatures
+    const lost = [ofOrderer!.signature, first.envelope(0).signature]
+    const verifyAll: IdentityProvider['verifyAll'] = (items) =>
+      items.map(({ signature }) => !lost.some((each) => Buffer.compare(each, signature) === 0))
+    expect((await verifyWith({ verifyAll }, files)).firstDifference).toMatchObject({ block: 1, what: 'signatures' })
   })
 })
