@@ -20,14 +20,17 @@ export interface Authority {
 export class Authorities {
   readonly members: Authority
   readonly tls: Authority
+  /** See `AuthorityHost.keyType`. */
+  readonly keyType: string | undefined
 
-  constructor({ name, enrollment, tls, environment }: AuthorityHost) {
+  constructor({ name, enrollment, tls, keyType, environment }: AuthorityHost) {
     const open = (caName: string, keys: AuthorityKeys): Authority => ({
       name: caName,
       keys: CertificateAuthority.restoreRoot({ ...keys, issued: {}, revoked: {}, listNumber: 0 }, environment),
       certificate: keys.certificate,
       aki: normalizeHex(presentedCertificate(keys.certificate).subjectKeyId),
     })
+    this.keyType = keyType
     this.members = open(name, enrollment)
     this.tls = open(`tls${name}`, tls)
   }

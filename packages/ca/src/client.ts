@@ -31,7 +31,8 @@ export class AuthorityOverHttps implements AuthorityClient {
       throw new CaServiceError('CA_SERVICE_BAD_ANSWER', `${this.name} returned no certificate`, {}, { cause })
     }
     // The TLS certificate of a node from cryptogen has the name that it requests.
-    const names = [presentedCertificate(certificate), readSigningRequest(request)].map(({ commonName }) => commonName)
+    const current = presentedCertificate(certificate)
+    const names = [current, readSigningRequest(request, undefined, current.keyType)].map(({ commonName }) => commonName)
     if (!names.includes(issued.commonName))
       throw new CaServiceError('CA_SERVICE_BAD_ANSWER', `${this.name} returned a certificate for '${issued.commonName}'`, {})
     return pem

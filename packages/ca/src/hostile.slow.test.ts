@@ -208,7 +208,7 @@ describe('request validation', () => {
     ]
     for (const request of [...bad, await rsa()])
       expect(await ask(request), String(request).slice(0, 60)).toMatchObject({ status: 400, code: Code.BAD_CSR })
-    expect(await ask(await rsa())).toMatchObject({ message: expect.stringContaining('P-256') })
+    expect(await ask(await rsa())).toMatchObject({ message: expect.stringContaining('p256 or ed25519') })
     expect(await ask(newKeyFor('peer0.org1').request)).toMatchObject({ status: 403, code: Code.COMMON_NAME })
     expect(await ask(12)).toMatchObject({ status: 400, code: Code.BAD_BODY })
     expect(await ask('x'.repeat(40_000))).toMatchObject({ status: 400, code: Code.BAD_BODY })

@@ -21,6 +21,7 @@ export { type NewKey, newKeyFor, signerOfKey } from './ca/own-key.ts'
 export { isRenewalDue, type PresentedCertificate, presentedCertificate } from './ca/presented-certificate.ts'
 export { type CertificationRequest, readSigningRequest } from './ca/signing-request.ts'
 export type { CryptoChoice } from './crypto/providers.ts'
+export type { SignatureScheme } from './msp/signature-scheme.ts'
 export {
   type X509IdentityOptions,
   X509IdentityProvider,

@@ -11,6 +11,8 @@ export interface Shape {
   /** Whether the orderers talk to each other on ports of their own. */
   readonly clusterPorts?: boolean
   readonly batchSize?: number
+  /** Whether the CAs, the nodes and User1 have Ed25519 keys, also for TLS. cryptogen gives an administrator P-256 in any case. */
+  readonly ed25519?: boolean
 }
 
 export interface NodeLayout {
@@ -61,12 +63,14 @@ export class Layout {
   }
 
   cryptoConfig(): object {
+    const keys = this.shape.ed25519 && { PublicKeyAlgorithm: 'ed25519' }
     const organization = (Name: string, Count: number) => ({
       Name,
       Domain: domainOf(Name),
       EnableNodeOUs: !this.shape.withoutNodeOus,
-      Template: { Count, SANS: ['localhost', '127.0.0.1'] },
-      Users: { Count: 1 },
+      CA: { ...keys },
+      Template: { Count, SANS: ['localhost', '127.0.0.1'], ...keys },
+      Users: { Count: 1, ...keys },
     })
     return {
       OrdererOrgs: [organization('Orderer', this.shape.orderers)],
@@ -75,7 +79,7 @@ export class Layout {
   }
 
   configtx(): object {
-    const { consensus, clusterPorts, withoutNodeOus, batchSize = 10 } = this.shape
+    const { consensus, clusterPorts, withoutNodeOus, ed25519, batchSize = 10 } = this.shape
     const policies = (Type: string, rules: Record<string, string>) =>
       Object.fromEntries(Object.entries(rules).map(([name, Rule]) => [name, { Type, Rule }]))
     const meta = (more = {}) =>
@@ -129,7 +133,7 @@ export class Layout {
     }
     return {
       Profiles: {
-        Test: { Policies: meta(), Capabilities: { [consensus === 'BFT' ? 'V3_0' : 'V2_0']: true }, Orderer, Application },
+        Test: { Policies: meta(), Capabilities: { [consensus === 'BFT' || ed25519 ? 'V3_0' : 'V2_0']: true }, Orderer, Application },
       },
     }
   }

@@ -5,7 +5,7 @@ export class CryptoError extends errorFamily('CryptoError', {
   CRYPTO_BAD_KEY: {
     duty: 'fix-input',
     meaning:
-      'The key is not a valid P-256 key: it has the wrong length or encoding, is off the curve, is at infinity, or is out of range.',
+      'The key is of an unsupported type, has the wrong length or encoding, is off the curve, is at infinity, or is out of range.',
   },
   CRYPTO_BAD_DER: { duty: 'fix-input', meaning: 'The bytes are not the expected DER structure.' },
   CRYPTO_BAD_PEM: { duty: 'fix-input', meaning: 'The text contains no PEM block of the expected type.' },

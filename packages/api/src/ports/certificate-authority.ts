@@ -77,6 +77,8 @@ export interface AuthorityHost {
   readonly enrollment: AuthorityKeys
   /** The CA that issues TLS certificates. It is the root that clients of the organization's services trust. */
   readonly tls: AuthorityKeys
+  /** The type of key that the organization's members have, which the service certifies beside P-256 and Ed25519. Default: `p256`. */
+  readonly keyType?: string | undefined
   readonly known: readonly EnrolledMember[]
   /**
    * Returns what the CA has issued and revoked outside the service, for example through `heddle ca revoke`. The service must apply it before

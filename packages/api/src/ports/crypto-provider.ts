@@ -3,7 +3,7 @@ import type { Awaitable } from './lifecycle.ts'
 /** A public key imported by a provider. Other code must treat it as opaque. */
 export interface PublicKey {
   readonly provider: string
-  /** The uncompressed curve point, which is 65 bytes for P-256. */
+  /** The bytes that identify the key. For P-256, they are the uncompressed point of 65 bytes. */
   readonly raw: Uint8Array
   /** Set if verification costs much more than with P-256. An orderer then queues fewer unverified envelopes that name such keys. */
   readonly isSlow?: boolean

@@ -13,7 +13,8 @@ export class IdentityError extends errorFamily('IdentityError', {
   },
   IDENTITY_UNSUPPORTED_KEY: {
     duty: 'fix-input',
-    meaning: "The certificate's key type is not allowed for members. Enroll again with an ECDSA P-256 key.",
+    meaning:
+      "The certificate's key type is not allowed for members. Ed25519 needs the channel capability V3_0, and other types need an identity plugin for them.",
   },
   IDENTITY_NOT_TRUSTED: {
     duty: 'fix-input',

@@ -84,6 +84,8 @@ export interface PluginKinds {
       readonly verifies: boolean
       /** Whether the provider implements `ExternalKeys`. Default: false. */
       readonly externalKeys?: boolean
+      /** The type of key that Heddle's CAs give to members, such as `ml-dsa-44`, unless their organization names one. Default: `p256`. */
+      readonly keyType?: string
     }
   }
   chaincodeRuntime: {

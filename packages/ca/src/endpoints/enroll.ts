@@ -69,7 +69,7 @@ class EnrollmentRequest {
     this.context = call.context
     this.body = call.requiredBody
     this.purpose = purposeOf(call)
-    this.request = readRequest(this.body)
+    this.request = readRequest(this.body, this.context.authorities.keyType)
   }
 
   /**
@@ -228,14 +228,14 @@ function tooLong(type: string, text: string): Failure {
   return new Failure(400, Code.CSR_INPUT, message)
 }
 
-function readRequest(body: Fields): CertificationRequest {
+function readRequest(body: Fields, keyType: string | undefined): CertificationRequest {
   const pem = body.text('certificate_request', MAX_CSR_LENGTH)
   if (!/-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----/.test(pem)) throw new Failure(400, Code.BAD_CSR, 'CSR Decode failed')
   try {
-    return readSigningRequest(pem)
+    return readSigningRequest(pem, undefined, keyType)
   } catch (error) {
     if (!(error instanceof CaError)) throw error
-    throw new Failure(400, Code.BAD_CSR, `CSR: ${error.message} (only P-256 keys and SHA-2 signatures are supported)`)
+    throw new Failure(400, Code.BAD_CSR, `CSR: ${error.message}`)
   }
 }
 

@@ -116,7 +116,7 @@ export async function renew(name: string, options: AuthorityOptions, output: Out
   const folder = resolve(identity)
   const old = presentedCertificate((await readMspFolder(folder, 'MSP')).certificate!)
   // The service refuses the name if the folder is that of another identity.
-  const { privateKey, request } = newKeyFor(old.commonName === name ? old.subject : name)
+  const { privateKey, request } = newKeyFor(old.commonName === name ? old.subject : name, undefined, old.keyType)
   const body = { certificate_request: request, ...(caName === undefined ? {} : { caname: caName }) }
   const certificate = decoded((await callService(service, 'POST', 'reenroll', 'token', body)).Cert)
   if (!old.hasSameOwner(certificate))

@@ -133,7 +133,10 @@ ${example(
     .argument('<name>', 'lowercase letters, digits, dots and dashes, starting with a letter')
     .argument('<bundles...>', 'files written by `heddle org export`')
     .option('--ordering <plugin>', 'raft, bft, kafka, solo or another ordering plugin (default: raft)')
-    .option('--settings <file>', "YAML or JSON with the channel's batch, policies, acls and ordering, as in network.yaml")
+    .option(
+      '--settings <file>',
+      "YAML or JSON with the channel's batch, capabilities, policies, acls and ordering, as in network.yaml",
+    )
     .option('-o, --output <file>', 'file to create (default: NAME.block)')
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle channel found main buyer.json seller.json notary.json -o main.block'))

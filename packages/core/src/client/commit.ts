@@ -52,13 +52,18 @@ export class Commit {
     return SignedCommitStatusRequest.encode({ request: this.request() })
   }
 
+  /** Returns the bytes to sign, for a signer that needs the whole message instead of its digest, as Ed25519 does. */
+  getMessage(): Uint8Array {
+    return this.request()
+  }
+
   /** Returns the SHA-256 digest of the status request, which must be signed for a peer that is reached over gRPC. */
   getDigest(): Uint8Array {
     return sha256(this.request())
   }
 
   /**
-   * Returns a copy with a signature over the digest, in DER for ECDSA.
+   * Returns a copy with a signature over the digest or the message, in DER for ECDSA.
    *
    * @throws GatewayError GATEWAY_BAD_ARGUMENT
    */

@@ -77,13 +77,18 @@ export class Proposal {
       : proposed
   }
 
+  /** Returns the bytes to sign, for a signer that needs the whole message instead of its digest, as Ed25519 does. */
+  getMessage(): Uint8Array {
+    return Uint8Array.from(this.data.proposalBytes)
+  }
+
   /** Returns the SHA-256 digest to sign. */
   getDigest(): Uint8Array {
     return sha256(this.data.proposalBytes)
   }
 
   /**
-   * Returns a copy with a signature over the digest, in DER for ECDSA.
+   * Returns a copy with a signature over the digest or the message, in DER for ECDSA.
    *
    * @throws GatewayError GATEWAY_BAD_ARGUMENT
    */

@@ -60,6 +60,11 @@ export class Transaction {
     })
   }
 
+  /** Returns the bytes to sign, for a signer that needs the whole message instead of its digest, as Ed25519 does. */
+  getMessage(): Uint8Array {
+    return Uint8Array.from(this.draft.prepared.payload)
+  }
+
   /** Returns the SHA-256 digest to sign. */
   getDigest(): Uint8Array {
     return sha256(this.draft.prepared.payload)

@@ -34,6 +34,8 @@ export interface OrganizationDefinition {
   readonly clients?: readonly string[]
   /** The distinguished names in its certificates. They are fixed when its CA is created. */
   readonly subjects?: CertificateSubjects
+  /** The type of key that its new members get. `ed25519` needs channels with the capability `V3_0`. Default: `p256`. */
+  readonly keyType?: 'p256' | 'ed25519'
   /** The address at which its certificate authority is served. Default: not served. */
   readonly ca?: NodeDefinition
 }
@@ -49,6 +51,8 @@ export interface OrdererDefinition {
   readonly nodes?: number | readonly string[]
   /** The distinguished names in its certificates. They are fixed when its CA is created. */
   readonly subjects?: CertificateSubjects
+  /** The type of key that its new members get. `ed25519` needs channels with the capability `V3_0`. Default: `p256`. */
+  readonly keyType?: 'p256' | 'ed25519'
   /** The address at which its certificate authority is served. Default: not served. */
   readonly ca?: NodeDefinition
 }
@@ -77,6 +81,8 @@ export interface ChannelDefinition {
   /** The orderers that serve it. The name of an organization stands for all of its orderers. Default: all. */
   readonly orderers?: readonly string[]
   readonly batch?: BatchDefinition
+  /** The names that a new channel has in `/Channel/Capabilities` beside `V2_0`. `V3_0` allows Ed25519 keys; a BFT channel always has it. */
+  readonly capabilities?: readonly string[]
   /** Policies of the Application group by name: `MAJORITY Endorsement`, or `AND('Org1MSP.peer', ...)`. */
   readonly policies?: Readonly<Record<string, string>>
   /** Policy path by resource, such as `peer/Propose`. */
@@ -279,6 +285,7 @@ export interface NetworkDefinition {
 export interface OrganizationConfig {
   readonly name: string
   readonly subjects?: CertificateSubjects
+  readonly keyType?: 'p256' | 'ed25519'
   readonly mspId: string
   readonly group: string
   /** Names of its peers, unique in the network. */
@@ -290,6 +297,7 @@ export interface OrganizationConfig {
 export interface OrdererOrganizationConfig {
   readonly name: string
   readonly subjects?: CertificateSubjects
+  readonly keyType?: 'p256' | 'ed25519'
   readonly mspId: string
   readonly group: string
   /** Names of its ordering nodes, unique in the network. */
@@ -315,6 +323,7 @@ export interface ChannelMembers {
   readonly batch: BatchConfig
   /** The batch limits that were set explicitly. Only these are compared with the ledger. */
   readonly explicitBatch: BatchDefinition
+  readonly capabilities?: readonly string[] | undefined
   readonly policies: Readonly<Record<string, string>>
   readonly acls: Readonly<Record<string, string>>
   /** Absolute paths by peer name. */

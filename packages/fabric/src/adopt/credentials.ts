@@ -4,7 +4,7 @@ import { messageOf } from '@heddle/api/utilities'
 import { type ChannelConfig, serializeIdentity } from '@heddle/sdk'
 import {
   checkServable,
-  isP256,
+  isNodeKey,
   keyFingerprint,
   privateKeyFingerprint,
   readMspFolder,
@@ -36,8 +36,8 @@ export async function readIdentity(folder: string, mspId: string): Promise<Adopt
   const { definition, certificate } = await readMspFolder(folder, mspId)
   if (certificate === undefined) throw badSource(`${folder} has no signcerts; give the MSP folder of a node or user`)
   const pair = await readTlsPair(folder, 'client')
-  if (pair === undefined || privateKeyFingerprint(pair.key) !== keyFingerprint(certificate) || !isP256(pair.key))
-    throw badSource(`${join(folder, 'keystore')} lacks the key of the certificate in signcerts, as an ECDSA key on P-256`)
+  if (pair === undefined || privateKeyFingerprint(pair.key) !== keyFingerprint(certificate) || !isNodeKey(pair.key))
+    throw badSource(`${join(folder, 'keystore')} lacks the key of the certificate in signcerts, as a P-256 or Ed25519 key`)
   return { definition, certificate, privateKey: pair.key }
 }
 

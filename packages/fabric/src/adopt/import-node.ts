@@ -16,7 +16,7 @@ import {
   formatAddress,
   type ImportedLedger,
   importLedgers,
-  isP256,
+  isNodeKey,
   keyFingerprint,
   type LedgerNode,
   nodesOf,
@@ -249,8 +249,8 @@ function ownConsenter(
     const found = consenters.find(
       ({ identity }) => keyFingerprint(SerializedIdentity.decode(identity).idBytes) === privateKeyFingerprint(key),
     )
-    if (found !== undefined && !isP256(key))
-      throw badSource('the TLS key by which its channels know this orderer is not an ECDSA key on P-256')
+    if (found !== undefined && !isNodeKey(key))
+      throw badSource('the TLS key by which its channels know this orderer is not a P-256 or Ed25519 key')
     if (found !== undefined) return found
   }
   return undefined

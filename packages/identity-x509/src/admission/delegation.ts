@@ -2,16 +2,16 @@
 // key carries the node's certificate and the node's signature over both. libp2p binds TLS keys to peer identities in the same way.
 
 import { createHash } from 'node:crypto'
+import { hasSigned } from '../ca/signing-key.ts'
 import { cryptoProvider } from '../crypto/providers.ts'
 import { type Certificate, fabricAttributes, parseCertificate } from '../msp/certificate.ts'
-import { p256KeyOf } from '../msp/certificate-signature.ts'
 import { libraryCost } from '../msp/check-cost.ts'
 import { MAX_IDENTITY_CHECK_MS } from '../msp/limits.ts'
 
 /** The common name of a delegated certificate. Its attributes `certificate` (DER) and `signature` are in base64. */
 export const DELEGATED_NAME = 'heddle:delegated-tls-key'
 
-/** Returns what a member signs to let a TLS key (an uncompressed point) stand for its certificate (DER). */
+/** Returns what a member signs to let a TLS key (the bits of its public key) stand for its certificate (DER). */
 export function delegationStatement(certificate: Uint8Array, tlsKey: Uint8Array): Uint8Array {
   // The prefix keeps a signature that was made for another purpose from serving as a delegation.
   return Buffer.concat([Buffer.from(`${DELEGATED_NAME}\0`), createHash('sha256').update(certificate).update(tlsKey).digest()])
@@ -36,8 +36,7 @@ export function memberCertificate(presented: Certificate): Certificate {
   if (presented.subject.commonName !== DELEGATED_NAME) return presented
   const { certificate = '', signature = '' } = fabricAttributes(presented)
   const member = parsePresented(Buffer.from(certificate, 'base64'))
-  const crypto = cryptoProvider()
   const statement = delegationStatement(member.raw, presented.publicKey.bits)
-  if (crypto.verify(p256KeyOf(member.publicKey, crypto), statement, Buffer.from(signature, 'base64'))) return member
+  if (hasSigned(member.publicKey, statement, Buffer.from(signature, 'base64'), cryptoProvider())) return member
   throw new Error('the member did not sign the delegation to this TLS key')
 }

@@ -1,21 +1,20 @@
 import { createHash } from 'node:crypto'
 import type { KeyReference } from '@heddle/api/identity'
-import { encodePkcs8 } from '@heddle/api/internal/model/p256'
+import { decodePkcs8, encodePkcs8 } from '@heddle/api/internal/model/p256'
 import { encodePem, pemBlock } from '@heddle/api/internal/model/pem'
 import { messageOf } from '@heddle/api/utilities'
 import { signDeterministically } from '../crypto/deterministic-signature.ts'
 import { cryptoProvider } from '../crypto/providers.ts'
 import { parseCertificate } from '../msp/certificate.ts'
-import type { SignTbs } from './certificate-encoding.ts'
+import type { TbsSigner } from './certificate-encoding.ts'
 import type { AuthorityEnvironment, AuthorityOptions, AuthorityRecord } from './certification.ts'
 import { CaError } from './errors.ts'
+import { newSigningKey, publicKeyFrom, type SigningKey, signingKey } from './signing-key.ts'
 
 /** The signing key of a CA. */
-export interface AuthorityKey {
-  readonly point: Uint8Array
+export interface AuthorityKey extends TbsSigner {
   /** PKCS#8 PEM, or empty for an external key. */
   readonly privateKey: string
-  readonly sign: SignTbs
 }
 
 /** Returns the key of a stored CA, the external key in the options, or a new key. */
@@ -26,15 +25,12 @@ export function authorityKey(
 ): AuthorityKey {
   const external = record?.privateKey === '' ? parseCertificate(pemBlock(record.certificate).bytes).publicKey.bits : publicKey
   if (external !== undefined) return externalKey(keyReference(commonName, external), environment)
-  const generated = record === undefined ? newKey(environment) : undefined
-  const pkcs8 = generated?.pkcs8 ?? pemBlock(record!.privateKey).bytes
-  const crypto = cryptoProvider(environment.crypto)
-  const key = crypto.importPrivateKey(pkcs8)
-  const scalar = environment.deterministic === true ? generated?.scalar : undefined
+  const key = record === undefined ? newKey(environment) : signingKey(pemBlock(record.privateKey).bytes, environment.crypto)
+  const scalar = record === undefined && environment.deterministic === true ? decodePkcs8(key.pkcs8).scalar : undefined
   return {
-    point: key.publicKey.raw,
-    privateKey: encodePem('PRIVATE KEY', pkcs8),
-    sign: (tbs) => (scalar === undefined ? crypto.sign(key, tbs) : signDeterministically(scalar, tbs)),
+    publicKey: key.publicKey,
+    privateKey: encodePem('PRIVATE KEY', key.pkcs8),
+    sign: (tbs) => (scalar === undefined ? key.sign(tbs) : signDeterministically(scalar, tbs)),
   }
 }
 
@@ -52,22 +48,28 @@ function externalKey(key: KeyReference, { externalKeys, crypto }: AuthorityEnvir
       throw new CaError('CA_KEY_UNAVAILABLE', message, { name: key.owner }, { cause })
     }
   }
-  return { point: key.publicKey, privateKey: '', sign }
+  return { publicKey: publicKeyFrom(key.publicKey), privateKey: '', sign }
 }
 
 const ORDER_MINUS_ONE = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632550n
 
-/** Generates a key from the random stream, as in FIPS 186-5, A.2.1 (extra random bits). */
-export function newKey({ random, crypto }: AuthorityEnvironment): {
-  readonly point: Uint8Array
-  readonly scalar: Uint8Array
-  readonly pkcs8: Uint8Array
-} {
+/** PKCS#8 up to the 32 bytes of an Ed25519 key (RFC 8410, 7). */
+const ED25519_PKCS8 = Buffer.from('302e020100300506032b657004220420', 'hex')
+
+/**
+ * Generates a key. P-256 keys (FIPS 186-5, A.2.1) and Ed25519 keys come from the random stream, so that a seed determines them.
+ *
+ * @throws CryptoError CRYPTO_BAD_KEY for an unknown type
+ */
+export function newKey({ random, crypto }: AuthorityEnvironment, type = 'p256'): SigningKey {
+  if (type === 'ed25519') return signingKey(Buffer.concat([ED25519_PKCS8, random.bytes(32)]))
+  if (type !== 'p256') return newSigningKey(type)
   const seed = BigInt(`0x${Buffer.from(random.bytes(48)).toString('hex')}`)
   const scalar = Buffer.from(((seed % ORDER_MINUS_ONE) + 1n).toString(16).padStart(64, '0'), 'hex')
   const provider = cryptoProvider(crypto)
-  const point = provider.importPrivateKey(encodePkcs8(scalar)).publicKey.raw
-  return { point, scalar, pkcs8: encodePkcs8(scalar, point) }
+  const key = provider.importPrivateKey(encodePkcs8(scalar))
+  const point = key.publicKey.raw
+  return { pkcs8: encodePkcs8(scalar, point), publicKey: publicKeyFrom(point), sign: (message) => provider.sign(key, message) }
 }
 
 /** Returns the reference to the external key with this point. */

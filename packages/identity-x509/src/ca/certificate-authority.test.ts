@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { encodePem, pemBlock } from '@heddle/api/internal/model/pem'
 import { afterAll, describe, expect, it } from 'vitest'
 import { FIXTURE_NOW, seededAuthority } from '../../test/support/pki/ca/seeded-authority.fixture.ts'
-import { nobleCrypto } from '../crypto/noble-crypto.ts'
 import { parseCertificate } from '../msp/certificate.ts'
 import { parseRevocationList } from '../msp/revocation-list.ts'
 import { CertificateAuthority } from './certificate-authority.ts'
+import { newSigningKey } from './signing-key.ts'
 import { signingRequest } from './signing-request.ts'
 
 const year = 8760 * 3_600_000
@@ -88,8 +88,7 @@ describe.skipIf(!hasOpenssl())('openssl (skipped only where the openssl command 
 
 describe('enrollment', () => {
   it('rejects a malformed CSR and one with a wrong signature', () => {
-    const key = nobleCrypto.generateKeyPair()
-    const bytes = Uint8Array.from(pemBlock(signingRequest('x', key, nobleCrypto)).bytes)
+    const bytes = Uint8Array.from(pemBlock(signingRequest('x', newSigningKey())).bytes)
     bytes[bytes.length - 1] = bytes.at(-1)! ^ 1
     for (const request of [encodePem('CERTIFICATE REQUEST', bytes), 'nonsense'])
       expect(() => root.issue({ enrollmentId: `bad ${request.length}`, role: 'client' }, { request })).toThrow(

@@ -3,7 +3,8 @@ import type { CryptoProvider } from '@heddle/api/identity'
 import { encodePem, pemBlock } from '@heddle/api/internal/model/pem'
 import type { Extension, Name } from '@peculiar/asn1-x509'
 import { cryptoProvider } from '../crypto/providers.ts'
-import { KeyUsage, Oid, parseCertificate } from '../msp/certificate.ts'
+import { KeyUsage, Oid, parseCertificate, type SubjectPublicKey } from '../msp/certificate.ts'
+import { parsePublicKey } from '../msp/fast-certificate-parser.ts'
 import { type AuthorityKey, authorityKey, keyId, newKey } from './authority-key.ts'
 import * as encoding from './certificate-encoding.ts'
 import { authorityExtensions, checkedValidity, EXTENSIONS, floorToSeconds } from './certificate-profiles.ts'
@@ -20,6 +21,7 @@ import type {
 import { CaError } from './errors.ts'
 import { checkRole } from './msp-definition.ts'
 import { isRenewalDue, type PresentedCertificate, presentedCertificate } from './presented-certificate.ts'
+import { publicKeyFrom, publicKeyType } from './signing-key.ts'
 import { type CertificationRequest, readSigningRequest } from './signing-request.ts'
 
 const HOUR_MS = 3_600_000
@@ -71,11 +73,11 @@ export class CertificateAuthority {
     this.subjects = options.subjects
     this.maxPathLength = maxPathLength
     this.#key = authorityKey(options, environment, record)
-    const { point } = this.#key
+    const { publicKey } = this.#key
     if (record !== undefined) {
       // Taken from the certificate, which another tool may have created.
       const { notBefore, notAfter, subject, subjectKeyId } = parseCertificate(pemBlock(record.certificate).bytes)
-      this.keyId = subjectKeyId ?? keyId(point)
+      this.keyId = subjectKeyId ?? keyId(publicKey.bits)
       this.subject = encoding.encodeName(subject.raw)
       this.notBefore = notBefore
       this.notAfter = notAfter
@@ -86,7 +88,7 @@ export class CertificateAuthority {
       this.listNumber = record.listNumber
       return
     }
-    this.keyId = keyId(point)
+    this.keyId = keyId(publicKey.bits)
     this.subject = encoding.encodeName({
       ...options.subjects?.ca,
       organization: options.organization,
@@ -104,7 +106,7 @@ export class CertificateAuthority {
     const issuer = parent ?? this
     const { raw, serialNumber } = issuer.sign({
       subject: this.subject,
-      publicKey: point,
+      publicKey,
       notBefore: this.notBefore,
       notAfter: this.notAfter,
       extensions: authorityExtensions(maxPathLength, this.keyId, issuer.keyId),
@@ -138,7 +140,7 @@ export class CertificateAuthority {
     const notBefore = mayStartEarlier ? Math.min(this.notBefore, now - HOUR_MS) : this.notBefore
     const { raw } = this.sign({
       subject: this.subject,
-      publicKey: this.#key.point,
+      publicKey: this.#key.publicKey,
       ...checkedValidity(notBefore, Math.max(this.notAfter, now + lifetime)),
       extensions: authorityExtensions(maxPathLength, this.keyId, this.keyId),
     })
@@ -327,7 +329,7 @@ export class CertificateAuthority {
    *
    * @throws CaError CA_EXPIRED, CA_PATH_LENGTH
    */
-  certify({ point }: CertificationRequest, content: CertificateContent): IssuedCertificate {
+  certify({ point, spki }: CertificationRequest, content: CertificateContent): IssuedCertificate {
     const { purpose, subject, hosts = [], attributes, lifetime } = content
     if (purpose === 'authority' && this.maxPathLength === 0)
       throw new CaError('CA_PATH_LENGTH', `${this.commonName} may not issue authorities`, { allowed: 0, wanted: 0 })
@@ -337,7 +339,7 @@ export class CertificateAuthority {
     const validity = this.validity(lifetime)
     const { raw, serialNumber } = this.sign({
       subject: encoding.encodeName(subject),
-      publicKey: point,
+      publicKey: parsePublicKey(spki)!,
       ...validity,
       extensions: [
         purpose === 'authority' ? encoding.basicConstraints(true, 0) : encoding.basicConstraints(false),
@@ -372,7 +374,7 @@ export class CertificateAuthority {
         authorityKeyId: this.keyId,
         revoked: revoked.map(({ serialNumber, at, reason }) => ({ serialNumber: Buffer.from(serialNumber, 'hex'), at, reason })),
       },
-      this.#key.sign,
+      this.#key,
     )
     return encodePem('X509 CRL', list)
   }
@@ -449,11 +451,11 @@ export class CertificateAuthority {
   ): Enrollment {
     const { raw, serialNumber } = this.sign({
       subject,
-      publicKey: key.point,
+      publicKey: key.publicKey,
       ...this.validity(options.lifetime ?? YEAR_MS, options.notBefore),
       extensions: [
         encoding.basicConstraints(false),
-        encoding.subjectKeyId(keyId(key.point)),
+        encoding.subjectKeyId(keyId(key.publicKey.bits)),
         encoding.authorityKeyId(this.keyId),
         ...extensions,
       ],
@@ -471,18 +473,23 @@ export class CertificateAuthority {
     const serialNumber = this.environment.random.bytes(16)
     // Makes the serial number positive and 127 bits long, which exceeds the required 64 bits of entropy.
     serialNumber[0] = (serialNumber[0]! & 0x3f) | 0x40
-    const raw = encoding.encodeCertificate({ ...certificate, serialNumber, issuer: this.subject }, this.#key.sign)
+    const raw = encoding.encodeCertificate({ ...certificate, serialNumber, issuer: this.subject }, this.#key)
     return { raw, serialNumber: Buffer.from(serialNumber).toString('hex') }
   }
 
-  private keyFor({ request, publicKey }: EnrollmentOptions): MemberKey {
-    if (publicKey !== undefined) return { point: this.crypto.importPublicKey(publicKey).raw, pkcs8: undefined }
-    if (request === undefined) return newKey(this.environment)
-    return { point: readSigningRequest(request, this.environment.crypto).point, pkcs8: undefined }
+  private keyFor({ request, publicKey, keyType, replaces }: EnrollmentOptions): MemberKey {
+    if (publicKey !== undefined) {
+      const key = parsePublicKey(publicKey)
+      if (key !== undefined && key.curve !== Oid.P256 && publicKeyType(key) !== undefined) return { publicKey: key }
+      return { publicKey: publicKeyFrom(this.crypto.importPublicKey(key?.bits ?? publicKey).raw) }
+    }
+    const type = keyType ?? (replaces === undefined ? undefined : presentedCertificate(replaces).keyType)
+    if (request === undefined) return newKey(this.environment, type)
+    return { publicKey: parsePublicKey(readSigningRequest(request, this.environment.crypto, type).spki)! }
   }
 }
 
 interface MemberKey {
-  readonly point: Uint8Array
-  readonly pkcs8: Uint8Array | undefined
+  readonly publicKey: SubjectPublicKey
+  readonly pkcs8?: Uint8Array
 }

@@ -1,6 +1,5 @@
 import { isIP } from 'node:net'
 import { domainToASCII } from 'node:url'
-import { CURVE } from '@heddle/api/internal/model/p256'
 import { utf8Bytes } from '@heddle/api/model'
 import { CertificationRequest, CertificationRequestInfo } from '@peculiar/asn1-csr'
 import { OctetString } from '@peculiar/asn1-schema'
@@ -36,6 +35,7 @@ import { bufferOf, bytesOf, parseDer, toDer } from '../crypto/asn1.ts'
 import { Oid, readExtensions, readPublicKey, type SubjectPublicKey } from '../msp/certificate.ts'
 import { type DistinguishedName, distinguishedName } from '../msp/distinguished-name.ts'
 import { CaError } from './errors.ts'
+import { type SigningKey, signatureAlgorithmOf } from './signing-key.ts'
 
 /** The subject of a new certificate. The attributes are encoded in this order. */
 export interface SubjectName {
@@ -55,19 +55,19 @@ export interface CertificateToSign {
   readonly notBefore: number
   readonly notAfter: number
   readonly subject: Name
-  /** Uncompressed point. */
-  readonly publicKey: Uint8Array
+  readonly publicKey: SubjectPublicKey
   readonly extensions: readonly Extension[]
 }
 
 /** Signs the to-be-signed part of a certificate, CSR or CRL. */
-export type SignTbs = (tbs: Uint8Array) => Uint8Array
+export type TbsSigner = Pick<SigningKey, 'publicKey' | 'sign'>
 
-const SIGNATURE_ALGORITHM = new AlgorithmIdentifier({ algorithm: Oid.ECDSA_SHA256 })
-const KEY_ALGORITHM = new AlgorithmIdentifier({ algorithm: Oid.EC_PUBLIC_KEY, parameters: bufferOf(CURVE) })
+function algorithmOf({ publicKey }: TbsSigner): AlgorithmIdentifier {
+  return new AlgorithmIdentifier({ algorithm: signatureAlgorithmOf(publicKey) })
+}
 
-function keyInfo(point: Uint8Array): SubjectPublicKeyInfo {
-  return new SubjectPublicKeyInfo({ algorithm: KEY_ALGORITHM, subjectPublicKey: bufferOf(point) })
+function keyInfo({ spki }: SubjectPublicKey): SubjectPublicKeyInfo {
+  return parseDer(spki, SubjectPublicKeyInfo, 'public key')
 }
 
 /**
@@ -97,19 +97,20 @@ export function encodeName(name: SubjectName | Uint8Array): Name {
 }
 
 /** X.509 v3 certificate (RFC 5280, 4.1). */
-export function encodeCertificate(certificate: CertificateToSign, sign: SignTbs): Uint8Array {
+export function encodeCertificate(certificate: CertificateToSign, key: TbsSigner): Uint8Array {
+  const signatureAlgorithm = algorithmOf(key)
   const tbsCertificate = new TBSCertificate({
     version: Version.v3,
     serialNumber: bufferOf(certificate.serialNumber),
-    signature: SIGNATURE_ALGORITHM,
+    signature: signatureAlgorithm,
     issuer: certificate.issuer,
     validity: new Validity({ notBefore: new Date(certificate.notBefore), notAfter: new Date(certificate.notAfter) }),
     subject: certificate.subject,
     subjectPublicKeyInfo: keyInfo(certificate.publicKey),
     extensions: new Extensions([...certificate.extensions]),
   })
-  const signatureValue = bufferOf(sign(toDer(tbsCertificate)))
-  return toDer(new Certificate({ tbsCertificate, signatureAlgorithm: SIGNATURE_ALGORITHM, signatureValue }))
+  const signatureValue = bufferOf(key.sign(toDer(tbsCertificate)))
+  return toDer(new Certificate({ tbsCertificate, signatureAlgorithm, signatureValue }))
 }
 
 /** An entry of a revocation list. */
@@ -131,7 +132,8 @@ export interface RevocationListToSign {
 }
 
 /** Certificate revocation list, version 2 (RFC 5280, 5.1). */
-export function encodeRevocationList(list: RevocationListToSign, sign: SignTbs): Uint8Array {
+export function encodeRevocationList(list: RevocationListToSign, key: TbsSigner): Uint8Array {
+  const signatureAlgorithm = algorithmOf(key)
   const entries = list.revoked.map(
     ({ serialNumber, at, reason }) =>
       new RevokedCertificate({
@@ -144,25 +146,26 @@ export function encodeRevocationList(list: RevocationListToSign, sign: SignTbs):
   )
   const tbsCertList = new TBSCertList({
     version: Version.v2,
-    signature: SIGNATURE_ALGORITHM,
+    signature: signatureAlgorithm,
     issuer: list.issuer,
     thisUpdate: new Time(list.thisUpdate),
     nextUpdate: new Time(list.nextUpdate),
     ...(entries.length === 0 ? {} : { revokedCertificates: entries }),
     crlExtensions: [authorityKeyId(list.authorityKeyId), extension(Oid.CRL_NUMBER, false, toDer(new CRLNumber(list.number)))],
   })
-  const signature = bufferOf(sign(toDer(tbsCertList)))
-  return toDer(new CertificateList({ tbsCertList, signatureAlgorithm: SIGNATURE_ALGORITHM, signature }))
+  const signature = bufferOf(key.sign(toDer(tbsCertList)))
+  return toDer(new CertificateList({ tbsCertList, signatureAlgorithm, signature }))
 }
 
 /** PKCS#10 request (RFC 2986). */
-export function encodeSigningRequest(subject: SubjectName | Uint8Array, publicKey: Uint8Array, sign: SignTbs): Uint8Array {
+export function encodeSigningRequest(subject: SubjectName | Uint8Array, key: TbsSigner): Uint8Array {
+  const signatureAlgorithm = algorithmOf(key)
   const certificationRequestInfo = new CertificationRequestInfo({
     subject: encodeName(subject),
-    subjectPKInfo: keyInfo(publicKey),
+    subjectPKInfo: keyInfo(key.publicKey),
   })
-  const signature = bufferOf(sign(toDer(certificationRequestInfo)))
-  return toDer(new CertificationRequest({ certificationRequestInfo, signatureAlgorithm: SIGNATURE_ALGORITHM, signature }))
+  const signature = bufferOf(key.sign(toDer(certificationRequestInfo)))
+  return toDer(new CertificationRequest({ certificationRequestInfo, signatureAlgorithm, signature }))
 }
 
 /** A parsed PKCS#10 request. */

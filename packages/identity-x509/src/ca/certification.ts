@@ -53,8 +53,12 @@ export interface Registration {
 export interface EnrollmentOptions {
   /** A PKCS#10 CSR (PEM), which lets the owner keep the private key. Without it, the CA generates a key. */
   readonly request?: string
-  /** In place of `request`: an uncompressed P-256 point that is known to belong to the owner. */
+  /** In place of `request`: a key that is known to belong to the owner, as an uncompressed P-256 point or a SubjectPublicKeyInfo. */
   readonly publicKey?: Uint8Array
+  /**
+   * The type of the key to generate, such as `ed25519`. A CSR may have this type, P-256 or Ed25519. Default: that of `replaces`, or else `p256`.
+   */
+  readonly keyType?: string | undefined
   /** In milliseconds. The default is 1 year, as in Fabric CA. The certificate never outlives that of the CA. */
   readonly lifetime?: number
   /** In milliseconds since 1970. The default is one hour ago. */

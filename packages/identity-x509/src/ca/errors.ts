@@ -9,7 +9,8 @@ export class CaError extends errorFamily('CaError', {
   },
   CA_BAD_REQUEST: {
     duty: 'fix-input',
-    meaning: 'The certificate signing request is malformed, is not signed by its own key, or has a key that is not P-256.',
+    meaning:
+      'The certificate signing request is malformed, is not signed by its own key, or has a key of a type that the CA does not certify.',
   },
   CA_BAD_ARGUMENT: {
     duty: 'fix-input',

@@ -2,8 +2,9 @@ import { pemBlock } from '@heddle/api/internal/model/pem'
 import { privateKeyFromPem } from '../crypto/private-key.ts'
 import { type CryptoChoice, cryptoProvider } from '../crypto/providers.ts'
 import { type Certificate, parseCertificate } from '../msp/certificate.ts'
-import { p256KeyOf, verifySignedBy } from '../msp/certificate-signature.ts'
+import { verifySignedBy } from '../msp/certificate-signature.ts'
 import { CaError } from './errors.ts'
+import { hasSigned, publicKeyType, signingKey } from './signing-key.ts'
 
 /** A parsed certificate that has not been validated. */
 export interface PresentedCertificate {
@@ -18,13 +19,15 @@ export interface PresentedCertificate {
   readonly subjectKeyId: string
   /** The encoded public key in hexadecimal. For P-256, this is the uncompressed point. */
   readonly publicKey: string
+  /** The type of the key, such as `p256` or `ed25519`, or undefined if Heddle cannot generate such keys. */
+  readonly keyType: string | undefined
   /** Milliseconds since 1970. */
   readonly notBefore: number
   readonly notAfter: number
   readonly isAuthority: boolean
   /** DER. */
   readonly raw: Uint8Array
-  /** Returns whether the certificate's key created a signature (ECDSA on P-256, SHA-256, DER, low S). */
+  /** Returns whether the certificate's key created a signature, in the way that `signerOfKey` does. */
   signed(message: Uint8Array, signature: Uint8Array): boolean
   /** Returns whether a private key (PEM, PKCS#8 or SEC 1) matches the certificate. */
   belongsTo(privateKey: string): boolean
@@ -51,22 +54,14 @@ export function presentedCertificate(pem: string, crypto?: CryptoChoice): Presen
     authorityKeyId: hex(certificate.authorityKeyId),
     subjectKeyId: hex(certificate.subjectKeyId),
     publicKey: hex(certificate.publicKey.bits),
+    keyType: publicKeyType(certificate.publicKey),
     notBefore,
     notAfter,
     isAuthority: isCA,
     raw,
-    signed(message, signature) {
-      try {
-        return provider.verify(p256KeyOf(certificate.publicKey, provider), message, signature)
-      } catch {
-        // Only P-256 keys are supported.
-        return false
-      }
-    },
-    belongsTo(privateKey) {
-      const { raw: point } = provider.importPrivateKey(privateKeyFromPem(privateKey)).publicKey
-      return Buffer.compare(point, certificate.publicKey.bits) === 0
-    },
+    signed: (message, signature) => hasSigned(certificate.publicKey, message, signature, provider),
+    belongsTo: (privateKey) =>
+      Buffer.compare(signingKey(privateKeyFromPem(privateKey), crypto).publicKey.bits, certificate.publicKey.bits) === 0,
     isIssuedBy(authority) {
       const issuer = read(authority)
       return (

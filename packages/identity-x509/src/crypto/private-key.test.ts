@@ -15,12 +15,12 @@ describe('a private key in PEM', () => {
       expect(opensslCrypto.importPrivateKey(privateKeyFromPem(text)).publicKey.raw).toEqual(Uint8Array.from(point))
   })
 
-  it('is rejected if it has another curve or type', () => {
+  it('is rejected if Heddle cannot certify its type, or if it is SEC 1 on another curve', () => {
     const p384 = generateKeyPairSync('ec', { namedCurve: 'secp384r1' }).privateKey
     const rsa = generateKeyPairSync('rsa', { modulusLength: 1024 }).privateKey
     for (const [text, code] of [
       [p384.export({ format: 'pem', type: 'sec1' }), 'CRYPTO_BAD_KEY'],
-      [p384.export({ format: 'pem', type: 'pkcs8' }), 'CRYPTO_BAD_KEY'],
+      [generateKeyPairSync('x25519').privateKey.export({ format: 'pem', type: 'pkcs8' }), 'CRYPTO_BAD_KEY'],
       [rsa.export({ format: 'pem', type: 'pkcs8' }), 'CRYPTO_BAD_KEY'],
       [pair.publicKey.export({ format: 'pem', type: 'spki' }), 'CRYPTO_BAD_PEM'],
     ] as const)

@@ -1,5 +1,6 @@
 import type { CryptoProvider } from '@heddle/api/identity'
 import { CryptoError } from '@heddle/api/internal/model/crypto-error'
+import { ed25519Crypto } from './ed25519-crypto.ts'
 import { nobleCrypto } from './noble-crypto.ts'
 import { opensslCrypto } from './openssl-crypto.ts'
 
@@ -7,6 +8,9 @@ import { opensslCrypto } from './openssl-crypto.ts'
 export type CryptoChoice = 'auto' | 'openssl' | 'noble'
 
 export const cryptoProviders: readonly CryptoProvider[] = [opensslCrypto, nobleCrypto]
+
+/** The providers whose keys a signature pool accepts. */
+export const poolProviders: readonly CryptoProvider[] = [...cryptoProviders, ed25519Crypto]
 
 let usable: boolean | undefined
 

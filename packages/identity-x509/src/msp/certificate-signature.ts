@@ -153,7 +153,8 @@ export function isSameApartFromS(a: Signed, b: Signed): boolean {
   return first !== undefined && first[0] === second?.[0] && Object.values(ORDERS).includes(first[1] + second[1])
 }
 
-function lowSignature(signature: Uint8Array, isP256: boolean, order: bigint): Uint8Array {
+/** Returns an ECDSA signature in DER with a low S, on the curve of the given order. */
+export function lowSignature(signature: Uint8Array, isP256: boolean, order: bigint): Uint8Array {
   if (isP256 && isStrictSignature(signature)) return toLowS(signature)
   const parsed = parseDer(signature, ECDSASigValue, 'signature')
   const s = BigInt(`0x${Buffer.from(bytesOf(parsed.s)).toString('hex')}`)

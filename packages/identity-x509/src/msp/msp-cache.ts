@@ -1,7 +1,7 @@
 import type { CryptoProvider, MembershipRules } from '@heddle/api/identity'
 import { sha256Hex } from '@heddle/api/model'
 import { IssuerSignatures } from './issuer-signatures.ts'
-import { X509Msp } from './x509-msp.ts'
+import { type KeyImporter, memberKeyOf, X509Msp } from './x509-msp.ts'
 
 /**
  * A weak cache of the MSPs in use. A config update changes few of them, and parsing one blocks the event loop for
@@ -9,15 +9,15 @@ import { X509Msp } from './x509-msp.ts'
  * seconds.
  */
 export class MspCache {
-  private readonly crypto: CryptoProvider
+  private readonly importKey: KeyImporter
   private readonly signatures: IssuerSignatures
   private readonly msps = new Map<string, WeakRef<X509Msp>>()
   /** The size at which garbage-collected entries are next removed. */
   private pruneAtSize = 100
 
   /** @param cacheSize the number of certificates whose verified signatures are remembered */
-  constructor(crypto: CryptoProvider, cacheSize: number) {
-    this.crypto = crypto
+  constructor(crypto: CryptoProvider, cacheSize: number, importKey: KeyImporter = (key) => memberKeyOf(key, crypto)) {
+    this.importKey = importKey
     this.signatures = new IssuerSignatures(crypto, cacheSize)
   }
 
@@ -26,7 +26,7 @@ export class MspCache {
     const key = `${rules.ed25519 === true} ${rules.twoRoles === true} ${sha256Hex(config)}`
     const known = this.msps.get(key)?.deref()
     if (known !== undefined) return known
-    const msp = new X509Msp(config, this.crypto, this.signatures, rules)
+    const msp = new X509Msp(config, this.importKey, this.signatures, rules)
     if (this.msps.size >= this.pruneAtSize) this.prune()
     this.msps.set(key, new WeakRef(msp))
     return msp

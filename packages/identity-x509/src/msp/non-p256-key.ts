@@ -4,10 +4,8 @@ import { Oid, type SubjectPublicKey } from './certificate.ts'
 import { keyFor, keyObjectOf, ORDERS, verifyOffLoop } from './certificate-signature.ts'
 import { isUnpadded, scalarsOf } from './lax-signature.ts'
 
-const ED25519_SIGNATURE_BYTES = 64
-
 /**
- * A member key other than P-256 that Fabric accepts: Ed25519, or ECDSA on P-224, P-384 or P-521 with SHA-256 and low S.
+ * A member key on another curve than P-256 that Fabric accepts: ECDSA on P-224, P-384 or P-521 with SHA-256 and low S.
  * Such keys are rare, so their signatures are verified individually, without a crypto provider.
  */
 export class NonP256Key implements PublicKey {
@@ -15,28 +13,24 @@ export class NonP256Key implements PublicKey {
   readonly isSlow = true
   /** The complete SubjectPublicKeyInfo. */
   readonly raw: Uint8Array
-  readonly isEd25519: boolean
-  /** The curve's group order, or 0 for Ed25519. */
+  /** The curve's group order. */
   private readonly order: bigint
   private readonly handle: KeyObject
 
   private constructor(key: SubjectPublicKey) {
     this.raw = key.spki
-    this.isEd25519 = key.algorithm === Oid.ED25519
-    this.order = ORDERS[key.curve ?? ''] ?? 0n
+    this.order = ORDERS[key.curve!]!
     this.handle = keyObjectOf(key)
   }
 
   /** Returns undefined for a P-256 key or an unsupported one. Throws if the point is not on its curve. */
   static of(key: SubjectPublicKey): NonP256Key | undefined {
     const isOnCurve = key.algorithm === Oid.EC_PUBLIC_KEY && key.curve !== Oid.P256 && ORDERS[key.curve ?? ''] !== undefined
-    if (!isOnCurve && key.algorithm !== Oid.ED25519) return undefined
-    return keyFor(key, 'other', () => new NonP256Key(key))
+    return isOnCurve ? keyFor(key, 'other', () => new NonP256Key(key)) : undefined
   }
 
-  /** Returns whether a signature is in its only encoding: 64 bytes for Ed25519, and strict DER with low S for ECDSA. */
+  /** Returns whether a signature is in its only encoding: strict DER with low S. */
   isCanonical(signature: Uint8Array): boolean {
-    if (this.isEd25519) return signature.length === ED25519_SIGNATURE_BYTES
     return isUnpadded(signature) && this.lowScalarsOf(signature) !== undefined
   }
 
@@ -47,7 +41,6 @@ export class NonP256Key implements PublicKey {
 
   /** Verifies on the libuv thread pool, because P-521 takes milliseconds and any client can send such signatures. */
   async verify(message: Uint8Array, signature: Uint8Array): Promise<boolean> {
-    if (this.isEd25519) return verifyOffLoop(null, message, this.handle, signature)
     const scalars = this.lowScalarsOf(signature)
     if (scalars === undefined) return false
     const digits = this.order.toString(16).length

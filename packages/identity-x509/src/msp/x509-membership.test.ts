@@ -13,7 +13,7 @@ import { FIXTURE_NOW, seededAuthority } from '../../test/support/pki/ca/seeded-a
 import { CertificateAuthority } from '../ca/certificate-authority.ts'
 import { basicConstraints, encodeCertificate, encodeName } from '../ca/certificate-encoding.ts'
 import { mspConfig } from '../ca/msp-definition.ts'
-import { nobleCrypto } from '../crypto/noble-crypto.ts'
+import { newSigningKey } from '../ca/signing-key.ts'
 import { parseCertificate } from './certificate.ts'
 import { ORDERS } from './certificate-signature.ts'
 import type { X509Identity } from './x509-identity.ts'
@@ -119,7 +119,7 @@ describe('an identity', () => {
 
   it('whose validity starts after its CA expired is rejected', () => {
     const short = CertificateAuthority.createRoot({ commonName: 'short', lifetime: day }, seededAuthority('short'))
-    const key = nobleCrypto.generateKeyPair()
+    const key = newSigningKey()
     const late = encodeCertificate(
       {
         serialNumber: Uint8Array.of(1),
@@ -127,10 +127,10 @@ describe('an identity', () => {
         subject: encodeName({ commonName: 'late', organizationalUnits: ['client'] }),
         notBefore: FIXTURE_NOW + 2 * day,
         notAfter: FIXTURE_NOW + 3 * day,
-        publicKey: key.publicKey.raw,
+        publicKey: key.publicKey,
         extensions: [basicConstraints(false)],
       },
-      (tbs) => nobleCrypto.sign(key, tbs),
+      key,
     )
     const membership = membershipOf({ mspId: 'Org1MSP', roots: [short.certificate] })
     const certificate = encodePem('CERTIFICATE', late)

@@ -3,8 +3,10 @@ import { IdentityError } from '@heddle/api/identity'
 import { pemBlock } from '@heddle/api/internal/model/pem'
 import { FabricMSPConfig, MSPRoleType } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
+import { ed25519Crypto } from '../crypto/ed25519-crypto.ts'
 import { type Certificate, parseCertificate, type SubjectPublicKey } from './certificate.ts'
-import { p256KeyOf } from './certificate-signature.ts'
+import { Oid } from './certificate-fields.ts'
+import { keyFor, p256KeyOf } from './certificate-signature.ts'
 import { sameBytes } from './chain.ts'
 import { certificateOutline } from './fast-certificate-parser.ts'
 import { IdentityCheck } from './identity-check.ts'
@@ -14,10 +16,13 @@ import { NonP256Key } from './non-p256-key.ts'
 import { OrganizationalUnits } from './organizational-units.ts'
 import { X509Identity } from './x509-identity.ts'
 
+/** Imports a member's key. Throws if members may not have keys of its type. */
+export type KeyImporter = (key: SubjectPublicKey) => PublicKey
+
 /** One MSP of a channel, which validates its members and determines their roles. It is immutable. */
 export class X509Msp {
   readonly mspId: string
-  private readonly crypto: CryptoProvider
+  private readonly importKey: KeyImporter
   private readonly authorities: MspAuthorities
   private readonly units: OrganizationalUnits
   /** The explicitly listed admin certificates, in low-S form. */
@@ -26,11 +31,11 @@ export class X509Msp {
   private readonly rules: MembershipRules
 
   /** Parses an encoded msp.FabricMSPConfig. Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
-  constructor(configBytes: Uint8Array, crypto: CryptoProvider, signatures: IssuerSignatures, rules: MembershipRules) {
+  constructor(configBytes: Uint8Array, importKey: KeyImporter, signatures: IssuerSignatures, rules: MembershipRules) {
     const config = decodeConfig(configBytes)
     if (config.name === '') throw badConfig('', 'the MSP has no identifier')
     this.mspId = config.name
-    this.crypto = crypto
+    this.importKey = importKey
     this.rules = rules
     this.authorities = new MspAuthorities(config, signatures)
     this.units = new OrganizationalUnits(config, this.authorities, rules)
@@ -47,13 +52,13 @@ export class X509Msp {
   private loadAdmin(pem: Uint8Array, what: string): Certificate {
     try {
       const { certificate, chain } = this.authorities.chainOf(parsePem(this.mspId, pem, what))
-      const key = memberKey(this.mspId, certificate, this.crypto)
+      memberKey(this.mspId, certificate, this.importKey)
       const units = certificate.subject.organizationalUnits
       if (this.units.enforced) {
         if ((this.units.roles(units) & ((1 << MSPRoleType.CLIENT) | (1 << MSPRoleType.ADMIN))) === 0)
           throw badConfig(this.mspId, `${what} is neither client nor admin by its organizational units`)
       } else {
-        this.checkKey(key, certificate)
+        this.checkKey(certificate)
         if (this.authorities.isRevoked(chain)) throw badConfig(this.mspId, `${what} is revoked`)
         this.units.check(units, this.authorities.certifiersOf(chain.slice(1)))
       }
@@ -67,8 +72,8 @@ export class X509Msp {
   /** Validates a PEM certificate and returns its identity. `bytes` is the serialized identity. Throws IdentityError. */
   identity(bytes: Uint8Array, pem: Uint8Array): X509Identity {
     const parsed = this.parse(pem)
-    const publicKey = memberKey(this.mspId, parsed, this.crypto)
-    this.checkKey(publicKey, parsed)
+    const publicKey = memberKey(this.mspId, parsed, this.importKey)
+    this.checkKey(parsed)
     const { certificate, chain } = this.authorities.chainOf(parsed)
     if (this.authorities.isRevoked(chain))
       throw new IdentityError('IDENTITY_REVOKED', `MSP ${this.mspId} has revoked ${describe(certificate)}`, {
@@ -104,11 +109,11 @@ export class X509Msp {
     }
   }
 
-  private checkKey(key: PublicKey, certificate: Certificate): void {
-    if (this.rules.ed25519 === true || !(key instanceof NonP256Key && key.isEd25519)) return
+  private checkKey(certificate: Certificate): void {
+    if (this.rules.ed25519 === true || certificate.publicKey.algorithm !== Oid.ED25519) return
     throw new IdentityError(
       'IDENTITY_UNSUPPORTED_KEY',
-      `MSP ${this.mspId}: ${describe(certificate)} has an Ed25519 key, which requires the channel capability V3_0`,
+      `MSP ${this.mspId}: ${describe(certificate)} has an Ed25519 key, which requires the channel capability V3_0; add that to the channel's config, or enroll again with a P-256 key`,
       { mspId: this.mspId, subject: certificate.subject.commonName, serialNumber: certificate.serialNumber },
     )
   }
@@ -131,20 +136,21 @@ function decodeConfig(bytes: Uint8Array): FabricMSPConfig {
   }
 }
 
-/** Imports a member's key. Throws if its type is not supported. */
+/** Imports a member's key. Throws if Fabric does not accept its type. */
 export function memberKeyOf(key: SubjectPublicKey, crypto: CryptoProvider): PublicKey {
+  if (key.algorithm === Oid.ED25519) return keyFor(key, ed25519Crypto.name, () => ed25519Crypto.importPublicKey(key.spki))
   return NonP256Key.of(key) ?? p256KeyOf(key, crypto)
 }
 
 /** Imports the key of a member's certificate. Throws IdentityError (IDENTITY_UNSUPPORTED_KEY). */
-function memberKey(mspId: string, certificate: Certificate, crypto: CryptoProvider): PublicKey {
+function memberKey(mspId: string, certificate: Certificate, importKey: KeyImporter): PublicKey {
   try {
-    return memberKeyOf(certificate.publicKey, crypto)
+    return importKey(certificate.publicKey)
   } catch (error) {
     const { algorithm, curve } = certificate.publicKey
     throw new IdentityError(
       'IDENTITY_UNSUPPORTED_KEY',
-      `MSP ${mspId}: the key type of ${describe(certificate)} is not supported for members`,
+      `MSP ${mspId}: the key type of ${describe(certificate)} is not one that the identity plugin accepts for members`,
       { mspId, algorithm, curve, subject: certificate.subject.commonName, serialNumber: certificate.serialNumber },
       { cause: error },
     )

@@ -1,6 +1,6 @@
 import type { CryptoProvider, PrivateKey, PublicKey, SignaturePool, VerifyJob } from '@heddle/api/identity'
 import { CryptoError } from '@heddle/api/identity'
-import { cryptoProviders } from '../crypto/providers.ts'
+import { poolProviders } from '../crypto/providers.ts'
 
 /**
  * Signs and verifies synchronously on the calling thread. Tests, the simulator and single-core machines use it, and so
@@ -11,7 +11,7 @@ export class InlineSignaturePool implements SignaturePool {
   private readonly providers: ReadonlyMap<string, CryptoProvider>
 
   /** @param providers the providers of the keys that will be used. Default: the built-in ones. */
-  constructor(providers: readonly CryptoProvider[] = cryptoProviders) {
+  constructor(providers: readonly CryptoProvider[] = poolProviders) {
     this.providers = new Map(providers.map((provider) => [provider.name, provider]))
   }
 

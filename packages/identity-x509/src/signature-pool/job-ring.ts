@@ -92,6 +92,7 @@ export class JobRing {
     slots[at + ring.Field.KIND] = kind
     slots[at + ring.Field.PROVIDER] = provider
     slots[at + ring.Field.KEY] = keyId
+    slots[at + ring.Field.KEY_LENGTH] = publicKey.length
     slots[at + ring.Field.OFFSET] = offset
     slots[at + ring.Field.LENGTH] = message.length
     slots[at + ring.Field.SIGNATURE_LENGTH] = signature?.length ?? 0

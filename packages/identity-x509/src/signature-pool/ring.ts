@@ -34,12 +34,11 @@ export const VERIFY = 0
 export const SIGN = 1
 
 /** The fields of a slot. */
-export const Field = { STATE: 0, KIND: 1, PROVIDER: 2, KEY: 3, OFFSET: 4, LENGTH: 5, SIGNATURE_LENGTH: 6 } as const
+export const Field = { STATE: 0, KIND: 1, PROVIDER: 2, KEY: 3, OFFSET: 4, LENGTH: 5, SIGNATURE_LENGTH: 6, KEY_LENGTH: 7 } as const
 export const SLOT_FIELDS = 8
 
 /** The offsets within a record. */
 export const KEY_AT = 0
-export const KEY_LENGTH = 65
 export const SIGNATURE_AT = 72
 export const MESSAGE_AT = SIGNATURE_AT + MAX_SIGNATURE_LENGTH
 

@@ -4,7 +4,7 @@ import { setImmediate } from 'node:timers'
 import type { PrivateKey, PublicKey, SignaturePool, VerifyJob } from '@heddle/api/identity'
 import { MAX_SIGNATURE_LENGTH } from '@heddle/api/internal/model/der-signature'
 import type { Awaitable } from '@heddle/api/utilities'
-import { cryptoProviders } from '../crypto/providers.ts'
+import { poolProviders } from '../crypto/providers.ts'
 import { InlineSignaturePool } from './inline-signature-pool.ts'
 import { JobRing, RingJob } from './job-ring.ts'
 import {
@@ -321,7 +321,7 @@ export class ThreadedSignaturePool implements SignaturePool {
     if (this.privateKeys >= MAX_PRIVATE_KEYS) return undefined
     this.privateKeys++
     const id = this.keyId(key)
-    this.workers.addKey({ id, provider, pkcs8: cryptoProviders[provider]!.exportPrivateKey(key) })
+    this.workers.addKey({ id, provider, pkcs8: poolProviders[provider]!.exportPrivateKey(key) })
     return id
   }
 
@@ -340,7 +340,7 @@ function first<T>(results: readonly T[]): T {
 }
 
 function providerIndex(key: PublicKey | PrivateKey): number {
-  for (let i = 0; i < cryptoProviders.length; i++) if (cryptoProviders[i]!.name === key.provider) return i
+  for (let i = 0; i < poolProviders.length; i++) if (poolProviders[i]!.name === key.provider) return i
   return -1
 }
 

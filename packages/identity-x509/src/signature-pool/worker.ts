@@ -4,7 +4,7 @@
 import { type MessagePort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import type { CryptoProvider, PrivateKey, PublicKey } from '@heddle/api/identity'
 import { BoundedMap } from '@heddle/api/internal/concurrency/bounded-map'
-import { cryptoProviders } from '../crypto/providers.ts'
+import { poolProviders } from '../crypto/providers.ts'
 import { MAX_WORKER_PUBLIC_KEYS, WAKE_MAIN_AFTER_JOBS, WORKER_SLEEP_MS, WORKER_SPINS } from './limits.ts'
 import * as ring from './ring.ts'
 
@@ -17,10 +17,10 @@ const publicKeys = new BoundedMap<number, PublicKey>(MAX_WORKER_PUBLIC_KEYS)
 const privateKeys = new Map<number, PrivateKey>()
 const keyPort: MessagePort = data.keys
 
-function publicKey(provider: CryptoProvider, id: number, offset: number): PublicKey {
+function publicKey(provider: CryptoProvider, id: number, offset: number, length: number): PublicKey {
   let key = publicKeys.get(id)
   if (key === undefined) {
-    key = provider.importPublicKey(bytes.slice(offset + ring.KEY_AT, offset + ring.KEY_AT + ring.KEY_LENGTH))
+    key = provider.importPublicKey(bytes.slice(offset + ring.KEY_AT, offset + ring.KEY_AT + length))
     publicKeys.set(id, key)
   }
   return key
@@ -32,7 +32,7 @@ function privateKey(id: number): PrivateKey | undefined {
     const received = receiveMessageOnPort(keyPort) as { message: ring.KeyMessage } | undefined
     if (received === undefined) return undefined
     const { id: arrived, provider, pkcs8 } = received.message
-    privateKeys.set(arrived, cryptoProviders[provider]!.importPrivateKey(pkcs8))
+    privateKeys.set(arrived, poolProviders[provider]!.importPrivateKey(pkcs8))
   }
 }
 
@@ -40,7 +40,7 @@ function privateKey(id: number): PrivateKey | undefined {
 function run(slot: number): number {
   const at = slot * ring.SLOT_FIELDS
   const offset = slots[at + ring.Field.OFFSET]!
-  const provider = cryptoProviders[slots[at + ring.Field.PROVIDER]!]!
+  const provider = poolProviders[slots[at + ring.Field.PROVIDER]!]!
   const id = slots[at + ring.Field.KEY]!
   const messageAt = offset + ring.MESSAGE_AT
   const message = bytes.subarray(messageAt, messageAt + slots[at + ring.Field.LENGTH]!)
@@ -56,7 +56,7 @@ function run(slot: number): number {
     return ring.State.GOOD
   }
   const signature = bytes.subarray(signatureAt, signatureAt + slots[at + ring.Field.SIGNATURE_LENGTH]!)
-  const key = publicKey(provider, id, offset)
+  const key = publicKey(provider, id, offset, slots[at + ring.Field.KEY_LENGTH]!)
   const start = performance.now()
   const verdict = provider.verify(key, message, signature)
   busy[busyAt] = busy[busyAt]! + (performance.now() - start) * 1e6

@@ -62,7 +62,17 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     ? Object.fromEntries(joinedChannelNames(folder).map((name) => [name, definition.channels?.[name] ?? {}]))
     : (definition.channels ?? DEFAULTS.channels.value)
   const channels = Object.entries<ChannelDefinition>(given).map(([name, channel]): ChannelMembers => {
-    const { organizations: members, peers, orderers: serving, batch, policies, acls, snapshots = {}, fork } = channel ?? {}
+    const {
+      organizations: members,
+      peers,
+      orderers: serving,
+      batch,
+      capabilities,
+      policies,
+      acls,
+      snapshots = {},
+      fork,
+    } = channel ?? {}
     return {
       name,
       organizations: members ?? organizations.map((each) => each.name),
@@ -70,6 +80,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       ...(serving && { orderers: serving }),
       batch: batchOf(batch),
       explicitBatch: batch ?? {},
+      ...(capabilities && { capabilities }),
       policies: policies ?? {},
       acls: acls ?? {},
       fork: fork === undefined ? undefined : absolute(fork, origin),
@@ -159,7 +170,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
 
 /** Resolves an organization given as a name or an object. */
 function organization(given: string | OrganizationDefinition): OrganizationConfig {
-  const { name, mspId, group, peers, clients, subjects }: OrganizationDefinition =
+  const { name, mspId, group, peers, clients, subjects, keyType }: OrganizationDefinition =
     typeof given === 'string' ? { name: given } : given
   const domain = name.toLowerCase()
   const names =
@@ -172,6 +183,7 @@ function organization(given: string | OrganizationDefinition): OrganizationConfi
     group: group ?? name,
     peers: names.map((peer) => `${peer}.${domain}`),
     ...(subjects === undefined ? {} : { subjects }),
+    ...(keyType && { keyType }),
     clients: clients ?? DEFAULTS['organizations.clients'].value,
   }
 }
@@ -192,6 +204,7 @@ function ordererOrganizations(
       mspId,
       group,
       subjects,
+      keyType,
       nodes = DEFAULTS['orderers.nodes'].value,
     }) => {
       const domain = name.toLowerCase()
@@ -202,6 +215,7 @@ function ordererOrganizations(
         mspId: mspId ?? same?.mspId ?? `${name}MSP`,
         group: group ?? same?.group ?? name,
         ...(subjects === undefined ? {} : { subjects }),
+        ...(keyType && { keyType }),
         nodes: names.map((node) => `${node}.${domain}`),
       }
     },

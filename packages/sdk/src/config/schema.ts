@@ -73,6 +73,11 @@ const SUBJECTS: Schema = {
   },
 }
 
+const KEY_TYPE: Schema = {
+  enum: ['p256', 'ed25519'],
+  description: 'Type of key that new members get. ed25519 needs channels with the capability V3_0. Default: p256.',
+}
+
 const ORGANIZATION: Schema = {
   type: 'object',
   additionalProperties: false,
@@ -82,6 +87,7 @@ const ORGANIZATION: Schema = {
     mspId: withDefault('organizations.mspId', MSP_ID),
     group: GROUP,
     subjects: SUBJECTS,
+    keyType: KEY_TYPE,
     peers: withDefault('organizations.peers', {
       description: 'Number of peers, or their names.',
       anyOf: [{ type: 'integer', minimum: 0, maximum: 100 }, NAMES],
@@ -99,6 +105,7 @@ const ORDERERS: Schema = {
     mspId: withDefault('organizations.mspId', MSP_ID),
     group: GROUP,
     subjects: SUBJECTS,
+    keyType: KEY_TYPE,
     nodes: withDefault('orderers.nodes', {
       description: 'Number of ordering nodes, or their names.',
       anyOf: [COUNT(100), NAMES],
@@ -130,6 +137,11 @@ const CHANNEL: Schema = {
       description: 'The orderers that serve it, by the name of an orderer or of an organization. Default: all.',
     },
     batch: BATCH,
+    capabilities: {
+      type: 'array',
+      items: { type: 'string', minLength: 1 },
+      description: 'Channel capabilities of a new channel, beside V2_0. V3_0 allows Ed25519 keys; a BFT channel always has it.',
+    },
     policies: {
       type: 'object',
       additionalProperties: { type: 'string', minLength: 1 },

@@ -11,6 +11,7 @@ import type { AuthorityConfig } from '@heddle/core/internal/config/definition'
 import { DiskWatch } from '@heddle/core/internal/node/disk-watch'
 import { lockNodeFolder } from '@heddle/core/internal/node/staged-restore'
 import { loadPlugin } from '../compose/plugins/builtin-plugins.ts'
+import { memberKeyType } from '../pki/member-key-type.ts'
 import { newTlsAuthority, openTlsAuthority } from '../pki/tls-authority.ts'
 import type { NetworkComponents } from './components.ts'
 
@@ -63,6 +64,7 @@ async function serve(deps: AuthorityDeps, service: AuthorityService, at: Authori
     config.folder === undefined ? undefined : await openTlsAuthority(config.folder, kind, organization, environment)
   const tls = storedTls?.authority ?? newTlsAuthority(organization, environment)
   const hosts = [address.host, 'localhost', '127.0.0.1', ...(isWildcardAddress(listen.host) ? [] : [listen.host])]
+  const keyType = await memberKeyType(config, organization)
   const host = (port: number): AuthorityHost => ({
     name,
     organization,
@@ -71,6 +73,7 @@ async function serve(deps: AuthorityDeps, service: AuthorityService, at: Authori
     hosts: [...new Set(hosts)],
     enrollment: keysOf(identities.authority.record()),
     tls: keysOf(tls.record()),
+    keyType,
     known: identities.all.map(({ name: member, role, certificate }) => ({
       name: member,
       role,

@@ -2,7 +2,11 @@ import { consenterMapping } from '@heddle/api/internal/channel/consenters'
 import { formatAddress, isWildcardAddress } from '@heddle/api/internal/model/address'
 import type { GenesisNode } from '@heddle/api/internal/ports/plugin'
 import type { ListedNode } from '@heddle/core/internal/channel/config/channel-config'
-import type { ConsensusDefinition, GenesisDefinition } from '@heddle/core/internal/channel/genesis/definition'
+import {
+  type ConsensusDefinition,
+  DEFAULT_CAPABILITIES,
+  type GenesisDefinition,
+} from '@heddle/core/internal/channel/genesis/definition'
 import type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
 import { effectiveOptions } from '@heddle/core/internal/compose/plugins/plugin-options'
 import type {
@@ -39,6 +43,7 @@ export function channelDefinition(
   return {
     channel: channel.name,
     consortium: config.name,
+    ...(channel.capabilities && { capabilities: { channel: [...DEFAULT_CAPABILITIES.channel, ...channel.capabilities] } }),
     ordering: {
       ...consensusDefinition(config, ordering, organizations, tlsRoots),
       batchSize: {

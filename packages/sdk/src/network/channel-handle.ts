@@ -350,6 +350,7 @@ export class NetworkChannel {
     const identities = await deps.organizations.add(organization)
     const mspConfig = await deps.organizations.mspConfig(organization)
     deps.generation.assertStill(generation)
+    deps.channels.checkNodeKeys(this.config, organization.peers)
     await this.update((config) => addOrganization(config, { name: organization.group, mspConfig }), options)
     deps.generation.assertStill(generation)
     await deps.launcher.joinOrganization(name, organization)

@@ -19,6 +19,7 @@ import type { NetworkDirectory } from '../directory/network-directory.ts'
 import type { OrganizationIdentities } from '../pki/identities.ts'
 import { fabricSettings } from '../rpc/shared-channel.ts'
 import { channelDefinition } from './channel-definition.ts'
+import { checkNodeKeys } from './check-node-keys.ts'
 import { openDirectory } from './open-directory.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
 import type { Topology } from './topology.ts'
@@ -114,6 +115,21 @@ export class ChannelRegistry {
     return differences.length === 0 ? undefined : differsFromLedger(channel.name, differences)
   }
 
+  /**
+   * Checks that a channel's current config allows the keys of some nodes. Default: all nodes on the channel.
+   *
+   * @throws ConfigError CONFIG_CONTRADICTION
+   */
+  checkNodeKeys({ channel, capabilities }: ChannelConfig, nodes?: readonly string[]): void {
+    const { peers, orderers } = this.records.get(channel)!
+    checkNodeKeys(
+      channel,
+      capabilities.channel,
+      'existing',
+      membersNamed(this.organizations.byName, nodes ?? [...peers, ...orderers]),
+    )
+  }
+
   private async createGenesis(channel: ChannelMembers): Promise<Block> {
     const { configured: config, ordering, organizations, clock } = this
     const genesis = createGenesis(config, channel, ordering, organizations.byName, await organizations.tlsRoots(config), clock)
@@ -154,6 +170,16 @@ export function createGenesis(
   clock: Clock,
 ): Block {
   const definition = channelDefinition(config, channel, channel.batch, ordering, organizations, tlsRoots)
+  const chosen = nodesOnChannel(config, channel.name)
+  const peers = chosen.organizations.flatMap(({ name, peers }) => (channel.organizations.includes(name) ? peers : []))
+  // A BFT channel gets the capability in any case.
+  if (definition.ordering.consenters === undefined)
+    checkNodeKeys(
+      channel.name,
+      new Set(channel.capabilities),
+      'new',
+      membersNamed(organizations, [...peers, ...ordererNames(chosen)]),
+    )
   const { absoluteMaxBytes } = channel.batch
   const needed = estimateUpdateBytes({ configBytes: Config.encode(genesisConfig(definition)) })
   if (absoluteMaxBytes < needed) {
@@ -179,6 +205,10 @@ export function nodesIn(
     peers: config.organizations.flatMap(({ mspId, peers }) => (application.some((each) => each.mspId === mspId) ? peers : [])),
     orderers: config.orderers.flatMap(({ mspId, nodes }) => nodes.filter((node) => serves(mspId, node))),
   }
+}
+
+function membersNamed(organizations: ReadonlyMap<string, OrganizationIdentities>, names: readonly string[]) {
+  return [...organizations.values()].flatMap((identities) => names.flatMap((name) => identities.find(name) ?? []))
 }
 
 function differsFromLedger(channel: string, differences: ReturnType<typeof compareConfig>): ConfigError {

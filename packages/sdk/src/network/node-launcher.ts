@@ -129,6 +129,7 @@ export class NodeLauncher {
     // This rejects an invalid name, or another member's, before anything has changed.
     if (organizations.provider.generateKey === undefined) identities.member(name, { role: 'peer' })
     else await identities.node(name, 'peer', organizations.provider)
+    for (const ledger of own.flatMap((channel) => nodes.latestConfig(channel) ?? [])) channels.checkNodeKeys(ledger, [name])
     for (const channel of own) channels.addMember(channel, organization, [name])
     try {
       await this.startPeers(

@@ -11,7 +11,7 @@ import { isRenewalDue, presentedCertificate } from '@heddle/identity-x509/intern
 import { type CertificateExpiry, CertificateRenewal, type RenewalDeps } from '../pki/certificate-renewal.ts'
 import { hasForeignCaKey } from '../pki/existing-material.ts'
 import { delegateTls, requestWith } from '../pki/external-key.ts'
-import type { Member, OrganizationIdentities } from '../pki/identities.ts'
+import { LOCAL_RULES, type Member, type OrganizationIdentities } from '../pki/identities.ts'
 import { hasTlsAuthority, openTlsAuthority, type TlsAuthority } from '../pki/tls-authority.ts'
 import { type AuthorityDeps, authorityService } from './authority-services.ts'
 import { clientAuthoritiesOf } from './client-authorities.ts'
@@ -245,11 +245,11 @@ export class NodeRenewals implements NetworkCertificates {
 
   private async nextKey(member: Member): Promise<NewKey> {
     const { role, privateKey, isKeyExternal } = member
-    const { subject } = presentedCertificate(member.certificate)
+    const { subject, keyType } = presentedCertificate(member.certificate)
     if (isKeyExternal === true) return { privateKey, request: await requestWith(member, this.deps.organizations.signer(member)) }
     // An orderer keeps its key, because a channel configuration may identify it by that key, even one of a channel that
     // it has not joined yet.
-    return role === 'orderer' ? { privateKey, request: requestFor(subject, privateKey) } : newKeyFor(subject)
+    return role === 'orderer' ? { privateKey, request: requestFor(subject, privateKey) } : newKeyFor(subject, undefined, keyType)
   }
 
   /**
@@ -268,7 +268,7 @@ export class NodeRenewals implements NetworkCertificates {
     const { provider } = this.deps.organizations
     const identities = this.deps.organizations.get(this.organizationOf(next.mspId))
     try {
-      const membership = provider.createMembership([identities.mspConfig()])
+      const membership = provider.createMembership([identities.mspConfig()], LOCAL_RULES)
       if (mayHaveRole(membership, membership.identity(next.identity), next.role === 'orderer' ? 'orderer' : 'peer')) return
     } catch (cause) {
       throw refuse((cause as Error).message, cause)

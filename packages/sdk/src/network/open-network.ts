@@ -134,6 +134,8 @@ async function checkLedgers(network: NetworkComponents, allowMigration: boolean)
       )
     for (const [mspId, reason] of ledger.membership.closedMsps ?? [])
       logger.error({ channel: channel.name, mspId, reason }, 'an organization has no members in a channel')
+    // The ledger of a single node may be behind the update that added the capability.
+    if (topology.hasAllNodes) channels.checkNodeKeys(ledger)
     const err = channels.compareWithLedger(channel, ledger, isMigrating)
     if (err === undefined) continue
     if (topology.hasAllNodes) throw err

@@ -6,6 +6,7 @@ import type { Environment } from '@heddle/api/utilities'
 import { memberOf } from '@heddle/core/internal/channel/policy/signed-data'
 import type { LocalUser, PeerHost } from '@heddle/core/internal/node/peer/service-plugins/peer-host'
 import type { PeerSupervisor } from '../nodes/peer-supervisor.ts'
+import { LOCAL_RULES } from '../pki/identities.ts'
 import type { NetworkGateways } from './network-gateways.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
 
@@ -50,7 +51,7 @@ export function peerHost(deps: PeerHostDeps, peer: PeerSupervisor): PeerHost {
 function mspIdsOf({ byName, provider }: OrganizationRegistry, certificate: string): readonly string[] {
   return [...byName.values()].flatMap((organization) => {
     const { mspId } = organization
-    const membership = provider.createMembership([organization.mspConfig()])
+    const membership = provider.createMembership([organization.mspConfig()], LOCAL_RULES)
     return memberOf(membership, serializeIdentity(mspId, certificate)) === undefined ? [] : mspId
   })
 }

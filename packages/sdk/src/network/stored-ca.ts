@@ -216,7 +216,8 @@ function storedCa(
       const known = identities.find(name)
       // A member that brings a key of its own remains the same owner, unless its role or affiliation changes.
       const isRenewal = known !== undefined && differenceOf(known, { role, affiliation: affiliation ?? '' }) === undefined
-      const issued = identities.authority.issue(registration, { request, replaces: isRenewal ? known.certificate : undefined })
+      const replaces = isRenewal ? known.certificate : undefined
+      const issued = identities.authority.issue(registration, { request, replaces, keyType: identities.keyType })
       await save()
       return issued
     },

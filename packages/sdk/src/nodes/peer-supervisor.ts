@@ -31,7 +31,7 @@ import type { JoinBySnapshotOptions, LedgerSnapshot } from '@heddle/core/interna
 import type { PublicEndpoint } from '@heddle/core/internal/node/peer-state'
 import type { ChannelStatus, StatusCaller } from '@heddle/core/internal/node/status/channel-status'
 import { PEER_CHANNEL_DEFAULTS, PEER_DEFAULTS } from '../compose/node-defaults.ts'
-import type { Member, OrganizationIdentities } from '../pki/identities.ts'
+import { LOCAL_RULES, type Member, type OrganizationIdentities } from '../pki/identities.ts'
 import type { HostedService } from './hosted-service.ts'
 import type { NodeDeps } from './node-deps.ts'
 import { NodeSupervisor } from './node-supervisor.ts'
@@ -291,7 +291,7 @@ function cachedMembership(identities: OrganizationIdentities, provider: () => Id
   return () => {
     const config = identities.mspConfig()
     if (cached === undefined || Buffer.compare(cached.config, config) !== 0)
-      cached = { config, membership: provider().createMembership([config]) }
+      cached = { config, membership: provider().createMembership([config], LOCAL_RULES) }
     return cached.membership
   }
 }

@@ -7,6 +7,7 @@ import { DataFolder } from '@heddle/api/internal/files/data-folder'
 import type { OrderingConfig } from '@heddle/api/ordering-service'
 import { privateKeyFingerprint, raftConsenters } from '@heddle/core/internal/channel/config/raft-consenters'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
+import { isBuiltInKeyType, keyTypeOf } from '@heddle/identity-x509/internal/crypto/key-types'
 import { writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
 import { readTlsPair } from './adopted-folder.ts'
 import { readText } from './organization-folder.ts'
@@ -42,7 +43,7 @@ export function writeClusterKey(folder: string, node: string, key: string): Prom
   return writeFileAtomic(pathOf(folder, node), key, 0o600)
 }
 
-/** Returns whether a private key in PEM is of the only kind with which Heddle signs. */
-export function isP256(key: string): boolean {
-  return createPrivateKey(key).asymmetricKeyDetails?.namedCurve === 'prime256v1'
+/** Returns whether a private key in PEM is a P-256 or Ed25519 key, as a node needs on a channel from Fabric. */
+export function isNodeKey(key: string): boolean {
+  return isBuiltInKeyType(keyTypeOf(createPrivateKey(key)))
 }

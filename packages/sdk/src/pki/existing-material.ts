@@ -76,7 +76,7 @@ export async function findKeyOf(certificate: string, files: readonly string[]): 
     try {
       if (presentedCertificate(certificate).belongsTo(text)) return encodePem('PRIVATE KEY', privateKeyFromPem(text))
     } catch {
-      // The file is not a P-256 key.
+      // The file is not a key that Heddle can use.
     }
   }
   return undefined

@@ -4,8 +4,8 @@ import { systemClock } from '@heddle/api/utilities'
 import { memberCertificate } from '@heddle/identity-x509/internal/admission/delegation'
 import * as encoding from '@heddle/identity-x509/internal/ca/certificate-encoding'
 import { signerOfKey } from '@heddle/identity-x509/internal/ca/own-key'
+import { newSigningKey } from '@heddle/identity-x509/internal/ca/signing-key'
 import { readSigningRequest } from '@heddle/identity-x509/internal/ca/signing-request'
-import { cryptoProvider } from '@heddle/identity-x509/internal/crypto/providers'
 import { fabricAttributes, parseCertificate } from '@heddle/identity-x509/internal/msp/certificate'
 import { expect, it } from 'vitest'
 import { delegateTls, requestWith } from './external-key.ts'
@@ -25,9 +25,8 @@ it('resolves a delegated TLS certificate to the certificate of its member, and a
 
 it('refuses a delegation that is copied to another TLS key or to another certificate of the same key', async () => {
   const genuine = parse((await delegateTls(peer, signer(peer))).certificates)
-  const crypto = cryptoProvider()
-  const key = crypto.generateKeyPair()
-  const forge = (publicKey: Uint8Array, changes: Record<string, string>) => {
+  const key = newSigningKey()
+  const forge = (publicKey: typeof key.publicKey, changes: Record<string, string>) => {
     const subject = encoding.encodeName({ commonName: genuine.subject.commonName })
     const extensions = [encoding.fabricAttributes({ ...fabricAttributes(genuine), ...changes })]
     const fields = {
@@ -39,14 +38,14 @@ it('refuses a delegation that is copied to another TLS key or to another certifi
       publicKey,
       extensions,
     }
-    return () => memberCertificate(parseCertificate(encoding.encodeCertificate(fields, (tbs) => crypto.sign(key, tbs))))
+    return () => memberCertificate(parseCertificate(encoding.encodeCertificate(fields, key)))
   }
   const renewed = org.renew({ ...peer, isKeyExternal: true })
   const certificate = Buffer.from(parse(renewed.certificate).raw).toString('base64')
-  expect(forge(genuine.publicKey.bits, {})).not.toThrow()
-  expect(forge(key.publicKey.raw, {})).toThrow('did not sign')
-  expect(forge(genuine.publicKey.bits, { certificate })).toThrow('did not sign')
-  expect(forge(genuine.publicKey.bits, { signature: '' })).toThrow('did not sign')
+  expect(forge(genuine.publicKey, {})).not.toThrow()
+  expect(forge(key.publicKey, {})).toThrow('did not sign')
+  expect(forge(genuine.publicKey, { certificate })).toThrow('did not sign')
+  expect(forge(genuine.publicKey, { signature: '' })).toThrow('did not sign')
 })
 
 it('refuses a signer whose key does not match the certificate', async () => {

@@ -9,8 +9,8 @@ import { DELEGATED_NAME, delegationStatement } from '@heddle/identity-x509/inter
 import { keyReference } from '@heddle/identity-x509/internal/ca/authority-key'
 import * as encoding from '@heddle/identity-x509/internal/ca/certificate-encoding'
 import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
+import { newSigningKey, publicKeyFrom, signingKey } from '@heddle/identity-x509/internal/ca/signing-key'
 import { privateKeyFromPem } from '@heddle/identity-x509/internal/crypto/private-key'
-import { cryptoProvider } from '@heddle/identity-x509/internal/crypto/providers'
 import { type Member, privateKeyOf } from './identities.ts'
 
 /**
@@ -41,10 +41,9 @@ export function signerOf(provider: IdentityProvider, member: Member): Signer {
  */
 export async function delegateTls({ name, certificate }: Member, signer: Signer, existing?: string): Promise<Credentials> {
   const own = presentedCertificate(certificate)
-  const crypto = cryptoProvider()
-  const key = existing === undefined ? crypto.generateKeyPair() : crypto.importPrivateKey(privateKeyFromPem(existing))
-  const publicKey = key.publicKey.raw
-  const statement = delegationStatement(own.raw, publicKey)
+  const key = existing === undefined ? newSigningKey() : signingKey(privateKeyFromPem(existing))
+  const { publicKey } = key
+  const statement = delegationStatement(own.raw, publicKey.bits)
   const signature = await signer.sign(statement)
   if (!own.signed(statement, signature)) {
     const message = `the external key of ${name} does not match its certificate, or its signatures are not in DER with a low S`
@@ -59,15 +58,16 @@ export async function delegateTls({ name, certificate }: Member, signer: Signer,
   const extensions = [encoding.fabricAttributes(attributes)]
   const delegated = encoding.encodeCertificate(
     { serialNumber: Uint8Array.of(1), issuer: subject, subject, notBefore, notAfter, publicKey, extensions },
-    (tbs) => crypto.sign(key, tbs),
+    key,
   )
-  return { certificates: encodePem('CERTIFICATE', delegated), privateKey: encodePem('PRIVATE KEY', crypto.exportPrivateKey(key)) }
+  return { certificates: encodePem('CERTIFICATE', delegated), privateKey: encodePem('PRIVATE KEY', key.pkcs8) }
 }
 
 /** Creates a CSR (PEM) for the subject and key of a member's certificate. */
 export async function requestWith({ certificate }: Member, signer: Signer): Promise<string> {
   const { subject, publicKey } = presentedCertificate(certificate)
-  const encode = (sign: encoding.SignTbs) => encoding.encodeSigningRequest(subject, Buffer.from(publicKey, 'hex'), sign)
+  const encode = (sign: encoding.TbsSigner['sign']) =>
+    encoding.encodeSigningRequest(subject, { publicKey: publicKeyFrom(Buffer.from(publicKey, 'hex')), sign })
   // The encoder is synchronous, so a first pass finds the bytes to sign.
   let signed: Uint8Array = new Uint8Array(0)
   encode((tbs) => (signed = tbs))

@@ -1,5 +1,5 @@
 import type { RegistryEntry } from '@heddle/api/certificate-authority'
-import type { ExternalKeys } from '@heddle/api/identity'
+import type { ExternalKeys, MembershipRules } from '@heddle/api/identity'
 import { suggestion } from '@heddle/api/internal/config/nearest'
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import { pemBlock } from '@heddle/api/internal/model/pem'
@@ -56,6 +56,9 @@ export interface MemberOptions {
   readonly attributes?: Readonly<Record<string, string>>
   readonly affiliation?: string
 }
+
+/** The rules for an MSP outside any channel. Only a channel's capabilities can exclude Ed25519 keys. */
+export const LOCAL_RULES: MembershipRules = { ed25519: true }
 
 const ROLES: readonly string[] = ['client', 'peer', 'admin', 'orderer'] satisfies EnrollmentRole[]
 const OPTIONS: readonly string[] = ['role', 'attributes', 'affiliation'] satisfies (keyof MemberOptions)[]
@@ -134,7 +137,7 @@ export function authorityName(organization: string): string {
 
 /** Returns the enrollment options that certify the key of a certificate (PEM) again. */
 export function sameKey(certificate: string): { readonly publicKey: Uint8Array } {
-  return { publicKey: parseCertificate(pemBlock(certificate).bytes).publicKey.bits }
+  return { publicKey: parseCertificate(pemBlock(certificate).bytes).publicKey.spki }
 }
 
 /** A snapshot of an organization's revocations. */
@@ -159,6 +162,8 @@ export class OrganizationIdentities {
   /** The latest CRL (PEM) of the organization's CA service. */
   private serviceCrl: string | undefined
   private cachedRegistry: { readonly source: unknown; readonly entries: readonly RegistryEntry[] } | undefined
+  /** The type of key that new members get. A renewal keeps the type that a member has. Default: `p256`. */
+  keyType: string | undefined
   /** Returns the certificates that the organization's CA service has issued. Undefined if there can be no service. */
   issuedByService: (() => Promise<readonly RegistryEntry[]>) | undefined
 
@@ -254,7 +259,9 @@ export class OrganizationIdentities {
       ...(attributes === undefined ? {} : { attributes }),
       ...(affiliation === undefined ? {} : { affiliation }),
     }
-    const { certificate, privateKey } = this.random.during(name, () => this.authority.issue(registration))
+    const { certificate, privateKey } = this.random.during(name, () =>
+      this.authority.issue(registration, { keyType: this.keyType }),
+    )
     return this.add({
       name,
       mspId: this.mspId,

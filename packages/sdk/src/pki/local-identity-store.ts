@@ -2,6 +2,7 @@ import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { NetworkConfig, OrdererOrganizationConfig, OrganizationConfig } from '@heddle/core/internal/config/definition'
 import { authorityName, hasKey, type KeyEnvironment, OrganizationIdentities } from './identities.ts'
 import type { IdentityStore, ServiceRegistryReader } from './identity-store.ts'
+import { memberKeyType } from './member-key-type.ts'
 import type { OrganizationFolder } from './organization-folder.ts'
 import { renewUsers } from './renew-users.ts'
 
@@ -22,7 +23,7 @@ export async function openIdentities(
 
   const openOrganization = async (
     kind: 'peer' | 'orderer',
-    { name, mspId, subjects }: OrganizationConfig | OrdererOrganizationConfig,
+    { name, mspId, subjects, keyType }: OrganizationConfig | OrdererOrganizationConfig,
     nodes: readonly string[],
   ): Promise<OrganizationIdentities> => {
     let identities: OrganizationIdentities | undefined
@@ -48,6 +49,7 @@ export async function openIdentities(
       const sources = { clock, random, externalKeys, deterministic: seed !== undefined }
       identities = new OrganizationIdentities(name, mspId, sources, undefined, { subjects, publicKey })
     }
+    identities.keyType = keyType ?? (await memberKeyType(config, name))
     if (folder !== undefined) identities.issuedByService = readService.bind(undefined, config, environment, identities)
     organizations.set(name, identities)
     return identities

@@ -6,6 +6,7 @@ import { FabricMSPConfig, MSPConfig } from '@heddle/api/model'
 import { revokeCertificates } from '@heddle/core/internal/channel/update/edit-config'
 import { encodeName, encodeRevocationList } from '@heddle/identity-x509/internal/ca/certificate-encoding'
 import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
+import { newSigningKey } from '@heddle/identity-x509/internal/ca/signing-key'
 import { parseRevocationList, supersedes } from '@heddle/identity-x509/internal/msp/revocation-list'
 import { manualClock, seededRandom } from '@heddle/sdk'
 import { expect, it, onTestFinished } from 'vitest'
@@ -63,10 +64,7 @@ it('a folder in which the service has published one overlong list is loaded with
     number: 1,
     authorityKeyId: Uint8Array.of(1),
   }
-  const text = encodePem(
-    'X509 CRL',
-    encodeRevocationList({ ...fields, revoked }, () => Uint8Array.of(1)),
-  )
+  const text = encodePem('X509 CRL', encodeRevocationList({ ...fields, revoked }, newSigningKey()))
   expect(() => pemBlock(text)).toThrow('too long')
   await expectLoaded(identities, text, certificate)
 })

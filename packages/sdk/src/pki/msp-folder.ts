@@ -4,8 +4,8 @@ import { hasPrivateKey, pemBlock, pemBlocks } from '@heddle/api/internal/model/p
 import { keyId } from '@heddle/identity-x509/internal/ca/authority-key'
 import { CaError } from '@heddle/identity-x509/internal/ca/errors'
 import { DEFAULT_NODE_OUS, type MspDefinition, type NodeOus } from '@heddle/identity-x509/internal/ca/msp-definition'
+import { signingKey } from '@heddle/identity-x509/internal/ca/signing-key'
 import { privateKeyFromPem } from '@heddle/identity-x509/internal/crypto/private-key'
-import { cryptoProvider } from '@heddle/identity-x509/internal/crypto/providers'
 import { parseCertificate } from '@heddle/identity-x509/internal/msp/certificate'
 import { writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
 
@@ -181,14 +181,13 @@ async function findKey(folder: string, certificate: string): Promise<Uint8Array 
   if (first === undefined && failure !== undefined)
     throw new CaError(
       'CA_BAD_FOLDER',
-      `${folder} holds no usable private key; it needs an unencrypted P-256 key in PEM format`,
+      `${folder} holds no usable private key; it needs an unencrypted P-256 or Ed25519 key in PEM format`,
       { folder },
       { cause: failure },
     )
   if (keys.length < 2) return first
   const { bits } = parseCertificate(pemBlock(certificate).bytes).publicKey
-  const provider = cryptoProvider()
-  return keys.find((key) => Buffer.compare(provider.importPrivateKey(key).publicKey.raw, bits) === 0) ?? first
+  return keys.find((key) => Buffer.compare(signingKey(key).publicKey.bits, bits) === 0) ?? first
 }
 
 /**

@@ -5,6 +5,7 @@ import { MSPRoleType } from '@heddle/api/model'
 import type { EnrollmentRole } from '@heddle/identity-x509/internal/ca/certification'
 import { type MspDefinition, mspConfig } from '@heddle/identity-x509/internal/ca/msp-definition'
 import { standaloneMemberships } from '@heddle/identity-x509/internal/msp/standalone-memberships'
+import { LOCAL_RULES } from './identities.ts'
 
 const ROLES = { admin: MSPRoleType.ADMIN, client: MSPRoleType.CLIENT, peer: MSPRoleType.PEER, orderer: MSPRoleType.ORDERER }
 
@@ -16,7 +17,9 @@ const ROLES = { admin: MSPRoleType.ADMIN, client: MSPRoleType.CLIENT, peer: MSPR
  */
 export function roleChecker(msp: MspDefinition): (certificate: string, role: EnrollmentRole) => string | undefined {
   const { mspId, nodeOus } = msp
-  const membership = standaloneMemberships().createMembership([mspConfig(msp)])
+  // Which types of key a member may have is decided later, by the identity plugin and by each channel.
+  const memberships = standaloneMemberships(({ spki }) => ({ provider: 'none', raw: spki }))
+  const membership = memberships.createMembership([mspConfig(msp)], LOCAL_RULES)
   return (certificate, role) => {
     try {
       const identity = membership.identity(serializeIdentity(mspId, certificate))

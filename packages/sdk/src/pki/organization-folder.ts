@@ -14,7 +14,7 @@ import type { AuthorityRecord } from '@heddle/identity-x509/internal/ca/certific
 import { CaError } from '@heddle/identity-x509/internal/ca/errors'
 import type { MspDefinition } from '@heddle/identity-x509/internal/ca/msp-definition'
 import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
-import { cryptoProvider } from '@heddle/identity-x509/internal/crypto/providers'
+import { signingKey } from '@heddle/identity-x509/internal/ca/signing-key'
 import { fabricAttributes, parseCertificate } from '@heddle/identity-x509/internal/msp/certificate'
 import { entriesOfOverlongList, parseRevocationList } from '@heddle/identity-x509/internal/msp/revocation-list'
 import { isReadOnly } from '@heddle/storage/internal/disk/private-folder'
@@ -312,7 +312,7 @@ export function checkKeyPair(
   const corrupt = (message: string) => new NetworkError('NETWORK_DATA_CORRUPT', message, { path: folder })
   const { bits } = parseCertificate(pemBlock(certificate).bytes).publicKey
   // An external key is tested when its node starts.
-  if (privateKey !== undefined && Buffer.compare(bits, cryptoProvider('auto').importPrivateKey(privateKey).publicKey.raw) !== 0)
+  if (privateKey !== undefined && Buffer.compare(bits, signingKey(privateKey).publicKey.bits) !== 0)
     throw corrupt(`the key in ${folder} does not match the certificate`)
   const presented = presentedCertificate(certificate)
   if (!authorities.some((authority) => presented.isIssuedBy(authority)))

@@ -9,7 +9,7 @@ import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { MspAdmission } from '@heddle/identity-x509/internal/admission/msp-admission'
 import { sharesPort } from '../config/listeners.ts'
 import type { NetworkDirectory } from '../directory/network-directory.ts'
-import type { Member, OrganizationIdentities } from '../pki/identities.ts'
+import { LOCAL_RULES, type Member, type OrganizationIdentities } from '../pki/identities.ts'
 import { BridgeRoutes } from './bridge-routes.ts'
 
 /** The services that a transport needs from its node's environment. */
@@ -126,7 +126,7 @@ export class Wire {
     const { size } = this.organizations
     if (this.base?.size !== size) {
       const configs = [...this.organizations.values()].map((each) => each.mspConfig())
-      this.base = { size, membership: this.provider.createMembership(configs) }
+      this.base = { size, membership: this.provider.createMembership(configs, LOCAL_RULES) }
     }
     return this.base.membership
   }

@@ -24,7 +24,7 @@ export interface ConfigDifference {
 const ABSENT = '(none)'
 
 /**
- * Returns the differences between a definition and the ledger in ordering type, batch limits, organizations, MSP roots, policies
+ * Returns the differences between a definition and the ledger in capabilities, ordering type, batch limits, organizations, MSP roots, policies
  * and ACLs. It ignores what the definition omits and what routine updates change: revocation lists, anchor peers and metadata.
  */
 export function compareConfig(definition: GenesisDefinition, ledger: ChannelConfig): ConfigDifference[] {
@@ -37,6 +37,9 @@ export function compareConfig(definition: GenesisDefinition, ledger: ChannelConf
   const { batchSize, batchTimeout, consensusType } = ledger.ordering
   compare('/Channel', definition.channel, ledger.channel)
   compare('/Channel/Consortium', definition.consortium, ledger.consortium)
+  // V2_0 is left out, because a channel may have V3_0 in its place.
+  for (const name of definition.capabilities?.channel ?? [])
+    if (name !== 'V2_0') compare('/Channel/Capabilities', name, ledger.capabilities.channel.has(name) ? name : ABSENT)
   compare('/Channel/Orderer/ConsensusType', ordering.type, consensusType)
   for (const name of ['maxMessageCount', 'absoluteMaxBytes', 'preferredMaxBytes'] as const) {
     compare(`/Channel/Orderer/BatchSize/${name}`, ordering.batchSize?.[name], batchSize[name])

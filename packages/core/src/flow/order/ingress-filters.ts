@@ -166,7 +166,7 @@ export class IngressFilters {
   /** Runs a check that waits for a slow key, the sender's or its CA's, unless too many do. */
   private whileSlow(check: (done: SignatureCheck['done']) => void, done: SignatureCheck['done']): void {
     if (this.slowChecks >= MAX_PENDING_SLOW_SIGNATURES) {
-      done(new OrderError('ORDERER_OVERLOADED', 'too many signatures by keys other than P-256 await verification'))
+      done(new OrderError('ORDERER_OVERLOADED', 'too many signatures by slow keys await verification'))
       return
     }
     this.slowChecks++

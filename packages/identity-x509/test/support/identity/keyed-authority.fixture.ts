@@ -9,6 +9,7 @@ import {
   encodeName,
   subjectKeyId,
 } from '../../../src/ca/certificate-encoding.ts'
+import { publicKeyFrom } from '../../../src/ca/signing-key.ts'
 import { bitString, contentOf, elementsOf, sequence } from '../crypto/der.fixture.ts'
 import { FIXTURE_NOW } from '../pki/ca/seeded-authority.fixture.ts'
 
@@ -30,7 +31,8 @@ export function keyedAuthority({ publicKey, privateKey }: KeyPairKeyObjectResult
   const issuer = encodeName({ commonName: 'keyed' })
   const algorithm = Buffer.from(ALGORITHMS[publicKey.asymmetricKeyType!]!, 'hex')
   const certify = (name: string, key: KeyPairKeyObjectResult['publicKey'], isCA: boolean, more: readonly Extension[]): string => {
-    // The encoder writes only P-256 keys and ECDSA with SHA-256, so replace both before signing.
+    // The encoder lacks RSA, so the key and the algorithm are replaced before signing.
+    const blank = publicKeyFrom(new Uint8Array(65))
     const draft = encodeCertificate(
       {
         serialNumber: Uint8Array.of(isCA ? 1 : 2),
@@ -38,10 +40,10 @@ export function keyedAuthority({ publicKey, privateKey }: KeyPairKeyObjectResult
         subject: isCA ? issuer : encodeName({ commonName: name, organizationalUnits: ['peer'] }),
         notBefore: FIXTURE_NOW,
         notAfter: FIXTURE_NOW + 86_400_000,
-        publicKey: new Uint8Array(65),
+        publicKey: blank,
         extensions: [basicConstraints(isCA), ...(isCA ? [subjectKeyId(id)] : []), authorityKeyId(id), ...more],
       },
-      () => new Uint8Array(1),
+      { publicKey: blank, sign: () => new Uint8Array(1) },
     )
     const tbs = sequence(...elementsOf(elementsOf(draft)[0]!).with(ALGORITHM, algorithm).with(KEY, spkiOf(key)))
     const signature = sign(publicKey.asymmetricKeyType === 'ed25519' ? null : 'sha256', tbs, privateKey)

@@ -11,7 +11,7 @@ import { keyFingerprint, raftConsenters } from '@heddle/core/internal/channel/co
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { loadPlugin } from '../../compose/plugins/builtin-plugins.ts'
 import { nodesOf } from '../../directory/channel-nodes.ts'
-import { findClusterKey, isP256, writeClusterKey } from '../../pki/cluster-key.ts'
+import { findClusterKey, isNodeKey, writeClusterKey } from '../../pki/cluster-key.ts'
 import { nodesIn } from '../channel-registry.ts'
 import { nodeCertificates } from './export-bundle.ts'
 
@@ -55,8 +55,8 @@ export async function claimConsenters(network: NetworkConfig, config: ChannelCon
   let isFound = consenters.length === 0
   for (const node of orderers) {
     const key = await findClusterKey(network, node, config.ordering)
-    if (key !== undefined && !isP256(key))
-      throw unsuited(config, `the TLS key by which it knows ${node} is not an ECDSA key on P-256`)
+    if (key !== undefined && !isNodeKey(key))
+      throw unsuited(config, `the TLS key by which it knows ${node} is not a P-256 or Ed25519 key`)
     if (key !== undefined) await writeClusterKey(network.folder!, node, key)
     const own = consenterKey(serializeIdentity(mspId, certificateOf(node)))
     isFound ||= key !== undefined || consenters.some(({ identity }) => consenterKey(identity) === own)

@@ -19,8 +19,8 @@ import { createGenesis } from '../channel-registry.ts'
 import { baseUrl } from '../create-network.ts'
 import { validateConfigBlock } from './config-block.ts'
 
-/** The options of {@link foundChannel}. `batch`, `policies` and `acls` are those of a channel in network.yaml. */
-export interface FoundChannelOptions extends Pick<ChannelDefinition, 'batch' | 'policies' | 'acls'> {
+/** The options of {@link foundChannel}. `batch`, `capabilities`, `policies` and `acls` are those of a channel in network.yaml. */
+export interface FoundChannelOptions extends Pick<ChannelDefinition, 'batch' | 'capabilities' | 'policies' | 'acls'> {
   /** The name of the channel. */
   readonly name: string
   /** The founding members. At least one must have orderers, and at least one must be in the application section. */

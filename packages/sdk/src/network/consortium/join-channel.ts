@@ -8,6 +8,7 @@ import { foundOn } from '../../nodes/found-on.ts'
 import { findGenesis, readJoinBlock, storeJoined } from '../../pki/stored-genesis.ts'
 import { fabricSettings } from '../../rpc/shared-channel.ts'
 import { nodesIn } from '../channel-registry.ts'
+import { checkNodeKeys } from '../check-node-keys.ts'
 import { checkServable, claimConsenters } from './check-fabric-channel.ts'
 import { checkMembership } from './check-membership.ts'
 import { validateConfigBlock } from './config-block.ts'
@@ -107,7 +108,10 @@ export async function joinChannel(
   // A block that was accepted once is not checked again, because nodes and certificates may have changed since.
   const isAccepted = stored !== undefined && stored.number >= given.number && !isConflict
   const isShared = fabricSettings(config, channel, genesis) !== undefined
-  const warnings = isAccepted ? [] : [...checkMembership(givenConfig, await exportBundle(config), isShared)]
+  const own = isAccepted ? undefined : await exportBundle(config)
+  const warnings = own === undefined ? [] : [...checkMembership(givenConfig, own, isShared)]
+  const serving = Object.values(nodesIn(config, givenConfig)).flat()
+  checkNodeKeys(channel, givenConfig.capabilities.channel, 'block', own?.nodes.filter(({ name }) => serving.includes(name)) ?? [])
   if (isConflict) warnings.push(`block ${given.number} replaces the stored block ${stored.number}; restart the nodes`)
   if (isShared && !isAccepted) {
     checkServable(givenConfig)
