@@ -98,6 +98,10 @@ export default {
         '@heddle/consensus-raft',
       ],
     },
+    'examples/post-quantum': {
+      // The networks select these plugins by name.
+      ignoreDependencies: ['@heddle/consensus-bft', '@heddle/gossip', '@heddle/transport-tcp'],
+    },
     'examples/byzantine-ordering': { entry: ['src/first-attempt.ts'] },
     'examples/replicated-ordering': { entry: ['src/first-attempt.ts'] },
   },

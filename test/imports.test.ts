@@ -79,7 +79,9 @@ describe('between packages', () => {
   it('the plugins that others copy, in examples and templates, import neither core nor the SDK', () => {
     const templates = packageSources.filter(({ path }) => /^packages\/cli\/templates\/[^/]+$/.test(path))
     const plugins = examples.filter(({ path }) =>
-      /^examples\/(audit-trail|byzantine-ordering|own-ordering|replicated-ordering)\/src\//.test(path),
+      /^examples\/(audit-trail|byzantine-ordering|own-ordering|replicated-ordering)\/src\/|^examples\/post-quantum\/src\/ml-dsa/.test(
+        path,
+      ),
     )
     expect(Math.min(templates.length, plugins.length)).toBeGreaterThan(0)
     expect(importsWhere([...templates, ...plugins], ({ specifier }) => /^@heddle\/(core|sdk)\b/.test(specifier))).toEqual([])

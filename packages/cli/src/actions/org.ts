@@ -29,6 +29,7 @@ export interface OrgInitOptions {
   readonly brokers?: string
   readonly ca?: true
   readonly mspId?: string
+  readonly keyType?: string
   readonly msp?: string
   readonly identity?: string
   readonly json?: true
@@ -92,6 +93,7 @@ async function answersOf(name: string, options: OrgInitOptions): Promise<Organiz
   return {
     name,
     mspId,
+    keyType: options.keyType,
     hostsOf: hostLookup(options, [...members.orderers, ...members.peers, ...(options.ca ? ['ca'] : [])]),
     hasCa: options.ca === true,
     port: integer('port', 7050, 1, 65_535),

@@ -24,6 +24,7 @@ export function orgCommand(program: Command, output: Output): void {
     .option('--brokers <addresses>', 'with --ordering kafka, the brokers, such as kafka1:9092,kafka2:9092')
     .option('--ca', 'add a CA service, at which the nodes renew their certificates')
     .option('--msp-id <id>', 'MSP ID (default: the name followed by MSP)')
+    .option('--key-type <type>', "the members' keys: p256, or ed25519 for channels with the capability V3_0 (default: p256)")
     .option('--msp <folder>', 'adopt the folder of an organization from cryptogen or Fabric CA, with the nodes in it')
     .option('--identity <file>', "YAML or JSON file with the 'identity' section, such as the PKCS#11 plugin and its options")
     .option('--json', 'print one JSON object')

@@ -5,6 +5,7 @@ import { Document, type Scalar, visit, type YAMLMap } from 'yaml'
 export interface OrganizationAnswers {
   readonly name: string
   readonly mspId: string | undefined
+  readonly keyType?: string | undefined
   /** Returns the host that a node advertises, and the local address on which it listens. */
   readonly hostsOf: (node: string) => { readonly host: string; readonly listen: string }
   readonly port: number
@@ -26,7 +27,7 @@ const COMMENTS: Readonly<Record<string, string>> = {
 
 /** Returns the commented network.yaml of one organization. */
 export function organizationText(answers: OrganizationAnswers): string {
-  const { name, mspId, hostsOf, peers, orderers, clients, ordering, identity } = answers
+  const { name, mspId, keyType, hostsOf, peers, orderers, clients, ordering, identity } = answers
   const isByName = (label: string): boolean => hostsOf(label).host.includes('*')
   // The advertised port is then the proxy's.
   let port = isByName('') ? (answers.port < 1024 ? 7050 : answers.port + 1) : answers.port
@@ -58,8 +59,10 @@ export function organizationText(answers: OrganizationAnswers): string {
   const document = new Document({
     name: name.toLowerCase(),
     consortium: true,
-    organizations: isOrdererOnly ? [] : [{ name, mspId, peers: peers.length === 0 ? 0 : peers, clients, ca }],
-    orderers: hasOrderers ? { organization: name, mspId, nodes: orderers, ca: isOrdererOnly ? ca : undefined } : undefined,
+    organizations: isOrdererOnly ? [] : [{ name, mspId, keyType, peers: peers.length === 0 ? 0 : peers, clients, ca }],
+    orderers: hasOrderers
+      ? { organization: name, mspId, keyType, nodes: orderers, ca: isOrdererOnly ? ca : undefined }
+      : undefined,
     ordering: hasOrderers ? ordering : undefined,
     identity,
     nodes,

@@ -26,7 +26,7 @@ export class IdentityCheck {
     this.costs = {
       form: parseCost(outline, constraintCost > 0),
       issuers: issuerCost(this.issuers) + constraintCost,
-      // A key that is slower than this is of a type that members may not have, and verifies nothing.
+      // A key that is slower than this verifies nothing, or belongs to a plugin's own scheme, whose work is priced by its size.
       key: key === undefined || keyCost(key) > MAX_ISSUER_SEARCH_MS ? 0 : keyCost(key),
     }
   }

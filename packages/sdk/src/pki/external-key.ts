@@ -8,8 +8,8 @@ import type { Credentials } from '@heddle/api/transport'
 import { DELEGATED_NAME, delegationStatement } from '@heddle/identity-x509/internal/admission/delegation'
 import { keyReference } from '@heddle/identity-x509/internal/ca/authority-key'
 import * as encoding from '@heddle/identity-x509/internal/ca/certificate-encoding'
-import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
-import { newSigningKey, publicKeyFrom, signingKey } from '@heddle/identity-x509/internal/ca/signing-key'
+import { type PresentedCertificate, presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
+import { newSigningKey, publicKeyFrom, type SigningKey, signingKey } from '@heddle/identity-x509/internal/ca/signing-key'
 import { privateKeyFromPem } from '@heddle/identity-x509/internal/crypto/private-key'
 import { type Member, privateKeyOf } from './identities.ts'
 
@@ -42,13 +42,28 @@ export function signerOf(provider: IdentityProvider, member: Member): Signer {
 export async function delegateTls({ name, certificate }: Member, signer: Signer, existing?: string): Promise<Credentials> {
   const own = presentedCertificate(certificate)
   const key = existing === undefined ? newSigningKey() : signingKey(privateKeyFromPem(existing))
-  const { publicKey } = key
-  const statement = delegationStatement(own.raw, publicKey.bits)
+  const statement = delegationStatement(own.raw, key.publicKey.bits)
   const signature = await signer.sign(statement)
   if (!own.signed(statement, signature)) {
     const message = `the external key of ${name} does not match its certificate, or its signatures are not in DER with a low S`
     throw new NetworkError('NETWORK_BAD_CERTIFICATE', message, { node: name })
   }
+  return delegated(own, key, signature)
+}
+
+/** The types of key with which Node completes a TLS 1.3 handshake. */
+const TLS_KEY_TYPE = /^(?:p256|p384|ed25519|ml-dsa-\d+)$/
+
+/** Returns what a member presents in TLS. A key of a type that TLS lacks delegates to a new P-256 key. */
+export function credentialsOf({ tls, certificate, privateKey }: Member): Credentials {
+  if (tls !== undefined) return tls
+  const own = presentedCertificate(certificate)
+  if (privateKey === '' || TLS_KEY_TYPE.test(own.keyType ?? 'p256')) return { certificates: certificate, privateKey }
+  const key = newSigningKey()
+  return delegated(own, key, signingKey(privateKeyFromPem(privateKey)).sign(delegationStatement(own.raw, key.publicKey.bits)))
+}
+
+function delegated(own: PresentedCertificate, key: SigningKey, signature: Uint8Array): Credentials {
   const subject = encoding.encodeName({ commonName: DELEGATED_NAME })
   const attributes = {
     certificate: Buffer.from(own.raw).toString('base64'),
@@ -56,11 +71,11 @@ export async function delegateTls({ name, certificate }: Member, signer: Signer,
   }
   const { notBefore, notAfter } = own
   const extensions = [encoding.fabricAttributes(attributes)]
-  const delegated = encoding.encodeCertificate(
-    { serialNumber: Uint8Array.of(1), issuer: subject, subject, notBefore, notAfter, publicKey, extensions },
+  const raw = encoding.encodeCertificate(
+    { serialNumber: Uint8Array.of(1), issuer: subject, subject, notBefore, notAfter, publicKey: key.publicKey, extensions },
     key,
   )
-  return { certificates: encodePem('CERTIFICATE', delegated), privateKey: encodePem('PRIVATE KEY', key.pkcs8) }
+  return { certificates: encodePem('CERTIFICATE', raw), privateKey: encodePem('PRIVATE KEY', key.pkcs8) }
 }
 
 /** Creates a CSR (PEM) for the subject and key of a member's certificate. */

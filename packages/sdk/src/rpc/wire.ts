@@ -2,13 +2,14 @@ import type { IdentityProvider } from '@heddle/api'
 import type { Membership } from '@heddle/api/identity'
 import { parsePeerAt } from '@heddle/api/internal/model/address'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
-import type { Credentials, RemoteTransport, TransportProvider } from '@heddle/api/transport'
+import type { RemoteTransport, TransportProvider } from '@heddle/api/transport'
 import type { Clock, Logger, Metrics, Random } from '@heddle/api/utilities'
 import { wrapPort } from '@heddle/api/utilities'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { MspAdmission } from '@heddle/identity-x509/internal/admission/msp-admission'
 import { sharesPort } from '../config/listeners.ts'
 import type { NetworkDirectory } from '../directory/network-directory.ts'
+import { credentialsOf } from '../pki/external-key.ts'
 import { LOCAL_RULES, type Member, type OrganizationIdentities } from '../pki/identities.ts'
 import { BridgeRoutes } from './bridge-routes.ts'
 
@@ -18,10 +19,6 @@ export interface WireEnvironment {
   readonly random: Random
   readonly metrics: Metrics
   readonly logger: Logger
-}
-
-function credentialsOf({ tls, certificate, privateKey }: Member): Credentials {
-  return tls ?? { certificates: certificate, privateKey }
 }
 
 /** Connects the nodes of a network through its transport plugin. The directory determines their addresses and which connections are admitted. */

@@ -129,7 +129,7 @@ function identity(api: TestApi, { plugin, open, suite }: Target<'identity'>): vo
     subjectOn(open, async (fixture) => {
       const provider = await fixture.create(plugin, peer(fixture))
       fixture.defer(() => provider.close())
-      return { provider, ...x509Organizations() }
+      return { provider, ...x509Organizations(plugin.capabilities.keyType) }
     })
   identityConformance(api, { ...suite, verifies: plugin.capabilities.verifies, create })
 }

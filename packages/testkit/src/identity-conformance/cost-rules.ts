@@ -5,7 +5,7 @@ import { mspConfig, serializeIdentity } from '@heddle/sdk'
 import { N } from '../crypto-conformance/curve.ts'
 import { NotTested, type Rules } from '../test-api.ts'
 import type { IdentitySubject } from './subject.ts'
-import { authority } from './x509-organizations.ts'
+import { authority, untrustedCodes } from './x509-organizations.ts'
 
 const DATA = Uint8Array.of(1, 2, 3)
 const TOO_EXPENSIVE = { code: 'IDENTITY_TOO_EXPENSIVE' }
@@ -93,6 +93,7 @@ export const costRules: Rules<IdentitySubject> = {
   'refuses an MSP with 30 roots of one subject unless it had them, and then keeps its verdicts': async ({
     provider,
     organizations,
+    keyType,
   }) => {
     if (provider.screenMsp === undefined) throw new NotTested('the provider refuses no MSP for its cost')
     if (FabricMSPConfig.decode(MSPConfig.decode(organizations[0]!.mspConfig).config).rootCerts.length === 0)
@@ -107,12 +108,13 @@ export const costRules: Rules<IdentitySubject> = {
 
     const membership = provider.createMembership([configOf(30)])
     const [member, stranger] = [roots[0]!, roots[30]!].map((root) =>
-      serializeIdentity('A', root.issue({ enrollmentId: 'ann', role: 'client' }).certificate),
+      serializeIdentity('A', root.issue({ enrollmentId: 'ann', role: 'client' }, { keyType }).certificate),
     ) as [Uint8Array, Uint8Array]
     if (membership.screen !== undefined) assert.throws(() => membership.screen!(member, 'ledger'), TOO_EXPENSIVE)
     await membership.preverify?.(stranger, 'request')?.catch((error) => assert.equal(error.code, TOO_EXPENSIVE.code))
     await membership.preverify?.(stranger, 'ledger')
-    assert.equal(verdictOf(membership, stranger), 'IDENTITY_NOT_TRUSTED')
+    const verdict = verdictOf(membership, stranger)
+    assert.ok(untrustedCodes({ keyType }).includes(String(verdict)), `the verdict on a stranger is ${verdict}`)
     await membership.preverify?.(member, 'request')
     membership.screen?.(member, 'request')
     assert.equal(membership.identity(member).mspId, 'A')

@@ -29,6 +29,8 @@ export interface RefusedIdentity {
 
 /** An identity provider under test, with identities in its format. */
 export interface IdentitySubject extends BackendHooks {
+  /** The type of key for the X.509 members that rules create themselves. Default: `p256`. */
+  readonly keyType?: string | undefined
   readonly provider: IdentityProvider
   /** At least two organizations. */
   readonly organizations: readonly TestOrganization[]

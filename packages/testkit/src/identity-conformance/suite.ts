@@ -6,6 +6,7 @@ import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../te
 import { changeRules } from './changes.ts'
 import { costRules } from './cost-rules.ts'
 import type { IdentitySubject, TestMember } from './subject.ts'
+import { untrustedCodes } from './x509-organizations.ts'
 import { x509Rules } from './x509-rules.ts'
 
 /** The options of {@link identityConformance}. */
@@ -118,7 +119,7 @@ const tests: Record<string, (subject: IdentitySubject) => Promise<void> | void> 
       for (let i = 0; i < 2; i++) {
         assert.throws(
           () => membership.identity(Uint8Array.from(identity)),
-          (error) => hasCode(code)(error),
+          (error) => hasCode(...(code === 'IDENTITY_NOT_TRUSTED' ? untrustedCodes(subject) : [code]))(error),
           what,
         )
       }

@@ -8,18 +8,18 @@ const DAY_MS = 86_400_000
 const ISSUED_AT = Date.now() - 2 * DAY_MS
 
 type EnrollmentRole = 'client' | 'peer' | 'admin' | 'orderer'
+type IssueOptions = Parameters<CertificateAuthority['issue']>[1]
 
 export const authority = (name: string, seed = name): CertificateAuthority =>
   CertificateAuthority.createRoot({ commonName: name }, { clock: { now: () => ISSUED_AT }, random: seededRandom(seed) })
 
-function member(
-  ca: CertificateAuthority,
-  mspId: string,
-  role: EnrollmentRole,
-  id: string = role,
-  lifetime = 365 * DAY_MS,
-): TestMember {
-  const { certificate, privateKey } = ca.issue({ enrollmentId: id, role }, { lifetime })
+/** Returns the codes for a certificate from an unknown CA. With a large key, a provider may refuse to parse it at all. */
+export function untrustedCodes({ keyType }: Pick<IdentitySubject, 'keyType'>): readonly string[] {
+  return keyType === undefined ? ['IDENTITY_NOT_TRUSTED'] : ['IDENTITY_NOT_TRUSTED', 'IDENTITY_MALFORMED']
+}
+
+function enroll(ca: CertificateAuthority, mspId: string, role: EnrollmentRole, id: string, options: IssueOptions): TestMember {
+  const { certificate, privateKey } = ca.issue({ enrollmentId: id, role }, options)
   const roles: readonly Role[] = ['member', role]
   return {
     identity: serializeIdentity(mspId, certificate),
@@ -31,17 +31,21 @@ function member(
 /**
  * Returns X.509 organizations with one root CA each, the second also with an intermediate CA, and identities that they
  * reject.
+ *
+ * @param keyType the type of the members' keys. Default: `p256`.
  */
-export function x509Organizations(): Pick<IdentitySubject, 'organizations' | 'refused' | 'expired'> {
+export function x509Organizations(keyType?: string): Pick<IdentitySubject, 'organizations' | 'refused' | 'expired' | 'keyType'> {
+  const member = (ca: CertificateAuthority, mspId: string, role: EnrollmentRole, id: string = role, lifetime = 365 * DAY_MS) =>
+    enroll(ca, mspId, role, id, { lifetime, keyType })
   const root = authority('root 1')
   const upper = authority('root 2')
   const lower = upper.createIntermediate({ commonName: 'intermediate 2' })
   const roles = ['client', 'peer', 'admin', 'orderer'] as const
   const first = roles.map((role) => member(root, 'Org1MSP', role))
   const second = roles.map((role) => member(lower, 'Org2MSP', role))
-  const revoked = root.issue({ enrollmentId: 'revoked', role: 'client' })
+  const revoked = root.issue({ enrollmentId: 'revoked', role: 'client' }, { keyType })
   root.revoke(revoked.certificate)
-  const unitless = root.issueTls('unitless', [])
+  const unitless = root.issueTls('unitless', [], { keyType })
   const organizations: TestOrganization[] = [
     {
       mspId: 'Org1MSP',
@@ -74,6 +78,7 @@ export function x509Organizations(): Pick<IdentitySubject, 'organizations' | 're
     },
   ]
   return {
+    keyType,
     organizations,
     refused,
     expired: member(root, 'Org1MSP', 'client', 'expired', DAY_MS),

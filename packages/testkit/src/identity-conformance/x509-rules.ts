@@ -22,25 +22,36 @@ const principal = (kind: keyof typeof MSPPrincipalClassification, bytes: Uint8Ar
 })
 
 /** Returns a membership whose MSPs A and B share a root, and a client of A. */
-function twins(provider: IdentityProvider) {
+function twins(provider: IdentityProvider, keyType: string | undefined) {
   const root = authority('root')
   const configs = ['A', 'B'].map((mspId) => mspConfig({ mspId, roots: [root.certificate] }))
-  const { certificate } = root.issue({
-    enrollmentId: 'ann',
-    role: 'client',
-    organizationalUnits: ['sales'],
-    attributes: { level: '3' },
-  })
+  const { certificate } = root.issue(
+    {
+      enrollmentId: 'ann',
+      role: 'client',
+      organizationalUnits: ['sales'],
+      attributes: { level: '3' },
+    },
+    { keyType },
+  )
   const membership = provider.createMembership(configs)
-  return { provider, root, configs, certificate, membership, identity: membership.identity(serializeIdentity('A', certificate)) }
+  return {
+    provider,
+    keyType,
+    root,
+    configs,
+    certificate,
+    membership,
+    identity: membership.identity(serializeIdentity('A', certificate)),
+  }
 }
 
 const x509 =
   (rule: (subject: ReturnType<typeof twins>) => void): Rule<IdentitySubject> =>
-  ({ provider, organizations }) => {
+  ({ provider, organizations, keyType }) => {
     if (FabricMSPConfig.decode(MSPConfig.decode(organizations[0]!.mspConfig).config).rootCerts.length === 0)
       throw new NotTested('the MSPs have no root certificates')
-    rule(twins(provider))
+    rule(twins(provider, keyType))
   }
 
 /** The rules for a provider of X.509 identities. Peers whose providers differ on them would disagree on transactions. */
@@ -96,14 +107,15 @@ export const x509Rules: Rules<IdentitySubject> = {
       assert.throws(() => provider.createMembership(bad), { code: 'IDENTITY_BAD_MSP_CONFIG' })
   }),
 
-  'each membership follows its own rules on roles and Ed25519 keys': x509(({ provider, root, configs }) => {
+  'each membership follows its own rules on roles and Ed25519 keys': x509(({ provider, keyType, root, configs }) => {
     const all = [...configs, mspConfig({ mspId: 'C', roots: [ED25519_ISSUER] })]
-    const orderer = serializeIdentity('A', root.issue({ enrollmentId: 'orderer', role: 'orderer' }).certificate)
+    const orderer = serializeIdentity('A', root.issue({ enrollmentId: 'orderer', role: 'orderer' }, { keyType }).certificate)
     for (const rules of [undefined, { ed25519: true }, { twoRoles: true }, { ed25519: false, twoRoles: false }]) {
       const membership = provider.createMembership(all, rules)
       for (const [bytes, isValid] of [
         [orderer, !rules?.twoRoles],
-        [serializeIdentity('C', ED25519_CLIENT), rules?.ed25519],
+        // A plugin with a key type of its own need not accept any other.
+        ...(keyType === undefined ? [[serializeIdentity('C', ED25519_CLIENT), rules?.ed25519] as const] : []),
       ] as const) {
         if (isValid) membership.identity(bytes)
         else assert.throws(() => membership.identity(bytes), { name: 'IdentityError' }, `under ${JSON.stringify(rules)}`)
