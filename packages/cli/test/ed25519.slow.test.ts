@@ -2,9 +2,20 @@ import { createPrivateKey, sign, X509Certificate } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Block } from '@heddle/api/model'
 import { serveConfigured } from '@heddle/fabric'
 import { connect } from '@heddle/fabric/client'
-import { createNetwork, defineChaincode, type NetworkDefinition, systemClock } from '@heddle/sdk'
+import {
+  createNetwork,
+  defineChaincode,
+  exportBundle,
+  foundChannel,
+  joinChannel,
+  type NetworkDefinition,
+  prepareNetwork,
+  resolveConfig,
+  systemClock,
+} from '@heddle/sdk'
 import { readMspFolder } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { expect, it, onTestFinished } from 'vitest'
@@ -104,6 +115,28 @@ it.each<[string, Partial<NetworkDefinition>]>([
   )
   await using network = await createNetwork({ ...definition, channels: withV3 })
   await network.gateway('Org1').contract('store').submit('put', 'a')
+})
+
+it('an organization with Ed25519 nodes does not join a channel without V3_0', async () => {
+  const config = resolveConfig(
+    {
+      consortium: true,
+      organizations: [{ name: 'Org1', keyType }],
+      orderers: { organization: 'Org1', nodes: 1 },
+      nodes: { 'peer0.org1': '127.0.0.1:7051', 'orderer0.org1': '127.0.0.1:7050' },
+      storage: { folder: await temporaryFolder() },
+    },
+    { from: 'code', base: import.meta.url },
+  )
+  await prepareNetwork(config)
+  const founding = { name: 'main', bundles: [await exportBundle(config)], ordering: 'solo', base: import.meta.url }
+  await expect(foundChannel(founding)).rejects.toThrow(/lacks the capability V3_0; give the channel/)
+  // A founder with other tools would not have been stopped.
+  const block = await foundChannel({ ...founding, capabilities: ['V3_0'] })
+  const data = [Buffer.from(Buffer.from(block.data[0]!).toString('latin1').replace('V3_0', 'V2_0'), 'latin1')]
+  const lacking = Block.create(0, new Uint8Array(0), data)
+  await expect(joinChannel(config, lacking)).rejects.toThrow(/lacks the capability V3_0; once a config update has added/)
+  await expect(joinChannel(config, block)).resolves.toMatchObject({ isNew: true })
 })
 
 it('an existing channel without V3_0 refuses a client, a peer and an organization with Ed25519 keys', async () => {

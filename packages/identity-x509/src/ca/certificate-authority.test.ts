@@ -9,6 +9,7 @@ import { FIXTURE_NOW, seededAuthority } from '../../test/support/pki/ca/seeded-a
 import { parseCertificate } from '../msp/certificate.ts'
 import { parseRevocationList } from '../msp/revocation-list.ts'
 import { CertificateAuthority } from './certificate-authority.ts'
+import { presentedCertificate } from './presented-certificate.ts'
 import { newSigningKey } from './signing-key.ts'
 import { signingRequest } from './signing-request.ts'
 
@@ -87,6 +88,22 @@ describe.skipIf(!hasOpenssl())('openssl (skipped only where the openssl command 
 })
 
 describe('enrollment', () => {
+  it.each([
+    ['ed25519', undefined],
+    ['p384', 'p384'],
+    ['ml-dsa-44', 'ml-dsa-44'],
+  ])('certifies a CSR for a key of the type %s only with its own signature, and renews with that type', (type, keyType) => {
+    const registration = { enrollmentId: type, role: 'client' } as const
+    const key = newSigningKey(type)
+    const request = signingRequest(type, key)
+    const { certificate } = root.issue(registration, { request, keyType })
+    expect(presentedCertificate(certificate).belongsTo(encodePem('PRIVATE KEY', key.pkcs8))).toBe(true)
+    expect(presentedCertificate(root.renew(registration, { replaces: certificate }).certificate).keyType).toBe(type)
+    const forged = signingRequest(type, { ...key, sign: newSigningKey(type).sign })
+    expect(() => root.issue(registration, { request: forged, keyType })).toThrow(refusal('CA_BAD_REQUEST'))
+    if (keyType !== undefined) expect(() => root.issue(registration, { request })).toThrow(/not of the type p256 or ed25519/)
+  })
+
   it('rejects a malformed CSR and one with a wrong signature', () => {
     const bytes = Uint8Array.from(pemBlock(signingRequest('x', newSigningKey())).bytes)
     bytes[bytes.length - 1] = bytes.at(-1)! ^ 1

@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
 import type { CryptoProvider, SignaturePool, VerifyJob } from '@heddle/api/identity'
 import { afterEach, describe, expect, it, vi } from 'vitest'
+import { ed25519Crypto } from '../crypto/ed25519-crypto.ts'
 import { nobleCrypto } from '../crypto/noble-crypto.ts'
 import { opensslCrypto } from '../crypto/openssl-crypto.ts'
 import { InlineSignaturePool } from './inline-signature-pool.ts'
@@ -53,6 +54,22 @@ describe('a signature pool', () => {
     const messages = Array.from({ length: 300 }, (_, i) => Buffer.from(`message ${i}`))
     const signatures = await Promise.all(messages.map((message) => pool.sign(key, message)))
     for (const [i, signature] of signatures.entries()) expect(nobleVerify(messages[i]!, signature)).toBe(true)
+  })
+
+  it('signs and verifies with Ed25519 on workers', async () => {
+    const pool = threaded()
+    await untilThreaded(pool)
+    const edKey = ed25519Crypto.generateKeyPair()
+    const messages = Array.from({ length: 300 }, (_, i) => Buffer.from(`message ${i}`))
+    const signatures = await Promise.all(messages.map((message) => pool.sign(edKey, message)))
+    const list = messages.map((message, i) => ({
+      key: edKey.publicKey,
+      message,
+      signature: signatures[i % 3 === 0 ? i + 1 : i]!,
+    }))
+    const before = pool.threadNanoseconds
+    do expect(await pool.verifyAll(list)).toEqual(expected(list))
+    while (pool.threadNanoseconds === before)
   })
 
   it('runs a few jobs synchronously, without workers', () => {

@@ -35,7 +35,7 @@ export function consortiumProblems({ channels = {} }: NetworkDefinition, config:
   const hasNodes = config.orderers.length > 0 || config.organizations.some(({ peers }) => peers.length > 0)
   if (hasNodes && config.nodes.length === 0) report("needs the address of each node under 'nodes'")
   for (const [name, channel] of Object.entries(channels))
-    for (const key of ['organizations', 'batch', 'policies', 'acls', 'fork'] as const)
+    for (const key of ['organizations', 'batch', 'capabilities', 'policies', 'acls', 'fork'] as const)
       if (channel?.[key] !== undefined)
         report('has no effect in a consortium, whose channels are defined by their genesis blocks', ['channels', name, key])
   return problems

@@ -4,11 +4,12 @@ import { systemClock } from '@heddle/api/utilities'
 import { memberCertificate } from '@heddle/identity-x509/internal/admission/delegation'
 import * as encoding from '@heddle/identity-x509/internal/ca/certificate-encoding'
 import { signerOfKey } from '@heddle/identity-x509/internal/ca/own-key'
+import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
 import { newSigningKey } from '@heddle/identity-x509/internal/ca/signing-key'
 import { readSigningRequest } from '@heddle/identity-x509/internal/ca/signing-request'
 import { fabricAttributes, parseCertificate } from '@heddle/identity-x509/internal/msp/certificate'
 import { expect, it } from 'vitest'
-import { delegateTls, requestWith } from './external-key.ts'
+import { credentialsOf, delegateTls, requestWith } from './external-key.ts'
 import { type Member, OrganizationIdentities } from './identities.ts'
 
 const org = new OrganizationIdentities('Org1', 'Org1MSP', { clock: systemClock, random: systemRandom(), deterministic: false })
@@ -21,6 +22,17 @@ it('resolves a delegated TLS certificate to the certificate of its member, and a
   const { certificates } = await delegateTls(peer, signer(peer))
   expect(memberCertificate(parse(certificates)).raw).toEqual(parse(peer.certificate).raw)
   expect(memberCertificate(parse(other.certificate)).raw).toEqual(parse(other.certificate).raw)
+})
+
+it.each([
+  ['ed25519', 'ed25519'],
+  ['ed448', 'p256'],
+  ['secp256k1', 'p256'],
+])('a member with a key of the type %s presents one of the type %s in TLS', (keyType, inTls) => {
+  const { certificate, privateKey } = org.authority.issue({ enrollmentId: keyType, role: 'peer' }, { keyType })
+  const { certificates } = credentialsOf({ ...peer, certificate, privateKey: privateKey! })
+  expect(presentedCertificate(certificates).keyType).toBe(inTls)
+  expect(memberCertificate(parse(certificates)).raw).toEqual(parse(certificate).raw)
 })
 
 it('refuses a delegation that is copied to another TLS key or to another certificate of the same key', async () => {
