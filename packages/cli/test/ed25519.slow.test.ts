@@ -139,7 +139,7 @@ it('an organization with Ed25519 nodes does not join a channel without V3_0', as
   await expect(joinChannel(config, block)).resolves.toMatchObject({ isNew: true })
 })
 
-it('an existing channel without V3_0 refuses a client, a peer and an organization with Ed25519 keys', async () => {
+it('an existing channel without V3_0 refuses a client, a peer, an organization and orderers with Ed25519 keys', async () => {
   const definition = { ...common, organizations: ['Org1'], storage: { folder: await temporaryFolder() } }
   await (await createNetwork(definition)).stop()
   await expect(createNetwork({ ...definition, channels: withV3 })).rejects.toMatchObject({ code: 'CONFIG_DIFFERS_FROM_LEDGER' })
@@ -155,6 +155,8 @@ it('an existing channel without V3_0 refuses a client, a peer and an organizatio
   const refusal = /has an Ed25519 key, but channel main lacks the capability V3_0; first add V3_0/
   await expect(organization.addPeer('peer1.org1')).rejects.toThrow(refusal)
   await expect(network.channel('main').addOrganization({ name: 'Org2', keyType })).rejects.toThrow(refusal)
+  const orderers = { organization: 'Notary', nodes: 3, keyType } as const
+  await expect(network.channel('main').migrate({ ordering: 'raft', orderers })).rejects.toThrow(refusal)
   await network.stop()
   await expect(createNetwork({ ...changed, organizations: [{ name: 'Org1', peers: 2, keyType }] })).rejects.toThrow(refusal)
 })

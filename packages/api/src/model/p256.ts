@@ -6,9 +6,6 @@ export const ORDER = fromHex('ffffffff00000000ffffffffffffffffbce6faada7179e84f3
 /** Floor of n / 2: the largest s of a low-S signature. */
 export const HALF_ORDER = fromHex('7fffffff800000007fffffffffffffffde737d56d38bcf4279dce5617e3192a8')
 
-/** The DER of the curve's object identifier, which is the algorithm parameter of a key. */
-export const CURVE = fromHex('06082a8648ce3d030107')
-
 // All P-256 keys have the same length, so their DER prefixes are constant. The verification threads therefore need no
 // ASN.1 library.
 const ALGORITHM = '301306072a8648ce3d020106082a8648ce3d030107'

@@ -11,9 +11,9 @@ import type { AuthorityConfig } from '@heddle/core/internal/config/definition'
 import { DiskWatch } from '@heddle/core/internal/node/disk-watch'
 import { lockNodeFolder } from '@heddle/core/internal/node/staged-restore'
 import { loadPlugin } from '../compose/plugins/builtin-plugins.ts'
-import { memberKeyType } from '../pki/member-key-type.ts'
 import { newTlsAuthority, openTlsAuthority } from '../pki/tls-authority.ts'
 import type { NetworkComponents } from './components.ts'
+import { pluginKeyType } from './member-key-type.ts'
 
 export type AuthorityDeps = Pick<NetworkComponents, 'config' | 'topology' | 'scope' | 'environment' | 'disks' | 'organizations'>
 
@@ -64,7 +64,7 @@ async function serve(deps: AuthorityDeps, service: AuthorityService, at: Authori
     config.folder === undefined ? undefined : await openTlsAuthority(config.folder, kind, organization, environment)
   const tls = storedTls?.authority ?? newTlsAuthority(organization, environment)
   const hosts = [address.host, 'localhost', '127.0.0.1', ...(isWildcardAddress(listen.host) ? [] : [listen.host])]
-  const keyType = await memberKeyType(config, organization)
+  const keyType = await pluginKeyType(config)
   const host = (port: number): AuthorityHost => ({
     name,
     organization,

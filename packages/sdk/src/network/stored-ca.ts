@@ -20,6 +20,7 @@ import { writeMspFolder } from '../pki/msp-folder.ts'
 import { OrganizationFolder, readJson } from '../pki/organization-folder.ts'
 import { organizationPath } from '../pki/organization-path.ts'
 import { openTlsAuthority } from '../pki/tls-authority.ts'
+import { pluginKeyType } from './member-key-type.ts'
 import { refuseOldNodes } from './old-nodes.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
 import { readServiceRegistry } from './service-registry.ts'
@@ -87,7 +88,8 @@ export async function openStoredCas(
   try {
     const environment = { clock: systemClock, random: systemRandom(), logger: silentLogger, metrics: noMetrics } as Environment
     externalKeys = await openExternalKeys(config, environment)
-    const store = await openIdentities(config, { ...environment, externalKeys }, readServiceRegistry)
+    const keyType = await pluginKeyType(config)
+    const store = await openIdentities(config, { ...environment, externalKeys, keyType }, readServiceRegistry)
     await store.save()
     return {
       get(organization) {

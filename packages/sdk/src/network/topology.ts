@@ -5,6 +5,7 @@ import type { KeyEnvironment } from '../pki/identities.ts'
 import type { IdentityStore } from '../pki/identity-store.ts'
 import { openIdentities } from '../pki/local-identity-store.ts'
 import { openPreparedIdentities } from '../pki/prepared-identity-store.ts'
+import { pluginKeyType } from './member-key-type.ts'
 import { readServiceRegistry } from './service-registry.ts'
 import { unknownName } from './unknown-name.ts'
 
@@ -77,10 +78,10 @@ export class Topology {
    *
    * @throws NetworkError NETWORK_NOT_PREPARED, NETWORK_DATA_CORRUPT
    */
-  openIdentities(environment: KeyEnvironment): Promise<IdentityStore> {
+  async openIdentities(environment: KeyEnvironment): Promise<IdentityStore> {
     const { config, selected } = this
     return selected === undefined
-      ? openIdentities(config, environment, readServiceRegistry)
+      ? openIdentities(config, { ...environment, keyType: await pluginKeyType(config) }, readServiceRegistry)
       : openPreparedIdentities(config, environment, selected, readServiceRegistry)
   }
 

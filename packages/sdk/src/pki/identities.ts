@@ -47,6 +47,8 @@ export interface Member {
 export interface KeyEnvironment extends Environment {
   /** Undefined if nothing could provide a key that is not in a file, so that a missing file means damage. */
   readonly externalKeys?: ExternalKeys | undefined
+  /** The type of key for the members of an organization that names none. */
+  readonly keyType?: string | undefined
 }
 
 /** The content of a new member's certificate. */

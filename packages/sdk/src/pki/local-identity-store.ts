@@ -2,7 +2,6 @@ import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { NetworkConfig, OrdererOrganizationConfig, OrganizationConfig } from '@heddle/core/internal/config/definition'
 import { authorityName, hasKey, type KeyEnvironment, OrganizationIdentities } from './identities.ts'
 import type { IdentityStore, ServiceRegistryReader } from './identity-store.ts'
-import { memberKeyType } from './member-key-type.ts'
 import type { OrganizationFolder } from './organization-folder.ts'
 import { renewUsers } from './renew-users.ts'
 
@@ -49,7 +48,7 @@ export async function openIdentities(
       const sources = { clock, random, externalKeys, deterministic: seed !== undefined }
       identities = new OrganizationIdentities(name, mspId, sources, undefined, { subjects, publicKey })
     }
-    identities.keyType = keyType ?? (await memberKeyType(config, name))
+    identities.keyType = keyType ?? environment.keyType
     if (folder !== undefined) identities.issuedByService = readService.bind(undefined, config, environment, identities)
     organizations.set(name, identities)
     return identities

@@ -115,8 +115,11 @@ export const costRules: Rules<IdentitySubject> = {
     await membership.preverify?.(stranger, 'ledger')
     const verdict = verdictOf(membership, stranger)
     assert.ok(untrustedCodes({ keyType }).includes(String(verdict)), `the verdict on a stranger is ${verdict}`)
-    await membership.preverify?.(member, 'request')
-    membership.screen?.(member, 'request')
+    // With a large key, a certificate may be too expensive for a request to such an MSP even if it is genuine.
+    if (keyType === undefined) {
+      await membership.preverify?.(member, 'request')
+      membership.screen?.(member, 'request')
+    }
     assert.equal(membership.identity(member).mspId, 'A')
   },
 }

@@ -13,9 +13,11 @@ type IssueOptions = Parameters<CertificateAuthority['issue']>[1]
 export const authority = (name: string, seed = name): CertificateAuthority =>
   CertificateAuthority.createRoot({ commonName: name }, { clock: { now: () => ISSUED_AT }, random: seededRandom(seed) })
 
-/** Returns the codes for a certificate from an unknown CA. With a large key, a provider may refuse to parse it at all. */
+/** Returns the codes for an untrusted certificate. A provider with its own key type may refuse a large key, or a CA's P-256 key, first. */
 export function untrustedCodes({ keyType }: Pick<IdentitySubject, 'keyType'>): readonly string[] {
-  return keyType === undefined ? ['IDENTITY_NOT_TRUSTED'] : ['IDENTITY_NOT_TRUSTED', 'IDENTITY_MALFORMED']
+  return keyType === undefined
+    ? ['IDENTITY_NOT_TRUSTED']
+    : ['IDENTITY_NOT_TRUSTED', 'IDENTITY_MALFORMED', 'IDENTITY_UNSUPPORTED_KEY']
 }
 
 function enroll(ca: CertificateAuthority, mspId: string, role: EnrollmentRole, id: string, options: IssueOptions): TestMember {

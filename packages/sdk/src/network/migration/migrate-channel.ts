@@ -66,6 +66,8 @@ export async function migrateChannel(
     // After the handover, the configuration may still name the plugin that the channel has left.
     const isFinishing = isJustHandedOver && maintenance && !namesTarget
     const to = options.abort === true || isFinishing ? from : await scheme.target(options)
+    // This also holds for BFT, which adds V3_0 only with the handover, after the new orderers' organization has signed.
+    deps.channels.checkNodeKeys(current, scheme.orderersOf(to, channel))
     return {
       from: endOf(from),
       to: endOf(to),
