@@ -15,7 +15,10 @@ it("Fabric and Heddle accept each other's Ed25519 signatures", async () => {
   const writeThrough = async ({ address, organization, keys }: NodeLayout, value: string): Promise<void> => {
     using gateway = await connect(
       { address, tls: { roots: join(keys, 'tls', 'ca.crt') } },
-      { identity: { mspId: `${organization}MSP`, mspFolder: join(network.user(organization, 'User1'), 'msp') }, channel: CHANNEL },
+      {
+        identity: { mspId: `${organization}MSP`, mspFolder: join(network.user(organization, 'User1'), 'msp') },
+        channel: CHANNEL,
+      },
     )
     const records = gateway.contract('records')
     await eventually(`${value} commits`, () => records.submit('put', value, value))

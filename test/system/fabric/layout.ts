@@ -133,7 +133,12 @@ export class Layout {
     }
     return {
       Profiles: {
-        Test: { Policies: meta(), Capabilities: { [consensus === 'BFT' || ed25519 ? 'V3_0' : 'V2_0']: true }, Orderer, Application },
+        Test: {
+          Policies: meta(),
+          Capabilities: { [consensus === 'BFT' || ed25519 ? 'V3_0' : 'V2_0']: true },
+          Orderer,
+          Application,
+        },
       },
     }
   }
