@@ -42,6 +42,7 @@ describe('the plugin guide', () => {
       'state-db.ts',
       'identity.ts',
       'banning-identity.ts',
+      'ml-dsa-identity.ts',
       'ed448-identity.ts',
       'chaincode-runtime.ts',
       'dissemination.ts',

@@ -107,7 +107,7 @@ export const ASSERTED_INPUTS: Readonly<Record<string, readonly string[]>> = {
     'Credentials.privateKey',
   ],
   'refuses a connected caller once its certificate is revoked': ['TransportOptions.admission'],
-  'renews a certificate for the requested key': ['AuthorityAddress.host', 'AuthorityHost.enrollment', 'AuthorityHost.listen'],
+  'renews a certificate for the requested key': ['AuthorityAddress.host', 'AuthorityHost.listen'],
   'issues a TLS certificate from the TLS CA': ['AuthorityHost.tls', 'RenewalRequest.hosts'],
   'issued lists a renewed certificate': ['AuthorityService.issued(caCertificate)', 'AuthorityService.issued(disk)'],
   'rejects a key of an unknown provider': ['PrivateKey.provider'],

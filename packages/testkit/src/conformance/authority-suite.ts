@@ -16,8 +16,8 @@ interface Member extends EnrolledMember {
 const newRoot = (commonName: string): CertificateAuthority =>
   CertificateAuthority.createRoot({ commonName }, { clock: systemClock, random: systemRandom() })
 
-function enroll(ca: CertificateAuthority, name: string): Member {
-  const { certificate, privateKey } = ca.issue({ enrollmentId: name, role: 'peer' })
+function enroll(ca: CertificateAuthority, name: string, keyType?: string): Member {
+  const { certificate, privateKey } = ca.issue({ enrollmentId: name, role: 'peer' }, { keyType })
   return { name, role: 'peer', certificate, privateKey: privateKey! }
 }
 
@@ -35,7 +35,7 @@ async function serve(fixture: Fixture, plugin: Target<'certificateAuthority'>['p
   const revoked = { ...enroll(root, 'peer1'), revokedAt: Date.now() }
   const state = { registry: [member, revoked].map(registryEntry), published: '', trusted: [tls.certificate] }
   let server: AuthorityServer
-  const start = async (): Promise<void> => {
+  const start = async (keyType?: string): Promise<void> => {
     server = await service.serve({
       name: 'ca.org1',
       organization: 'Org1',
@@ -44,6 +44,7 @@ async function serve(fixture: Fixture, plugin: Target<'certificateAuthority'>['p
       hosts: ['127.0.0.1'],
       enrollment: root.record(),
       tls: tls.record(),
+      keyType,
       known: [member, revoked].map(({ privateKey: _, ...known }) => known),
       registry: async () => state.registry,
       publish: async (list) => {
@@ -60,7 +61,7 @@ async function serve(fixture: Fixture, plugin: Target<'certificateAuthority'>['p
     given: Partial<RenewalRequest> = {},
     signal?: AbortSignal,
   ): Promise<Member> => {
-    const key = newKeyFor(name)
+    const key = newKeyFor(name, undefined, presentedCertificate(certificate).keyType)
     const client = service.connect({ ...server.address, name: 'ca.org1', trusted: state.trusted }, environment)
     const renewed = await client.reenroll(
       { certificate, privateKey, request: key.request, purpose: 'member', hosts: ['peer0.example'], ...given },
@@ -85,6 +86,20 @@ const rules: Rules<Awaited<ReturnType<typeof serve>>> = {
   'renews a certificate for the requested key, with the same name and role': async ({ root, member, renew }) => {
     const names = assertIssued(await renew(member), root).subject.split(/\n| \+ /)
     assert.ok(names.includes('CN=peer0') && names.includes('OU=peer'), `the subject is ${names.join(', ')}`)
+  },
+
+  'renews Ed25519 keys, and keys of the type that the host names': async ({ root, state, start, stop, renew }) => {
+    for (const [type, named] of [
+      ['ed25519', undefined],
+      ['ed448', 'ed448'],
+      ['p384', 'p384'],
+    ]) {
+      const member = enroll(root, `peer-${type}`, type)
+      state.registry = [...state.registry, registryEntry(member)]
+      await stop()
+      await start(named)
+      assertIssued(await renew(member), root)
+    }
   },
 
   'issues a TLS certificate from the TLS CA, for the requested hosts': async ({ tls, member, renew }) => {
