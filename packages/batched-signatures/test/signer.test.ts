@@ -15,13 +15,13 @@ async function busySigner() {
   const key = new TestKey()
   const answers: (() => void)[] = []
   const signer = batchedFormat.signer({ sign: (data) => new Promise((resolve) => answers.push(() => resolve(key.sign(data)))) })
-  const signInTurns = async (count: number): Promise<Promise<Uint8Array>[]> => {
+  const signInTurns = async (count: number): Promise<{ signed: Promise<Uint8Array[]> }> => {
     const signatures: Promise<Uint8Array>[] = []
     for (let i = 0; i < count; i++) {
       signatures.push(Promise.resolve(signer.sign(message(i))))
       await nextTurn()
     }
-    return signatures
+    return { signed: Promise.all(signatures) }
   }
   await signInTurns(2)
   expect(answers).toHaveLength(2)
@@ -50,21 +50,21 @@ it.each([
 
 it('collects the messages of several turns while its key is busy, and signs them as soon as it is free', async () => {
   const { answers, signInTurns } = await busySigner()
-  const waiting = await signInTurns(4)
+  const { signed } = await signInTurns(4)
   expect(answers).toHaveLength(2)
   answers[0]!()
   await nextTurn()
   answers[2]!()
-  expect((await Promise.all(waiting)).map((each) => decodeSignature(each)?.siblings.length)).toEqual([2, 2, 2, 2])
+  expect((await signed).map((each) => decodeSignature(each)?.siblings.length)).toEqual([2, 2, 2, 2])
   expect(vi.getTimerCount()).toBe(0)
 })
 
 it('does not wait forever for a key that has lost two requests', async () => {
   const { answers, signInTurns } = await busySigner()
-  const [waiting] = await signInTurns(1)
+  const { signed } = await signInTurns(1)
   vi.runOnlyPendingTimers()
   answers[2]!()
-  expect(await waiting).toHaveLength(64)
+  expect((await signed)[0]).toHaveLength(64)
 })
 
 it('fails every message of a batch with the error of the key, and signs the next batch', async () => {

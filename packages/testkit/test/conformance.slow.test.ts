@@ -18,6 +18,7 @@ import * as environmentPorts from '../../api/src/ports/descriptors/environment.t
 import * as identityPorts from '../../api/src/ports/descriptors/identity.ts'
 import * as servicePorts from '../../api/src/ports/descriptors/services.ts'
 import * as storePorts from '../../api/src/ports/descriptors/stores.ts'
+import { batchedFormat } from '../../batched-signatures/src/index.ts'
 import fileLog from '../../cli/templates/ordering.ts'
 import service from '../../cli/templates/service.ts'
 import { PLUGIN_KINDS } from '../../core/src/compose/plugins/plugin-kinds.ts'
@@ -86,6 +87,7 @@ const withKeys = changed(await builtIn('identity', 'x509'), () => ({
     keys.set(key.publicKey.raw.join(), key)
     return key.publicKey.raw
   },
+  signatureFormat: () => batchedFormat,
   signWith: async ({ publicKey }, message) => opensslCrypto.sign(keys.get(publicKey.join())!, message),
   signWithSync: ({ publicKey }, message) => opensslCrypto.sign(keys.get(publicKey.join())!, message),
 }))

@@ -5,6 +5,7 @@ import { boundHooks } from '../backend.ts'
 import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { changeRules } from './changes.ts'
 import { costRules } from './cost-rules.ts'
+import { formatRules } from './format-rules.ts'
 import type { IdentitySubject, TestMember } from './subject.ts'
 import { untrustedCodes } from './x509-organizations.ts'
 import { x509Rules } from './x509-rules.ts'
@@ -288,6 +289,7 @@ const ONLY_WHERE_VERIFIED = [
   'verdicts stay correct in large, repeated and concurrent batches',
   'signs with ECDSA in DER with low S, and rejects high S, as Fabric does',
   'a signature is canonical, and nothing else that anyone can make of it both verifies and is canonical',
+  'the signatures of transactions hold for their own message and key only, in any format and whatever was verified before',
 ]
 
 /** Registers the conformance tests of an identity provider: membership, roles, rejections and signatures. */
@@ -299,7 +301,7 @@ export function identityConformance(api: TestApi, suite: IdentitySuite): void {
     api,
     {
       name: `IdentityProvider: ${suite.name}`,
-      rules: { ...tests, ...x509Rules, ...changeRules, ...costRules },
+      rules: { ...tests, ...x509Rules, ...changeRules, ...costRules, ...formatRules },
       create: () => suite.create(),
       dispose: (subject) => subject.dispose(),
       features: (subject) => ({ ...boundHooks(subject), externalKeys: subject.provider.generateKey }),
