@@ -1,6 +1,15 @@
 import { ManualClock } from '@heddle/api/internal/environment/clock'
 import { ONBOARDING_MAX_BACKOFF_MS } from '@heddle/api/internal/ordering/limits'
-import { Block, BlockMetadataIndex, SeekContentType, SeekInfo, SignatureHeader } from '@heddle/api/model'
+import {
+  Block,
+  BlockMetadataIndex,
+  ConfigEnvelope,
+  Envelope,
+  Payload,
+  SeekContentType,
+  SeekInfo,
+  SignatureHeader,
+} from '@heddle/api/model'
 import { sleep } from '@heddle/api/utilities'
 import { describe, expect, it, vi } from 'vitest'
 import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
@@ -16,9 +25,11 @@ import {
   textsOf,
   Wire,
 } from '../../../test/support/order/ordering.fixture.ts'
-import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
+import { lastConfigOf } from '../../channel/block/block-metadata.ts'
+import { channelConfigFromBlock, readConfigBlock } from '../../channel/config/load-config.ts'
+import { genesisBlockOf } from '../../channel/genesis/genesis-block.ts'
 import { applyConfigUpdate } from '../../channel/update/config-transaction.ts'
-import { setBatchTimeout } from '../../channel/update/edit-config.ts'
+import { setBatchTimeout, setCapabilities } from '../../channel/update/edit-config.ts'
 import { configEnvelope } from '../../channel/update/sign-update.ts'
 import { ordererMetadata, sealBlock, signedBytes } from './block-assembly.ts'
 import { Onboarding } from './onboarding.ts'
@@ -109,6 +120,14 @@ async function configTransaction(genesis: Block): Promise<Uint8Array> {
   const update = await updateTo(config, setBatchTimeout(config.config, 700), ordererAdmin)
   const { configEnvelope: data } = await applyConfigUpdate(config, update, plainProvider)
   return configEnvelope(CHANNEL, data, liarSigner, { timestamp: 0, nonce: new Uint8Array(24) })
+}
+
+/** Returns a genesis block with a channel capability that may be too old for a new channel. */
+function genesisWith(capability: string): Block {
+  const genesis = testGenesis({ ordererAddresses: ['honest:7050'] })
+  const config = setCapabilities(readConfigBlock(genesis).config, 'channel', [capability])
+  const payload = Payload.encode({ ...Payload.decode(genesis.envelope(0).payload), data: ConfigEnvelope.encode({ config }) })
+  return genesisBlockOf([Envelope.encode({ payload })])
 }
 
 describe('onboarding', () => {
@@ -204,12 +223,15 @@ describe('onboarding', () => {
   })
 
   it.each([
-    ['refuses a true block that names a wrong last config block', 2, 1, ['liar', 'honest']],
-    ['refuses a join block that names no last config block', 5, 0, ['liar', 'honest']],
-    ['accepts an earlier block that names none, like those of Fabric 1.4.0', 4, 0, ['liar']],
-  ])('%s', async (_, number, lastConfig, sources) => {
+    ['refuses a true block that names a wrong last config block', 'V2_0', 2, 1, ['liar', 'honest']],
+    ['refuses a true block that names no last config block', 'V2_0', 4, 0, ['liar', 'honest']],
+    ['refuses a join block that names none, whatever the capabilities', 'V1_3', 5, 0, ['liar', 'honest']],
+    ['accepts an earlier block that names none, if Fabric 1.4.0 may have ordered it', 'V1_3', 4, 0, ['liar']],
+  ])('%s', async (_, capability, number, lastConfig, sources) => {
     const wire = new Wire()
-    await using honest = await orderer(wire, 'honest', ['a', 'b'])
+    await using honest = await testOrderer({ wire, name: 'honest', store: new HeldStore([genesisWith(capability)]) })
+    await order(honest, 'a')
+    await order(honest, 'b')
     const chain = honest.store.blocks
     const batch = { envelopes: [await configTransaction(chain[0]!)], isConfig: true }
     await honest.consensus.host.decide({ batch, consenterMetadata: new Uint8Array(0) }).durable
@@ -220,6 +242,8 @@ describe('onboarding', () => {
     await newcomer.join(chain[5]!, sources)
     await using joined = await testOrderer({ store: newcomer.store })
     expect(joined.host.config.sequence).toBe(1)
+    // The orderer finds its earlier configs, and the start of its consensus, by these numbers.
+    if (sources.includes('honest')) expect(newcomer.store.blocks.map(lastConfigOf)).toEqual([0, 0, 0, 3, 3, 3])
   })
 
   it('does not back off further while it gets more headers', async () => {

@@ -13,6 +13,7 @@ import { OrderError } from '@heddle/api/ordering-service'
 import type { Environment, Logger } from '@heddle/api/utilities'
 import { backoffDelay, sleep } from '@heddle/api/utilities'
 import { checkChain, checkData, isConfigBlock } from '../../channel/block/block-acceptance.ts'
+import { isCurrent } from '../../channel/config/capabilities.ts'
 import { channelConfigFromBlock } from '../../channel/config/load-config.ts'
 import { genesisBlockOf } from '../../channel/genesis/genesis-block.ts'
 import { tipOf } from './block-assembly.ts'
@@ -172,11 +173,11 @@ export class Onboarding {
     let { lastConfig } = chain.tip
     const check = (block: Block): void => {
       this.checkHash(block)
-      // The hash does not cover the number of the last config block, and a chain with a wrong one cannot be opened. The number reads as 0
-      // in blocks of Fabric up to 1.4.0. That is harmless except in the join block, from which the orderer will find its configuration.
+      // The hash does not cover the number of the last config block, by which the orderer finds its configs and the start of its consensus.
+      // The number reads as 0 in blocks of Fabric up to 1.4.0, which cannot have ordered under today's capabilities.
       const [named, expected] = [tipOf(block).lastConfig, isConfigBlock(block) ? block.number : lastConfig]
-      if (named !== expected && (named !== 0 || block.number === joinBlock.number))
-        throw new Error('it names a wrong last config block')
+      const mayNameNone = block.number < joinBlock.number && !isCurrent('channel', chain.config.capabilities.channel)
+      if (named !== expected && !(named === 0 && mayNameNone)) throw new Error('it names a wrong last config block')
       lastConfig = expected
     }
     const catchUp = new CatchUp({ ...this.deps, chain, members: () => members, check, adopted: () => {} })
