@@ -1,15 +1,18 @@
 // What peers make of blocks that honest orderers would not have cut.
 import type { IdentityProvider } from '@heddle/api'
 import { IdentityError } from '@heddle/api/identity'
-import { ChannelHeader, type Config, HeaderType, SignatureHeader, validationCodeName } from '@heddle/api/model'
-import { wrapPort } from '@heddle/api/utilities'
+import { ChannelHeader, type Config, EnvelopeView, HeaderType, SignatureHeader, validationCodeName } from '@heddle/api/model'
+import { type Awaitable, wrapPort } from '@heddle/api/utilities'
 import { batchedFormat } from '@heddle/batched-signatures'
 import { expect, it } from 'vitest'
+import { inSlices } from '../../packages/api/src/concurrency/work-slices.ts'
 import { channelConfigFrom } from '../../packages/core/src/channel/config/load-config.ts'
 import { applyConfigUpdate } from '../../packages/core/src/channel/update/config-transaction.ts'
 import { addCapability } from '../../packages/core/src/channel/update/edit-config.ts'
 import { EndorsementSigner } from '../../packages/core/src/flow/endorse/endorsement-signer.ts'
 import { OwnSignatures } from '../../packages/core/src/flow/validate/own-signatures.ts'
+import { SignatureChecks } from '../../packages/core/src/flow/validate/signature-checks.ts'
+import { checkStructureInSteps } from '../../packages/core/src/flow/validate/transaction-structure.ts'
 import { admin1, admin2, plainChannel, updateTo } from '../../packages/core/test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../packages/core/test/support/channel/plain-identity.fixture.ts'
 import {
@@ -90,6 +93,19 @@ it('a cached verdict on a root does not outlive the membership of its signer', a
   }
   ledger.config = { ...enabled, membership: wrapPort(enabled.membership, { identity }) }
   expect(await ledger.codes(second!)).toEqual(['BAD_CREATOR_SIGNATURE'])
+})
+
+it('the event loop turns while a peer hashes large results for many endorsements with one root', async () => {
+  const event = { name: 'large', payload: 'x'.repeat(2 ** 20) }
+  let signature: Awaitable<Uint8Array> | undefined
+  const endorser = { ...peer1, sign: (message: Uint8Array) => (signature ??= alwaysBatching(peer1).sign(message)) }
+  const view = new EnvelopeView(await transaction({}, { event, endorsers: Array.from({ length: 70 }, () => endorser) }))
+  const checks = new SignatureChecks(provider, undefined)
+  const { endorsements } = await inSlices(checks.add(await inSlices(checkStructureInSteps(view))))
+  let hasTurned = false
+  setImmediate(() => (hasTurned = true))
+  const verdicts = await checks.verify(batchedFormat.verifier(provider))
+  expect([verdicts.isValid(endorsements.at(-1)!), hasTurned]).toEqual([true, true])
 })
 
 it('a config transaction needs an ordinary signature', async () => {

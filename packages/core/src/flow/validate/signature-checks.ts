@@ -1,5 +1,6 @@
 import type { IdentityProvider } from '@heddle/api'
 import type { PublicKey, SignatureVerifier } from '@heddle/api/identity'
+import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
 import { joinBytes } from '@heddle/api/internal/model/byte-slab'
 import { MAX_ENDORSED_BYTES, MAX_ENDORSEMENTS } from '@heddle/api/internal/model/protocol-limits'
 import type { Steps } from '@heddle/api/internal/model/steps'
@@ -141,6 +142,8 @@ export class SignatureChecks {
         batch.push(item)
       }
       verdicts = verdicts.concat(await verifier.verifyAll(batch))
+      // A verifier may hash on this thread and answer from its cache, and would then hold the event loop for all the batches.
+      await yieldToEventLoop()
     }
     return verdicts
   }
