@@ -3,6 +3,7 @@ import { batchedFormat, batchedSignatures } from '@heddle/batched-signatures'
 import { x509Identity } from '@heddle/identity-x509'
 import { pkcs11 } from '@heddle/pkcs11'
 import { configEdits, type Gateway, loadPlugin, type Network, type NetworkOptions, Tokens } from '@heddle/sdk'
+import { checkServable } from '@heddle/sdk/host'
 import { describe, expect, it } from 'vitest'
 import { computeConfigUpdate } from '../../packages/core/src/channel/update/compute-update.ts'
 import { configUpdateEnvelope, signConfigUpdate } from '../../packages/core/src/channel/update/sign-update.ts'
@@ -153,6 +154,13 @@ describe('the capability', () => {
   it('is refused on a channel that is shared with Fabric, even by force', async () => {
     await using network = await start({ channels: { main: { fabric: true } } })
     await expect(network.channel('main').addCapability(capability, { force: true })).rejects.toThrow('shared with Fabric')
+  })
+
+  it('is refused in the genesis block of a channel that is shared with Fabric, and when one is joined as such', async () => {
+    const main = { capabilities: [capability] }
+    await expect(start({ channels: { main: { ...main, fabric: true } } })).rejects.toThrow('shared with Fabric')
+    await using network = await start({ channels: { main } })
+    expect(() => checkServable(network.channel('main').config)).toThrow('set `fabric: false`')
   })
 
   it('cannot be removed, even by force', async () => {

@@ -3,6 +3,7 @@ import type { Block } from '@heddle/api/model'
 import { Config } from '@heddle/api/model'
 import type { Clock, Logger } from '@heddle/api/utilities'
 import { KeyedMutex, Mutex } from '@heddle/api/utilities'
+import { pluginCapabilities } from '@heddle/core/internal/channel/config/capabilities'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { compareConfig } from '@heddle/core/internal/channel/config/compare-config'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
@@ -180,6 +181,12 @@ export function createGenesis(
       'new',
       membersNamed(organizations, [...peers, ...ordererNames(chosen)]),
     )
+  const [capability] = pluginCapabilities(new Set(channel.capabilities))
+  if (capability !== undefined && fabricSettings(config, channel.name, undefined) !== undefined) {
+    const path = `channels.${channel.name}.capabilities`
+    const message = `has ${capability}, which Fabric's nodes do not know, but the channel is shared with Fabric`
+    throw new ConfigError('CONFIG_CONTRADICTION', `${path} ${message}`, { problems: [{ path, message }] })
+  }
   const { absoluteMaxBytes } = channel.batch
   const needed = estimateUpdateBytes({ configBytes: Config.encode(genesisConfig(definition)) })
   if (absoluteMaxBytes < needed) {

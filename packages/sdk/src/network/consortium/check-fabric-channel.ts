@@ -5,7 +5,7 @@ import { formatAddress } from '@heddle/api/internal/model/address'
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import { SerializedIdentity } from '@heddle/api/model'
-import { isCurrent } from '@heddle/core/internal/channel/config/capabilities'
+import { isCurrent, pluginCapabilities } from '@heddle/core/internal/channel/config/capabilities'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { keyFingerprint, raftConsenters } from '@heddle/core/internal/channel/config/raft-consenters'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
@@ -28,6 +28,12 @@ export function checkServable(config: ChannelConfig): void {
   const orderers = nodesOf(config).filter(({ role }) => role === 'orderer')
   if (!isCurrent('application', capabilities.application))
     throw unsuited(config, 'its chaincodes use the lifecycle of Fabric 1.4; raise its application capability to V2_0')
+  const [capability] = pluginCapabilities(capabilities.channel)
+  if (capability !== undefined)
+    throw unsuited(
+      config,
+      `Fabric's nodes do not know its capability ${capability}; set \`fabric: false\` in the channel's settings`,
+    )
   const stray = raftConsenters(ordering).find(
     ({ key }) => !orderers.some(({ identity }) => keyFingerprint(SerializedIdentity.decode(identity).idBytes) === key),
   )
