@@ -134,7 +134,9 @@ describe('the capability', () => {
     await using network = await start({ organizations: ['Org1', 'Org2', 'Org3'], ...lacking('peer0.org2') })
     const channel = network.channel('main')
     await network.peer('peer0.org3').stop()
-    await expect(channel.addCapability(capability)).rejects.toThrow(/peer0.org2 would halt, or share the channel with Fabric.*peer0.org3 did not respond/)
+    await expect(channel.addCapability(capability)).rejects.toThrow(
+      /peer0.org2 would halt, or share the channel with Fabric.*peer0.org3 did not respond/,
+    )
     const { blockNumber } = await channel.addCapability(capability, { force: true })
     await expect
       .poll(() => network.peer('peer0.org2').status().channels[0])
@@ -142,6 +144,22 @@ describe('the capability', () => {
         height: blockNumber,
         halted: { message: expect.stringContaining('configure the identity plugin that provides it') },
       })
+  })
+
+  it.each([
+    ['raft', 3],
+    ['bft', 4],
+  ])('halts a %s orderer that lacks the plugin, which says why', async (ordering, orderers) => {
+    await using network = await start({ ordering, orderers, ...lacking('orderer2.orderer') })
+    // A Raft leader without the plugin would refuse the update.
+    const orderer = network.orderers.find(({ name }) => name === 'orderer2.orderer')!
+    await orderer.stop()
+    await network.channel('main').addCapability(capability, { force: true })
+    await orderer.start()
+    await write(network, network.gateway('Org1', BATCHING))
+    await expect
+      .poll(() => orderer.status().channels[0], { timeout: 60_000 })
+      .toMatchObject({ halted: { message: expect.stringContaining('configure the identity plugin that provides it') } })
   })
 
   it('is refused by an orderer without the plugin', async () => {

@@ -224,13 +224,13 @@ function isNotFound(error: unknown): boolean {
  * configuration.
  *
  * @returns the block to store, and the new configuration if it is a config block
- * @throws OrderError ORDER_BLOCK_REFUSED
+ * @throws OrderError ORDER_BLOCK_REFUSED; ORDER_HALTED after halting the chain at a capability that this node does not know
  */
 async function verifyFetchedBlock(
   fetched: Block,
   tip: Tip,
   config: ChannelConfig,
-  { provider, check }: CatchUpDeps,
+  { chain, channel, provider, check }: CatchUpDeps,
 ): Promise<{ readonly block: Block; readonly next?: ChannelConfig }> {
   let block = fetched
   const rejection = (reason: string, cause: unknown): OrderError =>
@@ -251,6 +251,13 @@ async function verifyFetchedBlock(
   try {
     return { block, next: await validateConfigTransaction(config, block.envelope(0), provider) }
   } catch (cause) {
+    // The orderers have signed the block and the administrators its update, so no other source will send a better one.
+    if (cause instanceof HeddleError && cause.code === 'CHANNEL_UNKNOWN_CAPABILITY') {
+      const message = `block ${block.number} cannot be validated here: ${cause.message}`
+      const halted = new OrderError('ORDER_HALTED', message, { channel, number: block.number }, { cause })
+      chain.halt(halted)
+      throw halted
+    }
     throw rejection('its configuration does not follow from the previous one', cause)
   }
 }

@@ -303,9 +303,8 @@ export class OrderedChain {
     try {
       next = channelConfigFromBlock(block, this.deps.provider)
     } catch (cause) {
-      throw new OrderError('ORDER_BAD_DECISION', 'consensus decided a config envelope that cannot be decoded', this.errorData(), {
-        cause,
-      })
+      const message = `consensus decided a config envelope that cannot be loaded: ${messageOf(cause)}`
+      throw new OrderError('ORDER_BAD_DECISION', message, this.errorData(), { cause })
     }
     if (next.sequence === this.current.sequence + 1) return withEarlierLists(next, this.current)
     throw new OrderError(
