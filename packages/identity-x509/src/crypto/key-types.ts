@@ -18,9 +18,11 @@ export function isBuiltInKeyType(type: string | undefined): boolean {
 }
 
 /** Returns the type of a key, or undefined if Heddle cannot certify such keys. */
-export function keyTypeOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): string | undefined {
-  if (WHOLE_MESSAGE_TYPE.test(asymmetricKeyType ?? '')) return asymmetricKeyType
-  return [...CURVES].find(([, curve]) => curve === asymmetricKeyDetails?.namedCurve)?.[0]
+export function keyTypeOf(key: KeyObject): string | undefined {
+  const type = key.asymmetricKeyType
+  // The details of other keys must not be read: Node takes quadratic time to convert an RSA exponent, which a stranger may have chosen.
+  if (type !== 'ec') return WHOLE_MESSAGE_TYPE.test(type ?? '') ? type : undefined
+  return [...CURVES].find(([, curve]) => curve === key.asymmetricKeyDetails?.namedCurve)?.[0]
 }
 
 /** Returns the hash that node:crypto needs to sign or verify with a key. */

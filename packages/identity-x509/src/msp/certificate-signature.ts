@@ -123,11 +123,14 @@ function cachedKeyObject(key: SubjectPublicKey): KeyObject {
 }
 
 /** Imports a key into node:crypto. Throws if OpenSSL rejects it, or if it is a point in a form that Go does not read. */
-export function keyObjectOf({ spki, algorithm, bits }: SubjectPublicKey): KeyObject {
+export function keyObjectOf({ spki, algorithm, curve, bits }: SubjectPublicKey): KeyObject {
   // Node 22.22 and 24.6 accept the point at infinity and crash when it is used. A compressed P-224 point takes
   // milliseconds to load.
   if (algorithm === Oid.EC_PUBLIC_KEY && bits[0] !== UNCOMPRESSED)
     throw new CryptoError('CRYPTO_BAD_KEY', 'not an uncompressed point', { algorithm })
+  // OpenSSL would compute with a stranger's curve parameters, and gives a copy of a known curve that curve's name.
+  if (algorithm === Oid.EC_PUBLIC_KEY && curve === undefined)
+    throw new CryptoError('CRYPTO_BAD_KEY', 'not a named curve', { algorithm })
   return createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' })
 }
 
