@@ -61,8 +61,10 @@ export class AuthorityOverHttps implements AuthorityClient {
           path,
           method: 'POST',
           ca: [...trusted],
-          // Used only if the CA requires mutual TLS, which an external key cannot do.
-          ...(own.signer === undefined ? { cert: own.certificate, key: own.privateKey } : {}),
+          // Used only if the CA requires mutual TLS, which an external key or one of another type cannot do.
+          ...(own.signer === undefined && presentedCertificate(own.certificate).suitsTls
+            ? { cert: own.certificate, key: own.privateKey }
+            : {}),
           agent: false,
           headers: { authorization, 'content-type': 'application/json', 'content-length': bytes.length },
           signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),

@@ -16,6 +16,7 @@ import {
   type TestServiceOptions,
   tokenOf,
 } from '../test/support/service.fixture.ts'
+import { AuthorityOverHttps } from './client.ts'
 import { Code } from './failure.ts'
 
 const DAY_MS = 24 * 3600 * 1000
@@ -211,8 +212,31 @@ describe('request validation', () => {
     expect(await ask(await rsa())).toMatchObject({ message: expect.stringContaining('p256 or ed25519') })
     expect(await ask(newKeyFor('peer0.org1').request)).toMatchObject({ status: 403, code: Code.COMMON_NAME })
     expect(await ask(12)).toMatchObject({ status: 400, code: Code.BAD_BODY })
-    expect(await ask('x'.repeat(40_000))).toMatchObject({ status: 400, code: Code.BAD_BODY })
+    expect(await ask('x'.repeat(50_000))).toMatchObject({ status: 400, code: Code.BAD_BODY })
     expect(await ask(good)).toMatchObject({ status: 201 })
+  })
+
+  it('renews a key with long signatures, but leaves no more room for the certificate in a token', async () => {
+    // Its signatures have 17,088 bytes.
+    const keyType = 'slh-dsa-sha2-128f'
+    const service = await serve({ keyType })
+    const { privateKey, request } = newKeyFor('peer0.org1', undefined, keyType)
+    // This stands in for the 29,792 bytes of slh-dsa-sha2-256s, which takes seconds to sign.
+    const body = { certificate_request: request.padEnd(42_000, '\n') }
+    const first = await service.request(service.peer, 'POST', 'reenroll', body)
+    expect(first).toMatchObject({ status: 201 })
+    const certificate = certificateIn(first)
+    // Node's TLS refuses such a key, so the client must not offer it.
+    const client = new AuthorityOverHttps({
+      name: 'ca.org1',
+      host: 'localhost',
+      port: service.port,
+      trusted: [service.keys.tls.certificate],
+    })
+    const renewed = await client.reenroll({ certificate, privateKey, request, purpose: 'member' })
+    expect(presentedCertificate(renewed).keyType).toBe(keyType)
+    const padded = { ...service.admin, certificate: service.admin.certificate.padEnd(13_000, '\n') }
+    expect(await service.request(padded, 'GET', 'identities')).toMatchObject(REFUSED)
   })
 
   it('rejects invalid hosts and the enrollment IDs of other identities as hosts', async () => {

@@ -6,7 +6,8 @@ export const MAX_NAME_LENGTH = 256
 export const MAX_VALUE_LENGTH = 4096
 /** The elements of a list of roles or attribute names, each of which is compared with each of the registrar's. */
 export const MAX_LIST_ELEMENTS = 256
-export const MAX_CSR_LENGTH = 32 * 1024
+/** A CSR has a key and a signature. The longest signature of an identity plugin takes 44 KiB in PEM. */
+export const MAX_CSR_LENGTH = 48 * 1024
 export const MAX_HOSTS = 50
 /** A longer enrollment ID would not fit in a certificate's common name. */
 export const MAX_ID_LENGTH = 64
@@ -14,9 +15,10 @@ export const MAX_ID_LENGTH = 64
 export const MAX_ATTRIBUTE_BYTES = 32 * 1024
 /** A longer secret never matches. */
 export const MAX_SECRET_LENGTH = 256
-/** A certificate takes one or two kilobytes, and a signature 72 bytes. */
-export const MAX_TOKEN_LENGTH = 16 * 1024
-export const MAX_HEADER_BYTES = 16 * 1024
+/** The certificate in a token, which is parsed before anyone is authenticated. It usually takes one or two kilobytes. */
+export const MAX_TOKEN_CERTIFICATE_LENGTH = 16 * 1024
+/** The headers hold a token: such a certificate, and the longest signature of an identity plugin in base64. */
+export const MAX_HEADER_BYTES = 64 * 1024
 /** How often requests are checked for timeouts. */
 export const TIMEOUT_CHECK_INTERVAL_MS = 1000
 /** How often the listener's certificate is checked for renewal. */

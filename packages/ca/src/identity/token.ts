@@ -1,6 +1,6 @@
 import { type PresentedCertificate, presentedCertificate } from '@heddle/identity-x509'
 import { Code, type Failure, unauthenticated } from '../failure.ts'
-import { MAX_TOKEN_LENGTH } from '../limits.ts'
+import { MAX_TOKEN_CERTIFICATE_LENGTH } from '../limits.ts'
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/
 
@@ -22,7 +22,7 @@ export interface SignedRequest {
  */
 export function verifyToken(token: string, request: SignedRequest, legacy: boolean): PresentedCertificate {
   const [certificate = '', signature = '', ...rest] = token.split('.')
-  if (token.length > MAX_TOKEN_LENGTH || rest.length > 0 || certificate === '' || signature === '')
+  if (certificate.length > MAX_TOKEN_CERTIFICATE_LENGTH || rest.length > 0 || certificate === '' || signature === '')
     throw bad('it is not CERTIFICATE.SIGNATURE')
   const presented = read(certificate)
   const bytes = decode(signature)

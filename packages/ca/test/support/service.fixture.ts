@@ -44,6 +44,7 @@ export interface TestServiceOptions extends Options {
   readonly keys?: OrganizationKeys
   /** The default is any free port. */
   readonly port?: number
+  readonly keyType?: string
 }
 
 /** Org1's CA service on a loopback port. */
@@ -65,6 +66,7 @@ export class TestService {
     disk = memoryDisk(),
     keys,
     port = 0,
+    keyType,
     ...options
   }: TestServiceOptions = {}) {
     const own = keys ?? organizationKeys(clock)
@@ -77,6 +79,7 @@ export class TestService {
       hosts: ['localhost', '127.0.0.1'],
       enrollment: enrollment.record(),
       tls: tls.record(),
+      keyType,
       known: [
         {
           name: 'peer0.org1',

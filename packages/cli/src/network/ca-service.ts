@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import type { TLSSocket } from 'node:tls'
 import { createToken } from '@heddle/ca'
-import { signerOfKey } from '@heddle/identity-x509'
+import { presentedCertificate, signerOfKey } from '@heddle/identity-x509'
 import { CommandError } from '../errors.ts'
 import { CA_MAX_RESPONSE_BYTES, CA_TIMEOUT_MS } from '../limits.ts'
 
@@ -45,7 +45,8 @@ export async function callService(
         agent: false,
         signal: AbortSignal.timeout(CA_TIMEOUT_MS),
         ...(tlsRoot === undefined ? {} : { ca: tlsRoot }),
-        ...(identity === undefined ? {} : { cert: identity.certificate, key: identity.key }),
+        ...(identity !== undefined &&
+          presentedCertificate(identity.certificate).suitsTls && { cert: identity.certificate, key: identity.key }),
         headers: {
           ...(authorization === undefined ? {} : { authorization }),
           'content-type': 'application/json',

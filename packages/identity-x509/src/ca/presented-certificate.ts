@@ -6,6 +6,8 @@ import { verifySignedBy } from '../msp/certificate-signature.ts'
 import { CaError } from './errors.ts'
 import { hasSigned, publicKeyType, signingKey } from './signing-key.ts'
 
+const TLS_KEY_TYPE = /^(?:p256|p384|ed25519|ml-dsa-\d+)$/
+
 /** A parsed certificate that has not been validated. */
 export interface PresentedCertificate {
   /** DER. */
@@ -21,6 +23,8 @@ export interface PresentedCertificate {
   readonly publicKey: string
   /** The type of the key, such as `p256` or `ed25519`, or undefined if Heddle cannot generate such keys. */
   readonly keyType: string | undefined
+  /** Whether Node completes a TLS 1.3 handshake with a key of this type. */
+  readonly suitsTls: boolean
   /** Milliseconds since 1970. */
   readonly notBefore: number
   readonly notAfter: number
@@ -46,6 +50,7 @@ export function presentedCertificate(pem: string, crypto?: CryptoChoice): Presen
   const provider = cryptoProvider(crypto)
   const certificate = read(pem)
   const { notBefore, notAfter, isCA, raw, serialNumber } = certificate
+  const keyType = publicKeyType(certificate.publicKey)
   return {
     subject: certificate.subject.raw,
     commonName: certificate.subject.commonName,
@@ -54,7 +59,8 @@ export function presentedCertificate(pem: string, crypto?: CryptoChoice): Presen
     authorityKeyId: hex(certificate.authorityKeyId),
     subjectKeyId: hex(certificate.subjectKeyId),
     publicKey: hex(certificate.publicKey.bits),
-    keyType: publicKeyType(certificate.publicKey),
+    keyType,
+    suitsTls: TLS_KEY_TYPE.test(keyType ?? 'p256'),
     notBefore,
     notAfter,
     isAuthority: isCA,

@@ -51,14 +51,11 @@ export async function delegateTls({ name, certificate }: Member, signer: Signer,
   return delegated(own, key, signature)
 }
 
-/** The types of key with which Node completes a TLS 1.3 handshake. */
-const TLS_KEY_TYPE = /^(?:p256|p384|ed25519|ml-dsa-\d+)$/
-
 /** Returns what a member presents in TLS. A key of a type that TLS lacks delegates to a new P-256 key. */
 export function credentialsOf({ tls, certificate, privateKey }: Member): Credentials {
   if (tls !== undefined) return tls
   const own = presentedCertificate(certificate)
-  if (privateKey === '' || TLS_KEY_TYPE.test(own.keyType ?? 'p256')) return { certificates: certificate, privateKey }
+  if (privateKey === '' || own.suitsTls) return { certificates: certificate, privateKey }
   const key = newSigningKey()
   return delegated(own, key, signingKey(privateKeyFromPem(privateKey)).sign(delegationStatement(own.raw, key.publicKey.bits)))
 }
