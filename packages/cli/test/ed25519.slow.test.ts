@@ -6,6 +6,7 @@ import { Block } from '@heddle/api/model'
 import { serveConfigured } from '@heddle/fabric'
 import { connect } from '@heddle/fabric/client'
 import {
+  configEdits,
   createNetwork,
   defineChaincode,
   exportBundle,
@@ -16,7 +17,7 @@ import {
   resolveConfig,
   systemClock,
 } from '@heddle/sdk'
-import { readMspFolder } from '@heddle/sdk/host'
+import { applicationOrganizationOf, readMspFolder } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { expect, it, onTestFinished } from 'vitest'
 
@@ -108,6 +109,7 @@ it('renewal keeps the type of each key, whatever new members get', async () => {
 it.each<[string, Partial<NetworkDefinition>]>([
   ['peer0.org1', { organizations: [{ name: 'Org1', keyType }] }],
   ['orderer0.orderer', { orderers: { keyType } }],
+  ['the administrator of Org2MSP', { organizations: ['Org1', 'Org3', { name: 'Org2', peers: 0, keyType }] }],
 ])('a new channel without V3_0 refuses %s, and the advice works in the same folder', async (node, changes) => {
   const definition = { ...common, organizations: ['Org1'], storage: { folder: await temporaryFolder() }, ...changes }
   await expect(createNetwork(definition)).rejects.toThrow(
@@ -155,8 +157,42 @@ it('an existing channel without V3_0 refuses a client, a peer, an organization a
   const refusal = /has an Ed25519 key, but channel main lacks the capability V3_0; first add V3_0/
   await expect(organization.addPeer('peer1.org1')).rejects.toThrow(refusal)
   await expect(network.channel('main').addOrganization({ name: 'Org2', keyType })).rejects.toThrow(refusal)
+  await expect(network.channel('main').addOrganization({ name: 'Org3', peers: 0, keyType })).rejects.toThrow(refusal)
   const orderers = { organization: 'Notary', nodes: 3, keyType } as const
   await expect(network.channel('main').migrate({ ordering: 'raft', orderers })).rejects.toThrow(refusal)
   await network.stop()
   await expect(createNetwork({ ...changed, organizations: [{ name: 'Org1', peers: 2, keyType }] })).rejects.toThrow(refusal)
+})
+
+it('V3_0 is not removed by administrators who could not add it again', async () => {
+  const remove = async (type: 'ed25519' | 'p256') => {
+    await using network = await createNetwork({ ...common, organizations: [{ name: 'Org1', keyType: type }], channels: withV3 })
+    return await network.channel('main').update((config) => configEdits.setCapabilities(config, 'channel', ['V2_0']))
+  }
+  await expect(remove(keyType)).rejects.toThrow(/V3_0 cannot be removed, because a signer of Org1MSP has an Ed25519 key/)
+  await expect(remove('p256')).resolves.toMatchObject({ behind: [] })
+})
+
+it('a bundle with Ed25519 nodes is admitted only while the channel has V3_0', async () => {
+  const config = resolveConfig(
+    {
+      consortium: true,
+      organizations: [{ name: 'Org2', keyType }],
+      nodes: { 'peer0.org2': '127.0.0.1:7051' },
+      storage: { folder: await temporaryFolder() },
+    },
+    { from: 'code', base: import.meta.url },
+  )
+  await prepareNetwork(config)
+  const bundle = await exportBundle(config)
+  await using network = await createNetwork({ ...common, organizations: ['Org1'] })
+  const channel = network.channel('main')
+  const admit = () => channel.update((current) => configEdits.addOrganization(current, applicationOrganizationOf(bundle)))
+  const refusal = { code: 'CONFIG_UPDATE_LOCKS_OUT', message: expect.stringMatching(/peer0.org2 of Org2MSP .* V3_0/) }
+  await expect(admit()).rejects.toMatchObject(refusal)
+  await channel.addCapability('V3_0')
+  await admit()
+  await expect(channel.update((current) => configEdits.setCapabilities(current, 'channel', ['V2_0']))).rejects.toMatchObject(
+    refusal,
+  )
 })

@@ -31,6 +31,7 @@ import { resolveOrganization } from '../config/resolve-config.ts'
 import type { ReplayResult } from '../inspect/replay/replay-transaction.ts'
 import type { Member, OrganizationIdentities } from '../pki/identities.ts'
 import { committedDefinition, mostAdvancedPeer, waitForHeight } from './channel-peers.ts'
+import { administratorOf, checkNodeKeys } from './check-node-keys.ts'
 import type { NetworkComponents } from './components.ts'
 import { noneRunning } from './connections/network-connection.ts'
 import type { ReplayOptions } from './replay.ts'
@@ -351,6 +352,7 @@ export class NetworkChannel {
     const mspConfig = await deps.organizations.mspConfig(organization)
     deps.generation.assertStill(generation)
     deps.channels.checkNodeKeys(this.config, organization.peers)
+    checkNodeKeys(name, this.config.capabilities.channel, 'existing', administratorOf(identities))
     await this.update((config) => addOrganization(config, { name: organization.group, mspConfig }), options)
     deps.generation.assertStill(generation)
     await deps.launcher.joinOrganization(name, organization)

@@ -20,7 +20,7 @@ import type { NetworkDirectory } from '../directory/network-directory.ts'
 import type { OrganizationIdentities } from '../pki/identities.ts'
 import { fabricSettings } from '../rpc/shared-channel.ts'
 import { channelDefinition } from './channel-definition.ts'
-import { checkNodeKeys } from './check-node-keys.ts'
+import { administratorOf, checkNodeKeys } from './check-node-keys.ts'
 import { openDirectory } from './open-directory.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
 import type { Topology } from './topology.ts'
@@ -175,12 +175,10 @@ export function createGenesis(
   const peers = chosen.organizations.flatMap(({ name, peers }) => (channel.organizations.includes(name) ? peers : []))
   // A BFT channel gets the capability in any case.
   if (definition.ordering.consenters === undefined)
-    checkNodeKeys(
-      channel.name,
-      new Set(channel.capabilities),
-      'new',
-      membersNamed(organizations, [...peers, ...ordererNames(chosen)]),
-    )
+    checkNodeKeys(channel.name, new Set(channel.capabilities), 'new', [
+      ...membersNamed(organizations, [...peers, ...ordererNames(chosen)]),
+      ...channel.organizations.flatMap((name) => administratorOf(organizations.get(name))),
+    ])
   const [capability] = pluginCapabilities(new Set(channel.capabilities))
   if (capability !== undefined && fabricSettings(config, channel.name, undefined) !== undefined) {
     const path = `channels.${channel.name}.capabilities`

@@ -1,5 +1,6 @@
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'
+import type { OrganizationIdentities } from '../pki/identities.ts'
 
 const REMEDY = {
   new: "give the channel `capabilities: ['V3_0']`",
@@ -24,6 +25,12 @@ export function checkNodeKeys(
     ({ certificate }) => certificate !== '' && presentedCertificate(certificate).keyType === 'ed25519',
   )?.name
   if (node === undefined) return
-  const message = `${node} has an Ed25519 key, but channel ${channel} lacks the capability V3_0; ${REMEDY[source]}, or enroll the node with a P-256 key`
+  const message = `${node} has an Ed25519 key, but channel ${channel} lacks the capability V3_0; ${REMEDY[source]}, or enroll it with a P-256 key`
   throw new ConfigError('CONFIG_CONTRADICTION', message, { node, channel })
+}
+
+/** Returns an organization's administrator for {@link checkNodeKeys}, if it is known here. A majority may need it, even if it has no nodes. */
+export function administratorOf(organization: OrganizationIdentities | undefined) {
+  const certificate = organization?.find('admin')?.certificate
+  return certificate === undefined ? [] : [{ name: `the administrator of ${organization!.mspId}`, certificate }]
 }

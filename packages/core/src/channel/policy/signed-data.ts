@@ -147,3 +147,14 @@ export function memberOf(membership: Membership, serialized: Uint8Array): Identi
     throw error
   }
 }
+
+/** Returns whether a membership refuses an identity for the type of its key. */
+export function hasUnsupportedKey(membership: Membership, serialized: Uint8Array): boolean {
+  try {
+    membership.identity(serialized)
+    return false
+  } catch (error) {
+    if (isVerdict(error)) return error.code === 'IDENTITY_UNSUPPORTED_KEY'
+    throw error
+  }
+}

@@ -1,4 +1,5 @@
 import type { IdentityProvider } from '@heddle/api'
+import type { Identity } from '@heddle/api/identity'
 import { decodingUpdate } from '@heddle/api/internal/channel/config-envelope'
 import { ChannelError, ConfigUpdateError } from '@heddle/api/internal/channel/errors'
 import { extraSignatureBytes } from '@heddle/api/internal/model/signature-size'
@@ -8,6 +9,7 @@ import { pluginCapabilities } from '../config/capabilities.ts'
 import type { ChannelConfig } from '../config/channel-config.ts'
 import { type ConfigElement, type ConfigMap, configMap } from '../config/config-map.ts'
 import { checkConsensusMigration } from '../config/config-transition.ts'
+import { hasUnsupportedKey } from '../policy/signed-data.ts'
 import { changesOf, signedData } from './authorize-update.ts'
 import { checkConsenters } from './check-consenters.ts'
 import { checkMspCosts, checkSignerCosts } from './check-cost.ts'
@@ -49,6 +51,7 @@ export async function admitConfigUpdate(
   checkConsensusMigration(current, applied.next, update)
   checkConsenters(current, applied.next)
   checkCapabilitiesKept(current, applied.next)
+  checkSignersKept(current, applied.next, signers)
   return applied
 }
 
@@ -72,6 +75,15 @@ function checkCapabilitiesKept(current: ChannelConfig, next: ChannelConfig): voi
   if (capability === undefined) return
   const message = `the capability ${capability} cannot be removed, because the ledger may have signatures that need it`
   throw new ConfigUpdateError('CONFIG_UPDATE_FORBIDDEN', message, { capability })
+}
+
+/** Without V3_0, administrators with Ed25519 keys could not sign the update that adds it again. */
+function checkSignersKept(current: ChannelConfig, next: ChannelConfig, signers: readonly Identity[]): void {
+  if (!current.capabilities.channel.has('V3_0') || next.capabilities.channel.has('V3_0')) return
+  const mspId = signers.find(({ bytes }) => hasUnsupportedKey(next.membership, bytes))?.mspId
+  if (mspId === undefined) return
+  const message = `the capability V3_0 cannot be removed, because a signer of ${mspId} has an Ed25519 key and could not undo the update`
+  throw new ConfigUpdateError('CONFIG_UPDATE_LOCKS_OUT', message, { capability: 'V3_0', mspId })
 }
 
 function framingLimit(root: ConfigGroup, { maxSignatureBytes }: ChannelConfig): number {

@@ -2,6 +2,7 @@ import type { IdentityProvider } from '@heddle/api'
 import { listedBlockSigners } from '@heddle/api/internal/channel/edit-block-signers'
 import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
 import { ConfigUpdateError } from '@heddle/api/internal/channel/errors'
+import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import { extraSignatureBytes } from '@heddle/api/internal/model/signature-size'
 import { Config, type ConfigGroup, type MSPPrincipal, MSPPrincipalClassification, SerializedIdentity } from '@heddle/api/model'
 import { BLOCK_VALIDATION, canSignBlocks } from '../block/block-signers.ts'
@@ -11,7 +12,7 @@ import { type ConfigElement, type ConfigMap, configMap } from '../config/config-
 import { channelConfigFrom } from '../config/load-config.ts'
 import type { PolicyShape } from '../policy/policy.ts'
 import { isSatisfiableAlone, unsatisfiableReasons } from '../policy/satisfiability.ts'
-import { memberOf } from '../policy/signed-data.ts'
+import { hasUnsupportedKey, memberOf } from '../policy/signed-data.ts'
 import { policyFor } from './authorize-update.ts'
 import { UPDATE_OVERHEAD_BYTES } from './limits.ts'
 import { organizationGroups } from './organization-quota.ts'
@@ -59,6 +60,7 @@ export function checkLockOut(current: ChannelConfig, next: ChannelConfig, ordere
   for (const [mspId, reason] of next.membership.closedMsps ?? [])
     if (current.membership.closedMsps?.has(mspId) !== true)
       throw lockedOut(`${mspId} would have no members: ${reason}`, { mspId, reason })
+  checkListedKeys(current, next)
   for (const [resource, policy] of next.acls)
     if (next.policies.policy(policy) === undefined && current.acls.get(resource) !== policy)
       throw lockedOut(`no one could use ${resource}: the channel does not have the policy ${policy}`, { resource, policy })
@@ -108,6 +110,25 @@ export function checkEditedConfig(
  */
 export function checkOrdererRemovable(orderer: Uint8Array, orderers: readonly Uint8Array[], config: ChannelConfig): void {
   checkOrderers({ orderers, config }, { orderers: orderers.filter((each) => each !== orderer), config })
+}
+
+/**
+ * Rejects an update that admits or strands a node with a type of key that the channel refuses. The administrators of a new organization
+ * most likely have such keys too, and a majority that needs them could then change nothing.
+ */
+function checkListedKeys(current: ChannelConfig, next: ChannelConfig): void {
+  const refusedBy = ({ organizations, membership }: ChannelConfig) =>
+    [...organizations.application, ...organizations.orderer].flatMap(({ mspId, nodes }) =>
+      nodes
+        .filter(({ certificate }) => hasUnsupportedKey(membership, serializeIdentity(mspId, certificate)))
+        .map(({ name }) => `${name} of ${mspId}`),
+    )
+  const refused = refusedBy(next)
+  const before = new Set(refused.length === 0 ? [] : refusedBy(current))
+  const node = refused.find((each) => !before.has(each))
+  if (node === undefined) return
+  const reason = 'Ed25519 needs the channel capability V3_0, and other types need an identity plugin for them'
+  throw lockedOut(`the channel would refuse the type of key that ${node} has: ${reason}`, { node })
 }
 
 interface Ordering {
