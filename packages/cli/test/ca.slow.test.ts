@@ -159,11 +159,12 @@ describe('a CA service', () => {
       status: 1,
       stderr: expect.stringContaining('COMMAND_REFUSED'),
     })
-    const bob = json(at('enroll', 'bob', '--secret', 'bobpw', '--output', 'bob/msp', '--json')) as {
+    const bob = json(at('enroll', 'bob', '--secret', 'bobpw', '--key-type', 'ed25519', '--output', 'bob/msp', '--json')) as {
       certificate: string
       serialNumber: string
     }
     expect(new X509Certificate(bob.certificate).subject).toContain('CN=bob')
+    expect(new X509Certificate(bob.certificate).publicKey.asymmetricKeyType).toBe('ed25519')
     expect(json(asAdmin('list', '--json'))).toMatchObject({
       identities: expect.arrayContaining([expect.objectContaining({ name: 'bob', role: 'client' })]),
     })

@@ -29,6 +29,7 @@ export interface EnrollOptions extends AuthorityOptions {
   readonly secret?: string
   readonly profile?: string
   readonly csr?: string
+  readonly keyType?: string
   readonly output?: string
 }
 
@@ -50,6 +51,8 @@ const ROLES = ['client', 'admin', 'peer', 'orderer'] as const
 export async function enroll(name: string, options: EnrollOptions, output: Output): Promise<void> {
   const request = options.csr === undefined ? undefined : (await readInput(options.csr)).toString()
   if (options.url !== undefined) return enrollAtService(name, request, options, output)
+  if (options.keyType !== undefined)
+    throw new CommandError('COMMAND_BAD_ARGUMENT', '--key-type needs --url; in a data folder, network.yaml decides the type')
   const role = roleOf(options.role)
   const { affiliation } = options
   const attributes = attributesOf(options.attribute)
@@ -65,7 +68,7 @@ export async function enroll(name: string, options: EnrollOptions, output: Outpu
 
 async function enrollAtService(name: string, given: string | undefined, options: EnrollOptions, output: Output): Promise<void> {
   if (options.secret === undefined) throw new CommandError('COMMAND_BAD_ARGUMENT', '--secret is required with --url')
-  const generated = given === undefined ? newKeyFor(name) : undefined
+  const generated = given === undefined ? newKeyFor(name, undefined, options.keyType) : undefined
   const service = await serviceOf(options)
   const { profile, caName } = options
   const result = await callService(

@@ -16,6 +16,7 @@ export function caCommand(program: Command, output: Output): void {
     .option('--attribute <name=value>', 'certificate attribute for chaincode to read; may be repeated', collect)
     .option('--secret <secret>', 'enrollment secret (with --url)')
     .option('--profile <name>', 'tls for a TLS certificate (with --url)')
+    .option('--key-type <type>', "ed25519, or the type that the network's identity plugin needs (with --url; default: p256)")
     .option('--csr <file>', 'certify this CSR (PEM) instead of generating a key')
     .option('-o, --output <folder>', "MSP folder to write (default: in the organization's folder)")
     .addHelpText(
