@@ -134,9 +134,7 @@ describe('the capability', () => {
     await using network = await start({ organizations: ['Org1', 'Org2', 'Org3'], ...lacking('peer0.org2') })
     const channel = network.channel('main')
     await network.peer('peer0.org3').stop()
-    await expect(channel.addCapability(capability)).rejects.toThrow(
-      /peer0.org2 would halt, or share the channel with Fabric.*peer0.org3 did not respond/,
-    )
+    await expect(channel.addCapability(capability)).rejects.toThrow(/peer0.org2 would halt.*peer0.org3 did not respond/)
     const { blockNumber } = await channel.addCapability(capability, { force: true })
     await expect
       .poll(() => network.peer('peer0.org2').status().channels[0])

@@ -229,7 +229,8 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
       const finding = (await observer.status()).ownFindings.find(({ kind }) => kind === 'diverged')
       return finding && `${finding.problem}; ${finding.remedy}`
     }
-    support.capabilityProblem = async (capability) => capabilityProblem((await observer.status()).nodes, capability)
+    support.capabilityProblem = async (capability, isForced) =>
+      capabilityProblem((await observer.status()).nodes, capability, isForced)
   }),
   useStep('ServeProgress', [Transport, ChannelObserverToken], serveProgress),
   useStep('ServeStatus', [Transport, ChannelObserverToken], serveStatus),

@@ -37,7 +37,16 @@ it('passes on the details of a node, and tells it the organization that asks', a
     statedHeight: 12,
     claim,
   } as const
-  const details = { time: 1e12, timeWindow: 5, unreachable: [], missingPrivateData: ['c/d'], recovery, hasLostState: true }
+  const details = {
+    time: 1e12,
+    timeWindow: 5,
+    unreachable: [],
+    missingPrivateData: ['c/d'],
+    recovery,
+    hasLostState: true,
+    pluginCapability: 'NEW',
+    isSharedWithFabric: true,
+  }
   serveProgress(server!, {
     channel: 'main',
     progress: async (reason) => ({ ...PROGRESS, problem: '', details: { ...details, reason } }),

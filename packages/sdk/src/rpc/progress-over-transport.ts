@@ -31,6 +31,7 @@ const Details = message('heddle.NodeDetails', {
   hasLostState: bool(7),
   hasExternalLog: bool(8),
   pluginCapability: string(9),
+  isSharedWithFabric: bool(10),
 })
 const Progress = message('heddle.NodeProgress', {
   height: uint64(1),

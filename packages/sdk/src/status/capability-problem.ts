@@ -1,15 +1,19 @@
 import type { ChannelNode } from '@heddle/core/internal/node/status/channel-status'
 import { isSilent, namesOf } from '@heddle/core/internal/node/status/channel-status'
 
-/** Returns why a plugin's capability should not be added to a channel now, with the remedy. Returns undefined if every node knows it. */
-export function capabilityProblem(nodes: readonly ChannelNode[], capability: string): string | undefined {
+/**
+ * Returns why a plugin's capability should not be added to a channel now, with the remedy. A node of Heddle that lacks the plugin continues
+ * once it has it, so an update may be forced. One of Fabric never could, so the word of any node that it shares the channel is final.
+ */
+export function capabilityProblem(nodes: readonly ChannelNode[], capability: string, isForced: boolean): string | undefined {
+  const sharing = namesOf(nodes.filter(({ isSharedWithFabric }) => isSharedWithFabric))
+  if (sharing.length > 0)
+    return `the channel is shared with Fabric at ${sharing.join(', ')}, and Fabric's nodes would crash; once they are gone, set \`fabric: false\` for the channel there`
   const silent = namesOf(nodes.filter(isSilent))
   const lacking = namesOf(nodes.filter((node) => !isSilent(node) && node.pluginCapability !== capability))
   const problems = [
-    // A node that shares the channel with Fabric reports no capability, even if it has the plugin.
-    lacking.length > 0 &&
-      `${lacking.join(', ')} would halt, or share the channel with Fabric, whose nodes would crash; configure the identity plugin that provides it there, and \`fabric: false\` once Fabric's nodes are gone`,
+    lacking.length > 0 && `${lacking.join(', ')} would halt; configure the identity plugin that provides it there`,
     silent.length > 0 && `${silent.join(', ')} did not respond, and may lack its plugin; start these nodes`,
   ].filter(Boolean)
-  return problems.length === 0 ? undefined : `${problems.join('. Also, ')}, or force the update`
+  return isForced || problems.length === 0 ? undefined : `${problems.join('. Also, ')}, or force the update`
 }

@@ -86,10 +86,9 @@ export class ChannelObserver {
     const isRecent = lastRound !== undefined && environment.clock.monotonic() - lastRound.at < OBSERVATION_LIFETIME_MS
     const unreachable = isRecent && lastRound.silent.length <= MAX_REPORTED_NAMES ? lastRound.silent : undefined
     const reason = callerMspId === self.mspId ? details.reason : undefined
-    // The orderer that is asked to add the capability may not have been told of Fabric's nodes.
-    const pluginCapability = isSharedWithFabric ? undefined : provider.signatureFormat?.().capability
+    const pluginCapability = provider.signatureFormat?.().capability
     const time = Math.floor(environment.clock.now())
-    return { ...report, ...end, details: { ...details, reason, unreachable, time, pluginCapability } }
+    return { ...report, ...end, details: { ...details, reason, unreachable, time, pluginCapability, isSharedWithFabric } }
   }
 
   /** Asks all nodes, for 1.2 s at most. Concurrent calls share one round, so clients cannot multiply the requests. */

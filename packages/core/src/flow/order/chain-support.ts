@@ -81,7 +81,7 @@ export class ChainSupport {
   /** See `ConfigProcessorDeps.divergence`. It is set once the orderer compares its chain with others. */
   divergence = async (): Promise<string | undefined> => undefined
   /** See `ConfigProcessorDeps.capabilityProblem`. It is set together with `divergence`. */
-  capabilityProblem = async (_capability: string): Promise<string | undefined> => undefined
+  capabilityProblem = async (_capability: string, _isForced: boolean): Promise<string | undefined> => undefined
   private signer:
     | { readonly config: ChannelConfig; readonly identity: Uint8Array; readonly problem: string | undefined }
     | undefined
@@ -105,7 +105,7 @@ export class ChainSupport {
       filters,
       config: () => chain.config,
       divergence: () => this.divergence(),
-      capabilityProblem: (capability) => this.capabilityProblem(capability),
+      capabilityProblem: (capability, isForced) => this.capabilityProblem(capability, isForced),
       checkQuorum: (current, next) => checkQuorumRemains({ ...deps, members, identityOf }, current, next),
     })
     const mspIdOf = (node: string): string | undefined => {

@@ -36,9 +36,8 @@ export interface ConfigProcessorDeps {
   readonly checkQuorum: (current: ChannelConfig, next: ChannelConfig) => Promise<void>
   /** Returns how this orderer's chain differs from that of the other nodes, with the remedy, if it does. */
   readonly divergence: () => Promise<string | undefined>
-  /** Returns which nodes of the channel may lack the plugin for a capability, with the remedy, if any may. */
-  readonly capabilityProblem: (capability: string) => Promise<string | undefined>
-  readonly isSharedWithFabric?: boolean
+  /** Returns why the channel's nodes are not ready for a plugin's capability, with the remedy, if they are not. */
+  readonly capabilityProblem: (capability: string, isForced: boolean) => Promise<string | undefined>
 }
 
 /** Converts config updates into CONFIG envelopes for ordering, and recomputes them when the configuration has changed. */
@@ -66,7 +65,7 @@ export class ConfigProcessor {
   async propose(update: EnvelopeView): Promise<ConfigSubmission> {
     return this.compute(update, async (current, next) => {
       const isChecked = !isForcedIn(update)
-      await this.checkNewCapabilities(current, next, isChecked)
+      await this.checkNewCapabilities(current, next, !isChecked)
       if (next.ordering.maintenance && isChecked) await this.checkAgreement()
       if (current.ordering.consensusType !== next.ordering.consensusType) await this.checkHandover(current, next)
       else if (isChecked) await this.deps.checkQuorum(current, next)
@@ -74,14 +73,11 @@ export class ConfigProcessor {
   }
 
   /** A node of Heddle halts at a capability that it does not know, and one of Fabric crashes. No later update could help either. */
-  private async checkNewCapabilities(current: ChannelConfig, next: ChannelConfig, asksNodes: boolean): Promise<void> {
+  private async checkNewCapabilities(current: ChannelConfig, next: ChannelConfig, isForced: boolean): Promise<void> {
     for (const capability of pluginCapabilities(next.capabilities.channel)) {
       if (current.capabilities.channel.has(capability)) continue
-      const problem =
-        this.deps.isSharedWithFabric === true
-          ? "the channel is shared with Fabric, whose nodes would crash. If it no longer is, set `fabric: false` in the channel's settings"
-          : asksNodes && (await this.deps.capabilityProblem(capability))
-      if (!problem) continue
+      const problem = await this.deps.capabilityProblem(capability, isForced)
+      if (problem === undefined) continue
       const message = `the capability ${capability} cannot be added: ${problem}`
       throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_FORBIDDEN', capability })
     }

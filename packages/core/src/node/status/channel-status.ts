@@ -34,6 +34,8 @@ export interface NodeDetails {
   readonly hasExternalLog?: boolean | undefined
   /** The channel capability of the signature format that its identity plugin provides. */
   readonly pluginCapability?: string | undefined
+  /** Whether its settings say that the channel also has nodes of Fabric. */
+  readonly isSharedWithFabric?: boolean | undefined
 }
 
 /** A peer or orderer of a channel, as another node sees it. */

@@ -93,6 +93,7 @@ export function knownDetails(details: NodeDetails, isOwn: boolean, known: Readon
     },
     hasLostState,
     hasExternalLog,
+    isSharedWithFabric: details.isSharedWithFabric,
     pluginCapability: details.pluginCapability && isPlainWord(details.pluginCapability) ? details.pluginCapability : undefined,
   }
 }
