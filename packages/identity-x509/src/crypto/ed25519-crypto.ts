@@ -1,8 +1,11 @@
 import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto'
 import type { CryptoProvider, PrivateKey, PublicKey } from '@heddle/api/identity'
+import { holdsWithSmallOrder } from './ed25519-small-order.ts'
 import { generateKey } from './key-types.ts'
 
 const NAME = 'ed25519'
+/** The key is the end of its SubjectPublicKeyInfo. */
+const KEY_BYTES = 32
 
 export const ED25519_SIGNATURE_BYTES = 64
 
@@ -30,5 +33,6 @@ export const ed25519Crypto: CryptoProvider = {
   importPrivateKey,
   exportPrivateKey: (key) => handleOf(key).export({ format: 'der', type: 'pkcs8' }),
   sign: (key, message) => sign(null, message, handleOf(key)),
-  verify: (key, message, signature) => verify(null, message, handleOf(key), signature),
+  verify: (key, message, signature) =>
+    verify(null, message, handleOf(key), signature) || holdsWithSmallOrder(key.raw.subarray(-KEY_BYTES), message, signature),
 }

@@ -6,6 +6,7 @@ import { ECDSASigValue } from '@peculiar/asn1-ecc'
 import { bufferOf, bytesOf, parseDer, toDer } from '../crypto/asn1.ts'
 import { Tag } from '../crypto/der-reader.ts'
 import { derElement } from '../crypto/der-writer.ts'
+import { holdsWithSmallOrder } from '../crypto/ed25519-small-order.ts'
 import { type Certificate, Oid, type SubjectPublicKey } from './certificate.ts'
 import { certificateOutline } from './fast-certificate-parser.ts'
 import { isUnpadded, scalarsOf } from './lax-signature.ts'
@@ -90,17 +91,22 @@ export function verifySignedBy(signed: Signed, key: SubjectPublicKey, crypto: Cr
       if (!isStrictSignature(signed.signature)) return false
       return crypto.verify(p256KeyOf(key, crypto), signed.tbs, toLowS(signed.signature))
     }
-    return verify(hash, signed.tbs, cachedKeyObject(key), signed.signature)
+    return verify(hash, signed.tbs, cachedKeyObject(key), signed.signature) || holdsOnlyInGo(signed, key)
   } catch {
     return false
   }
+}
+
+function holdsOnlyInGo({ tbs, signature }: Signed, key: SubjectPublicKey): boolean {
+  return key.algorithm === Oid.ED25519 && holdsWithSmallOrder(key.bits, tbs, signature)
 }
 
 /** Like {@link verifySignedBy}, but only a P-256 key, which is fast, is used on the event loop. */
 export async function verifySignedByOffLoop(signed: Signed, key: SubjectPublicKey, crypto: CryptoProvider): Promise<boolean> {
   if (key.curve === Oid.P256 || !mayHaveSigned(key, signed)) return verifySignedBy(signed, key, crypto)
   try {
-    return await verifyOffLoop(ALGORITHMS[signed.signatureAlgorithm]!.hash, signed.tbs, cachedKeyObject(key), signed.signature)
+    const { hash } = ALGORITHMS[signed.signatureAlgorithm]!
+    return (await verifyOffLoop(hash, signed.tbs, cachedKeyObject(key), signed.signature)) || holdsOnlyInGo(signed, key)
   } catch {
     return false
   }
