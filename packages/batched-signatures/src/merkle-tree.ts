@@ -30,6 +30,10 @@ const NODE = Buffer.alloc(1 + 2 * DIGEST_BYTES, 1)
  */
 const ROOT_PREFIX = Buffer.concat([Buffer.alloc(64), Buffer.from('Heddle batch signature v1\0')])
 
+/** The paths of a batch share their upper nodes, and arrive together. These are hashes and no verdicts, so all nodes of a process share them. */
+const parents = new Map<string, Digest>()
+const MAX_CACHED_NODES = 256
+
 export function digestOf(bytes: Uint8Array): Digest {
   return hash('sha256', bytes, 'binary')
 }
@@ -41,9 +45,15 @@ function leafOf(message: Uint8Array, salt: Uint8Array): Digest {
 }
 
 function parentOf(left: Digest, right: Digest): Digest {
-  NODE.write(left, 1, 'latin1')
-  NODE.write(right, 1 + DIGEST_BYTES, 'latin1')
-  return digestOf(NODE)
+  const children = left + right
+  let parent = parents.get(children)
+  if (parent === undefined) {
+    NODE.write(children, 1, 'latin1')
+    parent = digestOf(NODE)
+    if (parents.size === MAX_CACHED_NODES) parents.clear()
+    parents.set(children, parent)
+  }
+  return parent
 }
 
 /** @param salts SALT_BYTES random bytes for each message */
@@ -62,9 +72,9 @@ export function buildTree(messages: readonly Uint8Array[], salts: Uint8Array): {
       path.sides |= (position & 1) << path.siblings.length
       path.siblings.push(sibling)
     }
-    const parents: Digest[] = []
-    for (let i = 0; i < level.length; i += 2) parents.push(i + 1 < level.length ? parentOf(level[i]!, level[i + 1]!) : level[i]!)
-    level = parents
+    const above: Digest[] = []
+    for (let i = 0; i < level.length; i += 2) above.push(i + 1 < level.length ? parentOf(level[i]!, level[i + 1]!) : level[i]!)
+    level = above
   }
   return { root: level[0]!, paths }
 }
