@@ -49,7 +49,8 @@ interface Mode {
   /** Ends the names of its rows. */
   readonly suffix: string
   readonly nodes: readonly MeasuredProcess[]
-  readonly warmUpShare: number
+  /** Multiplies its warm-up and its single transactions, so that a network with one client gets as warm as one with two. */
+  readonly weight: number
 }
 
 const { values: options } = parseArgs({
@@ -108,15 +109,15 @@ function subject({ name, checkout }: { name: string; checkout: string }): Subjec
 async function measureRunning(plan: ClientPlan, say: Say): Promise<Figure[]> {
   await using client = startClient('client')
   await connect(client, plan)
-  return await measure([{ client, suffix: '', nodes: [], warmUpShare: WARM_UP_SHARE }], PROFILE_IN_FLIGHT, say)
+  return await measure([{ client, suffix: '', nodes: [], weight: 1 }], PROFILE_IN_FLIGHT, say)
 }
 
 async function measureModes(checkout: string, say: Say): Promise<Figure[]> {
   await using started = new AsyncDisposableStack()
   const modes: Mode[] = []
-  const addMode = (name: string, { nodes }: NetworkOfProcesses, warmUpShare = WARM_UP_SHARE): MeasuredProcess => {
+  const addMode = (name: string, { nodes }: NetworkOfProcesses, weight = 1): MeasuredProcess => {
     const client = started.use(startClient(name))
-    modes.push({ client, suffix: `-${name}`, nodes, warmUpShare })
+    modes.push({ client, suffix: `-${name}`, nodes, weight })
     return client
   }
   say('starting the network')
@@ -133,10 +134,10 @@ async function measureModes(checkout: string, say: Say): Promise<Figure[]> {
   if (existsSync(join(checkout, 'packages/batched-signatures'))) {
     say('starting the network with batched signatures')
     const batched = started.use(await startNetwork(checkout, true))
-    // Two clients warm up the other network.
-    await connect(addMode('batched', batched, 2 * WARM_UP_SHARE), { ...(await planFor(batched, checkout)), isBatched: true })
+    await connect(addMode('batched', batched, 2), { ...(await planFor(batched, checkout)), isBatched: true })
   } else say('this checkout has no batched signatures')
-  return await measure(modes, IN_FLIGHT, say)
+  // The session is compared with both others, so it runs between them.
+  return await measure([...modes.slice(2), ...modes.slice(0, 2)], IN_FLIGHT, say)
 }
 
 function otherClients(): string[] {
@@ -151,7 +152,7 @@ function startNetwork(checkout: string, batched: boolean): Promise<NetworkOfProc
 async function planFor({ plan, folder }: NetworkOfProcesses, checkout: string): Promise<ClientPlan> {
   const { host, port, ca, servername } = plan.peers[0]!
   const target = { address: `${host}:${port}`, tls: { roots: ca, serverName: servername } }
-  const identities = await Promise.all(['Client', ...otherClients()].map((name) => clientIdentity(folder, 'Org1', name)))
+  const identities = await Promise.all(['client', ...otherClients()].map((name) => clientIdentity(folder, 'Org1', name)))
   return { checkout, target, options: { channel: plan.channel }, identities, chaincode: plan.chaincode, function: 'put' }
 }
 
@@ -169,9 +170,9 @@ async function measure(modes: readonly Mode[], inFlight: number, say: Say): Prom
       }
     return results
   }
-  await inTurns('warm-up', 1, (mode) => mode.warmUpShare, inFlight)
+  await inTurns('warm-up', 1, ({ weight }) => weight * WARM_UP_SHARE, inFlight)
   const loaded = await inTurns('load', PHASES, () => 1, inFlight)
-  const lone = await inTurns('single', PHASES, () => SEQUENTIAL_SHARE, 1)
+  const lone = await inTurns('single', PHASES, ({ weight }) => weight * SEQUENTIAL_SHARE, 1)
   return modes.flatMap((mode) => {
     const { suffix, nodes } = mode
     const phases = loaded.get(mode)!

@@ -45,7 +45,7 @@ export interface ProcessLayout {
   readonly chaincode?: string
   /** Whether the channel has batched signatures. Default: false. */
   readonly batched?: boolean
-  /** The names of the clients of Org1 besides `Client`. Default: none. */
+  /** The names of the clients of Org1 besides `client`. Default: none. */
   readonly clients?: readonly string[]
 }
 
@@ -159,9 +159,12 @@ export class NetworkOfProcesses {
 }
 
 /** Reads the identity of an organization's client, which `heddle node prepare` has written. */
-export async function clientIdentity(folder: string, organization: 'Org1' | 'Org2', name = 'Client') {
+export async function clientIdentity(folder: string, organization: 'Org1' | 'Org2', name = 'client') {
   const domain = organization.toLowerCase()
-  const msp = join(folder, `data/organizations/peerOrganizations/${domain}/users/${name}@${domain}/msp`)
+  const msp = join(
+    folder,
+    `data/organizations/peerOrganizations/${domain}/users/${name[0]!.toUpperCase()}${name.slice(1)}@${domain}/msp`,
+  )
   const onlyFile = async (name: string) => readFile(join(msp, name, (await readdir(join(msp, name)))[0]!), 'utf8')
   return { mspId: `${organization}MSP`, certificate: await onlyFile('signcerts'), privateKey: await onlyFile('keystore') }
 }
