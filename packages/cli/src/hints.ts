@@ -1,5 +1,6 @@
 const NAME_PLUGIN = "name the network's identity plugin with --identity PLUGIN or --identity network.yaml"
-const UNKNOWN_CAPABILITY = `the channel needs a newer release, or an identity plugin that this command lacks; ${NAME_PLUGIN}`
+const UNKNOWN_CAPABILITY =
+  "the channel needs a newer release, or an identity plugin that this command lacks; name it under `identity` in network.yaml, or with --identity if the command reads a ledger's files"
 
 /** CLI-specific advice by error code. Other errors get the advice for their duty. */
 const BY_CODE: Readonly<Record<string, string>> = {
