@@ -34,6 +34,9 @@ export const ORDERS: Readonly<Record<string, bigint>> = {
     0x01fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffa51868783bf2f966b7fcc0148f709a5d03bb5c9b8899c47aebb6fb71e91386409n,
 }
 
+/** The identifiers of keys that Heddle may verify with: ECDSA, RSA, Ed25519, Ed448, and NIST's arc for ML-DSA and SLH-DSA. */
+const KEY_ALGORITHM = /^(?:1\.2\.840\.(?:10045\.2\.1|113549\.1\.1\.1)|1\.3\.101\.11[23]|2\.16\.840\.1\.101\.3\.4\.3\.\d+)$/
+
 /** The first byte of an uncompressed point (SEC 1, 2.3.3). */
 const UNCOMPRESSED = 4
 
@@ -128,8 +131,10 @@ function cachedKeyObject(key: SubjectPublicKey): KeyObject {
   return keyFor(key, 'node:crypto', () => keyObjectOf(key))
 }
 
-/** Imports a key into node:crypto. Throws if OpenSSL rejects it, or if it is a point in a form that Go does not read. */
+/** Imports a key into node:crypto. Throws if its type is unknown, if OpenSSL rejects it, or if it is a point in a form that Go does not read. */
 export function keyObjectOf({ spki, algorithm, curve, bits }: SubjectPublicKey): KeyObject {
+  // OpenSSL also reads curves under other identifiers, such as that of SM2, and crafted parameters keep it busy for a quarter of a second.
+  if (!KEY_ALGORITHM.test(algorithm)) throw new CryptoError('CRYPTO_BAD_KEY', 'not a known type of key', { algorithm })
   // Node 22.22 and 24.6 accept the point at infinity and crash when it is used. A compressed P-224 point takes
   // milliseconds to load.
   if (algorithm === Oid.EC_PUBLIC_KEY && bits[0] !== UNCOMPRESSED)
