@@ -13,6 +13,11 @@ const yOf = (point: Uint8Array): bigint => Point.Fp.create(BigInt.asUintN(255, b
 
 const SMALL_ORDER_Y: ReadonlySet<bigint> = new Set(ED25519_TORSION_SUBGROUP.map((hex) => yOf(Buffer.from(hex, 'hex'))))
 
+/** Returns whether a signature's R or a key is a point of small order, which no ordinary signer makes. */
+export function hasSmallOrder(point: Uint8Array): boolean {
+  return SMALL_ORDER_Y.has(yOf(point.subarray(0, POINT_BYTES)))
+}
+
 /**
  * Returns whether Go accepts a signature that Node may have refused for a point of small order. It returns false at once for any other
  * signature. The check is that of RFC 8032, 5.1.7, without the cofactor; the library's own `verify` multiplies by it, and so accepts more.
@@ -22,7 +27,7 @@ const SMALL_ORDER_Y: ReadonlySet<bigint> = new Set(ED25519_TORSION_SUBGROUP.map(
 export function holdsWithSmallOrder(key: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean {
   if (key.length !== POINT_BYTES || signature.length !== 2 * POINT_BYTES) return false
   const [r, s] = [signature.subarray(0, POINT_BYTES), bytesToNumberLE(signature.subarray(POINT_BYTES))]
-  if (!(SMALL_ORDER_Y.has(yOf(key)) || SMALL_ORDER_Y.has(yOf(r))) || !Point.Fn.isValid(s)) return false
+  if (!(hasSmallOrder(key) || hasSmallOrder(r)) || !Point.Fn.isValid(s)) return false
   const k = Point.Fn.create(bytesToNumberLE(createHash('sha512').update(r).update(key).update(message).digest()))
   try {
     const expected = Point.BASE.multiplyUnsafe(s).subtract(Point.fromBytes(key, true).multiplyUnsafe(k))

@@ -9,6 +9,7 @@ import { pemBlock } from '@heddle/api/internal/model/pem'
 import type { Awaitable } from '@heddle/api/utilities'
 import { signingKey } from '../ca/signing-key.ts'
 import { ED25519_SIGNATURE_BYTES, ed25519Crypto } from '../crypto/ed25519-crypto.ts'
+import { hasSmallOrder } from '../crypto/ed25519-small-order.ts'
 import { isBuiltInKeyType } from '../crypto/key-types.ts'
 import { normalizePrivateKey, privateKeyType } from '../crypto/private-key.ts'
 import { type CryptoChoice, cryptoProvider } from '../crypto/providers.ts'
@@ -117,7 +118,8 @@ export class X509IdentityProvider implements IdentityProvider {
 
   isCanonicalSignature(key: PublicKey, signature: Uint8Array): boolean {
     if (key instanceof SchemeKey) return true
-    if (isEd25519(key)) return signature.length === ED25519_SIGNATURE_BYTES
+    // Anyone can name a member and send an R of small order, which takes sixteen times as long to refuse.
+    if (isEd25519(key)) return signature.length === ED25519_SIGNATURE_BYTES && !hasSmallOrder(signature)
     if (key instanceof NonP256Key) return key.isCanonical(signature)
     // What is not ECDSA at all is left to `verifyAll`, which a plugin with another scheme may have replaced.
     return isCanonicalSignature(signature) || scalarsOf(signature) === undefined
