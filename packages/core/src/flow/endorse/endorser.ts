@@ -99,9 +99,9 @@ export class Endorser {
     @inject(PortTokens.IdentityProvider) private readonly identityProvider: FormatProvider,
     @inject(PortTokens.Environment) { clock, metrics }: Pick<Environment, 'clock' | 'metrics'>,
     @inject(EndorserOptionsToken) private readonly options: EndorserOptions,
-    @inject(OwnSignaturesToken) ownSignatures?: OwnSignatures,
+    @inject(OwnSignaturesToken) private readonly ownSignatures?: OwnSignatures,
   ) {
-    this.endorsements = new EndorsementSigner(signer, identityProvider, ownSignatures)
+    this.endorsements = new EndorsementSigner(signer, identityProvider, this.ownSignatures)
     this.clock = clock
     this.timeLimit = options.timeLimit ?? 30_000
     this.deadlines = new Deadlines(clock, this.timeLimit)
