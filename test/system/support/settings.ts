@@ -1,4 +1,4 @@
-// The environment variables that system tests read. CONTRIBUTING.md describes them.
+// The environment variables that system tests read. test/README.md describes them.
 import { randomInt } from 'node:crypto'
 import { beforeEach } from 'vitest'
 
