@@ -103,6 +103,5 @@ export default {
       ignoreDependencies: ['@heddle/consensus-bft', '@heddle/gossip', '@heddle/transport-tcp'],
     },
     'examples/byzantine-ordering': { entry: ['src/first-attempt.ts'] },
-    'examples/replicated-ordering': { entry: ['src/first-attempt.ts'] },
   },
 } satisfies KnipConfig

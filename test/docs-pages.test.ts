@@ -37,6 +37,11 @@ describe('docs/guides/test-chaincode.md', () => {
   })
 })
 
+// The run of the tutorial checks that its steps lead to this listing.
+it('the plugin tutorial ends with the Paxos of the example', () => {
+  expect(read('docs/tutorials/plugin/5-find-a-fork.md')).toContain(read('examples/replicated-ordering/src/paxos.ts'))
+})
+
 it('docs/reference/metrics.md lists exactly the existing metrics', () => {
   const listed = [...read('docs/reference/metrics.md').matchAll(/^\| `(heddle_\w+)` \|/gm)].map(([, name]) => name!)
   expect(listed.sort()).toEqual(inSources(/'(heddle_\w+)'/g))

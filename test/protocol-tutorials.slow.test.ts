@@ -1,4 +1,4 @@
-// Runs the commands in the READMEs of the two protocol tutorials.
+// Runs the commands in the README of the Tendermint example. test/system/tutorials runs the tutorial on Paxos.
 import { execFile } from 'node:child_process'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -49,41 +49,6 @@ async function story(...options: string[]) {
     (await run(folder, 'examples/letter-of-credit/dist/main.js', '--config', config, '--json', ...options)).stdout,
   )
 }
-
-describe('Paxos', () => {
-  const file = (name: string): string => path(`examples/replicated-ordering/${name}`)
-
-  it('the first attempt forks, and the diagram shows the promise that its new leader ignores', async () => {
-    const { status, text } = await diagramOf(file('dist/first-attempt.js'), '0..6')
-    const [, block] = /agreement: block (\d+) of orderer\d differs/.exec(text)!
-    const slot = `\\{index=(?<index>\\d+) term=\\d+ batch=<block ${block} of term [^>]*>\\}`
-    const steps = [
-      `(?<voter>orderer\\d) has saved term=\\d+ accepted=(?<slot>${slot})`,
-      `stored block ${block}: `,
-      `\\k<voter> promise term=(?<term>\\d+) lastIndex=\\d+ accepted=\\k<slot>`,
-      `accept term=\\k<term> lastIndex=\\d+ slot=\\{index=\\k<index> term=\\k<term> batch=<start of term`,
-      `stored block ${block}: .*\\nchecker agreement`,
-    ]
-    expect(status).toBe(1)
-    expect(text).toMatch(new RegExp(steps.join('[^]*')))
-  })
-
-  it('the protocol passes the simulator', async () => {
-    const { stdout } = await simulate(file('dist/index.js'), '--seeds', '0..4', '--json')
-    expect(JSON.parse(stdout)).toMatchObject({ seeds: 4, violations: [] })
-  })
-
-  it('the letter of credit migrates to it, and has the same result', async () => {
-    const { contentHash } = await story()
-    expect(await story('--migrate', file('dist/index.js'))).toMatchObject({
-      verified: true,
-      migrations: 1,
-      ordering: 'paxos',
-      orderers: 3,
-      contentHash,
-    })
-  })
-})
 
 describe('Tendermint', () => {
   const file = (name: string): string => path(`examples/byzantine-ordering/${name}`)

@@ -66,7 +66,7 @@ export class Paxos implements LeaderProtocol<Message> {
   }
 
   /** Returns the slot that an earlier leader may have committed at the next index. */
-  protected inherited(promises: readonly Promised[]): Slot | undefined {
+  private inherited(promises: readonly Promised[]): Slot | undefined {
     const slots = promises.flatMap(({ accepted }) => (accepted?.index === this.host.lastIndex + 1 ? accepted : []))
     return slots.sort((a, b) => b.term - a.term)[0]
   }

@@ -174,7 +174,7 @@ const tests: Rules<Subject> = {
     const before = await log.append([bytes('a'), bytes('b')])
     const again = await open(await reopen!())
     const last = await again.append([bytes('c')])
-    assert.ok(compareBytes(last, before) > 0)
+    assert.ok(compareBytes(last, before) > 0, 'the log has lost its records in the restart, or uses their positions again')
     assert.deepEqual(distinct(await take(again, START, upTo(last))), ['a', 'b', 'c'])
   }),
 

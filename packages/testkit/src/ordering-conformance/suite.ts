@@ -109,7 +109,7 @@ const commonTests: Readonly<Record<string, Test>> = {
     const running = await cluster({ batchSize: { maxMessageCount: 3 } })
     const envelopes = await running.envelopes(50)
     const last = highest(await Promise.all(envelopes.map((each, i) => running.node(i).submit(each))))
-    for (const block of await running.node(0).blocks(last)) assert.ok(block.data.length <= 3)
+    for (const block of await running.node(0).blocks(last)) assert.ok(block.data.length <= 3, 'a block has too many envelopes')
   },
 
   'no block of several envelopes exceeds PreferredMaxBytes, and a larger envelope gets its own block': async ({ cluster }) => {
@@ -181,7 +181,7 @@ const commonTests: Readonly<Record<string, Test>> = {
     const first = await Promise.all([resent(), ...running.nodes.map((node) => node.submit(bytes))])
     const later = await running.node(0).submit(bytes)
     const texts = textsOf(await running.node(0).blocks(highest([...first, later])))
-    assert.ok(texts.length >= 1 && texts.every((text) => text === 'twice'))
+    assert.ok(texts.length >= 1 && texts.every((text) => text === 'twice'), 'the resent envelope was lost or altered')
   },
 
   'puts a config envelope in its own block and applies it on all nodes': async ({ cluster }) => {
