@@ -138,6 +138,8 @@ describe.each(pages)('%s', (page) => {
     const own = posix.join(posix.dirname(page), 'package.json')
     const manifests = page.startsWith('examples/') && existsSync(join(root, own)) ? ['package.json', own] : ['package.json']
     const scripts = manifests.flatMap((path) => Object.keys(JSON.parse(read(path)).scripts ?? {}))
+    // A tutorial's scripts are those of the reader's project, and test/system/tutorials runs them.
+    if (/^docs\/(tutorials|getting-started)/.test(page)) scripts.push('client', 'try', 'backend')
     const named = [...read(page).matchAll(/npm run ([a-z][a-z:-]*)/g)].map(([, name]) => name!)
     expect(named.filter((name) => !scripts.includes(name))).toEqual([])
   })
