@@ -1,18 +1,19 @@
 // The snippets run as a reader would run them: from separate files, against the built packages.
 import { execFile } from 'node:child_process'
 import { createPrivateKey } from 'node:crypto'
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as grpc from '@grpc/grpc-js'
 import { serveFabric } from '@heddle/fabric'
-import { createNetwork, createNetworkFromFile, defineChaincode, loadConfigFile } from '@heddle/sdk'
+import { createNetwork, defineChaincode, loadConfigFile } from '@heddle/sdk'
 import { connect } from '@hyperledger/fabric-gateway'
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { root } from './source-tree.ts'
 
 const README = 'README.md'
-const GETTING_STARTED = 'docs/getting-started.md'
+/** The title of a block that is not a program by itself. */
+const CONTINUED = 'compose.ts, continued'
 const CONFIGURE = 'docs/guides/configure-a-network.md'
 const CUSTOMIZE = 'docs/guides/customize-the-pipeline.md'
 const DEPLOY = 'docs/guides/deploy-chaincode.md'
@@ -43,8 +44,7 @@ const PACKAGE_EXAMPLES = Object.entries({
 
 /** The snippets of each page. */
 const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
-  [README]: ['compose.ts', 'raft.yaml', 'memory-ordering.ts'],
-  [GETTING_STARTED]: ['compose.ts', 'steps.ts', 'events.ts'],
+  [README]: ['compose.ts', 'memory-ordering.ts'],
   [CONFIGURE]: ['network.yaml', 'variables.yaml', 'ordering.yaml', 'typed.ts'],
   [CUSTOMIZE]: ['wrap.ts', 'replace.ts', 'commit-log.ts'],
   [DEPLOY]: ['asset-contract.cjs', 'network.yaml', 'run-contract.ts'],
@@ -79,7 +79,10 @@ function blocksOf(page: string): { language: string; title: string; code: string
 
 /** Returns the code blocks of a page. docs-pages.test.ts checks the excerpts from examples. */
 const snippetsOf = (page: string) =>
-  blocksOf(page).filter(({ language, title }) => !['sh', 'text', 'mermaid'].includes(language) && !title.startsWith('examples/'))
+  blocksOf(page).filter(
+    ({ language, title }) =>
+      !['sh', 'text', 'mermaid'].includes(language) && !title.startsWith('examples/') && title !== CONTINUED,
+  )
 
 async function output(page: string, ...args: string[]): Promise<string> {
   return (await run(process.execPath, args, { cwd: folderOf(page), maxBuffer: 1 << 24 })).stdout
@@ -95,6 +98,8 @@ beforeAll(async () => {
     const suffix = page === CUSTOMIZE ? "await network.channel('main').setBatchTimeout(250)\n" : ''
     for (const { title, code } of snippetsOf(page)) writeFileSync(join(folderOf(page), title || 'unnamed'), code + suffix)
   }
+  // The README's program is saved in a starter project.
+  cpSync(join(root, 'packages/cli/templates/starter/src/contract.ts'), join(folderOf(README), 'src/contract.ts'))
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
   // Each file is emitted next to its source, because Node cannot run a snippet with decorators as TypeScript.
   const compilerOptions = { composite: false, declaration: false, declarationMap: false, sourceMap: false, rootDir: '.' }
@@ -116,8 +121,6 @@ describe('snippets', () => {
   it.each([
     [README, 'compose.ts'],
     ...PACKAGE_EXAMPLES,
-    [GETTING_STARTED, 'compose.ts'],
-    [GETTING_STARTED, 'events.ts'],
     [DEPLOY, 'run-contract.ts'],
     [QUERY, 'indexed.ts'],
     [PRIVATE_DATA, 'prices.ts'],
@@ -133,11 +136,6 @@ describe('snippets', () => {
     expect(await output(page, name)).toBe(`${promised}\n`)
   })
 
-  it('steps.ts prints the output shown below it', async () => {
-    const shown = blocksOf(GETTING_STARTED).find(({ title }) => title === 'output of steps.ts')!
-    expect(await output(GETTING_STARTED, 'steps.ts')).toBe(shown.code)
-  })
-
   it('rent.test.ts passes', async () => {
     expect(await output(TEST_CHAINCODE, '--test', '--test-reporter=spec', 'rent.test.ts')).toMatch(/pass 1\n.*fail 0\n/)
   })
@@ -147,7 +145,6 @@ describe('snippets', () => {
   })
 
   it.each([
-    [README, 'raft.yaml', 'main', ['Org1', 'Org2']],
     [CONFIGURE, 'network.yaml', 'deals', ['Buyer', 'Seller']],
     [CONFIGURE, 'ordering.yaml', 'main', ['Org1', 'Org2']],
     [DEPLOY, 'network.yaml', 'main', ['Org1', 'Org2']],
@@ -200,22 +197,25 @@ it("commits transactions of Fabric's client with the signer of fast-signing.ts",
 })
 
 describe(README, () => {
+  /** Runs a variant of compose.ts, and returns its last line. */
+  async function runEdited(edit: (code: string) => string): Promise<string | undefined> {
+    writeFileSync(join(folderOf(README), 'edited.ts'), edit(snippetsOf(README)[0]!.code))
+    return (await output(README, 'edited.ts')).trim().split('\n').at(-1)
+  }
+  const report = 'console.log(network.status().ordering, (await bank.evaluate.list())[0].owner)'
+
   it('runs a network on the plugin of memory-ordering.ts', async () => {
     const [, selection] = /Select it with `([^`]+)`/.exec(read(README))!
-    const file = join(folderOf(README), 'own-ordering.yaml')
-    writeFileSync(file, `organizations: [Org1, Org2]\nstorage: memory\n${selection}\n`)
-    await using network = await createNetworkFromFile(file)
-    expect(network.status().ordering).toBe('memory-ordering')
-    await network.channel('main').setBatchSize({ maxMessageCount: 9 })
-    expect(network.channel('main').config.ordering.batchSize.maxMessageCount).toBe(9)
+    expect(await runEdited((code) => code.replace(/ordering: .*\n.*/, selection!) + report)).toBe('memory-ordering BankMSP')
   })
 
-  it('runs the network of raft.yaml', async () => {
-    await using network = await createNetworkFromFile(join(folderOf(README), 'raft.yaml'))
-    await network.channel('main').setBatchSize({ maxMessageCount: 9 })
-    expect(network.channel('main').config.ordering.consensusType).toBe('etcdraft')
+  it('continues compose.ts with a migration', async () => {
+    const { code: swap } = blocksOf(README).find(({ title }) => title === CONTINUED)!
+    expect(await runEdited((code) => code + swap + report)).toBe('@heddle/consensus-bft ShopMSP')
   })
+})
 
+describe('examples/letter-of-credit/README.md', () => {
   it('shows the letter of credit as npm start prints it', async () => {
     // Use the example's own network with a separate data folder.
     const example = 'examples/letter-of-credit'
@@ -224,7 +224,7 @@ describe(README, () => {
     const stdout = await output(README, join(root, example, 'dist/main.js'), '--config', 'letters.yaml')
     // Times differ from run to run, and so do block numbers, because concurrent approvals may share a block.
     const withoutTimes = (text: string) => text.replace(/(block \d+)? +\d+\.\d ms$/gm, '')
-    const excerpt = blocksOf(README).find(({ code }) => code.startsWith('== LC-2041'))!.code
+    const excerpt = blocksOf(`${example}/README.md`).find(({ code }) => code.startsWith('== LC-2041'))!.code
     expect(withoutTimes(stdout)).toContain(withoutTimes(excerpt))
   })
 })

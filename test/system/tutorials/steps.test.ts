@@ -12,9 +12,12 @@ it('gives an output to the command before it', () => {
   ])
 })
 
-it.each([['ts'], ['text output'], ['sh', 'text output', 'text output']])('refuses a block that nothing checks (%#)', (...headers) => {
-  expect(() => stepsOf(page(...headers))).toThrow('is not a file, a command or its output')
-})
+it.each([['ts'], ['text output'], ['sh', 'text output', 'text output']])(
+  'refuses a block that nothing checks (%#)',
+  (...headers) => {
+    expect(() => stepsOf(page(...headers))).toThrow('is not a file, a command or its output')
+  },
+)
 
 it('applies each hunk in its only place', () => {
   expect(applyDiff('a\nb\nab\n', '-a\n+$&\n@@\n b\n+c\n')).toBe('$&\nb\nc\nab\n')
