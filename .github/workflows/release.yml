@@ -1,6 +1,6 @@
 name: Release
 
-# A tag such as v0.3.0 attaches the packages, the image and the chart to a draft release. A manual run only packs them.
+# A tag such as v0.4.0 attaches the packages, the image and the chart to a draft release. A manual run only packs them.
 on:
   push:
     tags: ['v*']

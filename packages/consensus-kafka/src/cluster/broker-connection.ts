@@ -20,7 +20,7 @@ export interface Address {
   readonly port: number
 }
 
-const CLIENT_SOFTWARE = ['heddle', '0.3.0'] as const
+const CLIENT_SOFTWARE = ['heddle', '0.4.0'] as const
 
 /** The required requests, each in one version that all brokers since Kafka 3.1 support. */
 const REQUIRED_APIS = [PRODUCE, FETCH, ...[metadataV12, listOffsetsV7, createTopicsV7, describeConfigsV4].map(({ api }) => api)]
