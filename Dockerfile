@@ -1,4 +1,4 @@
-# The `heddle` command with its bundled plugins. By default it runs the development network in docker/.
+# The `heddle` command with its plugins, including the optional ones. By default it runs the development network in docker/.
 # `npm run image` builds and tests it; see docs/guides/run-in-containers.md.
 
 ARG BASE=node:24-bookworm-slim
@@ -11,7 +11,8 @@ RUN npm ci --ignore-scripts --include=dev --no-audit --no-fund \
   && node_modules/.bin/tsc -b packages/cli \
   && node_modules/.bin/vite build packages/explorer/ui --logLevel error \
   && rm -rf node_modules packages/*/node_modules \
-  && npm ci --workspace packages/cli --omit=dev --ignore-scripts --no-audit --no-fund \
+  && plugins=$(node -p "Object.keys(require('./packages/cli/package.json').peerDependencies).map((name) => '--workspace=' + name).join(' ')") \
+  && npm ci --workspace packages/cli $plugins --omit=dev --ignore-scripts --no-audit --no-fund \
   && find packages -mindepth 2 -maxdepth 2 \
     ! -name package.json ! -name bin ! -name dist ! -name templates ! -name node_modules -exec rm -rf {} + \
   && find node_modules packages -type f \( -name '*.map' -o -name '*.d.ts' \) -delete \

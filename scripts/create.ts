@@ -8,25 +8,21 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { starterFiles } from '../packages/cli/src/init/starter.ts'
 import { quoted } from '../packages/cli/src/output.ts'
-import { jsonText, writeFiles } from '../packages/cli/src/plugin/package-files.ts'
+import { PACKAGES } from '../packages/cli/src/packages/catalog.ts'
+import { jsonText } from '../packages/cli/src/packages/manifest.ts'
+import { writeFiles } from '../packages/cli/src/plugin/package-files.ts'
 
 const root = fileURLToPath(new URL('..', import.meta.url))
 const folder = process.argv[2]!
 const withNode = process.argv.includes('--with-node')
 const ARCHIVES = 'vendor'
 
-// npm asks the registry in advance even for a package that an archive will provide. It would retry any valid URL for minutes.
-const NPMRC = `# Heddle's packages come from ${ARCHIVES}/. This is not a URL, so npm never asks a registry for one of the same name.
-@heddle:registry=none-use-${ARCHIVES}
-`
-
 const ABOUT_ARCHIVES = `
-Every package of Heddle is installed from its archive in \`${ARCHIVES}/\`, so commit that folder. The plugins are among them: to use Raft,
-import \`@heddle/consensus-raft\` or name it in network.yaml. There is nothing more to install.
-The contract needs only \`@heddle/contract\`, so the others are development dependencies. Move them to \`dependencies\` if you deploy a client.
+Heddle's packages are installed from their archives in \`${ARCHIVES}/\`, so commit that folder. \`heddle add\` takes further packages from there too.
 
-To update Heddle, create another project from a newer clone. Copy its \`${ARCHIVES}/\` and the \`@heddle\` lines of its package.json to this one,
-delete node_modules and package-lock.json, and run \`npm install\`. With the old lockfile, npm would install the old code from its cache.
+To update Heddle, create another project from a newer clone. Replace \`${ARCHIVES}/\` with that project's, change the version
+in the archives' names in package.json and pnpm-workspace.yaml, delete node_modules and package-lock.json, and run \`npm install\`.
+With the old lockfile, npm would install the old code from its cache.
 `
 
 const log = (line: string) => process.stderr.write(`heddle: ${line}\n`)
@@ -36,40 +32,36 @@ function fail(line: string): never {
   process.exit(1)
 }
 
-/** Runs npm as one step with progress lines, and returns its standard output. */
-async function npm(step: string, cwd: string, ...args: string[]): Promise<string> {
+/** Runs npm as one step with progress lines. */
+async function npm(step: string, cwd: string, ...args: string[]): Promise<void> {
   log(step)
   const started = Date.now()
   const timer = setInterval(() => log(`still ${step} (${Math.round((Date.now() - started) / 1000)} s)`), 20_000)
   const script = process.env.npm_execpath
   const [program, ...first] = script === undefined ? ['npm'] : [process.execPath, script]
   try {
-    // The list of packed files is larger than the default buffer.
-    return (await promisify(execFile)(program!, [...first, ...args, '--loglevel=error'], { cwd, maxBuffer: 2 ** 28 })).stdout
+    await promisify(execFile)(program!, [...first, ...args, '--loglevel=error'], { cwd })
   } finally {
     clearInterval(timer)
   }
 }
 
-/** Packs every package into the project, and returns the specifiers that install them. If that fails, it leaves nothing behind. */
-async function pack(): Promise<Record<string, string>> {
-  const destination = join(folder, ARCHIVES)
+/** Packs every package into the project. If that fails, it leaves nothing behind. */
+async function pack(destination: string): Promise<void> {
   let created: string | undefined
   try {
     created = mkdirSync(destination, { recursive: true })
-    const report = await npm('packing the packages', root, 'pack', '-w', 'packages', '--json', '--pack-destination', destination)
-    const archives = Object.values(JSON.parse(report)) as { name: string; filename: string }[]
-    return Object.fromEntries(archives.map(({ name, filename }) => [name, `file:${ARCHIVES}/${filename}`]))
+    const workspaces = Object.keys(PACKAGES).map((name) => `--workspace=${name}`)
+    await npm('packing the packages', root, 'pack', ...workspaces, '--pack-destination', destination)
   } catch (error) {
     if (created !== undefined) rmSync(created, { recursive: true })
-    return fail(
-      `${(error as Error).message}\ncannot write the packages to ${destination}; remove the cause or name another folder`,
-    )
+    fail(`${(error as Error).message}\ncannot write the packages to ${destination}; remove the cause or name another folder`)
   }
 }
 
-const files = starterFiles(await pack())
-files['.npmrc'] = NPMRC
+const archives = join(folder, ARCHIVES)
+await pack(archives)
+const files = await starterFiles(folder, { kind: 'archives', folder: archives, owner: folder })
 files['README.md'] += ABOUT_ARCHIVES
 if (withNode) {
   // npm puts the Node of these packages first on the path of a script, and the heddle command finds it by itself.

@@ -36,7 +36,8 @@ function supportedOptions(options) {
 const CREATE_USAGE = `Usage: npm run create -- FOLDER
 
 Writes a starter project with a typed contract, a test and a client into FOLDER, which must be new or empty, and installs it.
-The project gets its own copy of every Heddle package and the heddle command, so it does not need this clone afterward.
+The project gets an archive of every Heddle package, so it does not need this clone afterward. It installs only those that a contract needs,
+and \`npx heddle add\` installs the others.
 `
 
 /**

@@ -56,8 +56,11 @@ function checkDefaultCommand(): void {
 }
 
 function checkPlugins(): void {
-  const { dependencies } = JSON.parse(readFileSync(join(root, 'packages/cli/package.json'), 'utf8')) as { dependencies: object }
-  const imports = Object.keys(dependencies).map((name) => `await import('${name}')`)
+  const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(root, 'packages/cli/package.json'), 'utf8')) as Record<
+    string,
+    object
+  >
+  const imports = Object.keys({ ...dependencies, ...peerDependencies }).map((name) => `await import('${name}')`)
   // These are loaded only on first use, and contain native code.
   const native = "await import('@platformatic/kafka'); await (await import('esbuild')).transform('')"
   engine.run(tag, `cd /opt/heddle/packages/cli; ${quoted(['node', '--input-type=module', '-e', [...imports, native].join(';')])}`)

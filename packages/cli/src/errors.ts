@@ -60,10 +60,15 @@ export class CommandError extends errorFamily('CommandError', {
     duty: 'fix-input',
     meaning: 'The user declined or could not be prompted. Use --yes to confirm in advance.',
   },
-  COMMAND_NO_TESTKIT: {
+  COMMAND_PACKAGE_MISSING: {
     duty: 'fix-input',
     meaning:
-      "The command needs @heddle/testkit or @heddle/compare in the plugin's project. The message gives the install command.",
+      'The command needs a package of Heddle that is not installed. The message gives the `npx heddle add` command that installs it.',
+  },
+  COMMAND_INSTALL_FAILED: {
+    duty: 'fix-input',
+    meaning:
+      "Packages could not be added, because the package manager failed or one of the project's archives is missing or damaged.",
   },
   COMMAND_NOT_FOR_DEV: {
     duty: 'fix-input',

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import process from 'node:process'
 import { Command, CommanderError } from 'commander'
+import { addCommand } from './commands/add.ts'
 import { backupCommands } from './commands/backup.ts'
 import { benchCommand } from './commands/bench.ts'
 import { blocksCommand } from './commands/blocks.ts'
@@ -42,6 +43,7 @@ export function commandLine(output: Output): Command {
     .hook('preAction', async () => void (await import('@heddle/sdk/version-check')))
     .hook('preAction', (_, command) => findNetwork(command, output))
   initCommand(program, output)
+  addCommand(program, output)
   devCommand(program, output)
   upCommands(program, output)
   deployCommand(program, output, `heddle:${packageVersion()}`)

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
+import type * as Explorer from '@heddle/explorer'
 import type { ChaincodeDefinition } from '@heddle/sdk'
 import { DataFolder } from '@heddle/sdk/host'
 import { printChanges } from '../chaincode/definition.ts'
@@ -17,7 +18,10 @@ import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import { DEBUG_TIMEOUT_MS } from '../limits.ts'
 import { type Output, signaled } from '../output.ts'
+import { loadIfInstalled } from '../packages/load.ts'
 import { progressLine } from '../progress.ts'
+
+const NO_EXPLORER = 'not installed; to browse the ledger, run `npx heddle add explorer` and start again'
 
 export interface DevOptions {
   /** The chaincode names, in the order of the folders. */
@@ -167,15 +171,24 @@ export async function dev(given: readonly string[], options: DevOptions, output:
       ...{ event: 'ready', milliseconds, channel: channels[0], channels, chaincode: all[0] ?? null, chaincodes: all, version },
       ...{ identities, config, endpoints, explorer: explorer?.url ?? null, inspect: inspect ?? null },
     })
-  else output.print(description(network, { channels, names: all, milliseconds, inspect, explorer: explorer?.url }))
+  else
+    output.print(
+      description(network, {
+        channels,
+        names: all,
+        milliseconds,
+        inspect,
+        explorer: options.explorer ? (explorer?.url ?? NO_EXPLORER) : undefined,
+      }),
+    )
   await stopped
   for (const unwatch of watches) unwatch()
   output.log('stopping')
 }
 
 async function startExplorer({ network }: DevNetwork, anyPort: boolean) {
-  const { serveExplorer } = await import('@heddle/explorer')
-  return serveExplorer({ development: network.peers.map(({ host }) => host) }, anyPort ? { port: 0 } : {})
+  const explorer = await loadIfInstalled<typeof Explorer>('@heddle/explorer')
+  return explorer?.serveExplorer({ development: network.peers.map(({ host }) => host) }, anyPort ? { port: 0 } : {})
 }
 
 function description(

@@ -1,8 +1,10 @@
 import type { IdentityProvider } from '@heddle/api'
+import type * as Explorer from '@heddle/explorer'
 import { type OfflineLedger, openOfflineLedger } from '@heddle/sdk/inspect'
 import { CommandError } from '../errors.ts'
 import { identityOption, openIdentityOf } from '../network/identity.ts'
 import { type Output, printable, signaled } from '../output.ts'
+import { loadPackage } from '../packages/load.ts'
 import { progressLine } from '../progress.ts'
 
 export interface ExploreOptions {
@@ -15,9 +17,9 @@ export interface ExploreOptions {
 export async function explore(folder: string, { port, json, identity: plugin }: ExploreOptions, output: Output): Promise<void> {
   if (port !== undefined && !(/^\d+$/.test(port) && Number(port) <= 65535))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--port ${port}: expected a number up to 65535`)
+  const { serveExplorer } = await loadPackage<typeof Explorer>('@heddle/explorer')
   using identity = await openIdentityOf(await identityOption(plugin))
   const ledger = await readLedger(folder, identity.provider, output)
-  const { serveExplorer } = await import('@heddle/explorer')
   await using server = await serveExplorer({ ledger }, port === undefined ? {} : { port: Number(port) })
   const stopped = signaled()
   const { channel } = ledger.config

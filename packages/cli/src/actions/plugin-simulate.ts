@@ -4,7 +4,8 @@ import process from 'node:process'
 import { resolveModule } from '@heddle/sdk/host'
 import type * as Simulator from '@heddle/testkit/simulator'
 import { quoted } from '../output.ts'
-import { badArgument, jsonObject, loadTool, pathOrName } from '../plugin/tools.ts'
+import { loadPackage } from '../packages/load.ts'
+import { badArgument, jsonObject, pathOrName } from '../plugin/tools.ts'
 
 export interface SimulateOptions {
   readonly seeds: string
@@ -23,7 +24,7 @@ export async function simulatePlugin(specifier: string, given: SimulateOptions):
   const options = given.options === undefined ? undefined : jsonObject('--options', given.options)
   const jobs = given.jobs === undefined ? undefined : integer('--jobs', given.jobs, 1)
   const module = await findModule(specifier)
-  const { runSimulation } = await loadTool<typeof Simulator>('@heddle/testkit/simulator', module)
+  const { runSimulation } = await loadPackage<typeof Simulator>('@heddle/testkit/simulator', module)
   const words = ['heddle', 'plugin', 'simulate', specifier, ...(given.options === undefined ? [] : ['--options', given.options])]
   const run = {
     target: { module, options },

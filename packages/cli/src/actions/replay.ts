@@ -2,6 +2,7 @@ import { existsSync, globSync, readFileSync, statSync } from 'node:fs'
 import inspector from 'node:inspector'
 import module from 'node:module'
 import { join, resolve } from 'node:path'
+import type * as Sandbox from '@heddle/chaincode-sandbox'
 import solo from '@heddle/consensus-solo'
 import processes from '@heddle/fabric/processes'
 import { createNetwork, formatTrace, type NetworkConfig } from '@heddle/sdk'
@@ -14,6 +15,7 @@ import { Exit } from '../exit.ts'
 import { identityOption, openIdentityOf } from '../network/identity.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { type Output, printable, shownKey } from '../output.ts'
+import { loadPackage } from '../packages/load.ts'
 import { readLedger } from './explore.ts'
 import { transientOf } from './transact.ts'
 
@@ -102,7 +104,7 @@ async function codeAt(place: string, { runtime }: ReplayCommandOptions): Promise
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--chaincode ${place}: name the package's project, or unpack its code.tar.gz`)
   if (statSync(path).isDirectory()) requireCurrentBuild(path)
   const code = { module: path, ...(exported && { export: exported }) }
-  if (runtime === 'sandbox') return { ...code, runtime: (await import('@heddle/chaincode-sandbox')).default }
+  if (runtime === 'sandbox') return { ...code, runtime: (await loadPackage<typeof Sandbox>('@heddle/chaincode-sandbox')).default }
   if (statSync(path).isFile() || (await typeOfProject(path)) === 'node') return { ...code, runtime: 'inline' }
   return { project: path, runtime: processes({ development: true }) }
 }

@@ -7,6 +7,8 @@ import { compareUtf8 } from '@heddle/api/model'
 import { DataFolder, hasPrivateKey } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { MAX_PACKAGE_BYTES } from '../limits.ts'
+import { PACKAGES } from '../packages/catalog.ts'
+import { archiveName } from '../packages/specifiers.ts'
 import { goModuleOf, isJavaOutput, typeOfProject } from './project.ts'
 import { type TarEntry, tarArchive } from './tar.ts'
 
@@ -94,7 +96,8 @@ async function developmentTools(folder: string): Promise<Set<string>> {
   const record = join(folder, 'node_modules', '.package-lock.json')
   if (!existsSync(record)) return new Set()
   const { packages = {} } = JSON.parse(await readFile(record, 'utf8')) as { packages?: Record<string, InstalledPackage> }
-  const paths = new Set<string>()
+  // `npm run create` also keeps the archives of the packages that it has not installed.
+  const paths = new Set(Object.keys(PACKAGES).map((name) => `vendor/${archiveName(name)}`))
   for (const [path, { dev, resolved, bin }] of Object.entries(packages)) {
     if (dev !== true && bin?.node === undefined) continue
     paths.add(path)

@@ -2,39 +2,47 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { CommandError } from '../errors.ts'
 import type { Output } from '../output.ts'
-import { CLI_FOLDER, CLI_MANIFEST, heddlePackages, type Specifiers } from '../plugin/heddle-packages.ts'
-import { COMPILER_PACKAGES, jsonText, TSCONFIG, writeFiles } from '../plugin/package-files.ts'
+import { installFiles } from '../packages/install-settings.ts'
+import { CLI_FOLDER, CLI_MANIFEST, jsonText } from '../packages/manifest.ts'
+import { heddlePackages, type PackageSource, packageSource } from '../packages/specifiers.ts'
+import { COMPILER_PACKAGES, TSCONFIG, writeFiles } from '../plugin/package-files.ts'
 
+const STARTER_PACKAGES = ['@heddle/cli', '@heddle/contract', '@heddle/fabric', '@heddle/sdk']
 const SOURCES = ['src/contract.ts', 'src/client.ts', 'test/contract.ts']
 
-const README = `# assets
+const readme = (manager: string): string => `# assets
 
 \`\`\`sh
-npm install
-npm test       # checks the types, and runs test/contract.ts on a network in memory
+${manager} install
+${manager} test       # checks the types, and runs test/contract.ts on a network in memory
 npx heddle dev # serves src/contract.ts, and deploys it again when it changes
 \`\`\`
 
 Leave that running, and use the network from another terminal:
 
 \`\`\`sh
-npm run client # runs src/client.ts
+${manager} run client # runs src/client.ts
 npx heddle ca enroll ann --attribute role=auditor # adds a user
 npx heddle query assets list --as ann
 \`\`\`
 
 The chaincode has the name of this package. If you rename it, also change the name in the three TypeScript files.
+
+The project has only the packages that you need to develop a contract. \`npx heddle add explorer\` adds a web page for the ledger to \`heddle dev\`,
+and \`npx heddle add --help\` lists the other packages. The contract needs only \`@heddle/contract\`, so Heddle's other packages are development
+dependencies. Move them to \`dependencies\` if you deploy a client.
 `
 
 /**
  * Returns the files of a project with a typed contract, a test and a client, by path.
  *
- * @param packages the packages of Heddle that it installs
+ * @param manager the package manager that its README names
  */
-export function starterFiles({ '@heddle/contract': contract, ...tools }: Specifiers): Record<string, string> {
+export async function starterFiles(folder: string, source: PackageSource, manager = 'npm'): Promise<Record<string, string>> {
+  const { '@heddle/contract': contract, ...tools } = await heddlePackages(STARTER_PACKAGES, folder, source)
   const { declaration, rootDir, outDir, ...compilerOptions } = TSCONFIG.compilerOptions
   return {
-    'package.json': jsonText({
+    ...installFiles({
       name: 'assets',
       version: '0.1.0',
       private: true,
@@ -42,12 +50,12 @@ export function starterFiles({ '@heddle/contract': contract, ...tools }: Specifi
       main: 'src/contract.ts',
       engines: CLI_MANIFEST.engines,
       scripts: { test: 'tsc && node --test', client: 'node src/client.ts' },
-      dependencies: { '@heddle/contract': contract, zod: '^4.2.0' },
+      dependencies: { '@heddle/contract': contract!, zod: '^4.2.0' },
       devDependencies: { ...tools, ...COMPILER_PACKAGES },
     }),
     'tsconfig.json': jsonText({ compilerOptions: { ...compilerOptions, noEmit: true }, include: ['src', 'test'] }),
     '.gitignore': 'node_modules\n.heddle\ndata\n',
-    'README.md': README,
+    'README.md': readme(manager),
     ...Object.fromEntries(SOURCES.map((path) => [path, readFileSync(join(CLI_FOLDER, 'templates/starter', path), 'utf8')])),
   }
 }
@@ -57,8 +65,8 @@ export function starterFiles({ '@heddle/contract': contract, ...tools }: Specifi
  *
  * @throws CommandError COMMAND_FILE_EXISTS, before it writes anything
  */
-export function writeStarter(folder: string, json: boolean, output: Output): void {
-  const files = starterFiles(heddlePackages(['@heddle/cli', '@heddle/contract', '@heddle/fabric', '@heddle/sdk'], folder))
+export async function writeStarter(folder: string, json: boolean, output: Output): Promise<void> {
+  const files = await starterFiles(folder, packageSource(folder))
   const path = Object.keys(files).find((each) => existsSync(join(folder, each)))
   if (path !== undefined)
     throw new CommandError('COMMAND_FILE_EXISTS', `${join(folder, path)} already exists; name a new folder`, { path })

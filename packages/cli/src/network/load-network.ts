@@ -1,23 +1,8 @@
 import type { PluginKind, PluginReference } from '@heddle/api/utilities'
 import { loadConfigFile, loadPlugin, type NetworkConfig, PluginError } from '@heddle/sdk'
 import { pluginSpecifiers } from '@heddle/sdk/host'
-
-/** The plugins bundled with the CLI, which a project can use without installing them. */
-const PROVIDED: Readonly<Record<string, () => Promise<{ readonly default: unknown }>>> = {
-  '@heddle/consensus-solo': () => import('@heddle/consensus-solo'),
-  '@heddle/consensus-raft': () => import('@heddle/consensus-raft'),
-  '@heddle/consensus-kafka': () => import('@heddle/consensus-kafka'),
-  '@heddle/consensus-bft': () => import('@heddle/consensus-bft'),
-  '@heddle/chaincode-sandbox': () => import('@heddle/chaincode-sandbox'),
-  '@heddle/explorer': () => import('@heddle/explorer'),
-  '@heddle/rest': () => import('@heddle/rest'),
-  '@heddle/transport-tcp': () => import('@heddle/transport-tcp'),
-  '@heddle/gossip': () => import('@heddle/gossip'),
-  '@heddle/batched-signatures': () => import('@heddle/batched-signatures'),
-  '@heddle/ca': () => import('@heddle/ca'),
-  '@heddle/statedb-couchdb': () => import('@heddle/statedb-couchdb'),
-  '@heddle/statedb-postgres': () => import('@heddle/statedb-postgres'),
-}
+import { PACKAGES } from '../packages/catalog.ts'
+import { loadIfInstalled } from '../packages/load.ts'
 
 const SLOTS = [
   'ordering',
@@ -53,7 +38,7 @@ export async function loadNetwork(file: string, { withCaPlugin = false } = {}): 
   return { ...config, ...found, stateDbByPeer, peerServices } as NetworkConfig
 }
 
-/** Replaces a reference to a bundled plugin that the project has not installed. */
+/** Replaces a reference to a plugin that is installed with this command, but not in the project. */
 export async function orBundled(
   kind: PluginKind,
   reference: PluginReference,
@@ -61,12 +46,14 @@ export async function orBundled(
 ): Promise<PluginReference> {
   const { use, options } = reference
   const [name = ''] = typeof use === 'string' ? pluginSpecifiers(kind, use) : []
-  if (!Object.hasOwn(PROVIDED, name)) return reference
+  if (!Object.hasOwn(PACKAGES, name)) return reference
   try {
     await loadPlugin(kind, reference, base)
     return reference
   } catch (error) {
     if (!(error instanceof PluginError) || error.code !== 'PLUGIN_NOT_FOUND') throw error
-    return { use: (await PROVIDED[name]!()).default as never, options }
+    const bundled = await loadIfInstalled<{ readonly default: never }>(name)
+    // A command may not need the plugin. If it does, the SDK says how to add it.
+    return bundled === undefined ? reference : { use: bundled.default, options }
   }
 }

@@ -1,7 +1,9 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { PluginKind } from '@heddle/api/utilities'
-import { CLI_FOLDER, CLI_MANIFEST, heddlePackages } from './heddle-packages.ts'
+import { installFiles } from '../packages/install-settings.ts'
+import { CLI_FOLDER, CLI_MANIFEST, jsonText, type Manifest } from '../packages/manifest.ts'
+import { heddlePackages } from '../packages/specifiers.ts'
 import { TEMPLATES } from './templates.ts'
 
 /** Node runs the tests as TypeScript, so the sources use only syntax that it can strip. */
@@ -31,8 +33,6 @@ conformance(plugin, { options: {} })
 
 export const COMPILER_PACKAGES = { '@types/node': '^24.0.0', typescript: '^5.9.0' }
 
-export const jsonText = (value: unknown): string => `${JSON.stringify(value, undefined, 2)}\n`
-
 /** Creates files, by their paths below a folder. It overwrites none. */
 export function writeFiles(folder: string, files: Readonly<Record<string, string>>): void {
   for (const [path, text] of Object.entries(files)) {
@@ -42,18 +42,23 @@ export function writeFiles(folder: string, files: Readonly<Record<string, string
 }
 
 /** Returns the files of a new plugin package, by their paths below its folder. */
-export function packageFiles(name: string, kind: PluginKind, folder: string): Record<string, string> {
+export async function packageFiles(
+  name: string,
+  kind: PluginKind,
+  folder: string,
+  manager: string,
+): Promise<Record<string, string>> {
   return {
-    'package.json': jsonText(manifest(name, kind, folder)),
+    ...installFiles(await manifest(name, kind, folder)),
     'tsconfig.json': jsonText(TSCONFIG),
     '.gitignore': 'node_modules\ndist\n',
-    'README.md': readme(name, kind),
+    'README.md': readme(name, kind, manager),
     'src/index.ts': readFileSync(join(CLI_FOLDER, 'templates', TEMPLATES[kind].file), 'utf8').replaceAll('PLUGIN_NAME', name),
     'test/conformance.test.ts': TEST,
   }
 }
 
-function manifest(name: string, kind: PluginKind, folder: string): object {
+async function manifest(name: string, kind: PluginKind, folder: string): Promise<Manifest> {
   const peers = ['@heddle/api', ...(TEMPLATES[kind].imports ?? [])]
   return {
     name,
@@ -68,13 +73,13 @@ function manifest(name: string, kind: PluginKind, folder: string): object {
     scripts: { build: 'tsc', prepack: 'tsc', test: 'tsc && node --test' },
     peerDependencies: Object.fromEntries(peers.map((each) => [each, `^${CLI_MANIFEST.version}`])),
     devDependencies: {
-      ...heddlePackages([...peers, '@heddle/sdk', '@heddle/testkit'], folder),
+      ...(await heddlePackages([...peers, '@heddle/sdk', '@heddle/testkit'], folder)),
       ...COMPILER_PACKAGES,
     },
   }
 }
 
-function readme(name: string, kind: PluginKind): string {
+function readme(name: string, kind: PluginKind, manager: string): string {
   const simulate = kind === 'ordering' ? 'heddle plugin simulate # runs the built plugin under simulated faults\n' : ''
   const choice = `{ use: '${name}', options: {} }`
   const selection = kind === 'service' ? `peerServices:\n  mine: ${choice}` : `${kind}: ${choice}`
@@ -84,8 +89,8 @@ function readme(name: string, kind: PluginKind): string {
 A Heddle plugin that ${does}. The implementation is in src/index.ts.
 
 \`\`\`sh
-npm install
-npm test # builds the plugin and runs the conformance suite
+${manager} install
+${manager} test # builds the plugin and runs the conformance suite
 ${simulate}\`\`\`
 
 To use it, install it next to \`@heddle/sdk\` and select it in network.yaml:

@@ -115,6 +115,13 @@ export async function resolveFirst(
 function installHint(candidates: readonly string[], near: string | undefined): string {
   const [own, thirdParty] = candidates.map((each) => PACKAGE_NAME.exec(each)?.[0])
   if (own === undefined) return ''
+  const isKnown =
+    thirdParty === undefined ||
+    Object.entries(SUGGESTED_PLUGINS).some(([kind, names]) =>
+      names.some((name) => pluginSpecifiers(kind as PluginKind, name)[0] === own),
+    )
+  if (near === undefined && own.startsWith('@heddle/') && isKnown)
+    return `; run \`npx heddle add ${own.slice('@heddle/'.length)}\`, or install ${own} yourself if the project does not have @heddle/cli`
   const other = thirdParty === undefined ? '' : ` (or, for a third-party plugin, \`npm install ${thirdParty}\`)`
   return `; ${near === undefined ? 'run' : `did you mean '${near}'? Otherwise run`} \`npm install ${own}\`${other}`
 }

@@ -1,0 +1,44 @@
+import { existsSync, readFileSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { CommandError } from '../errors.ts'
+
+/** Packages by name, each with the npm specifier that installs it. */
+export type Specifiers = Readonly<Record<string, string>>
+
+/** The content of a package.json. */
+export interface Manifest {
+  readonly [field: string]: unknown
+  readonly dependencies?: Specifiers
+  readonly devDependencies?: Specifiers
+  readonly peerDependencies?: Specifiers
+  readonly peerDependenciesMeta?: Readonly<Record<string, { readonly optional?: boolean }>>
+  readonly allowScripts?: Readonly<Record<string, boolean>>
+}
+
+export const jsonText = (value: unknown): string => `${JSON.stringify(value, undefined, 2)}\n`
+
+/** @throws CommandError COMMAND_BAD_ARGUMENT if the file is not JSON */
+export function readManifest(folder: string): Manifest {
+  const path = join(folder, 'package.json')
+  const text = readFileSync(path, 'utf8')
+  try {
+    // Some editors write a byte order mark, which npm accepts and `trim` removes.
+    return { ...JSON.parse(text.trim()) }
+  } catch (cause) {
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `${path} is not valid JSON: ${(cause as Error).message}`, { path }, { cause })
+  }
+}
+
+/** Returns the folders from `start` upward that contain a file, nearest first. */
+export function foldersWith(file: string, start: string): string[] {
+  const folder = resolve(start)
+  const above = dirname(folder) === folder ? [] : foldersWith(file, dirname(folder))
+  return existsSync(join(folder, file)) ? [folder, ...above] : above
+}
+
+/** The folder of this package. */
+export const CLI_FOLDER = resolve(fileURLToPath(new URL('../..', import.meta.url)))
+
+/** The manifest of this package. All packages of Heddle have its version and engines. */
+export const CLI_MANIFEST = readManifest(CLI_FOLDER) as { readonly version: string; readonly engines: Specifiers }
