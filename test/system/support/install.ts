@@ -72,13 +72,27 @@ export function kubernetesPrograms(): string[] {
 
 /** Returns the path of a release of Node for Linux, from npm's registry. */
 export function nodeProgram(version: string): string {
-  const name = `node-linux-${process.arch}`
-  const folder = cachedInstallation(`node-${version}`, (prefix) => {
+  return join(npmPackage(`node-linux-${process.arch}`, version), 'bin/node')
+}
+
+/** Returns the path of the script that starts the registry Verdaccio. */
+export function verdaccio(): string {
+  return join(npmPackage('verdaccio', '6.10.4'), 'bin/verdaccio')
+}
+
+/** Returns the path of pnpm. The package `pnpm` needs an install script to select this program. */
+export function pnpm(): string {
+  return join(npmPackage(`@pnpm/exe.${process.platform}-${process.arch}`, '12.31.0'), 'pnpm')
+}
+
+/** Installs a package from npm's registry unless it is cached, and returns its folder. */
+function npmPackage(name: string, version: string): string {
+  const folder = cachedInstallation(`${name.replace('/', '-')}-${version}`, (prefix) => {
     const args = ['install', '--prefix', prefix, '--no-save', '--no-audit', '--ignore-scripts', `${name}@${version}`]
     const { status, stderr, error } = spawnSync('npm', args, { encoding: 'utf8' })
-    if (status !== 0) throw new ServerUnavailableError(`npm could not install Node ${version}\n${error?.message ?? stderr}`)
+    if (status !== 0) throw new ServerUnavailableError(`npm could not install ${name} ${version}\n${error?.message ?? stderr}`)
   })
-  return join(folder, 'node_modules', name, 'bin/node')
+  return join(folder, 'node_modules', name)
 }
 
 function onPath(program: string): string | undefined {
