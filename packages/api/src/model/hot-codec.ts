@@ -11,7 +11,7 @@ import type { KVRead, KVWrite, Version } from './messages/kv-rwset.ts'
 import { HashedRWSet, KVMetadataWrite, KVRWSet, RangeQueryInfo } from './messages/kv-rwset.ts'
 import type { ChaincodeAction } from './messages/proposal.ts'
 import type { Endorsement, ProposalResponsePayload, Response } from './messages/proposal-response.ts'
-import type { CollectionHashedReadWriteSet, NsReadWriteSet, TxReadWriteSet } from './messages/rwset.ts'
+import type { CollectionHashedReadWriteSet } from './messages/rwset.ts'
 import {
   ChaincodeActionPayload,
   type ChaincodeEndorsedAction,
@@ -237,35 +237,6 @@ const readChaincodeId: Body<ChaincodeID> = (reader, id) => {
     else reader.skip(tag)
   }
   return id
-}
-
-export function decodeTxReadWriteSet(bytes: Uint8Array): TxReadWriteSet {
-  const reader = new Reader(bytes)
-  const set: TxReadWriteSet = { dataModel: 0, nsRwset: [] }
-  while (reader.pos < reader.end) {
-    const tag = reader.tag()
-    if (tag === 0x08) set.dataModel = reader.varint32() | 0
-    else if (tag === 0x12) {
-      reader.element()
-      set.nsRwset.push(embedded(reader, { namespace: '', rwset: NONE, collectionHashedRwset: [] }, readNamespace))
-    } else reader.skip(tag)
-  }
-  return set
-}
-
-const readNamespace: Body<NsReadWriteSet> = (reader, set) => {
-  while (reader.pos < reader.end) {
-    const tag = reader.tag()
-    if (tag === 0x0a) set.namespace = reader.string()
-    else if (tag === 0x12) set.rwset = reader.byteString()
-    else if (tag === 0x1a) {
-      reader.element()
-      set.collectionHashedRwset.push(
-        embedded(reader, { collectionName: '', hashedRwset: NONE, pvtRwsetHash: NONE }, readCollection),
-      )
-    } else reader.skip(tag)
-  }
-  return set
 }
 
 const readCollection: Body<CollectionHashedReadWriteSet> = (reader, set) => {

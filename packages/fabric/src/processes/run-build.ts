@@ -1,3 +1,4 @@
+import { basename } from 'node:path'
 import type { Clock, Logger } from '@heddle/api/utilities'
 import type { BuildContext, Builder, Project } from './builder.ts'
 import { Child } from './child.ts'
@@ -53,7 +54,7 @@ export async function runBuild(builder: Builder, project: Project, { account, cl
     const { isSuccess, description } = await child.exited
     aborted.removeEventListener('abort', kill)
     if (isSuccess) return output
-    throw new Error(child.withOutput(aborted.aborted ? (aborted.reason as Error).message : `${command} ${description}`))
+    throw new Error(child.withOutput(aborted.aborted ? (aborted.reason as Error).message : `the build failed, because ${basename(command)} ${description}`))
   }
 
   logger.info({ chaincode: name, type: builder.type, folder }, 'building chaincode')

@@ -45,7 +45,6 @@ export const hotDecoders: ReadonlyMap<string, (bytes: Uint8Array) => unknown> = 
   [ChaincodeActionPayload.name, hot.decodeChaincodeActionPayload],
   [ProposalResponsePayload.name, hot.decodeProposalResponsePayload],
   [ChaincodeAction.name, hot.decodeChaincodeAction],
-  [TxReadWriteSet.name, hot.decodeTxReadWriteSet],
   [KVRWSet.name, hot.decodeKvRwSet],
   [HashedRWSet.name, hot.decodeHashedRwSet],
 ])

@@ -23,8 +23,7 @@ export interface OpenIdentity extends Disposable {
 }
 
 /**
- * Creates the identity provider of a tool or a client. Nothing else creates one outside a network, so that all of them sign, verify and
- * read channel configs as the nodes do.
+ * Creates the identity provider of a tool or a client. With it, they sign, verify and read channel configs as the nodes do.
  *
  * @param signatures a pool that the caller closes. Default: the calling thread.
  * @throws PluginError
