@@ -69,7 +69,7 @@ export class Workspace {
 export type Installed = () => Promise<string>
 
 /** A user's environment: it lacks what `npm run` and vitest add, so that no command finds the repository's tools or its project. */
-const ENVIRONMENT = {
+export const ENVIRONMENT = {
   ...Object.fromEntries(
     Object.entries(process.env).filter(
       ([name]) => !/^(npm_(package|lifecycle|config_(local_prefix|loglevel))|INIT_CWD|NODE_ENV|VITEST|HEDDLE_)/.test(name),

@@ -8,14 +8,15 @@ import { DecodeError } from './protobuf/errors.ts'
 import type { MessageType } from './protobuf/message.ts'
 
 type AnyType = MessageType<Record<string, unknown>>
+// `check` compares a read-write set with the generic codec by itself, because its decoder also reads the sets inside it.
+const names = new Set([...hotDecoders.keys(), model.TxReadWriteSet.name])
 const types = Object.values(model as Record<string, unknown>).filter(
-  (each): each is AnyType =>
-    typeof each === 'object' && each !== null && 'decode' in each && hotDecoders.has((each as AnyType).name),
+  (each): each is AnyType => typeof each === 'object' && each !== null && 'decode' in each && names.has((each as AnyType).name),
 )
 
 describe('hand-written decoders', () => {
   it('exist for sixteen messages', () => {
-    expect(types.length).toBe(hotDecoders.size)
+    expect(types.length).toBe(names.size)
     expect(types.length).toBe(16)
   })
 

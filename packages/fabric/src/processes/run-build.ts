@@ -54,7 +54,11 @@ export async function runBuild(builder: Builder, project: Project, { account, cl
     const { isSuccess, description } = await child.exited
     aborted.removeEventListener('abort', kill)
     if (isSuccess) return output
-    throw new Error(child.withOutput(aborted.aborted ? (aborted.reason as Error).message : `the build failed, because ${basename(command)} ${description}`))
+    throw new Error(
+      child.withOutput(
+        aborted.aborted ? (aborted.reason as Error).message : `the build failed, because ${basename(command)} ${description}`,
+      ),
+    )
   }
 
   logger.info({ chaincode: name, type: builder.type, folder }, 'building chaincode')
