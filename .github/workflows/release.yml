@@ -1,6 +1,7 @@
 name: Release
 
-# A tag such as v0.4.0 attaches the packages, the image and the chart to a draft release. A manual run only packs them.
+# A tag such as v0.4.0 attaches the packages, the image and the chart to a draft release, and publishes the packages to npm.
+# A manual run only packs them.
 on:
   push:
     tags: ['v*']
@@ -31,18 +32,19 @@ jobs:
           version=$(node -p "require('./package.json').version")
           out=$RUNNER_TEMP/release
           mkdir "$out"
-          npm pack -w packages --pack-destination "$out"
+          node scripts/stage-release.ts "$RUNNER_TEMP/staged" "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" "$GITHUB_REF_NAME"
+          (cd "$RUNNER_TEMP/staged" && npm pack --workspaces --pack-destination "$out")
           helm package charts/heddle --destination "$out"
           npm run image
           docker save "heddle:$version" | gzip >"$out/heddle-image-$version.tar.gz"
           cd "$out"
-          sha256sum heddle-* >SHA256SUMS
+          sha256sum heddle-* create-heddle-* >SHA256SUMS
       - uses: actions/upload-artifact@v4
         with:
           name: release
           path: ${{ runner.temp }}/release
 
-  # Only this job can write, and it runs no code of the project or its dependencies.
+  # Only the jobs below can write, and they run no code of the project or its dependencies.
   draft:
     if: github.ref_type == 'tag'
     needs: pack
@@ -57,3 +59,32 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
+
+  publish:
+    needs: draft
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    environment: npm
+    permissions:
+      id-token: write # signs the provenance
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - name: Publish with provenance
+        shell: bash
+        env:
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          registry=$(npm config get registry)
+          npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
+          # The first pattern leaves out the chart. create-heddle comes last, because its starter needs the other packages.
+          for archive in heddle-*-"$version".tgz "create-heddle-$version.tgz"; do
+            name=$(tar -xzOf "$archive" package/package.json | jq -r .name)
+            # A version can be published only once, so a repeated job continues where it failed.
+            if [ -z "$(npm view "$name@$version" version 2>/dev/null)" ]; then npm publish "./$archive" --provenance; fi
+          done
