@@ -67,7 +67,11 @@ export default {
       // Knip takes this for the module of Node with the same name.
       ignoreDependencies: ['buffer'],
     },
-    'packages/cli': { entry: ['templates/**/*.ts'] },
+    'packages/cli': {
+      entry: ['templates/**/*.ts'],
+      // The command imports only the types of its optional plugins, and loads them if they are installed.
+      ignoreIssues: { 'package.json': ['optionalPeerDependencies'] },
+    },
     'packages/compare': { entry: ['src/run/worker.ts', 'test/*.fixture.ts'] },
     'packages/consensus-kafka': { entry: ['sim/subject.ts'] },
     'packages/contract': { entry: ['test/mistakes.ts', 'test/{market,on-shim}.fixture.ts'] },

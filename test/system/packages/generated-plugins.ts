@@ -3,11 +3,12 @@ import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { it } from 'vitest'
 import { TEMPLATES } from '../../../packages/cli/src/plugin/templates.ts'
+import { isFull } from '../support/settings.ts'
 import { type Installed, shell, type Workspace } from './workspace.ts'
 
 /** Generates a plugin of each kind with the installed command, and follows the steps that it prints. */
 export function pluginTests(workspace: Workspace, installed: Installed): void {
-  /** The first package with each set of dependencies. The others link to its node_modules. */
+  /** The project whose node_modules serves each set of dependencies. Only the long form installs each set, so that a missing one shows. */
   const installations = new Map<string, Promise<string>>()
 
   async function heddle(cwd: string, args: string, status = 0): Promise<string> {
@@ -20,11 +21,7 @@ export function pluginTests(workspace: Workspace, installed: Installed): void {
     const folder = join(parent, name)
     const { devDependencies, peerDependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
     const key = JSON.stringify([devDependencies, peerDependencies])
-    if (!installations.has(key))
-      installations.set(
-        key,
-        shell(folder, 'npm install').then(() => folder),
-      )
+    if (!installations.has(key)) installations.set(key, isFull ? shell(folder, 'npm install').then(() => folder) : installed())
     const first = await installations.get(key)!
     if (first !== folder) symlinkSync(join(first, 'node_modules'), join(folder, 'node_modules'))
     return folder

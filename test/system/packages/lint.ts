@@ -5,19 +5,22 @@ import { checkPackage, createPackageFromTarballData, type Problem } from '@areth
 import { publint } from 'publint'
 import { formatMessage } from 'publint/utils'
 import { it } from 'vitest'
-import { PACKAGES, shell, type Workspace } from './workspace.ts'
+import { isFull } from '../support/settings.ts'
+import { type Installed, PACKAGES, shell } from './workspace.ts'
 
 /** Tests, fixtures and the compiler's cache. */
 const UNWANTED_FILE = /\.(test|fixture)\.|\.tsbuildinfo$/
 
 /** Lints each archive. */
-export function lintTests(workspace: Workspace): void {
+export function lintTests(installed: Installed): void {
+  const archives = async () => join(await installed(), 'vendor')
   for (const { name, archive, entries } of PACKAGES) {
-    it(`${name}: publint`, () => lintManifest(join(workspace.archives, archive)))
-    // The CLI has only a command.
-    if (entries.length > 0) it(`${name}: are-the-types-wrong`, () => lintTypes(join(workspace.archives, archive)))
+    it(`${name}: publint`, async () => lintManifest(join(await archives(), archive)))
+    // The CLI has only a command. The packages declare their types alike, so the short form checks one with several entries.
+    if (isFull ? entries.length > 0 : name === '@heddle/storage')
+      it(`${name}: are-the-types-wrong`, async () => lintTypes(join(await archives(), archive)))
     it(`${name}: the archive has a README and a license, and no tests or caches`, async () => {
-      const files = (await shell(workspace.archives, `tar -tzf '${archive}'`)).split('\n')
+      const files = (await shell(await archives(), `tar -tzf '${archive}'`)).split('\n')
       const missing = ['package/README.md', 'package/LICENSE'].filter((file) => !files.includes(file))
       assert.deepEqual({ missing, unwanted: files.filter((file) => UNWANTED_FILE.test(file)) }, { missing: [], unwanted: [] })
     })

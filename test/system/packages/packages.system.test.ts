@@ -1,21 +1,20 @@
 // Tests the packed packages as their users get them, in projects outside the repository. It needs only npm's registry.
 import { afterAll, beforeAll, describe } from 'vitest'
 import { consumerTests } from './consumer.ts'
+import { createTests } from './create.ts'
 import { pluginTests } from './generated-plugins.ts'
 import { lintTests } from './lint.ts'
 import { readmeTests } from './readme-examples.ts'
-import { starterTests } from './starter-readme.ts'
 import { Workspace } from './workspace.ts'
 
 const workspace = new Workspace()
 beforeAll(() => workspace.open())
-beforeAll(() => workspace.pack())
 afterAll(() => workspace.close())
 
 describe('the packed packages', { concurrent: true }, () => {
-  const installed = readmeTests(workspace)
-  consumerTests(workspace, installed)
+  const installed = createTests(workspace)
+  readmeTests(workspace, installed)
+  consumerTests(installed)
   pluginTests(workspace, installed)
-  starterTests(workspace, installed)
-  lintTests(workspace)
+  lintTests(installed)
 })

@@ -4,7 +4,6 @@ import { readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { it } from 'vitest'
 import { root } from '../../source-tree.ts'
-import { once } from '../support/once.ts'
 import { isFull } from '../support/settings.ts'
 import { type Installed, PACKAGES, type Package, shell, type Workspace } from './workspace.ts'
 
@@ -28,50 +27,50 @@ export function firstExample(folder: string): Example {
     if (language === 'sh') script += code
     else files[name!] = code!
   }
-  assert.match(script, /npm install .*CLONE\//, 'the first example must install the packages')
+  assert.match(script, /\S/, 'the first example must say how to run it')
   return { script, files, prints }
 }
 
-/** Returns the archives of a package, of those that its example names, and of their dependencies. */
-function archivesFor(name: string, files: Example['files']): string {
-  const needed = new Set([
-    name,
-    ...(Object.values(files)
-      .join()
-      .match(/@heddle\/[a-z0-9-]+/g) ?? []),
-  ])
+const ADD = /^npx heddle add (.*)$/m
+const IN_STARTER = ['cli', 'contract', 'fabric', 'sdk']
+
+/** Returns the archives of some packages and of their dependencies. */
+function archivesFor(names: readonly string[]): string[] {
+  const needed = new Set(names)
   for (const each of needed) for (const other of PACKAGES.find(({ name }) => name === each)!.needs) needed.add(other)
-  return PACKAGES.flatMap(({ name, archive }) => (needed.has(name) ? `CLONE/${archive}` : [])).join(' ')
+  return PACKAGES.flatMap(({ name, archive }) => (needed.has(name) ? archive : []))
 }
 
-/** The example of the CLI installs every package. */
-const CLI = '@heddle/cli'
-
 /**
- * Runs the first example of each package in an empty folder. In the long form each installs only the packages that it names and their
- * dependencies, so a missing dependency shows. In the short form the SDK does, and those that install only our packages link to the
- * installation of the CLI.
+ * Runs the first example of each package in a folder of its own. In the long form each installs only the packages that it names and their
+ * dependencies, so a missing dependency shows. In the short form they link to the shared installation.
  */
-export function readmeTests(workspace: Workspace): Installed {
-  async function run({ name, folder }: Package): Promise<string> {
+export function readmeTests(workspace: Workspace, installed: Installed): void {
+  async function run({ name, folder }: Package): Promise<void> {
     const { script, files, prints } = firstExample(folder)
+    const used = [
+      name,
+      ...(Object.values(files)
+        .join()
+        .match(/@heddle\/[a-z0-9-]+/g) ?? []),
+    ]
+    const available = [...IN_STARTER, ...(ADD.exec(script)?.[1]?.split(' ') ?? [])].map((each) => `@heddle/${each}`)
+    for (const each of used) assert.ok(available.includes(each), `the example must add ${each}, which the starter lacks`)
     // Fabric's usual ports may be in use, so they move to a random place below the ephemeral range.
     const prefix = randomInt(1_200, 3_000)
-    const local = (text: string): string =>
-      text.replace(/\b705(\d)\b/g, `${prefix}$1`).replaceAll('CLONE', `'${workspace.archives}'`)
-    const cwd = workspace.project(
-      basename(folder),
-      Object.fromEntries(Object.entries(files).map(([name, code]) => [name, local(code)])),
+    const local = (text: string): string => text.replace(/\b705(\d)\b/g, `${prefix}$1`)
+    const cwd = workspace.project(basename(folder), {
+      'package.json': '{ "type": "module" }',
+      ...Object.fromEntries(Object.entries(files).map(([name, code]) => [name, local(code)])),
+    })
+    const project = await installed()
+    const archives = archivesFor(used).map((archive) => `'${project}/vendor/${archive}'`)
+    await shell(
+      cwd,
+      isFull ? `cp '${project}/.npmrc' .; npm install zod@4 ${archives.join(' ')}` : `ln -s '${project}/node_modules'`,
     )
-    const isLinked = !isFull && name !== CLI && name !== '@heddle/sdk'
-    const commands = isLinked
-      ? script.replace(/^npm install( CLONE\S+)+$/m, `ln -s '${await runs.get(CLI)!()}/node_modules'`)
-      : script.replace('CLONE/heddle-*.tgz', (all) => (name === CLI ? all : archivesFor(name, files)))
-    const output = await shell(cwd, local(commands))
+    const output = await shell(cwd, local(script.replace(ADD, '')))
     assert.ok(output.split('\n').includes(prints), `expected the line "${prints}" in:\n${output}`)
-    return cwd
   }
-  const runs = new Map(PACKAGES.map((each) => [each.name, once(() => run(each))]))
-  for (const [name, run] of runs) it(`${name}: the README's first example runs`, run)
-  return runs.get(CLI)!
+  for (const each of PACKAGES) it(`${each.name}: the README's first example runs`, () => run(each))
 }

@@ -19,36 +19,31 @@ export interface Package {
   readonly archive: string
   /** The specifiers that a program can import, such as `@heddle/api/state-db`. */
   readonly entries: readonly string[]
-  /** Our other packages that it depends on, or has as peers. */
+  /** Our other packages that it depends on, or requires as peers. */
   readonly needs: readonly string[]
 }
 
-export const PACKAGES: readonly Package[] = readdirSync(join(root, 'packages')).map((short) => {
-  const manifest = JSON.parse(readFileSync(join(root, 'packages', short, 'package.json'), 'utf8'))
-  const { name, version, exports, dependencies, peerDependencies } = manifest
-  const needs = Object.keys({ ...dependencies, ...peerDependencies }).filter((each) => each.startsWith('@heddle/'))
-  const entries = Object.keys(exports).flatMap((entry) => (/\.json$|\*/.test(entry) ? [] : name + entry.slice(1)))
-  return { name, folder: `packages/${short}`, archive: `heddle-${short}-${version}.tgz`, entries, needs }
-})
+/** The packages that a project can install. */
+export const PACKAGES: readonly Package[] = readdirSync(join(root, 'packages'))
+  .filter((short) => short !== 'create')
+  .map((short) => {
+    const manifest = JSON.parse(readFileSync(join(root, 'packages', short, 'package.json'), 'utf8'))
+    const { name, version, exports, dependencies, peerDependencies, peerDependenciesMeta } = manifest
+    const needs = Object.keys({ ...dependencies, ...peerDependencies }).filter(
+      (each) => each.startsWith('@heddle/') && !peerDependenciesMeta?.[each]?.optional,
+    )
+    const entries = Object.keys(exports).flatMap((entry) => (/\.json$|\*/.test(entry) ? [] : name + entry.slice(1)))
+    return { name, folder: `packages/${short}`, archive: `heddle-${short}-${version}.tgz`, entries, needs }
+  })
 
-/** A temporary folder with the packed packages, and the projects that use them. */
+/** A temporary folder for projects that use the packed packages. */
 export class Workspace {
   private folder: string | undefined
-
-  /** The folder of the archives, which the READMEs call CLONE. */
-  get archives(): string {
-    return join(this.folder!, 'archives')
-  }
 
   open(): void {
     this.folder = realpathSync(mkdtempSync(join(tmpdir(), 'heddle-packages-')))
     if (keepsFolders) console.log(`the projects are in ${this.folder}`)
     atExit(() => this.close())
-  }
-
-  /** Packs every package. */
-  async pack(): Promise<void> {
-    await shell(root, `npm pack -w packages --pack-destination '${this.project('archives')}'`)
   }
 
   /** Creates a folder with these files, by name. No folder above it has a node_modules. */
@@ -65,7 +60,7 @@ export class Workspace {
   }
 }
 
-/** Returns the folder of a project with every package. All callers share one installation. */
+/** Returns the folder of a project with every package, and their archives in `vendor`. All callers share one installation. */
 export type Installed = () => Promise<string>
 
 /** A user's environment: it lacks what `npm run` and vitest add, so that no command finds the repository's tools or its project. */
@@ -82,6 +77,8 @@ export const ENVIRONMENT = {
   // A busy machine must not make a conformance rule time out.
   HEDDLE_CONFORMANCE_TIMEOUT_MS: '300000',
   npm_config_prefer_offline: 'true',
+  // npx must not fetch a command that the project lacks.
+  npm_config_yes: 'false',
   npm_config_audit: 'false',
   npm_config_fund: 'false',
   npm_config_update_notifier: 'false',
@@ -104,8 +101,18 @@ function killGroup(pid: number): void {
  *
  * @throws Error with the end of the output, if the exit status is not `expected`
  */
-export async function shell(cwd: string, script: string, expected = 0): Promise<string> {
-  const child = spawn('bash', ['-e', '-c', script], { cwd, env: ENVIRONMENT, detached: true, stdio: ['ignore', 'pipe', 'pipe'] })
+export async function shell(
+  cwd: string,
+  script: string,
+  expected = 0,
+  env: Readonly<Record<string, string>> = {},
+): Promise<string> {
+  const child = spawn('bash', ['-e', '-c', script], {
+    cwd,
+    env: { ...ENVIRONMENT, ...env },
+    detached: true,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  })
   await once(child, 'spawn')
   groups.add(child.pid!)
   const timer = setTimeout(killGroup, COMMAND_TIMEOUT_MS, child.pid!)
