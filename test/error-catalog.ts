@@ -7,19 +7,23 @@ import { filesBelow, root } from './source-tree.ts'
 const APPLICATION_ERRORS: readonly (readonly [codes: readonly string[], situation: string, response: string])[] = [
   [
     ['ENDORSE_REFUSED', 'EVALUATE_REFUSED'],
-    'The chaincode or a peer rejected the call',
-    'Report it; `data.details` has the responses',
+    'The call was refused',
+    "The contract threw an error, or a peer did not allow the call. Nothing has changed, so show the reason to your user. `data.details` has each peer's answer.",
   ],
   [
     ['TRANSACTION_CONFLICT'],
-    'Another transaction changed a key that this one read',
-    'Submit a new proposal, or use the option `retryConflicts`',
+    'Another transaction came first',
+    'Your transaction read a record that another transaction then changed, so yours had no effect. Call the function again, or let the option `retryConflicts` do that for you.',
   ],
-  [['TRANSACTION_INVALID'], 'The transaction was ordered but is invalid', 'Report it; `data.status` has the validation code'],
+  [
+    ['TRANSACTION_INVALID'],
+    'The transaction is invalid',
+    'The transaction reached a block, but the peers rejected it, for example because an organization had not endorsed it. It had no effect. `data.status` has the [validation code](glossary.md#validation-code), which says why.',
+  ],
   [
     ['OUTCOME_UNKNOWN', 'COMMIT_STATUS_TIMEOUT', 'COMMIT_STATUS_UNAVAILABLE'],
-    'The transaction may or may not commit',
-    'Request its commit status, or resubmit the same transaction. **Do not endorse it again**: both could commit',
+    'The outcome is unknown',
+    'The transaction was sent, but no answer arrived, so it may still commit. Ask for its commit status, or send the same signed transaction again. **Do not call the function again.** That would create a second transaction, and a payment, for example, could be made twice.',
   ],
   [
     [
@@ -30,11 +34,19 @@ const APPLICATION_ERRORS: readonly (readonly [codes: readonly string[], situatio
       'SUBMIT_UNAVAILABLE',
       'GATEWAY_OVERLOADED',
     ],
-    'Nodes are down or busy, and nothing was ordered',
-    'Retry with backoff',
+    'Nodes are down or busy',
+    'Nothing has changed, so it is safe to repeat the call. Wait a little longer before each attempt.',
   ],
-  [['SUBMIT_REFUSED'], 'The ordering service rejected the transaction permanently', 'Report it; `data.details` has the reason'],
-  [['EVENTS_UNAVAILABLE'], 'An event stream was interrupted', 'Resume from the checkpoint'],
+  [
+    ['SUBMIT_REFUSED'],
+    'The orderers refused the transaction',
+    'The transaction is too large, for example, or its sender may not write to the channel. Sending it again will not help. `data.details` has the reason.',
+  ],
+  [
+    ['EVENTS_UNAVAILABLE'],
+    'An event stream was interrupted',
+    'Open the stream again from your [checkpoint](glossary.md#checkpoint), so that you miss no event.',
+  ],
 ]
 
 /** Returns whether a source file declares errors of the product. Outside its `errors.ts`, the testkit declares only those of its test plugins. */
@@ -59,25 +71,30 @@ export async function renderErrorCatalog(): Promise<string> {
   const sections = [...families]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([family, rows]) => `### ${family}\n\n| Code | Duty | Meaning |\n| --- | --- | --- |\n${rows.join('\n')}\n`)
-  const applicationRows = APPLICATION_ERRORS.map(([codes, situation, response]) => {
+  const situations = APPLICATION_ERRORS.map(([codes, situation, response]) => {
     const unknown = codes.find((code) => !errorCatalog.has(code))
     if (unknown !== undefined) throw new Error(`${unknown} is not a declared error code`)
-    return `| ${codes.map((code) => `\`${code}\``).join(', ')} | ${situation} | ${response} |`
+    return `### ${situation}\n\n${codes.map((code) => `\`${code}\``).join(', ')}\n\n${response}`
   })
   return `# Errors
 
+When a call fails, Heddle throws a \`HeddleError\`. Its \`message\` is for people, and may change between releases. Your code should look at these fields:
+
+- \`code\` names the error, such as \`TRANSACTION_CONFLICT\`. This page lists every code.
+- \`duty\` says [what the caller should do](#duties), such as \`retry\`.
+- \`data\` has the details, such as the ID of the transaction.
+
+Related codes share a class, such as \`EndorseError\`. You can test for a class with \`instanceof\`, even if your project has several copies of Heddle.
+
 ## Errors that an application must handle
 
-A correct application can receive these errors in normal operation. Handle any other by its [duty](#duties).
+Even a correct application meets the following situations, because other users write at the same time and nodes can fail.
 
-| Code | Situation | Response |
-| --- | --- | --- |
-${applicationRows.join('\n')}
+${situations.join('\n\n')}
 
 ## Duties
 
-Every error that Heddle throws on purpose is a \`HeddleError\`. It has a class for its family (\`instanceof\` works, even across copies of the package),
-a stable \`code\`, machine-readable \`data\`, and a \`duty\`, which says what the caller should do:
+You do not need a branch for each of the other codes. Every error has one of six duties, so handle it by its duty:
 
 | Duty | Meaning |
 | --- | --- |

@@ -165,7 +165,8 @@ async function attempt(description: string, expected: Expectation, endorse: () =
       endorsers: [],
       code,
       milliseconds: performance.now() - started,
-      reason: message,
+      // The story provokes its refusals, so it leaves out the sentences that say how to avoid them.
+      reason: message.split('. ')[0]!,
       asExpected: code === expected,
     }
   }

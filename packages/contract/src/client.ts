@@ -1,5 +1,6 @@
-import { type BuiltInErrors, decodeReason } from './errors.ts'
+import { type BuiltInErrors, type ContractError, decodeReason } from './errors.ts'
 import { unpackEvents } from './events.ts'
+import { explain } from './explain.ts'
 import { canonicalJson, NotJsonError, parseJson, textOf } from './json.ts'
 import { type MaintenanceOptions, maintenanceClient } from './maintenance-client.ts'
 import type { Input, Member, Output, Plain } from './schema.ts'
@@ -137,7 +138,7 @@ export function contractReference<
 /** @param errors the schemas of the declared errors, if the client has the definition */
 export function createClient(host: Host, errors: Schemas = {}): object {
   const { raw } = host
-  const isError = (error: unknown, name?: string): boolean => {
+  const isError = (error: unknown, name?: string): error is Error & Pick<ContractError, 'reason'> => {
     const refusal = host.refusalOf(error)
     const reason = decodeReason(refusal?.message ?? '')
     if (refusal === undefined || reason === undefined) return false
@@ -155,7 +156,7 @@ export function createClient(host: Host, errors: Schemas = {}): object {
       try {
         return await send(name, encodeCall(host, args, options))
       } catch (error) {
-        isError(error)
+        if (isError(error)) explain(error, host.refusalOf(error)!.message, name)
         throw error
       }
     }

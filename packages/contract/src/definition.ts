@@ -90,6 +90,10 @@ export function checkDefinition(definition: Definition): void {
     checkKeys(path, each, 'description args transient returns readOnly run')
     check(typeof each.run === 'function', `${path}.run must be a function`)
     for (const key of ['args', 'returns'] as const) if (key in each) checkSchema(`${path}.${key}`, each[key])
+    check(
+      !('~standard' in Object(each.transient)),
+      `${path}.transient is one schema; give each key its own, such as { price: z.number() }`,
+    )
     for (const [key, schema] of Object.entries(each.transient ?? {})) checkSchema(`${path}.transient.${key}`, schema)
   }
 }

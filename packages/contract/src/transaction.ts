@@ -134,7 +134,8 @@ export class Transaction {
   write<T>(encode: () => Awaitable<T>, store: (encoded: T) => unknown): Promise<void> {
     let encoded: Awaitable<T>
     try {
-      if (this.isReadOnly) throw new Error('a read-only function cannot write or emit events')
+      if (this.isReadOnly)
+        throw new Error('a read-only function cannot write or emit events; remove its `readOnly`, and submit it')
       encoded = encode()
     } catch (error) {
       encoded = Promise.reject(error)

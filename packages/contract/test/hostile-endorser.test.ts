@@ -39,3 +39,8 @@ it("types another organization's refusal only if it matches its schema, and name
   expect(client.isError(await refusal('[Empty] null', true), 'Empty')).toBe(true)
   expect(client.isError(await refusal('[Closed] {"by":{"x":1}}', true))).toBe(false)
 })
+
+it('explains a built-in error without trusting its data', async () => {
+  expect((await refusal('[InvalidArguments] null', true)).message).toContain('[InvalidArguments] null')
+  expect((await refusal('[NotFound] {"key":[],"table":"a\\nb"}', true)).message).toContain('of table a b does not exist')
+})

@@ -37,5 +37,5 @@ export function nearest(name: string, names: Iterable<string>): string | undefin
 export function suggestion(name: string, names: readonly string[]): string {
   const near = nearest(name, names)
   if (near !== undefined) return `; did you mean '${near}'?`
-  return names.length > 0 && names.length <= 20 ? `; there are ${names.join(', ')}` : ''
+  return names.length > 0 && names.length <= 20 ? `; choose one of ${names.join(', ')}` : ''
 }

@@ -77,7 +77,7 @@ async function exported(name: string, source: ChaincodeSource & { kind: 'module'
   const wanted = source.export ?? 'default'
   const value = source.export === undefined ? defaultExport(loaded) : loaded[source.export]
   if (value === undefined) {
-    const message = `the module of chaincode ${name} has no export ${wanted}`
+    const message = `the module of chaincode ${name} has no export '${wanted}'; export the contract under that name, or name its export with the setting 'export'`
     throw new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { chaincode: name, url: source.url, export: wanted })
   }
   return value

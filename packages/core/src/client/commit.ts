@@ -148,10 +148,11 @@ export function restoreCommit(context: GatewayContext, bytes: Uint8Array): Commi
 /** Returns the error for an unsuccessful status. */
 export function commitError(status: CommitStatus): InstanceType<typeof CommitError> {
   const { transactionId, blockNumber, conflict, reason } = status
-  const message = `transaction ${transactionId} is in block ${blockNumber} as ${status.status}${reason === undefined ? '' : `: ${reason}`}`
+  const message = `transaction ${transactionId} changed nothing, because block ${blockNumber} marks it as ${status.status}${reason === undefined ? '' : `: ${reason}`}`
   const data = { transactionId, blockNumber, code: status.code, status: status.status }
   if (!isConflict(status.code)) return new CommitError('TRANSACTION_INVALID', message, data)
-  return new CommitError('TRANSACTION_CONFLICT', conflict === undefined ? message : `${message}: ${describe(conflict)}`, {
+  const what = conflict === undefined ? message : `${message}: ${describe(conflict)}`
+  return new CommitError('TRANSACTION_CONFLICT', `${what}; call the function again, or set the option retryConflicts`, {
     ...data,
     conflict,
   })
@@ -162,8 +163,7 @@ function describe({ namespace, key, range, read, committed, transactionId }: Con
     const end = range.endKey === '' ? 'onward' : `to ${JSON.stringify(range.endKey)}`
     return `the keys of ${namespace} from ${JSON.stringify(range.startKey)} ${end} were read, and have changed`
   }
-  const version = (at: Conflict['read']) => (at === undefined ? 'no version' : `version ${at.blockNumber}:${at.txNumber}`)
-  const writer =
-    transactionId === undefined ? '' : ` ${committed === undefined ? 'since' : 'written by'} transaction ${transactionId}`
-  return `key ${JSON.stringify(key)} of ${namespace} was read at ${version(read)}, the ledger has ${version(committed)}${writer}`
+  const writer = transactionId === undefined ? 'another transaction' : `transaction ${transactionId}`
+  const change = committed === undefined ? 'deleted' : read === undefined ? 'created' : 'changed'
+  return `it read key ${JSON.stringify(key)} of ${namespace}, which ${writer} has since ${change}`
 }

@@ -203,7 +203,9 @@ export class GatewayContext {
   }
 
   checkOpen(): void {
-    if (this.closed.signal.aborted) throw new GatewayError('GATEWAY_CLOSED', 'the gateway is closed')
-    if (this.ended?.aborted) throw new GatewayError('GATEWAY_CLOSED', 'the network was stopped')
+    if (this.closed.signal.aborted)
+      throw new GatewayError('GATEWAY_CLOSED', 'the gateway is closed; await all calls before close(), or open a new gateway')
+    if (this.ended?.aborted)
+      throw new GatewayError('GATEWAY_CLOSED', 'the network was stopped; await all calls before you stop it')
   }
 }

@@ -130,7 +130,10 @@ export function parseCall(name: string, given: CallArguments, prefix = ''): Call
   }
   for (let i = 0; i < args.length; i++) {
     const argument: unknown = args[i]
-    if (!isText(argument)) throw badArgument(`argument ${i + 1} of '${name}' must be a string or bytes, not ${kindOf(argument)}`)
+    if (!isText(argument))
+      throw badArgument(
+        `argument ${i + 1} of '${name}' must be a string or bytes, not ${kindOf(argument)}; convert it with String() or JSON.stringify()`,
+      )
   }
   return { name: prefix + name, args, options }
 }

@@ -70,11 +70,18 @@ function checkString(schema: Schema, value: string, report: (message: string) =>
   if (schema.maxLength !== undefined && value.length > schema.maxLength)
     report(`must have at most ${schema.maxLength} characters`)
   if (schema.pattern !== undefined && !new RegExp(schema.pattern).test(value))
-    report(`is '${value}', which does not match ${schema.pattern}`)
+    report(
+      `is '${value}', which ${schema.patternAdvice ? `is not allowed; ${schema.patternAdvice}` : `does not match ${schema.pattern}`}`,
+    )
 }
 
 function checkObject(schema: Schema, value: Record<string, unknown>, path: (string | number)[], problems: Problem[]): void {
   const properties = schema.properties ?? {}
+  // Otherwise each member of the contract would be reported as an unknown key.
+  if (properties.chaincode?.code === true && typeof value.invoke === 'function') {
+    problems.push({ path, message: 'is a contract, where its settings are expected; write { chaincode: yourContract }' })
+    return
+  }
   for (const name of schema.required ?? [])
     if (value[name] === undefined) problems.push({ path: [...path], message: `lacks '${name}'` })
   for (const [name, item] of Object.entries(value)) {

@@ -21,6 +21,8 @@ export interface Schema {
   readonly minLength?: number
   readonly maxLength?: number
   readonly pattern?: string
+  /** What to write instead of a value that does not match the pattern. Omitted from the editor schema. */
+  readonly patternAdvice?: string
   /** The first alternative whose `type` matches the value applies. */
   readonly anyOf?: readonly Schema[]
   /** A value that only code can supply, such as a function or a plugin object. Omitted from the editor schema. */
@@ -39,7 +41,12 @@ function describe(value: unknown): string {
 }
 
 /** Names of organizations, nodes and identities, which become part of file names and certificates. */
-export const NAME: Schema = { type: 'string', pattern: '^[A-Za-z][A-Za-z0-9._-]*$', maxLength: 64 }
+export const NAME: Schema = {
+  type: 'string',
+  pattern: '^[A-Za-z][A-Za-z0-9._-]*$',
+  patternAdvice: "start with a letter, and use only letters, digits, '.', '_' and '-'",
+  maxLength: 64,
+}
 export const NAMES: Schema = { type: 'array', items: NAME, minItems: 1, uniqueItems: true }
 export const COUNT = (maximum: number): Schema => ({ type: 'integer', minimum: 1, maximum })
 /** A size of up to 100 MiB, which is Fabric's largest message. */
@@ -85,6 +92,7 @@ export function pluginChoice(description: string, more: Schema['properties'] = {
 export const ADDRESS: Schema = {
   type: 'string',
   pattern: '^(\\[[0-9A-Fa-f:.]+\\]|[A-Za-z0-9._-]+):[0-9]{1,5}$',
+  patternAdvice: 'write HOST:PORT, such as localhost:7051',
   maxLength: 260,
   description: 'host:port; an IPv6 host in brackets.',
 }

@@ -145,7 +145,7 @@ async function fromPath(path: string, options: ConnectOptions): Promise<Remote> 
   const candidates = [path, join(path, 'client.json'), join(path, 'network.yaml')]
   const file = candidates.find((each) => existsSync(each) && !statSync(each).isDirectory())
   if (file === undefined) {
-    const message = `${path} is neither a file nor a folder with client.json or network.yaml; is \`heddle dev\` running?`
+    const message = `found no network at ${path}; start \`heddle dev\` and wait until it is ready, or pass a connection profile or a folder with network.yaml`
     throw new ConnectError('CONNECT_NO_SERVICE', message, { path })
   }
   const content: object = (await readConfigFile(file)).definition

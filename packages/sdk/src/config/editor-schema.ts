@@ -30,7 +30,7 @@ export function editorSchema(plugins: readonly SchemaPlugin[] = []): Record<stri
 /** Removes the parts of a schema that only code can supply. */
 function withoutCodeOptions(schema: Schema): unknown {
   if (schema.code === true) return undefined
-  const { properties, anyOf, items, additionalProperties, propertyNames, ...rest } = schema
+  const { properties, anyOf, items, additionalProperties, propertyNames, patternAdvice, ...rest } = schema
   const result: Record<string, unknown> = { ...rest }
   if (properties !== undefined)
     result.properties = Object.fromEntries(

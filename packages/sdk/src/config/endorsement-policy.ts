@@ -18,7 +18,12 @@ function endorsementProblems({ name, endorsement }: ChaincodeConfig): Problem[] 
     return []
   } catch (error) {
     if (!(error instanceof PolicyError)) throw error
-    return [{ path: ['chaincodes', name, 'endorsement'], message: `is not a valid policy: ${error.message}` }]
+    return [
+      {
+        path: ['chaincodes', name, 'endorsement'],
+        message: `is not a valid policy: ${error.message}; a policy looks like AND('Org1MSP.peer', 'Org2MSP.peer')`,
+      },
+    ]
   }
 }
 

@@ -35,7 +35,7 @@ export async function readConfigFile(
   } catch (error) {
     throw new ConfigError(
       'CONFIG_FILE_UNREADABLE',
-      `cannot read ${path}: ${(error as Error).message}`,
+      `cannot read ${path}: ${(error as NodeJS.ErrnoException).code === 'ENOENT' ? 'the file does not exist' : (error as Error).message}`,
       { path },
       { cause: error },
     )

@@ -206,13 +206,23 @@ export const NETWORK_SCHEMA: Schema = {
     channels: withDefault('channels', {
       type: 'object',
       description: 'Channels by name.',
-      propertyNames: { type: 'string', pattern: '^[a-z][a-z0-9.-]*$', maxLength: 249 },
+      propertyNames: {
+        type: 'string',
+        pattern: '^[a-z][a-z0-9.-]*$',
+        patternAdvice: "start with a lowercase letter, and use only lowercase letters, digits, '.' and '-'",
+        maxLength: 249,
+      },
       additionalProperties: CHANNEL,
     }),
     chaincodes: {
       type: 'object',
       description: 'Chaincodes by name.',
-      propertyNames: { type: 'string', pattern: '^[A-Za-z0-9]+([-_][A-Za-z0-9]+)*$', maxLength: 64 },
+      propertyNames: {
+        type: 'string',
+        pattern: '^[A-Za-z0-9]+([-_][A-Za-z0-9]+)*$',
+        patternAdvice: "use letters and digits, with single '-' or '_' between them",
+        maxLength: 64,
+      },
       additionalProperties: CHAINCODE_SCHEMA,
     },
     ordering: plugin('ordering.use', 'The ordering service.'),

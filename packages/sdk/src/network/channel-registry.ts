@@ -217,11 +217,18 @@ function membersNamed(organizations: ReadonlyMap<string, OrganizationIdentities>
 }
 
 function differsFromLedger(channel: string, differences: ReturnType<typeof compareConfig>): ConfigError {
-  const lines = differences.map(({ path, configured, ledger }) => `${path}: configured ${configured}, ledger ${ledger}`)
+  const lines = differences.map(
+    ({ path, configured, ledger }) => `${path} is ${configured} in the configuration, but ${ledger} on the ledger`,
+  )
   if (differences.some(({ path }) => path === CONSENSUS_TYPE))
     lines.push('to move the channel to the configured consensus, run `heddle channel migrate`')
   // The ledger has an orderer organization that the configuration lacks.
   else if (differences.some(({ path, ledger }) => path === `/Channel/Orderer/${ledger}`))
     lines.push('if a migration was interrupted, run `heddle channel migrate` to finish it')
-  return new ConfigError('CONFIG_DIFFERS_FROM_LEDGER', `channel ${channel}: ${lines.join('; ')}`, { channel, differences })
+  else lines.push('undo the edit and update the running channel instead, or start a new ledger in an empty data folder')
+  return new ConfigError(
+    'CONFIG_DIFFERS_FROM_LEDGER',
+    `channel ${channel} already exists with other settings: ${lines.join('; ')}`,
+    { channel, differences },
+  )
 }

@@ -9,6 +9,7 @@ import { withLabels } from '@heddle/api/transport'
 import type { Logger, Metrics } from '@heddle/api/utilities'
 import { Tokens } from '@heddle/core'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
+import { GatewayError } from '@heddle/core/internal/client/errors'
 import type { Gateway } from '@heddle/core/internal/client/gateway'
 import type { KnownName, NetworkNames } from '@heddle/core/internal/client/names'
 import type { ClientIdentity, GatewayOptions, UserIdentity } from '@heddle/core/internal/client/options'
@@ -112,6 +113,11 @@ export class Network<out N extends NetworkNames = NetworkNames> {
     identityOrOrganization: KnownName<Name, N['organization']> | ClientIdentity,
     options: Omit<GatewayOptions, 'channel'> & { readonly as?: string; readonly channel?: KnownName<Channel, N['channel']> } = {},
   ): Gateway<N> {
+    if (typeof options === 'string')
+      throw new GatewayError(
+        'GATEWAY_BAD_ARGUMENT',
+        `the options of a gateway must be an object; to call as a user, pass { as: '${options}' }`,
+      )
     const { as, ...rest } = options
     return this.components.gateways.connect(
       typeof identityOrOrganization === 'string' ? this.client(identityOrOrganization, as) : identityOrOrganization,

@@ -62,6 +62,6 @@ describe('a channel that names its peers and orderers', () => {
     const withChannel = (main: object) => createNetwork({ ...definition, channels: { main } })
     await expect(withChannel({ peers: ['peer2.bank'] })).rejects.toThrow(/channels\.main\.peers\[0\].*'peer2.bank'/)
     await expect(withChannel({ orderers: ['Bank'] })).rejects.toThrow(/neither an orderer nor an orderer organization/)
-    await expect(withChannel({ orderers: ['Europe', 'Asia'] })).rejects.toThrow(/exactly 1 ordering node, channel main has 2/)
+    await expect(withChannel({ orderers: ['Europe', 'Asia'] })).rejects.toThrow(/exactly 1 ordering node, but channel main has 2/)
   })
 })

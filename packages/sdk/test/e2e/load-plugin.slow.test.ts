@@ -249,7 +249,7 @@ describe('rejects an invalid plugin', () => {
     const { default: ordering } = await import('@heddle/consensus-solo')
     await expect(create({ ordering, orderers: 3 })).rejects.toMatchObject({
       code: 'PLUGIN_NOT_SUITED',
-      message: '@heddle/consensus-solo runs on exactly 1 ordering node, the network has 3',
+      message: expect.stringContaining('@heddle/consensus-solo runs on exactly 1 ordering node, but the network has 3'),
     })
   })
 

@@ -254,6 +254,10 @@ function nameOf(holder: Holder | undefined): string {
 }
 
 function locked(folder: string, holder: string, file?: string): DiskError {
-  const hint = file === undefined ? '' : `; if you are sure that it has exited, remove ${file}`
-  return new DiskError('DISK_LOCKED', `the data folder ${folder} is in use by ${holder}${hint}`, { folder, holder })
+  const hint = file === undefined ? '' : `; if you are sure that the process has exited, remove ${file}`
+  return new DiskError(
+    'DISK_LOCKED',
+    `the data folder ${folder} is in use by ${holder}; stop what runs there first, or use another folder${hint}`,
+    { folder, holder },
+  )
 }

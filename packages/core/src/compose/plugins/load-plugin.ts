@@ -83,7 +83,7 @@ function checkFaultModel({ name, capabilities: { faultModel } }: Plugin<'orderin
 function checkMetadata<K extends PluginKind>(kind: K, value: unknown, label: string): Plugin<K, never> {
   const invalid = (reason: string) => new PluginError('PLUGIN_INVALID', `${label} ${reason}`, { kind })
   const isPlugin = typeof value === 'function' ? 'provides' in value : typeof value === 'object' && value !== null
-  if (!isPlugin) throw invalid('has no plugin as its default export')
+  if (!isPlugin) throw invalid('has no plugin as its default export; write `export default definePlugin({ ... })`')
   // This is the brand of release 0.3, whose helpers and engines create objects that this host cannot use.
   if (Symbol.for('@heddle/core/plugin') in (value as object))
     throw new PluginError('PLUGIN_WRONG_API', `${label} was built with @heddle/core of Heddle 0.3; ${PORTING_ADVICE}`, { kind })
@@ -100,10 +100,15 @@ function checkMetadata<K extends PluginKind>(kind: K, value: unknown, label: str
     )
   }
   if (typeof name !== 'string' || name === '') throw invalid("has no 'name'")
-  if (typeof provides !== 'string') throw invalid("does not declare what it 'provides'")
+  if (typeof provides !== 'string')
+    throw invalid("is not a plugin, because it does not declare what it 'provides'; create it with definePlugin")
   if (api !== PLUGIN_API) throw invalid(`has no 'api' version (a number; now ${PLUGIN_API})`)
   if (provides !== kind)
-    throw new PluginError('PLUGIN_WRONG_KIND', `${label} provides '${provides}', but '${kind}' is required`, { kind, provides })
+    throw new PluginError(
+      'PLUGIN_WRONG_KIND',
+      `${label} provides '${provides}', but '${kind}' is required; select it under the key for its own kind`,
+      { kind, provides },
+    )
   if (typeof capabilities !== 'object' || capabilities === null) throw invalid("declares no 'capabilities'")
   const declared = PLUGIN_KINDS[kind].capabilities
   const [problem] = checkShape({ type: 'object', required: Object.keys(declared), properties: declared }, capabilities)

@@ -59,7 +59,7 @@ export function checkOrderers(
   const range = max === min ? `exactly ${min}` : max === Number.POSITIVE_INFINITY ? `at least ${min}` : `${min} to ${max}`
   throw new PluginError(
     'PLUGIN_NOT_SUITED',
-    `${name} runs on ${range} ordering node${max === 1 ? '' : 's'}, ${owner} has ${count}`,
+    `${name} runs on ${range} ordering node${max === 1 ? '' : 's'}, but ${owner} has ${count}; change 'orderers', or choose another plugin under 'ordering'`,
     { plugin: name, min, max: capabilities.nodes.max, count },
   )
 }

@@ -47,11 +47,15 @@ export function unsatisfiableError(
     return new EndorseError('ENDORSE_POLICY_UNSATISFIABLE', message + lack + restriction, { transactionId, peers })
   const details = missed.map(({ node, mspId }) => ({ node, mspId, message: 'is unavailable' }))
   const names = missed.map(({ node }) => node).join(', ')
-  return new EndorseError('ENDORSE_UNAVAILABLE', `${message} without ${names}${lack}${restriction}`, {
-    transactionId,
-    peers,
-    details,
-  })
+  return new EndorseError(
+    'ENDORSE_UNAVAILABLE',
+    `${message} without ${names}${lack}${restriction}; try again when the missing peers are available`,
+    {
+      transactionId,
+      peers,
+      details,
+    },
+  )
 }
 
 /**
