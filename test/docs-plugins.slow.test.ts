@@ -2,21 +2,22 @@ import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { promisify } from 'node:util'
+import { promisify, stripVTControlCharacters } from 'node:util'
 import type { ChaincodeRuntime } from '@heddle/api/chaincode-runtime'
 import type { IdentityProvider } from '@heddle/api/identity'
 import { FabricMSPConfig, MSPConfig, SerializedIdentity } from '@heddle/api/model'
 import { type Environment, silentLogger, systemClock } from '@heddle/api/utilities'
-import { createNetwork, defineChaincode, type Plugin } from '@heddle/sdk'
+import type { Plugin } from '@heddle/sdk'
 import { describe, expect, it } from 'vitest'
 import { chaincodeRuntimeConformance, conformance, identityConformance, type TestApi } from '../packages/testkit/src/index.ts'
 import { root } from './source-tree.ts'
 
 const folder = join(root, '.cache', 'docs-plugins')
 const kinds = ['ordering', 'bft-ordering', 'state-database', 'identity', 'chaincode-runtime', 'dissemination']
-const page = ['write-a-plugin', 'test-a-plugin', ...kinds.map((kind) => `plugins/${kind}`)]
-  .map((name) => readFileSync(join(root, `docs/guides/${name}.md`), 'utf8'))
-  .join('')
+const read = (path: string): string => readFileSync(join(root, path), 'utf8')
+const guides = ['write-a-plugin', 'test-a-plugin', ...kinds.map((kind) => `plugins/${kind}`)]
+const page = [...guides.map((name) => `docs/guides/${name}.md`), 'docs/reference/plugin-api.md'].map(read).join('')
+const outputs = new Map([...page.matchAll(/^```text output of (\S+)\n(.*?)\n```$/gms)].map(([, name, text]) => [name!, text!]))
 const examples = new Map([...page.matchAll(/^```(?:ts|js) (\S+)\n(.*?)^```$/gms)].map(([, name, code]) => [name!, code!]))
 
 const load = (name: string): Promise<Record<string, unknown>> => import(/* @vite-ignore */ pathToFileURL(join(folder, name)).href)
@@ -25,28 +26,23 @@ const load = (name: string): Promise<Record<string, unknown>> => import(/* @vite
 rmSync(folder, { recursive: true, force: true })
 mkdirSync(folder, { recursive: true })
 for (const [name, code] of examples) writeFileSync(join(folder, name), code)
+writeFileSync(join(folder, 'contract.ts'), read('packages/cli/templates/starter/src/contract.ts'))
 // The repository's test configuration maps package names to the sources.
 const tsconfig = { extends: '../../tsconfig.test.json', compilerOptions: { noEmit: true }, include: ['*.ts'] }
 writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(tsconfig))
 
 describe('the plugin guide', () => {
-  it('has an example for every kind of plugin except the block store', () => {
-    expect([...examples.keys()]).toEqual([
-      'plain.mjs',
-      'using.ts',
-      'conformance.ts',
-      'ordering.ts',
-      'leader-ordering.ts',
-      'direct-ordering.ts',
-      'quorum-ordering.ts',
-      'state-db.ts',
-      'identity.ts',
-      'banning-identity.ts',
-      'ml-dsa-identity.ts',
-      'ed448-identity.ts',
-      'chaincode-runtime.ts',
-      'dissemination.ts',
-    ])
+  it.each(['using.ts', 'conformance.ts', ...[...examples.keys()].filter((name) => name.startsWith('try-'))])(
+    'shows the output of %s',
+    async (name) => {
+      const { stdout } = await promisify(execFile)(process.execPath, ['--test-reporter=spec', name], { cwd: folder })
+      for (const text of outputs.get(name)!.split(/[…\n]/)) expect(stripVTControlCharacters(stdout)).toContain(text)
+    },
+  )
+
+  it.each(['block-store', 'transport', 'certificate-authority'])('quotes the template for a %s', (kind) => {
+    const [, excerpt] = /^```ts excerpt of \S+\n(.*?)^```$/ms.exec(read(`docs/guides/plugins/${kind}.md`))!
+    expect(read(`packages/cli/templates/${kind}.ts`)).toContain(excerpt)
   })
 
   it('names no export, option or error code that does not exist, and its examples have no type errors', async () => {
@@ -70,31 +66,13 @@ describe('the plugin guide', () => {
   })
 })
 
-it('has an identity plugin on top of X.509 that rejects only the banned identities', async () => {
-  const identity = { use: (await load('banning-identity.ts')).default as Plugin<'identity'>, options: { banned: ['mallory'] } }
-  const notes = defineChaincode({ write: (stub, key, text) => stub.putState(key, Buffer.from(text)) })
-  await using network = await createNetwork({ organizations: ['Org1'], identity, chaincodes: { notes: { chaincode: notes } } })
-  const contractOf = async (name: string) => network.gateway(await network.organization('Org1').enroll(name)).contract('notes')
-  await (await contractOf('alice')).submit('write', 'n1', 'hello')
-  await expect((await contractOf('mallory')).submit('write', 'n1', 'hello')).rejects.toThrow('mallory is banned')
-})
-
-it('has a Byzantine protocol of one round that orders on four nodes', async () => {
-  const ordering = (await load('quorum-ordering.ts')).default as Plugin<'ordering'>
-  const notes = defineChaincode({ write: (stub, key, text) => stub.putState(key, Buffer.from(text)) })
-  const chaincodes = { notes: { chaincode: notes } }
-  await using network = await createNetwork({ organizations: ['Org1'], ordering, orderers: 4, chaincodes })
-  await network.gateway('Org1').contract('notes').submit('write', 'n1', 'hello')
-  expect(network.status().ordering).toBe('example-quorum')
-})
-
 const api: TestApi = { describe, it }
 
-// Run the page's own conformance suites for its ordering, state database and dissemination plugins.
-const { register } = (await load('conformance.ts')) as { register(api: TestApi): void }
-register(api)
-
-conformance((await load('ed448-identity.ts')).default as Plugin<'identity'>, api)
+const pluginIn = async (name: string) => (await load(name)).default as Plugin
+conformance(await pluginIn('direct-ordering.ts'), api)
+conformance(await pluginIn('dissemination.ts'), { ...api, options: { retryDelay: 20 } })
+conformance(await pluginIn('ordering.ts'), { ...api, without: ['durable'] })
+conformance(await pluginIn('ed448-identity.ts'), api)
 
 chaincodeRuntimeConformance(api, {
   name: 'the example of the plugin guide',

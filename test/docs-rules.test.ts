@@ -5,19 +5,19 @@ import { expect, it } from 'vitest'
 import { conformance } from '../packages/testkit/src/index.ts'
 import { root } from './source-tree.ts'
 
-// The guides' lists of rules are generated from the suites. `vitest run -u test/docs-rules` updates them.
+// The reference's lists of rules are generated from the suites. `vitest run -u test/docs-rules` updates them.
 
 const PAGES: Readonly<Record<PluginKind | 'network', string>> = {
-  ordering: 'plugins/ordering',
-  stateDb: 'plugins/state-database',
-  blockStore: 'plugins/block-store',
-  identity: 'plugins/identity',
-  chaincodeRuntime: 'plugins/chaincode-runtime',
-  dissemination: 'plugins/dissemination',
-  transport: 'plugins/transport',
-  certificateAuthority: 'plugins/certificate-authority',
-  service: 'plugins/service',
-  network: 'test-a-plugin',
+  ordering: 'ports/ordering',
+  stateDb: 'ports/state-database',
+  blockStore: 'ports/block-store',
+  identity: 'ports/identity',
+  chaincodeRuntime: 'ports/chaincode-runtime',
+  dissemination: 'ports/dissemination',
+  transport: 'ports/transport',
+  certificateAuthority: 'ports/certificate-authority',
+  service: 'ports/service',
+  network: 'conformance',
 }
 
 const ALL_CAPABILITIES = {
@@ -51,12 +51,12 @@ function rulesOf(provides: string): Map<string, string[]> {
   return suites
 }
 
-it.each(Object.entries(PAGES))('the guide lists every %s rule', async (kind, page) => {
+it.each(Object.entries(PAGES))('the reference lists every %s rule', async (kind, page) => {
   const suites = [...rulesOf(kind === 'network' ? 'stateDb' : kind)].filter(
     ([name]) => (name === 'network') === (kind === 'network'),
   )
   const list = suites.map(([name, rules]) => `${suites.length > 1 ? `Suite "${name}":\n\n` : ''}${rules.join('\n')}\n\n`).join('')
-  const path = join(root, `docs/guides/${page}.md`)
+  const path = join(root, `docs/reference/${page}.md`)
   const text = readFileSync(path, 'utf8')
   const section = new RegExp(`(<!-- rules: ${kind} -->\n).*(<!-- end of rules -->)`, 's')
   expect(text).toMatch(section)
@@ -76,13 +76,13 @@ const SOURCES: Readonly<Record<PluginKind, string>> = {
   service: 'conformance/service-suite.ts',
 }
 
-it.each(Object.entries(SOURCES))('the guide names every error code that a %s rule expects', (kind, pattern) => {
+it.each(Object.entries(SOURCES))('the reference names every error code that a %s rule expects', (kind, pattern) => {
   const files = globSync(join(root, 'packages/testkit/src', pattern))
   const catalog = readFileSync(join(root, 'docs/errors.md'), 'utf8')
   expect(files).not.toEqual([])
   // The code of an error that the suite creates is an input for the plugin.
   const source = files.map((path) => readFileSync(path, 'utf8').replaceAll(/Error\(\s*'\w+'/g, '')).join()
   const codes = new Set(source.match(/(?<=')[A-Z]+_[A-Z_]+(?=')/g)?.filter((code) => catalog.includes(`\`${code}\``)))
-  const guide = readFileSync(join(root, `docs/guides/${PAGES[kind as PluginKind]}.md`), 'utf8')
-  expect([...codes].filter((code) => !guide.includes(code))).toEqual([])
+  const page = readFileSync(join(root, `docs/reference/${PAGES[kind as PluginKind]}.md`), 'utf8')
+  expect([...codes].filter((code) => !page.includes(code))).toEqual([])
 })

@@ -162,7 +162,8 @@ describe('snippets', () => {
 
 describe(CUSTOMIZE, () => {
   it('wrap.ts sees the commit', async () => {
-    expect(await output(CUSTOMIZE, 'wrap.ts')).toMatch(/^block 1: \d+ writes$/m)
+    const shown = blocksOf(CUSTOMIZE).find(({ title }) => title === 'output of wrap.ts')!
+    expect(await output(CUSTOMIZE, 'wrap.ts')).toContain(shown.code)
   })
 
   it('replace.ts commits with the replaced components', async () => {

@@ -65,7 +65,10 @@ describe.each(changeable)('$name', ({ name, scope, token }) => {
 
 it('documents the scope and role of every token', () => {
   const page = readFileSync(new URL('../../../../docs/reference/tokens.md', import.meta.url), 'utf8')
-  const rows = page.split('\n').filter((line) => line.startsWith('| `'))
+  const rows = page
+    .split('\n## ')[0]!
+    .split('\n')
+    .filter((line) => line.startsWith('| `'))
   expect(rows.map((row) => row.split('|', 5).map((cell) => cell.trim()))).toEqual(
     Object.entries(TOKEN_RULES).map(([name, { scope, alsoIn = [], role = '' }]) => [
       '',
