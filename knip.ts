@@ -16,8 +16,8 @@ export default {
   preprocessor: './test/knip-public-names.ts',
   // A plugin is exported both by name and as the default, on purpose.
   exclude: ['duplicates'],
-  // Knip would load docs/tooling/typedoc.mjs as a configuration, and that program writes the API pages.
-  typedoc: false,
+  // The tools of the site are installed separately, so knip could not resolve them.
+  ignore: ['docs/tooling/**'],
   // Tests run these programs of the operating system.
   ignoreBinaries: ['apt-get', 'docker-compose', 'java', 'keytool', 'mount', 'mvn', 'openssl', 'softhsm2-util'],
   workspaces: {
@@ -38,7 +38,6 @@ export default {
       // scripts/run.mjs starts the linters by path, and oxlint starts the third.
       ignoreDependencies: ['@biomejs/biome', 'oxlint', 'oxlint-tsgolint'],
     },
-    'docs/tooling': { entry: ['typedoc.mjs'] },
 
     'packages/api': {
       ...internal,

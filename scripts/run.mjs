@@ -6,6 +6,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync 
 import { availableParallelism } from 'node:os'
 import { basename, delimiter, dirname, join, resolve } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { parseArgs } from 'node:util'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
 const [task, ...args] = process.argv.slice(2)
@@ -40,9 +41,19 @@ The project gets an archive of every Heddle package, so it does not need this cl
 and \`npx heddle add\` installs the others.
 `
 
+const DOCS_USAGE = `Usage: npm run docs -- [--serve] [--port PORT] [--base PATH]
+
+Builds the documentation site into docs/dist. The build fails if a link is broken or an export has no docstring.
+
+  --serve      serve the site on this machine after building it
+  --port PORT  the port for --serve; 0 picks a free one (default: 4173)
+  --base PATH  the path under which the site is hosted, such as /heddle/ (default: /)
+`
+
 /**
  * The tasks. Each lists the programs that it runs in order, as [file, arguments, options], and whether it needs the build, or only
- * that of the packages. `check` examines the arguments before anything is installed.
+ * that of the packages. `check` examines the arguments before anything is installed. `tools` is a folder with its own lockfile, which only
+ * that task installs.
  */
 const tasks = {
   build: { about: 'compile every package', steps: () => [] },
@@ -109,7 +120,13 @@ const tasks = {
     about: 'validate a folder of blocks from block 0',
     steps: () => [['packages/cli/dist/main.js', ['verify', ...args]]],
   },
-  docs: { about: 'write the API pages from the docstrings', build: false, steps: () => [['docs/tooling/typedoc.mjs', args]] },
+  docs: {
+    about: 'build the documentation site: npm run docs -- [--serve]',
+    check: docsOptions,
+    tools: 'docs/tooling',
+    build: false,
+    steps: () => [['docs/tooling/main.ts', [JSON.stringify(docsOptions())]]],
+  },
   'docs:benchmarks': {
     about: 'write the results in docs/reference/benchmarks.md: npm run docs:benchmarks -- REPORT.json',
     build: false,
@@ -119,11 +136,9 @@ const tasks = {
     about: 'write the results in docs/guides/choose-consensus.md; with a report of `bench model`, its errors',
     steps: () => [['scripts/comparison-docs.ts', args]],
   },
-  'docs:errors': { about: 'write docs/errors.md from the code', steps: () => [['scripts/error-docs.ts', args]] },
-  'docs:limits': {
-    about: 'write docs/reference/protocol-limits.md from the code',
-    build: false,
-    steps: () => [['scripts/limit-docs.ts', args]],
+  'docs:reference': {
+    about: 'write the references of errors, commands, configuration and protocol limits from the code',
+    steps: () => [['scripts/reference-docs.ts', args]],
   },
   'test:slow': {
     about: 'run the test files named *.slow.test.ts',
@@ -135,7 +150,7 @@ const tasks = {
     steps: () => vitest('--project=chaincode'),
   },
   'test:browser': {
-    about: 'drive the explorer and the letter of credit in Chromium',
+    about: 'drive the documentation site, the explorer and the letter of credit in Chromium',
     steps: () => vitest('--project=browser'),
   },
   'test:system': {
@@ -167,7 +182,8 @@ if (task === undefined || !(task in tasks)) {
   )
 }
 tasks[task].check?.()
-await install()
+await install('.')
+if (tasks[task].tools !== undefined) await install(tasks[task].tools)
 const node = chooseNode()
 if (tasks[task].build !== false) build(tasks[task].build)
 await runSteps(tasks[task].steps())
@@ -198,20 +214,44 @@ function checkNewProject() {
   if (readdirSync(folder).some((name) => name !== '.git')) fail(`${folder} is not empty; name a new or empty folder`)
 }
 
-/** Runs `npm ci`, unless this lockfile is already installed and the development dependencies have not been pruned. */
-async function install() {
-  const lock = join(root, 'package-lock.json')
-  const stamp = join(root, 'node_modules', '.heddle-installed')
+/** Returns the options of the task `docs`, or exits with its usage. */
+function docsOptions() {
+  const refuse = (reason) => fail(`${reason}\n${DOCS_USAGE.trimEnd()}`)
+  const [flag, text] = [{ type: 'boolean' }, { type: 'string' }]
+  let values
+  try {
+    values = parseArgs({ args, options: { serve: flag, port: text, base: text, help: { ...flag, short: 'h' } } }).values
+  } catch (error) {
+    refuse(error.message)
+  }
+  const { serve = false, port = '4173', base = '', help } = values
+  if (help) {
+    process.stdout.write(DOCS_USAGE)
+    process.exit(0)
+  }
+  if (!/^\d+$/.test(port) || Number(port) > 65_535) refuse(`--port must be a number from 0 to 65535, not ${port}`)
+  if (values.port !== undefined && !serve) refuse('--port has no effect without --serve')
+  const segments = base.split('/').filter((segment) => segment !== '')
+  if (!segments.every((segment) => /^[\w~-][\w.~-]*$/.test(segment)))
+    refuse(`--base must be a path such as /heddle/, not ${base}`)
+  return { serve, port: Number(port), base: ['', ...segments, ''].join('/') }
+}
+
+/** Runs `npm ci` in a folder, unless its lockfile is already installed and the development dependencies have not been pruned. */
+async function install(folder) {
+  const cwd = join(root, folder)
+  const lock = join(cwd, 'package-lock.json')
+  const stamp = join(cwd, 'node_modules', '.heddle-installed')
   const wanted = createHash('sha256').update(readFileSync(lock)).digest('hex')
-  const hasDevDependencies = existsSync(join(root, 'node_modules', 'typescript'))
+  const hasDevDependencies = existsSync(join(cwd, 'node_modules', 'typescript'))
   if (hasDevDependencies && existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted) return
-  log('installing from the lockfile')
+  log(`installing from ${join(folder, 'package-lock.json')}`)
   const npm = process.env.npm_execpath
   const command = npm === undefined ? ['npm', []] : [process.execPath, [npm]]
   // The compiler and Node are development and optional dependencies, which NODE_ENV=production or the user's npm settings may omit.
   const options = ['--include=dev', '--include=optional', '--no-audit', '--no-fund', '--loglevel=error']
   const child = spawn(command[0], [...command[1], 'ci', ...options], {
-    cwd: root,
+    cwd,
     shell: npm === undefined && process.platform === 'win32',
   })
   const output = []

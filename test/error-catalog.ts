@@ -107,7 +107,7 @@ You do not need a branch for each of the other codes. Every error has one of six
 
 ## All error codes
 
-\`npm run docs:errors\` generates this page from the code, and a test checks that it is up to date.
+\`npm run docs:reference\` generates this page from the code, and a test checks that it is up to date.
 
 ${sections.join('\n')}`
 }

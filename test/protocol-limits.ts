@@ -10,7 +10,7 @@ const INTRODUCTION = `# Protocol limits
 These limits decide whether a transaction is valid. They cannot be configured, because every node of a channel must apply the same values:
 peers with different values would disagree about the same block.
 
-\`npm run docs:limits\` generates this page from [protocol-limits.ts](../../packages/api/src/model/protocol-limits.ts).
+\`npm run docs:reference\` generates this page from [protocol-limits.ts](../../packages/api/src/model/protocol-limits.ts).
 `
 
 /** Returns the reference page, with one table for each heading of the source file. */

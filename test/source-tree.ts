@@ -33,9 +33,7 @@ export function filesBelow(folder: string): string[] {
   const walk = (path: string): void => {
     for (const name of readdirSync(path)) {
       const full = join(path, name)
-      const isGenerated =
-        ['node_modules', 'dist', '.git', 'vectors', '.heddle', '.cache', 'coverage'].includes(name) ||
-        relative(root, full) === join('docs', 'api')
+      const isGenerated = ['node_modules', 'dist', '.git', 'vectors', '.heddle', '.cache', 'coverage'].includes(name)
       // A folder among a package's sources is compiled, whatever its name.
       if (isGenerated && !/^packages[\\/][^\\/]+[\\/]src[\\/]/.test(relative(root, full))) continue
       if (statSync(full).isDirectory()) walk(full)

@@ -1,16 +1,13 @@
 // Finds types that the public API accepts or returns but does not export.
-import { basename, relative, resolve } from 'node:path'
+import { basename, relative } from 'node:path'
 import ts from 'typescript'
 
 /**
- * @param {{ root: string, tsconfig: string, entryPoints: string[], checked: string[] }} where
+ * @param {{ root: string, program: ts.Program, entryPoints: string[], checked: string[] }} where
  *   `entryPoints` export types; the exports of `checked` must not refer to any others
  * @returns {string[]} one line for each missing type
  */
-export function unpublishedTypes({ root, tsconfig, entryPoints, checked }) {
-  const { config } = ts.readConfigFile(tsconfig, ts.sys.readFile)
-  const { options } = ts.parseJsonConfigFileContent(config, ts.sys, resolve(tsconfig, '..'))
-  const program = ts.createProgram(entryPoints, { ...options, noEmit: true })
+export function unpublishedTypes({ root, program, entryPoints, checked }) {
   const checker = program.getTypeChecker()
   const own = (symbol) => {
     const file = symbol?.declarations?.[0]?.getSourceFile().fileName

@@ -13,6 +13,7 @@ export { createToken, type SignedRequest } from './identity/token.ts'
 export type { Limits, Options } from './options.ts'
 export { SECRET_FILE, serveCertificateAuthority } from './service.ts'
 
+/** The plugin that serves an organization's certificate authority over Fabric CA's REST API. */
 export default definePlugin<'certificateAuthority', Options>({
   name: '@heddle/ca',
   provides: 'certificateAuthority',

@@ -120,6 +120,11 @@ export function settingsOf(options: Options, organization: string): Settings {
 
 const count = (minimum: number, maximum: number) => ({ type: 'integer', minimum, maximum })
 const text = (minLength: number, maxLength: number) => ({ type: 'string', minLength, maxLength })
+const limit = (name: keyof Limits, description: string) => ({
+  ...count(1, 1_000_000_000),
+  default: DEFAULT_LIMITS[name],
+  description,
+})
 const days = { type: 'number', exclusiveMinimum: 0, maximum: 36_500 }
 
 /** The JSON Schema of {@link Options}. */
@@ -161,7 +166,12 @@ export const OPTIONS_SCHEMA = {
         type: 'object',
         additionalProperties: false,
         required: ['name', 'secret'],
-        properties: { name: text(1, 64), secret: text(1, 256), type: text(1, 64), affiliation: text(0, 256) },
+        properties: {
+          name: { ...text(1, 64), description: 'Enrollment ID.' },
+          secret: { ...text(1, 256), description: 'Enrollment secret.' },
+          type: { ...text(1, 64), description: 'Type of the identity. Default: client.' },
+          affiliation: { ...text(0, 256), description: 'Affiliation of the identity. Default: the root.' },
+        },
       },
       description: 'Identities to register at startup, with plain-text secrets; for development only.',
     },
@@ -171,19 +181,27 @@ export const OPTIONS_SCHEMA = {
       additionalProperties: false,
       description: 'Lifetimes of certificates and CRLs, in days.',
       properties: {
-        member: { ...days, default: 365 },
-        tls: { ...days, default: 365 },
-        authority: { ...days, default: 1825 },
-        list: { ...days, default: 1 },
+        member: { ...days, default: 365, description: 'Enrollment certificates.' },
+        tls: { ...days, default: 365, description: 'TLS certificates.' },
+        authority: { ...days, default: 1825, description: 'Certificates of intermediate CAs.' },
+        list: { ...days, default: 1, description: 'Revocation lists.' },
       },
     },
     limits: {
       type: 'object',
       additionalProperties: false,
       description: 'Resource limits for clients; times are in milliseconds.',
-      properties: Object.fromEntries(
-        Object.entries(DEFAULT_LIMITS).map(([name, value]) => [name, { ...count(1, 1_000_000_000), default: value }]),
-      ),
+      properties: {
+        connections: limit('connections', 'Open connections.'),
+        requests: limit('requests', 'Concurrent requests.'),
+        bodyBytes: limit('bodyBytes', 'Size of a request body.'),
+        head: limit('head', 'Timeout for the TLS handshake and the request headers.'),
+        request: limit('request', 'Timeout for receiving a whole request.'),
+        idle: limit('idle', 'Timeout between the requests of a connection.'),
+        hashing: limit('hashing', 'Secrets that are checked at a time.'),
+        waiting: limit('waiting', 'Requests that may wait for the check of a secret.'),
+        certificatesPerIdentity: limit('certificatesPerIdentity', 'Unexpired certificates of one identity from each CA.'),
+      },
     },
   },
 } as const

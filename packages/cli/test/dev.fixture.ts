@@ -57,7 +57,7 @@ export class DevFolder implements AsyncDisposable {
     const packageOf = (name: string, from: string): string =>
       dirname(createRequire(join(root, from, 'package.json')).resolve(`${name}/package.json`))
     // The project's own compiler, in a version that has an API.
-    await symlink(packageOf('typescript', 'docs/tooling'), join(modules, 'typescript'))
+    await symlink(packageOf('typescript', 'packages/cli'), join(modules, 'typescript'))
     for (const name of ['fabric-contract-api', 'fabric-shim'])
       await symlink(packageOf(name, 'packages/chaincode-node'), join(modules, name))
     return path

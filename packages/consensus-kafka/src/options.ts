@@ -47,6 +47,7 @@ export interface KafkaOptions extends BatchingConfig {
   }
 }
 
+/** The credentials with which an orderer authenticates to the brokers. */
 export interface SaslOptions {
   readonly mechanism: 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512' | 'OAUTHBEARER'
   readonly username?: string
@@ -89,7 +90,7 @@ export const optionsSchema = {
             additionalProperties: false,
             required: ['name', 'after'],
             properties: {
-              name: TOPIC_NAME,
+              name: { ...TOPIC_NAME, description: 'Name of the topic.' },
               after: {
                 type: 'integer',
                 minimum: 0,
@@ -137,10 +138,10 @@ export const optionsSchema = {
       additionalProperties: false,
       required: ['mechanism'],
       properties: {
-        mechanism: { enum: ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] },
-        username: { type: 'string' },
-        password: secretSchema,
-        token: secretSchema,
+        mechanism: { enum: ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'], description: 'How to authenticate.' },
+        username: { type: 'string', description: 'User name for PLAIN and SCRAM.' },
+        password: { ...secretSchema, description: 'Password for PLAIN and SCRAM.' },
+        token: { ...secretSchema, description: 'Token for OAUTHBEARER.' },
       },
       description:
         'SASL credentials. A password or token is a string, { file: PATH } or { env: NAME }, and is read again for each connection.',
@@ -176,6 +177,7 @@ export const optionsSchema = {
     },
     requests: {
       type: 'object',
+      description: 'Sizes of the requests to brokers.',
       additionalProperties: false,
       properties: {
         records: {

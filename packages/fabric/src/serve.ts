@@ -34,6 +34,7 @@ export interface Endpoint {
   readonly admin?: { readonly host: string; readonly port: number }
 }
 
+/** The options of `serveFabric`. */
 export interface ServeOptions {
   /** Returns a node's endpoint, or undefined not to serve it. Default: every node of this process, on a free loopback port. */
   readonly endpoint?: (node: string, role: 'peer' | 'orderer') => Endpoint | undefined

@@ -26,13 +26,16 @@ export interface ServerOptions {
 }
 
 const STRING = { type: 'string', minLength: 1 }
+const text = (description: string) => ({ ...STRING, description })
 const closed = (properties: object, required: readonly string[] = []) => ({
   type: 'object',
   additionalProperties: false,
   properties,
   required,
 })
-const IDENTITY = { anyOf: [STRING, closed({ msp: STRING, mspId: STRING }, ['msp'])] }
+const IDENTITY = {
+  anyOf: [STRING, closed({ msp: text('The path of an MSP folder.'), mspId: text("Its MSP ID. Default: the peer's.") }, ['msp'])],
+}
 
 /** The JSON Schema of {@link ServerOptions}. */
 export const SERVER_OPTIONS = closed({
@@ -53,7 +56,7 @@ export const SERVER_OPTIONS = closed({
     description: 'The advertised host:port, to which clients connect. Default: host and port.',
   },
   tls: {
-    ...closed({ key: STRING, certificate: STRING }, ['key', 'certificate']),
+    ...closed({ key: text('The private key.'), certificate: text('The certificate chain.') }, ['key', 'certificate']),
     description: 'The paths of a PEM key and certificate.',
   },
   proxy: { type: 'boolean', default: false, description: 'A proxy in front of the server terminates TLS.' },
@@ -66,9 +69,15 @@ export const SERVER_OPTIONS = closed({
   tokens: {
     type: 'array',
     minItems: 1,
-    items: closed({ identity: IDENTITY, env: STRING, file: STRING, sha256: { type: 'string', pattern: '^[0-9a-fA-F]{64}$' } }, [
-      'identity',
-    ]),
+    items: closed(
+      {
+        identity: { ...IDENTITY, description: "A user's name, or an MSP folder." },
+        env: text('The environment variable that holds the token.'),
+        file: text('The file that holds the token.'),
+        sha256: { type: 'string', pattern: '^[0-9a-fA-F]{64}$', description: 'The hash of the token, in hex.' },
+      },
+      ['identity'],
+    ),
     description: 'The bearer tokens and their ledger identities.',
   },
   anonymous: { ...IDENTITY, description: 'On loopback, instead of tokens: the identity of every request.' },

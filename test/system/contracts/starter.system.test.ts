@@ -14,7 +14,7 @@ it('the starter passes its test, runs under heddle dev with traces, and replays 
   await expect(folder.heddle('init', '--starter')).rejects.toThrow('already exists')
   symlinkSync(join(root, 'node_modules'), join(folder.path, 'node_modules'))
   // The starter asks for an older compiler than the one that builds this repository.
-  await node(join(root, 'docs/tooling/node_modules/typescript/bin/tsc'))
+  await node(join(root, 'packages/cli/node_modules/typescript/bin/tsc'))
   expect(await node('--test', '--test-reporter=spec')).toMatch(/pass 1\n.*fail 0\n/)
 
   const dev = folder.start(['dev', '--any-ports', '--no-watch', '--no-explorer'])

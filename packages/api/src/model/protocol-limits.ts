@@ -1,6 +1,6 @@
 // The limits that decide whether a transaction is valid. Every node of a channel must apply the same values: peers with different values
 // would disagree about the same block, and their states would diverge. Cache sizes and timeouts do not belong here.
-// `npm run docs:limits` generates docs/reference/protocol-limits.md from the headings, comments and values below.
+// `npm run docs:reference` generates docs/reference/protocol-limits.md from the headings, comments and values below.
 
 // # Decoding
 

@@ -34,8 +34,8 @@ export const tlsSchema = {
       properties: {
         ca: { type: 'string', description: 'CA certificates for verifying the server. Default: the system trust store.' },
         certificate: { type: 'string', description: 'Client certificate, for a server that requires one.' },
-        key: { type: 'string' },
-        passphrase: { type: 'string' },
+        key: { type: 'string', description: 'Private key of the client certificate.' },
+        passphrase: { type: 'string', description: 'Passphrase of that key.' },
         serverName: {
           type: 'string',
           description: "Name expected in the server's certificate. Default: the host of the address.",

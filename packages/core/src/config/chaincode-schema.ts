@@ -29,6 +29,7 @@ const SERVER: Schema = {
         }),
         tls: {
           type: 'object',
+          description: 'TLS settings for the connection to the server.',
           additionalProperties: false,
           required: ['rootCertificate'],
           properties: {
@@ -53,7 +54,12 @@ export const COLLECTIONS_SCHEMA: Schema = {
     additionalProperties: false,
     required: ['name', 'policy'],
     properties: {
-      name: { type: 'string', maxLength: 256, pattern: '^[A-Za-z0-9-][A-Za-z0-9_-]*$' },
+      name: {
+        type: 'string',
+        maxLength: 256,
+        pattern: '^[A-Za-z0-9-][A-Za-z0-9_-]*$',
+        description: 'Letters, digits, `-` and `_`, but no `_` at the start.',
+      },
       policy: { type: 'string', description: "Members, such as OR('Org1MSP.member','Org2MSP.member')." },
       requiredPeerCount: {
         ...PEER_COUNT,
@@ -71,7 +77,10 @@ export const COLLECTIONS_SCHEMA: Schema = {
         type: 'object',
         additionalProperties: false,
         description: "Endorsement policy of writes. Default: the chaincode's.",
-        properties: { signaturePolicy: { type: 'string' }, channelConfigPolicy: { type: 'string' } },
+        properties: {
+          signaturePolicy: { type: 'string', description: "A policy such as OR('Org1MSP.peer')." },
+          channelConfigPolicy: { type: 'string', description: 'The path of a channel policy.' },
+        },
       },
     },
   },
@@ -95,7 +104,7 @@ export const CHAINCODE_SCHEMA: Schema = {
       description: 'Folder of a Go, Java or Node.js project that each peer builds and runs in a process, relative to this file.',
     },
     export: { type: 'string', minLength: 1, description: 'Name of the export. Default: `default`.' },
-    version: withDefault('chaincodes.version', { type: 'string', minLength: 1, maxLength: 64 }),
+    version: withDefault('chaincodes.version', { type: 'string', minLength: 1, maxLength: 64, description: 'Version label.' }),
     sequence: {
       type: 'integer',
       minimum: 1,
@@ -106,12 +115,12 @@ export const CHAINCODE_SCHEMA: Schema = {
       minLength: 1,
       description: "Signature policy such as AND('Org1MSP.peer','Org2MSP.peer'), or the path of a channel policy.",
     }),
-    initRequired: withDefault('chaincodes.initRequired', { type: 'boolean' }),
+    initRequired: withDefault('chaincodes.initRequired', { type: 'boolean', description: 'Whether Init must be called first.' }),
     collections: {
       anyOf: [{ type: 'string', minLength: 1 }, COLLECTIONS_SCHEMA],
       description: "Private data collections: a list, or the path of Fabric's collections_config.json relative to this file.",
     },
-    channels: { ...NAMES, description: 'Default: all.' },
+    channels: { ...NAMES, description: 'Channels on which it is defined. Default: all.' },
     organizations: { ...NAMES, description: 'Organizations whose peers run it. Default: all.' },
     indexes: {
       type: 'array',

@@ -57,7 +57,7 @@ export const MSP_ID: Schema = { type: 'string', pattern: '^[A-Za-z0-9._-]+$', ma
 const PLUGIN_OBJECT: Schema = { code: true }
 
 /** The plugin's own schema checks its options. */
-export const PLUGIN_OPTIONS: Schema = { type: 'object', additionalProperties: {} }
+export const PLUGIN_OPTIONS: Schema = { type: 'object', additionalProperties: {}, description: "The plugin's own options." }
 
 export function plugin(path: DefaultPath, description: string): Schema {
   return withDefault(path, pluginChoice(description))

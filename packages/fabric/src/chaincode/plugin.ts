@@ -13,6 +13,7 @@ const count = (value: number, description: string) => ({
   description,
 })
 
+/** The runtime for chaincode that runs outside the peer and speaks Fabric's chaincode protocol. */
 const plugin = definePlugin<'chaincodeRuntime', ExternalRuntimeOptions>({
   name: '@heddle/fabric/chaincode',
   provides: 'chaincodeRuntime',

@@ -19,6 +19,7 @@ export interface ClientTarget {
   }
 }
 
+/** What a client needs to open a gRPC stream. */
 export interface ClientStreamDeps {
   readonly target: ClientTarget
   /** `/package.Service/Method` */

@@ -17,6 +17,7 @@ const duration = (value: number, description: string) => ({
   description,
 })
 
+/** The runtime that builds Node.js, Go and Java chaincode, and runs it in child processes. */
 const plugin = definePlugin<'chaincodeRuntime', Partial<ProcessOptions>>({
   name: '@heddle/fabric/processes',
   provides: 'chaincodeRuntime',
@@ -26,7 +27,7 @@ const plugin = definePlugin<'chaincodeRuntime', Partial<ProcessOptions>>({
     additionalProperties: false,
     properties: {
       unconfined: flag(DEFAULTS.unconfined, 'Allow Go and Java chaincode and the build scripts of any project.'),
-      installScripts: flag(DEFAULTS.installScripts, 'Let npm run install scripts. Requires unconfined.'),
+      installScripts: flag(DEFAULTS.installScripts, 'Run the install scripts of npm packages. Requires unconfined.'),
       user: text('OS user that runs builds and chaincode, as a name or UID:GID.'),
       folder: text("Folder for builds. Default: chaincodes/builds in the peer's data folder."),
       env: {

@@ -53,6 +53,8 @@ const AUTHORITY = listener(
   NODE_OPTIONS,
 )
 
+const ORGANIZATION_ID = withDefault('organizations.mspId', { ...MSP_ID, description: 'ID of the organization in policies.' })
+
 const GROUP = withDefault('organizations.group', {
   ...NAME,
   description: "Name of its group in channel configurations: `Name` in Fabric's configtx.yaml.",
@@ -60,15 +62,24 @@ const GROUP = withDefault('organizations.group', {
 
 /** RFC 5280 limits a common name and an organization to 64 characters. */
 const NAME_PART: Schema = { type: 'string', minLength: 1, maxLength: 64 }
-const LOCATION = { country: { type: 'string', pattern: '^[A-Z]{2}$' }, state: NAME_PART, locality: NAME_PART } as const
+const LOCATION = {
+  country: { type: 'string', pattern: '^[A-Z]{2}$', description: 'Two-letter country code.' },
+  state: { ...NAME_PART, description: 'State or province.' },
+  locality: { ...NAME_PART, description: 'City.' },
+} as const
 
 const SUBJECTS: Schema = {
   type: 'object',
   description: "Distinguished names in the organization's certificates. They are fixed when its CA is created.",
   additionalProperties: false,
   properties: {
-    ca: { type: 'object', additionalProperties: false, properties: LOCATION },
-    members: { type: 'object', additionalProperties: false, properties: { ...LOCATION, organization: NAME_PART } },
+    ca: { type: 'object', additionalProperties: false, properties: LOCATION, description: "Subject of the CA's certificate." },
+    members: {
+      type: 'object',
+      additionalProperties: false,
+      properties: { ...LOCATION, organization: { ...NAME_PART, description: 'Organization field (O).' } },
+      description: "Subject of the members' certificates.",
+    },
     commonNames: { type: 'object', additionalProperties: NAME_PART, description: 'Common name and enrollment ID by user.' },
   },
 }
@@ -83,8 +94,8 @@ const ORGANIZATION: Schema = {
   additionalProperties: false,
   required: ['name'],
   properties: {
-    name: NAME,
-    mspId: withDefault('organizations.mspId', MSP_ID),
+    name: { ...NAME, description: 'Name of the organization.' },
+    mspId: ORGANIZATION_ID,
     group: GROUP,
     subjects: SUBJECTS,
     keyType: KEY_TYPE,
@@ -101,8 +112,8 @@ const ORDERERS: Schema = {
   type: 'object',
   additionalProperties: false,
   properties: {
-    organization: withDefault('orderers.organization', NAME),
-    mspId: withDefault('organizations.mspId', MSP_ID),
+    organization: withDefault('orderers.organization', { ...NAME, description: 'Organization that runs the orderers.' }),
+    mspId: ORGANIZATION_ID,
     group: GROUP,
     subjects: SUBJECTS,
     keyType: KEY_TYPE,
@@ -192,7 +203,7 @@ export const NETWORK_SCHEMA: Schema = {
   additionalProperties: false,
   required: ['organizations'],
   properties: {
-    name: withDefault('name', NAME),
+    name: withDefault('name', { ...NAME, description: 'Name of the network.' }),
     consortium: withDefault('consortium', {
       type: 'boolean',
       description: 'This file lists one organization only. Its channels are those that `heddle channel join` has stored.',
@@ -277,7 +288,7 @@ export const NETWORK_SCHEMA: Schema = {
           type: 'object',
           additionalProperties: false,
           required: ['folder'],
-          properties: { folder: { type: 'string', minLength: 1 } },
+          properties: { folder: { type: 'string', minLength: 1, description: 'The data folder, relative to this file.' } },
         },
       ],
     }),
@@ -317,6 +328,7 @@ export const NETWORK_SCHEMA: Schema = {
     certificateAuthority: plugin('certificateAuthority.use', 'Serves certificate authorities and renews node certificates.'),
     certificates: {
       type: 'object',
+      description: 'Renewal of node certificates.',
       additionalProperties: false,
       properties: {
         renewBeforeFraction: withDefault('certificates.renewBeforeFraction', {
@@ -340,9 +352,10 @@ export const NETWORK_SCHEMA: Schema = {
     },
     log: {
       type: 'object',
+      description: 'What the nodes log.',
       additionalProperties: false,
       properties: {
-        level: withDefault('log.level', LEVEL),
+        level: withDefault('log.level', { ...LEVEL, description: 'Lowest level that is logged.' }),
         subsystems: { type: 'object', additionalProperties: LEVEL, description: 'Level by subsystem.' },
       },
     },
@@ -355,8 +368,8 @@ export const NETWORK_SCHEMA: Schema = {
           additionalProperties: false,
           required: ['port'],
           properties: {
-            port: OPERATIONS_PORT,
-            host: withDefault('operations.host', { type: 'string', minLength: 1 }),
+            port: { ...OPERATIONS_PORT, description: 'Port to listen on.' },
+            host: withDefault('operations.host', { type: 'string', minLength: 1, description: 'Address to listen on.' }),
             address: { ...ADDRESS, description: 'The advertised host:port. Default: host and port.' },
           },
         },
@@ -364,9 +377,13 @@ export const NETWORK_SCHEMA: Schema = {
     },
     limits: {
       type: 'object',
+      description: 'Limits on the work and memory of each node.',
       additionalProperties: false,
       properties: {
-        concurrentEndorsements: withDefault('limits.concurrentEndorsements', COUNT(1_000_000)),
+        concurrentEndorsements: withDefault('limits.concurrentEndorsements', {
+          ...COUNT(1_000_000),
+          description: 'Number of proposals that a peer handles at a time.',
+        }),
         concurrentSimulations: withDefault('limits.concurrentSimulations', {
           ...COUNT(1_000_000),
           description: 'Number of proposals that run their chaincode at a time. The others wait.',
@@ -380,8 +397,14 @@ export const NETWORK_SCHEMA: Schema = {
           ...COUNT(600_000),
           description: 'Milliseconds for which an endorsed transaction holds its keys before it is submitted.',
         }),
-        concurrentGatewayCalls: withDefault('limits.concurrentGatewayCalls', COUNT(1_000_000)),
-        concurrentDeliverStreams: withDefault('limits.concurrentDeliverStreams', COUNT(1_000_000)),
+        concurrentGatewayCalls: withDefault('limits.concurrentGatewayCalls', {
+          ...COUNT(1_000_000),
+          description: "Number of calls that a peer's gateway handles at a time.",
+        }),
+        concurrentDeliverStreams: withDefault('limits.concurrentDeliverStreams', {
+          ...COUNT(1_000_000),
+          description: 'Number of block streams that a node serves at a time.',
+        }),
         readWriteSetBytes: withDefault('limits.readWriteSetBytes', BYTES("Size of one transaction's reads and writes.")),
         valueBytes: withDefault('limits.valueBytes', BYTES('Size of one value or event.')),
         responseBytes: withDefault('limits.responseBytes', BYTES('Size of one chaincode response.')),
@@ -389,7 +412,10 @@ export const NETWORK_SCHEMA: Schema = {
           ...COUNT(Number.MAX_SAFE_INTEGER),
           description: 'Size of the keys and values that one transaction reads.',
         }),
-        pendingBlocks: withDefault('limits.pendingBlocks', COUNT(1000)),
+        pendingBlocks: withDefault('limits.pendingBlocks', {
+          ...COUNT(1000),
+          description: 'Number of received blocks that may wait for their commit.',
+        }),
         privateDataTimeout: withDefault('limits.privateDataTimeout', {
           ...COUNT(600_000),
           description: 'Timeout of a push or pull of private data in milliseconds.',
@@ -398,7 +424,7 @@ export const NETWORK_SCHEMA: Schema = {
           ...COUNT(2 ** 31),
           description: 'Maximum bytes of uncommitted private data that a peer holds for each channel.',
         }),
-        stateCacheBytes: withDefault('limits.stateCacheBytes', COUNT(2 ** 32)),
+        stateCacheBytes: withDefault('limits.stateCacheBytes', { ...COUNT(2 ** 32), description: 'Size of the state cache.' }),
         proposalTimeWindow: withDefault('limits.proposalTimeWindow', {
           ...COUNT(Number.MAX_SAFE_INTEGER),
           description: "Maximum difference between a proposal's timestamp and the endorser's clock in milliseconds.",

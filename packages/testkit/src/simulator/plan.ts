@@ -78,6 +78,7 @@ export interface AmbushFault {
   readonly number: number
 }
 
+/** The name of a kind of fault that a plan can inject. */
 export type FaultKind = Fault['kind']
 
 export const LASTING_KINDS = [

@@ -6,6 +6,7 @@ import type { OrderingSubject } from './subject.ts'
 /** What shrinking needs to know of a run. */
 type Trial = Pick<Outcome, 'violations' | 'events'>
 
+/** The smallest failing plan that shrinking found, and the outcome of its run. */
 export interface ShrinkResult<T extends Trial = Outcome> {
   readonly plan: Plan
   readonly outcome: T

@@ -54,8 +54,10 @@ export interface CustomSimulation {
   simulate(args: readonly string[]): Promise<number>
 }
 
+/** What the simulator tests: an ordering plugin, or a simulation that runs itself. */
 export type Subject = OrderingSubject | CustomSimulation
 
+/** Whether a subject runs its own simulation. */
 export function isCustomSimulation(subject: Subject): subject is CustomSimulation {
   return 'simulate' in subject
 }

@@ -28,7 +28,7 @@ export const stateServerSchema = {
       ...secretSchema,
       description: "The server's URL, which may include credentials: text, { file: PATH } or { env: NAME }.",
     },
-    username: { type: 'string', description: 'Default: the user in the URL.' },
+    username: { type: 'string', description: 'The database user. Default: the user in the URL.' },
     password: { ...secretSchema, description: 'Text, { file: PATH } or { env: NAME }. Default: the password in the URL.' },
     tls: tlsSchema,
     prefix: {

@@ -38,6 +38,7 @@ export interface DiagramEvent {
   end?: number
 }
 
+/** The nodes and events of a simulated run, ready to be drawn. */
 export interface Diagram {
   readonly title: string
   readonly nodes: readonly { readonly name: string; readonly isFaulty: boolean }[]

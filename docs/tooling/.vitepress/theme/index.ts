@@ -1,0 +1,12 @@
+import type { Theme } from 'vitepress'
+import DefaultTheme from 'vitepress/theme'
+import { MermaidDiagram } from './mermaid-diagram.ts'
+import { FolderLink, SourceViewer } from './source-viewer.ts'
+import './style.css'
+
+export default {
+  extends: DefaultTheme,
+  enhanceApp({ app }) {
+    app.component('MermaidDiagram', MermaidDiagram).component('SourceViewer', SourceViewer).component('FolderLink', FolderLink)
+  },
+} satisfies Theme

@@ -1,0 +1,73 @@
+// Collects what VitePress builds from: the repository's pages and images, the home page, and the files of the source viewer.
+import { isUtf8 } from 'node:buffer'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join, posix } from 'node:path'
+import { files, read, root, SOURCES } from './repository.ts'
+import { IMAGE, isPage, routeOf } from './routes.ts'
+import { SOURCE_INDEX, sourceAsset } from './source-assets.ts'
+
+export function writeSources(): void {
+  const textFiles: string[] = []
+  for (const path of files) {
+    const content = readFileSync(join(root, path))
+    if (isPage(path)) write(routeOf(path), content + linkToFolder(path))
+    if (IMAGE.test(path)) write(`public/${routeOf(path)}`, content)
+    else if (isUtf8(content)) {
+      write(`public/${sourceAsset(path)}`, content)
+      textFiles.push(path)
+    }
+  }
+  write(`public/${SOURCE_INDEX}`, JSON.stringify(textFiles))
+  write('source.md', page({ title: 'Source', aside: false, prev: false, next: false }, '<SourceViewer />'))
+  write('index.md', homePage())
+}
+
+function write(path: string, content: string | Buffer): void {
+  mkdirSync(dirname(join(SOURCES, path)), { recursive: true })
+  writeFileSync(join(SOURCES, path), content)
+}
+
+const page = (frontMatter: object, body: string): string => `---\n${JSON.stringify(frontMatter)}\n---\n\n${body}\n`
+
+/** GitHub shows a README together with the files of its folder, and the READMEs rely on that. */
+function linkToFolder(path: string): string {
+  return /^(?!docs\/).+\/README\.md$/.test(path) ? `\n<FolderLink path="${posix.dirname(path)}" />\n` : ''
+}
+
+const LEARNING_PATHS = [
+  ['application', 'Build an application', 'Write a typed contract with users, private data and events, and give it a backend.'],
+  ['network', 'Compose a network', 'Describe a network in code. Then swap its consensus and its database, and keep its data.'],
+  ['plugin', 'Write a plugin', 'Order transactions with your own code, from a simple log to a replicated protocol.'],
+] as const
+
+function homePage(): string {
+  const example = read('README.md')
+    .match(/^```ts.*?^```$/gms)
+    ?.find((block) => block.includes('createNetwork('))
+  if (example === undefined)
+    throw new Error('The home page shows the code that calls createNetwork in README.md, but there is none.')
+  const hero = {
+    name: 'Heddle',
+    text: 'Permissioned ledgers in TypeScript',
+    tagline:
+      'An SDK for records that several organizations share and none can change alone. It is modeled on Hyperledger Fabric.',
+    actions: [
+      { text: 'Get started', link: '/getting-started' },
+      { text: 'How Heddle works', link: '/concepts/how-heddle-works', theme: 'alt' },
+      { text: 'Coming from Fabric', link: '/concepts/coming-from-fabric', theme: 'alt' },
+    ],
+  }
+  const features = LEARNING_PATHS.map(([folder, title, details]) => {
+    const first = files.find((path) => path.startsWith(`docs/tutorials/${folder}/1-`))
+    if (first === undefined) throw new Error(`The home page links to docs/tutorials/${folder}, which has no first part.`)
+    return { title, details, link: `/${routeOf(first)}`, linkText: 'Start the tutorial' }
+  })
+  const body = [
+    '## A network in a few lines',
+    'This program starts a whole network inside one Node.js process. It needs no Docker and no servers.',
+    example,
+    'The [overview](/overview.md) shows how to swap a component, and compares Heddle with Fabric.',
+    'A ledger is not the right tool for every job, so also read [when not to use Heddle](/concepts/when-not-to-use-heddle.md).',
+  ]
+  return page({ layout: 'home', hero, features }, body.join('\n\n'))
+}

@@ -1,0 +1,89 @@
+import { globSync, readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { dirname, join } from 'node:path'
+import type { Schema } from '@heddle/core/internal/config/schema-parts'
+import { editorSchema } from '../packages/sdk/src/config/editor-schema.ts'
+import { root } from './source-tree.ts'
+
+const INTRODUCTION = `# Configuration
+
+This page lists every key of network.yaml, and [the options of every plugin](#plugin-options). \`createNetwork\` accepts the same keys.
+For an introduction, read [Configure a network](../guides/configure-a-network.md).
+
+In the path of a key, \`NAME\` stands for a name that you choose, and \`[]\` stands for an item of a list. A required key is required only if you write
+the object that contains it. \`npm run docs:reference\` generates this page from the schemas that check a configuration.`
+
+const PLUGIN_INTRODUCTION = `## Plugin options
+
+Write these keys under \`options\`, as in \`ordering: { use: raft, options: { electionTimeout: 500 } }\`.`
+
+const alternatives = (schema: Schema & { oneOf?: Schema[] }): Schema[] =>
+  (schema.anyOf ?? schema.oneOf)?.flatMap(alternatives) ?? [schema]
+
+function typeOf(schema: Schema): string {
+  const names = alternatives(schema).flatMap(({ type = 'any value', enum: values, items, minimum, maximum }) => {
+    if (values !== undefined) return values.map((value) => `\`${value}\``)
+    if (type === 'array') return items === undefined ? 'list' : `list of ${typeOf(items)}`
+    if (minimum === undefined) return type
+    const upper = maximum === undefined || maximum === Number.MAX_SAFE_INTEGER ? '' : ` to ${maximum.toLocaleString('en-US')}`
+    return `${type} from ${minimum.toLocaleString('en-US')}${upper}`
+  })
+  return [...new Set(names)].join(' or ')
+}
+
+/** Returns a list item for a key, followed by those for the keys below it. */
+function entries(path: string, schema: Schema, isRequired = false): string[] {
+  const text = [schema.description, schema.default !== undefined && `Default: \`${JSON.stringify(schema.default)}\`.`].filter(
+    Boolean,
+  )
+  return [
+    [`- \`${path}\` (${typeOf(schema)}${isRequired ? ', required' : ''}):`, ...text].join(' '),
+    ...entriesBelow(path, schema),
+  ]
+}
+
+function entriesBelow(path: string, schema: Schema): string[] {
+  // The description of a secret already names its forms, `{ file: PATH }` and `{ env: NAME }`.
+  if (alternatives(schema).some(({ required }) => required?.includes('env'))) return []
+  // If a key takes either one object or a list of such objects, their keys are listed once.
+  const takesObject = alternatives(schema).some(({ properties }) => properties !== undefined)
+  return alternatives(schema).flatMap(({ properties = {}, required, additionalProperties, items }) => [
+    ...Object.entries(properties).flatMap(([key, each]) =>
+      entries(path === '' ? key : `${path}.${key}`, each, required?.includes(key)),
+    ),
+    ...(additionalProperties ? entriesBelow(`${path}.NAME`, additionalProperties) : []),
+    ...(items === undefined || takesObject ? [] : entriesBelow(`${path}[]`, items)),
+  ])
+}
+
+/** Finds the plugins by their shape, among the default exports of the built packages. */
+function pluginSections(): string[] {
+  const load = createRequire(import.meta.url)
+  const specifiers = globSync('packages/*/package.json', { cwd: root }).flatMap((path) => {
+    const { name, exports = {} } = JSON.parse(readFileSync(join(root, path), 'utf8'))
+    const hasDefault = (file: string) =>
+      /\bexport default\b|\bdefault(,| \})/.test(readFileSync(join(root, dirname(path), file), 'utf8'))
+    return Object.entries<{ types?: string }>(exports)
+      .filter(([entry, { types }]) => types !== undefined && !entry.includes('*') && hasDefault(types))
+      .map(([entry]) => name + entry.slice(1))
+  })
+  // The built-in plugin `deliver` has no public entry.
+  return [...specifiers, '@heddle/core/internal/node/peer/dissemination/plugin']
+    .flatMap((specifier) => {
+      const plugin = load(specifier).default as { name: string; provides?: string; options?: Schema } | undefined
+      if (plugin?.provides === undefined) return []
+      const source = `[\`${specifier.replace(/\/internal\/.*/, '')}\`](../../packages/${specifier.split('/')[1]}/README.md)`
+      const options = entriesBelow('', plugin.options ?? {}).join('\n') || 'It has no options.'
+      return `### ${plugin.provides}: ${plugin.name.split('/').at(-1)}\n\nThis plugin is part of ${source}.\n\n${options}`
+    })
+    .sort()
+}
+
+/** Renders docs/reference/configuration.md from the schemas of the network and the plugins. */
+export function renderConfigReference(): string {
+  const { properties = {}, required } = editorSchema() as Schema
+  const keys = Object.entries(properties).map(
+    ([key, schema]) => `### ${key}\n\n${entries(key, schema, required?.includes(key)).join('\n')}`,
+  )
+  return `${[INTRODUCTION, '## Network keys', ...keys, PLUGIN_INTRODUCTION, ...pluginSections()].join('\n\n')}\n`
+}
