@@ -22,6 +22,8 @@ export const search: DefaultTheme.LocalSearchOptions = {
         (text.match(/[\p{L}\d_]+/gu) ?? []).flatMap((word) => (word.includes('_') ? [word, ...word.split('_')] : word)),
     },
     searchOptions: {
+      // A query for a whole error code must not match pages that merely have its words.
+      tokenize: (query) => query.match(/[\p{L}\d_]+/gu) ?? [],
       combineWith: 'AND',
       fuzzy: 0.15,
       boost: { title: 6, text: 1, titles: 1 },

@@ -68,7 +68,7 @@ describe.each([{ width: 1280, height: 800 }, PHONE])('at $width px', (viewport) 
       EVENTS_WRONG_LEDGER: 'errors.html#eventserror-EVENTS_WRONG_LEDGER',
       'heddle tx replay': 'reference/cli.html#heddle-tx-replay',
       holdLease: 'reference/configuration.html#limits-limits-holdLease',
-      defineContract: 'api/contract.html#definecontract',
+      LedgerInspector: 'api/sdk/inspect.html#ledgerinspector',
     })) {
       await page.getByRole('button', { name: 'Search' }).click()
       await page.getByRole('searchbox').fill(query)
