@@ -14,14 +14,11 @@ export type { Diagram } from './simulator/diagram/diagram.ts'
 export { diagramPage } from './simulator/diagram/page.ts'
 export { recordDiagram } from './simulator/diagram/recorder.ts'
 export type { EnvelopeRecord } from './simulator/envelope.ts'
-export {
-  type FailoverOptions,
-  type LinkCutOptions,
-  type MeasureOptions,
-  measureFailovers,
-  measureLinkCut,
-} from './simulator/failover.ts'
 export type { MessagePosition, Phase, SubjectHooks, World } from './simulator/hooks.ts'
+export {
+  type LinkCutOptions,
+  measureLinkCut,
+} from './simulator/link-cut.ts'
 export {
   type Experiment,
   MEASURED_FAULTS,

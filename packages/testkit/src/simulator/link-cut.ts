@@ -5,8 +5,8 @@ import { Scheduler } from './scheduler.ts'
 import type { OrderingSubject } from './subject.ts'
 import { SimWorld } from './world.ts'
 
-/** A cluster without random faults. */
-export interface MeasureOptions {
+/** A cluster without random faults, and the link to cut. */
+export interface LinkCutOptions {
   /** The plugin's options. */
   readonly options: unknown
   /** The number of orderers. Default: 3. */
@@ -16,14 +16,6 @@ export interface MeasureOptions {
   /** The duration of a sync in milliseconds. Default: 1. */
   readonly syncTime?: number
   readonly seed?: number
-}
-
-export interface FailoverOptions extends MeasureOptions {
-  /** The number of leaders to kill. */
-  readonly kills: number
-}
-
-export interface LinkCutOptions extends MeasureOptions {
   /** The follower whose link to the leader is cut, as an index among the followers. */
   readonly follower: number
   readonly direction: 'both' | 'from the leader' | 'to the leader'
@@ -35,35 +27,6 @@ export interface LinkCutOptions extends MeasureOptions {
 const TIMEOUT_MS = 600_000
 const POLL_INTERVAL_MS = 5
 const SEND_INTERVAL_MS = 200
-
-/**
- * Repeatedly kills the leader while an envelope is pending at every other node, and measures the time until the next
- * block is durable on any node. No other faults are injected. Returns virtual milliseconds, one value per kill.
- *
- * @throws Error if ordering does not resume or an invariant is violated.
- */
-export async function measureFailovers(subject: OrderingSubject, given: FailoverOptions): Promise<number[]> {
-  const { world, scheduler, until, leader, settle } = start(subject, given)
-  const gaps: number[] = []
-  for (let kill = 0; kill < given.kills; kill++) {
-    await settle()
-    const victim = leader()
-    if (victim === undefined) continue
-    const killedAt = scheduler.now
-    const height = world.checker.height
-    let gap: number | undefined
-    world.onStored = (_node, blocks) => {
-      if (blocks.at(-1)!.number >= height) gap ??= scheduler.now - killedAt
-    }
-    victim.end(false)
-    for (const node of world.nodes) if (node !== victim) world.clients.send(node)
-    await until('ordering resumes', () => gap !== undefined)
-    world.onStored = undefined
-    gaps.push(gap!)
-    victim.start()
-  }
-  return gaps
-}
 
 /**
  * Cuts the link between the leader and one follower for a while, and keeps sending envelopes to every node until well after it has healed.
@@ -97,7 +60,7 @@ export async function measureLinkCut(subject: OrderingSubject, given: LinkCutOpt
   return longest
 }
 
-function start(subject: OrderingSubject, { options, nodes = 3, latency = 0.5, syncTime = 1, seed = 1 }: MeasureOptions) {
+function start(subject: OrderingSubject, { options, nodes = 3, latency = 0.5, syncTime = 1, seed = 1 }: LinkCutOptions) {
   const scheduler = new Scheduler()
   const plan = faultFreePlan(subject, { nodes, latency, syncTime, options, seed })
   const world = new SimWorld(subject, plan, scheduler, new Rng(`failover ${seed}`))
