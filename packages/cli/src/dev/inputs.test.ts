@@ -37,6 +37,12 @@ const CASES: readonly (readonly [title: string, type: ProjectType, inputs: Files
     { 'src/client.ts': "import './contract.ts'", 'events.json': '', 'data/a': '', 'README.md': '' },
   ],
   [
+    "a contract that calls a table's `require`, and not its client or the ledgers that this names",
+    'node',
+    { 'package.json': { main: 'src/contract.ts' }, 'src/contract.ts': 'ctx.tables.lots.require({ id }); lots\n.require(key)' },
+    { 'src/client.ts': "connect('.heddle/dev')", '.heddle/dev/client.json': '' },
+  ],
+  [
     'the sources of compiled output, and what the build copies',
     'node',
     {

@@ -14,7 +14,8 @@ export const IGNORED = /^(node_modules|dist|coverage|\..*)$|~$/
 
 const SCRIPT = /\.[cm]?[jt]sx?$/
 const IMPORT = /\b(?:from|import|require)\s*\(?\s*(['"`])([^\n'"`$]+)\1/g
-const COMPUTED_IMPORT = /\b(?:import|require)\s*\(\s*(?!\s|(['"`])[^\n'"`$]*\1\s*[,)])/
+/** A method named `require` loads nothing, unless it is that of a module. The tables of a typed contract have one. */
+const COMPUTED_IMPORT = /(?:^|[^.\w]|\.\.\.|module\.|main\.)(?:import|require)\s*\(\s*(?!\s|(['"`])[^\n'"`$]*\1\s*[,)])/
 const READS_FILES = /\b(?:[rR]eadFile|readdir|ReadDir|createReadStream|openSync|os\.Open)/
 /** The closing quote is not consumed, so that an apostrophe in a comment cannot hide the string after it. */
 const STRING = /['"`}]([^\n'"`$]{1,200})(?=['"`$])/g
