@@ -18,7 +18,7 @@ import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import { DEBUG_TIMEOUT_MS } from '../limits.ts'
 import { type Output, signaled } from '../output.ts'
-import { loadIfInstalled } from '../packages/load.ts'
+import { loadIfInstalled, workingDirectory } from '../packages/load.ts'
 import { progressLine } from '../progress.ts'
 
 const NO_EXPLORER = 'not installed; to browse the ledger, run `npx heddle add explorer` and start again'
@@ -187,7 +187,7 @@ export async function dev(given: readonly string[], options: DevOptions, output:
 }
 
 async function startExplorer({ network }: DevNetwork, anyPort: boolean) {
-  const explorer = await loadIfInstalled<typeof Explorer>('@heddle/explorer')
+  const explorer = await loadIfInstalled<typeof Explorer>('@heddle/explorer', workingDirectory())
   return explorer?.serveExplorer({ development: network.peers.map(({ host }) => host) }, anyPort ? { port: 0 } : {})
 }
 

@@ -2,7 +2,7 @@ import { accessSync, constants, existsSync, readFileSync, statSync, writeFileSyn
 import { dirname } from 'node:path'
 import type * as Compare from '@heddle/compare'
 import { type Output, printable } from '../output.ts'
-import { loadPackage } from '../packages/load.ts'
+import { loadPackage, workingDirectory } from '../packages/load.ts'
 import { badArgument, jsonObject, pathOrName } from '../plugin/tools.ts'
 
 /** The options that are plain numbers. `compare` checks their ranges. */
@@ -29,7 +29,7 @@ export async function comparePlugins(words: readonly string[], given: CompareCom
     onResult: (result: Compare.Result, total: number) =>
       output.log(printable(`${++done}/${total} ${result.plugin}: ${result.scenario}`)),
   }
-  const { compare, formatPage, formatTables } = await loadPackage<typeof Compare>('@heddle/compare')
+  const { compare, formatPage, formatTables } = await loadPackage<typeof Compare>('@heddle/compare', workingDirectory())
   const comparison = await compare(options as Compare.CompareOptions)
   if (given.json) output.json(comparison)
   else output.print(formatTables(comparison).trimEnd())

@@ -1,14 +1,19 @@
 // The CLI installs only what the development of a contract needs. It reaches every other package of Heddle through this module.
+import { pathToFileURL } from 'node:url'
 import { resolveModule } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 
+/** Returns the `base` of a command that runs the project in the working directory. */
+export const workingDirectory = (): string => pathToFileURL('./').href
+
 /**
- * Imports a module of Heddle, or returns undefined if its package is not installed. The project's copy takes precedence over one next
- * to this command, so that the module and the project's own plugins share one copy of Heddle's packages.
+ * Imports a module of Heddle, or returns undefined if its package is not installed.
  *
- * @param base a URL in the project; default: the working directory
+ * @param base a URL in a project whose code the command runs anyway. That project's copy takes precedence, so that the module and the
+ * project's plugins share one copy of Heddle's packages. By default, only the copy next to this command is used, because the working
+ * directory may be a ledger that another organization has supplied.
  */
-export async function loadIfInstalled<T>(specifier: string, base?: string): Promise<T | undefined> {
+export async function loadIfInstalled<T>(specifier: string, base = import.meta.url): Promise<T | undefined> {
   const url = await resolveModule(specifier, base)
     .catch(() => resolveModule(specifier, import.meta.url))
     .catch(() => undefined)
