@@ -1,6 +1,6 @@
 /**
  * The chaincode that the conformance suite loads, with both correct and faulty functions. It has no imports, so it runs
- * wherever a module can be loaded. The guide for chaincode runtimes lists the functions that a specimen in another language needs.
+ * wherever a module can be loaded. The reference for chaincode runtimes lists the functions that a specimen in another language needs.
  */
 
 interface Stub {

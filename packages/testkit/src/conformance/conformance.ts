@@ -22,7 +22,7 @@ export interface ConformanceOptions extends Partial<TestApi>, SuiteOptions {
   readonly module?: string | URL
   /** For a transport, a message size in bytes that exceeds its limit. Without it, the limit is not tested. */
   readonly tooLarge?: number
-  /** For a chaincode runtime of another language, the specimen chaincode in that language. The runtime's guide lists its functions. */
+  /** For a chaincode runtime of another language, the specimen chaincode in that language. The port's reference lists its functions. */
   readonly specimen?: ChaincodeSource
   /** For a service, returns or resolves with what it has stored on a peer, as plain data that depends only on the blocks. */
   readonly contents?: (service: Service, peer: string) => unknown
