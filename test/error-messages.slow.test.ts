@@ -54,10 +54,10 @@ async function conflict() {
 }
 
 const MISTAKES: Record<string, () => unknown> = {
-  'an unknown organization': () => network.gateway('org1'),
+  'an unknown organization': () => network.gateway('org1' as never),
   'an unknown user': () => network.gateway('Org1', { as: 'margaret' }),
   'a user in place of options': () => network.gateway('Org1', 'ann' as never),
-  'an unknown channel': () => network.channel('mian'),
+  'an unknown channel': () => network.channel('mian' as never),
   'an unknown chaincode': () => gateway.contract('asets').submit('create'),
   'an unknown function': () => unchecked.creat!(),
   'an unknown collection': () => raw.evaluate('peek', 'price'),

@@ -20,3 +20,14 @@ it('advises upgrading through 0.3 when a peer does not know the status function'
   const error = new CommandError('COMMAND_REFUSED', 'peer0.a: Requested function GetChannelStatus not found.')
   expect(hintOf(error)).toContain('upgrade through 0.3')
 })
+
+it.each([
+  ['defined on channel main and try again: chaincode asets not found', 'check the name'],
+  ['chaincode response 500, [UnknownFunction] {"functions":["list"]}', 'no function of that name'],
+  ['chaincode response 500, [InvalidArguments] {"issues":[]}', 'as JSON'],
+  ['chaincode response 500, [InvalidTransient] {"issues":[]}', '--transient'],
+  ['chaincode response 500, [InvalidRecord] {"issues":[]}', 'add an upgrade'],
+  ['tx creator does not have read access permission on privatedata in chaincodeName:a', 'not a member'],
+])('says what to do about the refusal: %s', (message, advice) => {
+  expect(hintOf(new CommandError('COMMAND_REFUSED', message))).toContain(advice)
+})

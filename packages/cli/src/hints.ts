@@ -37,6 +37,16 @@ const BY_DUTY: Readonly<Record<string, string>> = {
   'tell-operator': 'the operator of the network must investigate this',
 }
 
+/** Advice for a refused call. The command prints the peer's own words, which are Fabric's or those of a typed contract. */
+const BY_REFUSAL: readonly (readonly [text: RegExp, advice: string])[] = [
+  [/try again: chaincode \S+ not found/, 'no chaincode of that name is deployed on the channel: check the name, or deploy it'],
+  [/, \[UnknownFunction\]/, 'the contract has no function of that name: call one of those listed'],
+  [/, \[InvalidArguments\]/, `pass one argument that matches the function's schema, as JSON in single quotes: '{"id":"a1"}'`],
+  [/, \[InvalidTransient\]/, 'pass each value that "path" names with --transient'],
+  [/, \[InvalidRecord\]/, 'a stored record does not match its schema: if the schema has changed, add an upgrade to the table'],
+  [/access permission on privatedata/, "the caller's organization is not a member of that collection: call as a member"],
+]
+
 /** Matches Fabric's message for a missing approval, which does not suggest a fix. */
 const NOT_APPROVED = /definition for '([^']+)' at sequence \d+ on channel '([^']+)' has not yet been approved by this org/
 
@@ -68,7 +78,7 @@ export function hintOf({ code, duty, message, meaning, data }: HintInput): strin
   if (code === 'COMMAND_UNREACHABLE' && Number(data?.status) >= 500)
     return "retry; if it fails again, see `heddle status` and the node's log"
   const advice = BY_CODE[code] ?? (duty === 'tell-operator' ? (meaning ?? BY_DUTY[duty]) : BY_DUTY[duty])
-  return advice ?? approvalMissing(data?.details)
+  return advice ?? approvalMissing(data?.details) ?? BY_REFUSAL.find(([text]) => text.test(message ?? ''))?.[1]
 }
 
 /**
