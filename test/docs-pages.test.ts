@@ -21,22 +21,6 @@ function inSources(pattern: RegExp): string[] {
   return [...new Set(shipped.flatMap(({ path }) => [...read(path).matchAll(pattern)].map(([, found]) => found!)))].sort()
 }
 
-describe('docs/guides/test-chaincode.md', () => {
-  const page = read('docs/guides/test-chaincode.md')
-  const snippets = [...page.matchAll(/^```(\S*) ?(\S*)\n(.*?)^```$/gms)]
-    .map(([, , file, code]) => ({ file: file!, code: code! }))
-    // docs-snippets.slow.test.ts runs the first. The second is an error message.
-    .filter(({ file }) => file !== 'rent.test.ts' && file !== 'output')
-
-  it('has snippets from every test runner', () => {
-    expect([...new Set(snippets.map(({ file }) => file.split('/')[2]))]).toEqual(['vitest', 'node-test', 'jest'])
-  })
-
-  it.each(snippets)('snippet %# matches $file', ({ file, code }) => {
-    expect(read(file)).toContain(code)
-  })
-})
-
 // The run of the tutorial checks that its steps lead to this listing.
 it('the plugin tutorial ends with the Paxos of the example', () => {
   expect(read('docs/tutorials/plugin/5-find-a-fork.md')).toContain(read('examples/replicated-ordering/src/paxos.ts'))

@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process'
 import { createPrivateKey } from 'node:crypto'
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { promisify } from 'node:util'
+import { dirname, join } from 'node:path'
+import { promisify, stripVTControlCharacters } from 'node:util'
 import * as grpc from '@grpc/grpc-js'
 import { serveFabric } from '@heddle/fabric'
 import { createNetwork, defineChaincode, loadConfigFile } from '@heddle/sdk'
@@ -27,6 +27,10 @@ const TEST_CHAINCODE = 'docs/guides/test-chaincode.md'
 const CONTRACT = 'docs/guides/write-a-contract.md'
 const HOT_KEYS = 'docs/guides/handle-hot-keys.md'
 const DEBUG = 'docs/guides/debug-a-transaction.md'
+const CONNECT = 'docs/guides/connect-an-application.md'
+const HTTP = 'docs/guides/serve-over-http.md'
+const GO_AND_JAVA = 'docs/guides/run-go-and-java.md'
+const SANDBOX = 'docs/guides/run-untrusted-chaincode.md'
 const FOUNDING = 'docs/reference/founding.md'
 const GATEWAY = 'docs/reference/gateway.md'
 const TESTKIT = 'packages/testkit/README.md'
@@ -45,19 +49,25 @@ const PACKAGE_EXAMPLES = Object.entries({
 /** The snippets of each page. */
 const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [README]: ['compose.ts', 'memory-ordering.ts'],
-  [CONFIGURE]: ['network.yaml', 'variables.yaml', 'ordering.yaml', 'typed.ts'],
+  [CONFIGURE]: ['network.yaml', 'ordering.yaml', 'typed.ts', 'variables.yaml'],
   [CUSTOMIZE]: ['wrap.ts', 'replace.ts', 'commit-log.ts'],
-  [DEPLOY]: ['asset-contract.cjs', 'network.yaml', 'run-contract.ts'],
-  [QUERY]: ['indexed.ts'],
-  [PRIVATE_DATA]: ['prices.ts'],
+  [DEPLOY]: ['network.yaml', 'asset-contract.cjs', 'run-contract.ts'],
+  [QUERY]: ['cars.ts', 'META-INF/statedb/couchdb/indexes/by-owner.json'],
+  [PRIVATE_DATA]: ['trade.ts', 'prices.ts'],
   [RECOVER]: ['verify.ts'],
   [SNAPSHOTS]: ['join-by-snapshot.ts'],
   [RUN_NODES]: ['network.yaml', 'regions.yaml', 'behind-a-proxy.yaml'],
   [SERVICE]: ['counter.ts', 'network.yaml'],
-  [TEST_CHAINCODE]: ['rent.test.ts'],
-  [CONTRACT]: ['custody.ts', 'auctions.ts', 'fill.ts', 'client.ts', 'start.ts'],
-  [HOT_KEYS]: ['hot-key.ts'],
-  [DEBUG]: ['replay.ts'],
+  [TEST_CHAINCODE]: ['rent.ts', 'rent.test.ts', 'invalid.ts'],
+  [CONTRACT]: ['custody.ts', 'call.ts', 'auctions.ts', 'search.ts', 'upgrade.ts'],
+  [HOT_KEYS]: ['visits.ts', 'hot-key.ts', 'count.ts'],
+  [DEBUG]: ['trace.ts', 'replay.ts'],
+  [CONNECT]: ['app.ts', 'targets.ts', 'listen.ts', 'two-peers.ts'],
+  [HTTP]: ['network.yaml', 'production.yaml', 'mount.ts'],
+  [GO_AND_JAVA]: ['network.yaml', 'separate-user.yaml'],
+  [SANDBOX]: ['sandboxed.ts', 'network.yaml'],
+  'docs/reference/contracts.md': ['src/start.ts'],
+  'docs/reference/client.md': ['nginx.conf', 'sign-offline.ts'],
   [FOUNDING]: ['found.ts'],
   [GATEWAY]: ['fast-signing.ts'],
   ...Object.fromEntries(PACKAGE_EXAMPLES.map(([page, file]) => [page, [file]])),
@@ -77,12 +87,9 @@ function blocksOf(page: string): { language: string; title: string; code: string
   }))
 }
 
-/** Returns the code blocks of a page. docs-pages.test.ts checks the excerpts from examples. */
+/** Returns the code blocks of a page. */
 const snippetsOf = (page: string) =>
-  blocksOf(page).filter(
-    ({ language, title }) =>
-      !['sh', 'text', 'mermaid'].includes(language) && !title.startsWith('examples/') && title !== CONTINUED,
-  )
+  blocksOf(page).filter(({ language, title }) => !['sh', 'text', 'mermaid'].includes(language) && title !== CONTINUED)
 
 async function output(page: string, ...args: string[]): Promise<string> {
   return (await run(process.execPath, args, { cwd: folderOf(page), maxBuffer: 1 << 24 })).stdout
@@ -93,13 +100,16 @@ let compilerOutput: string
 beforeAll(async () => {
   rmSync(folder, { recursive: true, force: true })
   for (const page of Object.keys(SNIPPETS)) {
-    mkdirSync(folderOf(page), { recursive: true })
+    // Readers save the snippets in a starter project.
+    cpSync(join(root, 'packages/cli/templates/starter/src/contract.ts'), join(folderOf(page), 'src/contract.ts'))
     // The snippets about overrides only create a network. A config update commits block 1 through them.
     const suffix = page === CUSTOMIZE ? "await network.channel('main').setBatchTimeout(250)\n" : ''
-    for (const { title, code } of snippetsOf(page)) writeFileSync(join(folderOf(page), title || 'unnamed'), code + suffix)
+    for (const { title, code } of snippetsOf(page)) {
+      const path = join(folderOf(page), title || 'unnamed')
+      mkdirSync(dirname(path), { recursive: true })
+      writeFileSync(path, code + suffix)
+    }
   }
-  // The README's program is saved in a starter project.
-  cpSync(join(root, 'packages/cli/templates/starter/src/contract.ts'), join(folderOf(README), 'src/contract.ts'))
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
   // Each file is emitted next to its source, because Node cannot run a snippet with decorators as TypeScript.
   const compilerOptions = { composite: false, declaration: false, declarationMap: false, sourceMap: false, rootDir: '.' }
@@ -121,14 +131,7 @@ describe('snippets', () => {
   it.each([
     [README, 'compose.ts'],
     ...PACKAGE_EXAMPLES,
-    [DEPLOY, 'run-contract.ts'],
-    [QUERY, 'indexed.ts'],
-    [PRIVATE_DATA, 'prices.ts'],
     [RECOVER, 'verify.ts'],
-    [CONTRACT, 'fill.ts'],
-    [CONTRACT, 'client.ts'],
-    [HOT_KEYS, 'hot-key.ts'],
-    [DEBUG, 'replay.ts'],
     [FOUNDING, 'found.ts'],
     [SNAPSHOTS, 'join-by-snapshot.ts'],
   ])('%s: %s prints what the text says', async (page, name) => {
@@ -136,8 +139,15 @@ describe('snippets', () => {
     expect(await output(page, name)).toBe(`${promised}\n`)
   })
 
-  it('rent.test.ts passes', async () => {
-    expect(await output(TEST_CHAINCODE, '--test', '--test-reporter=spec', 'rent.test.ts')).toMatch(/pass 1\n.*fail 0\n/)
+  const shownOutputs = Object.keys(SNIPPETS)
+    // These programs need `heddle dev`, so starter.system.test.ts runs them.
+    .filter((page) => page !== CONNECT)
+    .flatMap((page) => blocksOf(page).map(({ title, code }) => [page, title.split('output of ')[1] ?? '', code] as const))
+    .filter(([, name]) => name !== '')
+
+  it.each(shownOutputs)('%s: %s prints the output shown below it', async (page, name, shown) => {
+    const pattern = shown.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&').replaceAll('…', '.*')
+    expect(stripVTControlCharacters(await output(page, name))).toMatch(new RegExp(`^${pattern}$`, 's'))
   })
 
   it("the testkit's example runs", async () => {
@@ -150,6 +160,11 @@ describe('snippets', () => {
     [DEPLOY, 'network.yaml', 'main', ['Org1', 'Org2']],
     [SERVICE, 'network.yaml', 'main', ['Org1', 'Org2']],
     [CONFIGURE, 'variables.yaml', 'main', ['Buyer']],
+    [HTTP, 'network.yaml', 'main', ['Org1']],
+    [HTTP, 'production.yaml', 'main', ['Org1']],
+    [GO_AND_JAVA, 'network.yaml', 'main', ['Org1', 'Org2']],
+    [GO_AND_JAVA, 'separate-user.yaml', 'main', ['Org1']],
+    [SANDBOX, 'network.yaml', 'main', ['Org1']],
     [RUN_NODES, 'network.yaml', 'main', ['Buyer', 'Seller']],
     [RUN_NODES, 'regions.yaml', 'europe', ['Bank']],
     [RUN_NODES, 'behind-a-proxy.yaml', 'main', ['Buyer']],

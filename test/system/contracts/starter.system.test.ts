@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -20,6 +21,16 @@ it('the starter passes its test, runs under heddle dev with traces, and replays 
   const dev = folder.start(['dev', '--any-ports', '--no-watch', '--no-explorer'])
   await dev.next('ready')
   expect(await node('src/client.ts')).toContain('blue')
+
+  const guide = readFileSync(join(root, 'docs/guides/connect-an-application.md'), 'utf8')
+  const block = (info: string) => guide.split(`\`\`\`${info}\n`)[1]!.split('```')[0]!
+  for (const name of ['app.ts', 'listen.ts']) writeFileSync(join(folder.path, name), block(`ts ${name}`))
+  expect(await node('app.ts')).toBe(block('text output of app.ts'))
+  const listener = execFile(process.execPath, ['listen.ts'], { cwd: folder.path })
+  const [printed] = await Promise.race([once(listener.stdout!, 'data'), once(listener, 'close')])
+  listener.kill()
+  expect(printed).toBe(block('text output of listen.ts'))
+
   using gateway = await connect(join(folder.path, '.heddle/dev'))
   const assets = gateway.contract('assets')
   await assets.submit('create', '{"id":"a","color":"red"}')
