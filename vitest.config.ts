@@ -1,3 +1,4 @@
+import { globSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import testConfig from './tsconfig.test.json' with { type: 'json' }
@@ -9,6 +10,15 @@ const aliasOf = ([pattern, [path]]: [string, string[]]) => ({
 })
 
 const unitTests = ['packages/*/src/**/*.test.ts']
+/** Loading the SDK takes seconds, so these files share a process, as the unit tests do. */
+const sharingTests = globSync(
+  ['packages/{sdk,consensus-raft,consensus-bft}/{src,test}/**/*.test.ts', 'test/{founding,migration}/*.test.ts'],
+  {
+    cwd: import.meta.dirname,
+    // These depend on what their process has loaded or warned of, or they replace its timers or its environment.
+    exclude: ['packages/sdk/test/e2e/{data-privacy,debugging,load-plugin,plugins,private-values-in-blocks,test-networks}.*'],
+  },
+).map((path) => path.replaceAll('\\', '/'))
 /** Files that take more than a few seconds. `npm run test:slow` runs these, and `npm test` runs all others. */
 const slowTests = ['{packages,examples}/*/{src,test}/**/*.slow.test.ts', 'test/**/*.slow.test.ts']
 /** Files that need registries or toolchains. `npm run test:chaincode` runs these. */
@@ -65,13 +75,17 @@ export default defineConfig({
   test: {
     projects: [
       // Unit tests leave no global state behind, so they share a process and its loaded modules. That saves 40% of their time.
-      { extends: true, test: { name: 'units', include: unitTests, exclude: [...withFabric, ...slowTests], isolate: false } },
+      {
+        extends: true,
+        test: { name: 'units', include: [...unitTests, ...sharingTests], exclude: [...withFabric, ...slowTests], isolate: false },
+      },
       {
         extends: true,
         test: {
           name: 'isolated',
           include: [...withFabric, 'packages/*/test/**/*.test.ts', 'examples/*/test/**/*.test.ts', 'test/**/*.test.ts'],
           exclude: [
+            ...sharingTests,
             ...slowTests,
             ...chaincodeTests,
             ...browserTests,
@@ -82,7 +96,11 @@ export default defineConfig({
           ],
         },
       },
-      { extends: true, test: { name: 'slow', include: slowTests } },
+      { extends: true, test: { name: 'slow', include: slowTests, exclude: sharingTests } },
+      {
+        extends: true,
+        test: { name: 'slow-sharing', include: sharingTests.filter((path) => path.includes('.slow.')), isolate: false },
+      },
       { extends: true, test: { name: 'chaincode', include: chaincodeTests } },
       { extends: true, test: { name: 'browser', include: browserTests, globalSetup: 'test/browser/chromium.ts' } },
       onTheBuild('system', systemTests),

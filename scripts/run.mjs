@@ -143,7 +143,7 @@ const tasks = {
   'test:slow': {
     about: 'run the test files named *.slow.test.ts',
     // These tests spend a third of their time waiting for timers and other processes.
-    steps: () => vitest('--project=slow', `--maxWorkers=${Math.ceil(availableParallelism() * 1.5)}`),
+    steps: () => vitest('--project=slow*', `--maxWorkers=${Math.ceil(availableParallelism() * 1.5)}`),
   },
   'test:chaincode': {
     about: 'run chaincode on three versions of fabric-shim, in Go, in Java and in the sandbox',
