@@ -51,7 +51,9 @@ function section(command: Command, level: string): string[] {
     `\`\`\`text\n${help.commandUsage(command)}\n\`\`\``,
     ...table(
       'Argument',
-      help.visibleArguments(command).map((each) => [`\`${each.name()}\``, escaped(help.argumentDescription(each))]),
+      command.registeredArguments
+        .filter(({ description }) => description !== '')
+        .map((each) => [`\`${each.name()}\``, escaped(help.argumentDescription(each))]),
     ),
     ...table(
       'Option',
