@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { newKeyFor } from '@heddle/identity-x509'
 import { freePorts } from '@heddle/testkit'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { runCommand } from './run-command.fixture.ts'
 
 const program = fileURLToPath(new URL('../dist/main.js', import.meta.url))
 
@@ -22,14 +23,12 @@ beforeAll(async () => {
 })
 afterAll(() => rm(folder, { recursive: true }))
 
-function ca(...args: string[]): { status: number | null; stdout: string; stderr: string } {
-  return spawnSync(process.execPath, [program, 'ca', ...args, '--config', config], { encoding: 'utf8' })
-}
+const ca = (...args: string[]) => runCommand(['ca', ...args, '--config', config])
 const json = (ran: { stdout: string }) => JSON.parse(ran.stdout) as Record<string, unknown>
 
 describe('the CA in a data folder', () => {
   it("enrolls a user with attributes into an MSP folder in Fabric's layout", async () => {
-    const ran = ca('enroll', 'bob', '--attribute', 'role=auditor', '--affiliation', 'org1.audit', '--json')
+    const ran = await ca('enroll', 'bob', '--attribute', 'role=auditor', '--affiliation', 'org1.audit', '--json')
     expect(ran.stderr).toBe('')
     const { msp, certificate } = json(ran) as { msp: string; certificate: string }
     expect(msp).toBe(join(folder, 'data/organizations/peerOrganizations/org1/users/Bob@org1/msp'))
@@ -42,28 +41,31 @@ describe('the CA in a data folder', () => {
     expect(new X509Certificate(certificate).verify(authority.publicKey)).toBe(true)
   })
 
-  it('rejects a duplicate name', () => {
-    expect(ca('enroll', 'bob')).toMatchObject({ status: 1, stderr: expect.stringContaining('CA_ALREADY_REGISTERED') })
+  it('rejects a duplicate name', async () => {
+    expect(await ca('enroll', 'bob')).toMatchObject({ status: 1, stderr: expect.stringContaining('CA_ALREADY_REGISTERED') })
   })
 
   it('certifies a CSR', async () => {
     const { request, privateKey } = newKeyFor('carol')
     const file = join(folder, 'carol.csr')
     await writeFile(file, request)
-    const ran = ca('enroll', 'carol', '--organization', 'Org2', '--csr', file)
+    const ran = await ca('enroll', 'carol', '--organization', 'Org2', '--csr', file)
     const certificate = new X509Certificate(ran.stdout)
     expect(certificate.checkPrivateKey(createPrivateKey(privateKey))).toBe(true)
     await writeFile(file, request.replace(/[A-Z]{5}/, 'AAAAA'))
-    expect(ca('enroll', 'dave', '--csr', file)).toMatchObject({ status: 1, stderr: expect.stringContaining('CA_BAD_REQUEST') })
+    expect(await ca('enroll', 'dave', '--csr', file)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('CA_BAD_REQUEST'),
+    })
   })
 
   it('lists, shows, revokes and prints CRLs', async () => {
-    const { identities } = json(ca('list', '--json')) as { identities: { name: string; serialNumber: string }[] }
+    const { identities } = json(await ca('list', '--json')) as { identities: { name: string; serialNumber: string }[] }
     expect(identities.map(({ name }) => name)).toEqual(expect.arrayContaining(['admin', 'bob', 'peer0.org1']))
-    const shown = json(ca('show', '--json')) as { name: string; certificate: string }
+    const shown = json(await ca('show', '--json')) as { name: string; certificate: string }
     expect(shown.name).toBe('ca.org1')
     const { serialNumber } = identities.find(({ name }) => name === 'bob')!
-    const { crl } = json(ca('revoke', 'bob', '--json')) as { crl: string }
+    const { crl } = json(await ca('revoke', 'bob', '--json')) as { crl: string }
     const authority = join(folder, 'authority.pem')
     await writeFile(authority, shown.certificate)
     const read = (pem: string) =>
@@ -74,14 +76,19 @@ describe('the CA in a data folder', () => {
       expect(listed.stdout.replace(/\s/g, '').toLowerCase()).toContain(`serialnumber:${serialNumber}`)
     }
     // The revocation is persistent, so a later CRL includes it.
-    expect(Buffer.from(ca('crl').stdout.replace(/-----[^-]+-----|\s/g, ''), 'base64').toString('hex')).toContain(serialNumber)
-    expect(ca('revoke', 'nobody')).toMatchObject({ status: 1, stderr: expect.stringContaining('CA_UNKNOWN_CERTIFICATE') })
+    expect(Buffer.from((await ca('crl')).stdout.replace(/-----[^-]+-----|\s/g, ''), 'base64').toString('hex')).toContain(
+      serialNumber,
+    )
+    expect(await ca('revoke', 'nobody')).toMatchObject({ status: 1, stderr: expect.stringContaining('CA_UNKNOWN_CERTIFICATE') })
   })
 
   it('renews users, revoked users and peers, but not an orderer whose channels could not be updated first', async () => {
-    const before = json(ca('enroll', 'frank', '--attribute', 'role=auditor', '--json')) as { msp: string; certificate: string }
-    ca('revoke', 'frank')
-    const { msp, certificate } = json(ca('renew', 'frank', '--json')) as typeof before
+    const before = json(await ca('enroll', 'frank', '--attribute', 'role=auditor', '--json')) as {
+      msp: string
+      certificate: string
+    }
+    await ca('revoke', 'frank')
+    const { msp, certificate } = json(await ca('renew', 'frank', '--json')) as typeof before
     expect(msp).toBe(before.msp)
     const [old, renewed] = [new X509Certificate(before.certificate), new X509Certificate(certificate)]
     expect(renewed.subject).toBe(old.subject)
@@ -90,26 +97,29 @@ describe('the CA in a data folder', () => {
     const keys = await readdir(join(msp, 'keystore'))
     const key = await readFile(join(msp, 'keystore', keys[0]!), 'utf8')
     expect([keys.length, renewed.checkPrivateKey(createPrivateKey(key))]).toEqual([1, true])
-    const peer = json(ca('renew', 'peer0.org1', '--json')) as typeof before
+    const peer = json(await ca('renew', 'peer0.org1', '--json')) as typeof before
     expect(peer.msp).toBe(join(folder, 'data/organizations/peerOrganizations/org1/peers/peer0.org1/msp'))
     expect(await readFile(join(peer.msp, 'signcerts/cert.pem'), 'utf8')).toBe(peer.certificate)
     const keepsKey = { status: 1, stderr: expect.stringContaining('keeps its key') }
-    expect(ca('renew', 'orderer0.orderer', '--organization', 'Orderer')).toMatchObject(keepsKey)
+    expect(await ca('renew', 'orderer0.orderer', '--organization', 'Orderer')).toMatchObject(keepsKey)
     const text = await readFile(config, 'utf8')
     const nodes = ['orderer0.orderer', 'peer0.org1', 'peer0.org2'].map((name, i) => `${name}: '127.0.0.1:${7050 + i}'`)
     await writeFile(config, `${text}nodes: { ${nodes.join(', ')} }\n`)
-    expect(ca('renew', 'orderer0.orderer', '--organization', 'Orderer')).toMatchObject(keepsKey)
+    expect(await ca('renew', 'orderer0.orderer', '--organization', 'Orderer')).toMatchObject(keepsKey)
     await writeFile(config, text)
-    expect(ca('renew', 'frnak')).toMatchObject({ status: 1, stderr: expect.stringContaining("did you mean 'frank'") })
+    expect(await ca('renew', 'frnak')).toMatchObject({ status: 1, stderr: expect.stringContaining("did you mean 'frank'") })
   })
 
-  it('reports invalid names and roles', () => {
-    expect(ca('list', '--organization', 'Org3')).toMatchObject({
+  it('reports invalid names and roles', async () => {
+    expect(await ca('list', '--organization', 'Org3')).toMatchObject({
       status: 1,
       stderr: expect.stringContaining('NETWORK_UNKNOWN_NAME'),
     })
-    expect(ca('enroll', 'eve', '--role', 'king')).toMatchObject({ status: 2, stderr: expect.stringContaining('client, admin') })
-    expect(ca('register', 'eve')).toMatchObject({ status: 2, stderr: expect.stringContaining('heddle ca enroll') })
+    expect(await ca('enroll', 'eve', '--role', 'king')).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining('client, admin'),
+    })
+    expect(await ca('register', 'eve')).toMatchObject({ status: 2, stderr: expect.stringContaining('heddle ca enroll') })
   })
 })
 
@@ -142,7 +152,7 @@ describe('a CA service', () => {
     })
   }
 
-  it('reports an untrusted certificate instead of an unreachable service', () => {
+  it('reports an untrusted certificate instead of an unreachable service', async () => {
     const show = spawnSync(process.execPath, [program, 'ca', 'show', '--url', url], { encoding: 'utf8', cwd: place })
     expect(show).toMatchObject({ status: 2, stderr: expect.stringContaining('--tls-root FILE') })
   })

@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { runCommand } from './run-command.fixture.ts'
 
 const program = fileURLToPath(new URL('../dist/main.js', import.meta.url))
 const NODES = ['orderer0.orderer', 'peer0.org1', 'peer0.org2']
@@ -28,11 +29,8 @@ async function stop(child: ChildProcess): Promise<void> {
   await ended
 }
 
-function heddle(...args: string[]): Promise<Record<string, unknown>> {
-  const child = spawn(process.execPath, [program, ...args, '--json'], { stdio: ['ignore', 'pipe', 'inherit'] })
-  let out = ''
-  child.stdout.on('data', (chunk) => (out += chunk))
-  return new Promise((resolve) => child.on('close', () => resolve(JSON.parse(out))))
+async function heddle(...args: string[]): Promise<Record<string, unknown>> {
+  return JSON.parse((await runCommand([...args, '--json'])).stdout)
 }
 
 async function start(config: string, node: string): Promise<ChildProcess> {

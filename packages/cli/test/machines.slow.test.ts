@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { runCommand } from './run-command.fixture.ts'
 
 const program = fileURLToPath(new URL('../dist/main.js', import.meta.url))
 
@@ -32,11 +33,9 @@ afterEach(async () => {
 })
 
 /** Runs a command, and returns its last event. */
-function heddle(...args: string[]): Promise<Record<string, unknown>> {
-  const child = spawn(process.execPath, [program, ...args, '--json'], { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
-  let out = ''
-  child.stdout.on('data', (chunk) => (out += chunk))
-  return new Promise((resolve) => child.on('close', () => resolve(JSON.parse(out.trimEnd().split('\n').at(-1)!))))
+async function heddle(...args: string[]): Promise<Record<string, unknown>> {
+  const { stdout } = await runCommand([...args, '--json'], folder)
+  return JSON.parse(stdout.trimEnd().split('\n').at(-1)!)
 }
 
 /** Runs a node as if on its own machine, with only the public folder and its own folder. */

@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { freePorts } from '@heddle/testkit'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { runCommand } from './run-command.fixture.ts'
 
 const root = fileURLToPath(new URL('../../..', import.meta.url))
 const program = join(root, 'packages/cli/dist/main.js')
@@ -36,15 +37,9 @@ interface Ran {
   readonly err: string
 }
 
-function heddle(...args: string[]): Promise<Ran> {
-  return new Promise((resolve) => {
-    const child = spawn(process.execPath, [program, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
-    let out = ''
-    let err = ''
-    child.stdout.on('data', (chunk) => (out += chunk))
-    child.stderr.on('data', (chunk) => (err += chunk))
-    child.on('close', (status) => resolve({ status, out, err }))
-  })
+async function heddle(...args: string[]): Promise<Ran> {
+  const { status, stdout, stderr } = await runCommand(args)
+  return { status, out: stdout, err: stderr }
 }
 
 const json = ({ out }: Ran): Record<string, unknown> => JSON.parse(out)
