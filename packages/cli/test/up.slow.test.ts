@@ -20,6 +20,7 @@ const CHAINCODE = `export default {
       await stub.putState(key, Buffer.from(value))
       return 'was put'
     }
+    if (fcn === 'peek') return 'secret: ' + (await stub.getPrivateData('_implicit_org_Org1MSP', key))
     const found = await stub.getState(key)
     if (found.length === 0) throw new Error('there is no ' + key)
     return found
@@ -79,8 +80,7 @@ afterAll(async () => {
   await rm(folder, { recursive: true })
 })
 
-// Each command is a process, so a test with seven takes a minute on a busy machine.
-describe('a running network', { timeout: 300_000 }, () => {
+describe('a running network', () => {
   const to = (...args: string[]) => [...args, '--config', config]
 
   it('accepts transactions and queries from the command line', async () => {
@@ -88,6 +88,12 @@ describe('a running network', { timeout: 300_000 }, () => {
     expect(submitted.status).toBe(0)
     expect(json(submitted)).toMatchObject({ status: 'VALID', result: 'was put' })
     expect(await heddle(...to('query', 'store', 'get', 'a', '--organization', 'Org2'))).toMatchObject({ status: 0, out: '1\n' })
+  })
+
+  it('asks before it publishes what a function has only read from private data', async () => {
+    const peek = (...options: string[]) => heddle(...to('submit', 'store', 'peek', 'a', '--endorser', 'Org1MSP', ...options))
+    expect(await peek()).toMatchObject({ out: '', err: expect.stringMatching(/use `heddle query`.*COMMAND_NOT_CONFIRMED/s) })
+    expect((await peek('--yes')).out).toMatch(/ in block \d+$/m)
   })
 
   it('takes a snapshot that equals the exported one, and prunes below it', async () => {

@@ -1,11 +1,15 @@
 import {
   ChaincodeInvocationSpec,
   ChaincodeProposalPayload,
+  Envelope,
+  EnvelopeView,
+  PreparedTransaction,
   Proposal as ProposalMessage,
   ProposedTransaction,
 } from '@heddle/api/model'
 import { validationCodeName } from '@heddle/sdk'
-import type { Proposal, ProposalOptions } from '@hyperledger/fabric-gateway'
+import type { Proposal, ProposalOptions, Transaction } from '@hyperledger/fabric-gateway'
+import { confirm } from '../channel/confirm.ts'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectAsCaller, type NetworkClient, withCommandErrors } from '../network/client.ts'
 import type { Output } from '../output.ts'
@@ -17,6 +21,7 @@ export interface TransactOptions extends ClientOptions {
   readonly init?: true
   /** In seconds. */
   readonly timeout?: string
+  readonly yes?: true
   readonly json?: true
 }
 
@@ -37,6 +42,13 @@ export function submit(
     try {
       progress.show('waiting for endorsements')
       const endorsed = await proposal.endorse()
+      if (isPrivateQuery(endorsed)) {
+        progress.clear()
+        output.log(
+          `warning: ${name} reads private data and writes nothing. Submitting it records its result in a block that every organization can read. To only see the result, use \`heddle query\`.`,
+        )
+        await confirm(options, 'Publish the result?')
+      }
       progress.show('waiting for the ordering service')
       const commit = await endorsed.submit()
       progress.show('waiting for the block')
@@ -54,6 +66,19 @@ export function submit(
       progress.clear()
     }
   })
+}
+
+/** Whether all that a transaction would do is publish a result that may come from private data, as when `submit` is typed for `query`. */
+function isPrivateQuery(transaction: Transaction): boolean {
+  if (transaction.getResult().length === 0) return false
+  const envelope = new EnvelopeView(Envelope.encode(PreparedTransaction.decode(transaction.getBytes()).envelope!))
+  const namespaces = envelope.transaction.actions.flatMap((action) => action.rwset().namespaces)
+  const hashed = namespaces.flatMap(({ collections }) => collections.map((each) => each.hashed))
+  const writes = [
+    ...namespaces.flatMap(({ kv }) => [kv.writes, kv.metadataWrites]),
+    ...hashed.flatMap((each) => [each.hashedWrites, each.metadataWrites]),
+  ]
+  return hashed.length > 0 && writes.every(({ length }) => length === 0)
 }
 
 /** Evaluates a chaincode function on one peer. */
