@@ -77,4 +77,7 @@ await npm('installing the project', folder, 'install', '--include=dev', '--inclu
 )
 const path = relative(process.cwd(), folder)
 const enter = path === '' ? '' : `  cd ${quoted(path.startsWith('..') ? folder : path)}\n`
-process.stdout.write(`Created a contract, a test and a client in ${folder}. Next:\n${enter}  npm test\n  npx heddle dev\n`)
+const useNode = withNode ? '  export PATH="$PWD/node_modules/.bin:$PATH" # in each terminal, for the newer Node\n' : ''
+process.stdout.write(
+  `Created a contract, a test and a client in ${folder}. Next:\n${enter}${useNode}  npm test\n  npx heddle dev\n`,
+)

@@ -246,6 +246,7 @@ describe('style', () => {
 
 it('declarations name what they take from a module of Node: a CommonJS project need not have esModuleInterop', () => {
   const declarations = readdirSync(join(root, 'packages'))
+    .filter((name) => existsSync(join(root, 'packages', name, 'tsconfig.json')))
     .flatMap((name) => filesBelow(`packages/${name}/dist`))
     .filter((path) => path.endsWith('.d.ts'))
   expect(declarations.length).toBeGreaterThan(100)

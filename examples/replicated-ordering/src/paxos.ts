@@ -60,7 +60,7 @@ export class Paxos implements LeaderProtocol<Message> {
   }
 
   async caughtUp(): Promise<void> {
-    // Another leader has committed these batches. This one's heartbeats would pass them off as its own slots.
+    // Another leader has committed these batches. Step down, or followers would commit this leader's outdated slot.
     if (this.isLeader) await this.campaign()
     else this.tryToLead()
   }

@@ -93,9 +93,12 @@ ${nodes}services:
 
   // Both organizations must now endorse, but Org2 has not approved the definition.
   const asOrg2 = ['--channel', 'audit', '--organization', 'Org2', ...at]
-  expect(await heddle('submit', 'notes', 'write', ...asOrg2)).toMatchObject({
-    error: { hint: expect.stringContaining('Org2MSP must approve it: `heddle chaincode approve notes --channel audit') },
-  })
+  // Its peer may still be fetching the channel's blocks.
+  await expect
+    .poll(() => heddle('submit', 'notes', 'write', ...asOrg2))
+    .toMatchObject({
+      error: { hint: expect.stringContaining('Org2MSP must approve it: `heddle chaincode approve notes --channel audit') },
+    })
   for (const _ of ['the first time', 'once more'])
     expect(await heddle('chaincode', 'approve', 'notes', ...asOrg2)).toMatchObject({ event: 'approved', sequence: 1 })
   expect(await heddle('submit', 'notes', 'write', ...asOrg2)).toMatchObject({ result: 'noted', status: 'VALID' })
