@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import { Child } from '../packages/testkit/src/child.ts'
+import { isFull } from './system/support/settings.ts'
 
 const overhead = new URL('../bench/pipeline/overhead.bench.ts', import.meta.url)
 
@@ -28,7 +29,8 @@ it('the `contention` benchmark reports its workloads', async () => {
   expect(JSON.parse(stdout).rows).toMatchObject([{ metric: 'valid-skew-0.8' }, { metric: 'invalid-per-valid' }])
 })
 
-it('the `client` benchmark compares a session with ordinary calls, and with batched signatures', async () => {
+it('the `client` benchmark compares a session with ordinary calls, and with batched signatures', async ({ skip }) => {
+  skip(!isFull, 'it starts two networks, so it needs --full')
   const client = new URL('../bench/gateway/client.bench.ts', import.meta.url)
   const stdout = await Child.node('the benchmark', client, ['--transactions', '40', '--keys', '2', '--json']).output()
   const { rows } = JSON.parse(stdout) as { rows: { metric: string; value: number; referenceValue: number | null }[] }

@@ -6,6 +6,7 @@ import { createNetworkFromFile, HeddleError } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import { expect, onTestFinished, test } from 'vitest'
 import { Child } from '../../testkit/src/child.ts'
+import { commandOutput } from './run-command.fixture.ts'
 
 const PROGRAM = new URL('../dist/main.js', import.meta.url)
 const START_TIMEOUT_MS = 200_000
@@ -36,7 +37,7 @@ async function project() {
     file,
     configure: (ordering: string, rest: object) =>
       writeFile(file, JSON.stringify({ ...common, ordering: `@heddle/consensus-${ordering}`, ...rest })),
-    run: (...args: string[]): Promise<string> => spawn(...args).output(),
+    run: (...args: string[]): Promise<string> => commandOutput([...args, '--config', file], folder),
     async start(event: string, ...args: string[]): Promise<Child> {
       const child = spawn(...args, '--json')
       await child.waitForLine((line) => line.includes(`"event":"${event}"`), START_TIMEOUT_MS)

@@ -38,3 +38,14 @@ export async function runCommand(args: readonly string[], cwd = home): Promise<R
     if (--inFlight === 0) process.chdir(home)
   }
 }
+
+/**
+ * Like {@link runCommand}, but returns only the standard output.
+ *
+ * @throws Error with all output if the command fails
+ */
+export async function commandOutput(args: readonly string[], cwd?: string): Promise<string> {
+  const { status, stdout, stderr } = await runCommand(args, cwd)
+  if (status !== 0) throw new Error(`heddle ${args.join(' ')} exited with ${status}\n${stderr}${stdout}`)
+  return stdout.trimEnd()
+}

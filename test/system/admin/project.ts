@@ -1,6 +1,7 @@
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { freePorts } from '@heddle/testkit'
+import { commandOutput } from '../../../packages/cli/test/run-command.fixture.ts'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { createNetworkFolder } from '../support/node-processes.ts'
 
@@ -59,7 +60,7 @@ export class Project {
 
   /** Runs a command and returns its output. If it fails, the error has its output. */
   run(...args: string[]): Promise<string> {
-    return this.spawn(args).output()
+    return commandOutput(args.includes('--config') ? args : [...args, '--config', this.file], this.folder)
   }
 
   /** Runs a command with `--json`, and returns its last line. */
@@ -68,7 +69,8 @@ export class Project {
   }
 
   async up(): Promise<Child> {
-    const child = this.spawn(['up', '--json'])
+    const child = Child.node('heddle up', HEDDLE, ['up', '--json', '--config', this.file], { cwd: this.folder })
+    this.children.push(child)
     await child.waitForLine((line) => line.includes('"event":"ready"'), START_TIMEOUT_MS)
     return child
   }
@@ -76,11 +78,5 @@ export class Project {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.children.map((child) => child.kill()))
     await rm(this.folder, { recursive: true, force: true })
-  }
-
-  private spawn([first = '', ...rest]: string[]): Child {
-    const args = rest.includes('--config') ? [first, ...rest] : [first, ...rest, '--config', this.file]
-    this.children.push(Child.node(`heddle ${args.join(' ')}`, HEDDLE, args, { cwd: this.folder }))
-    return this.children.at(-1)!
   }
 }

@@ -9,7 +9,7 @@ const SIM = new URL('../../../packages/testkit/sim/main.ts', import.meta.url)
 
 // The scenario limits the time of each seed, and reports the step that hangs.
 describe('a random operator administers a network under load', { timeout: 0 }, () => {
-  for (const seed of seedRange(isFull ? 500 : 6))
+  for (const seed of seedRange(isFull ? 500 : 3))
     it.concurrent(`seed ${seed}`, async ({ expect }) => {
       const plan = scenario.planOf(seed)
       const { violations } = await scenario.run(plan, mutantProcess())

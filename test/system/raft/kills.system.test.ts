@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { isFull, suiteSeed } from '../support/settings.ts'
 import { type CampaignReport, killCampaign, lossesWithoutSync } from './kill-campaign.ts'
 
-const KILLS = isFull ? 200 : 10
+const KILLS = isFull ? 200 : 6
 const seed = suiteSeed()
 
 describe('Raft orderers are killed under load', () => {
