@@ -1,10 +1,14 @@
 import { spawnSync } from 'node:child_process'
+import { createWriteStream } from 'node:fs'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { gunzipSync } from 'node:zlib'
 import { createNetwork } from '@heddle/sdk'
+import type { BackupInfo } from '@heddle/sdk/host'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { writeArchive } from '../src/backup/archive.ts'
 import { packageFolder, packageServer } from '../src/chaincode/package.ts'
 import { tarArchive } from '../src/chaincode/tar.ts'
 
@@ -97,6 +101,18 @@ describe('a chaincode package', () => {
     expect((await contents(path, true)).names).toEqual(['src/node_modules/a/test.key', 'src/package.json'])
     await writeFile(join(path, 'priv_sk'), key)
     await expect(packageFolder(path, 'l')).rejects.toThrow(/priv_sk is a private key/)
+  })
+
+  it('leaves out a restored ledger, and refuses a backup', async () => {
+    const path = await project('restored', {
+      'package.json': '{}',
+      'nodes/a.js': '',
+      'new/nodes/peer0.a/ledgers/main/private/0': '',
+    })
+    expect((await contents(path)).names).toEqual(['src/nodes/a.js', 'src/package.json'])
+    const info = { createdAt: new Date(0).toISOString() } as BackupInfo
+    await writeArchive(createWriteStream(join(path, 'peer0.tar')), { info, files: Readable.from([]) }, () => {})
+    await expect(packageFolder(path, 'l')).rejects.toThrow(/peer0.tar is a node's backup/)
   })
 
   it('includes node_modules on request', async () => {

@@ -49,6 +49,11 @@ class Checksums {
   }
 }
 
+/** Whether a file begins as a backup does. A tar header has 512 bytes, and starts with the name of its entry. */
+export function isBackup(content: Buffer): boolean {
+  return content.toString('latin1', 0, MANIFEST.length) === MANIFEST && content.subarray(512, 1024).includes(`"${FORMAT}"`)
+}
+
 /** Streams a backup to `output`, and ends it. */
 export async function writeArchive(output: Writable, { info, files }: OpenArchive, onProgress: OnProgress): Promise<void> {
   const archive = pack()

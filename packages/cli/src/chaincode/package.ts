@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto'
-import { existsSync } from 'node:fs'
+import { existsSync, globSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join, posix, relative, sep } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { compareUtf8 } from '@heddle/api/model'
 import { DataFolder, hasPrivateKey } from '@heddle/sdk/host'
+import { isBackup } from '../backup/archive.ts'
 import { CommandError } from '../errors.ts'
 import { MAX_PACKAGE_BYTES } from '../limits.ts'
 import { PACKAGES } from '../packages/catalog.ts'
@@ -57,8 +58,9 @@ export async function packageFolder(folder: string, label: string, vendor = fals
   for (const { path, name } of files) {
     const content = await readFile(path)
     // The keys in a dependency are its published test data.
-    if (hasPrivateKey(content.toString('latin1', 0, 64)) && !/\/(node_modules|vendor)\//.test(name)) {
-      const message = `${path} is a private key, and every organization that installs the package could read it; move it out of the project`
+    const isKey = hasPrivateKey(content.toString('latin1', 0, 64)) && !/\/(node_modules|vendor)\//.test(name)
+    if (isKey || isBackup(content)) {
+      const message = `${path} is ${isKey ? 'a private key' : "a node's backup"}, and every organization that installs the package could read it; move it out of the project`
       throw new CommandError('COMMAND_BAD_ARGUMENT', message, { path })
     }
     bytes += content.length
@@ -69,10 +71,10 @@ export async function packageFolder(folder: string, label: string, vendor = fals
   return packed(label, type, { path: mainPackage }, entries)
 }
 
-/** Whether a network keeps its keys and ledgers at this path. */
+/** Whether a network keeps its keys or ledgers at this path. A folder that was just restored has only the ledgers. */
 function isDataFolder(path: string): boolean {
   const { orderingRecord, nodes } = new DataFolder(path)
-  return existsSync(orderingRecord) && existsSync(nodes)
+  return existsSync(nodes) && (existsSync(orderingRecord) || globSync('*/ledgers', { cwd: nodes }).length > 0)
 }
 
 /** Whether a Node.js project leaves its build to the peer, which then needs the development dependencies. */
