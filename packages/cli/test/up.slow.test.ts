@@ -20,6 +20,7 @@ const CHAINCODE = `export default {
       await stub.putState(key, Buffer.from(value))
       return 'was put'
     }
+    if (fcn === 'scan') return JSON.stringify(await Array.fromAsync(stub.getPrivateDataByRange('deals', '', '')))
     if (fcn === 'peek') return 'secret: ' + (await stub.getPrivateData('_implicit_org_Org1MSP', key))
     const found = await stub.getState(key)
     if (found.length === 0) throw new Error('there is no ' + key)
@@ -55,7 +56,7 @@ beforeAll(async () => {
     `organizations: [Org1, Org2]
 ordering: ${moduleOf('@heddle/consensus-solo')}
 chaincodes:
-  store: { module: ./chaincode.mjs }
+  store: { module: ./chaincode.mjs, collections: [{ name: deals, policy: "OR('Org1MSP.member', 'Org2MSP.member')" }] }
 storage: { folder: ./data }
 services:
   peer0.org1: 127.0.0.1:${one}
@@ -93,6 +94,7 @@ describe('a running network', () => {
   it('asks before it publishes what a function has only read from private data', async () => {
     const peek = (...options: string[]) => heddle(...to('submit', 'store', 'peek', 'a', '--endorser', 'Org1MSP', ...options))
     expect(await peek()).toMatchObject({ out: '', err: expect.stringMatching(/use `heddle query`.*COMMAND_NOT_CONFIRMED/s) })
+    expect((await heddle(...to('submit', 'store', 'scan'))).err).toContain('COMMAND_NOT_CONFIRMED')
     expect((await peek('--yes')).out).toMatch(/ in block \d+$/m)
   })
 

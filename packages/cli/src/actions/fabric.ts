@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
+import { pathToFileURL } from 'node:url'
 import { parseEnv } from 'node:util'
 import { type FollowOptions, type ImportOptions, importNode, prepareFollower } from '@heddle/fabric/adopt'
 import { Network } from '@heddle/sdk'
@@ -7,6 +8,7 @@ import { isAddress, parseAddress } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { type Output, table } from '../output.ts'
+import { loadIfInstalled } from '../packages/load.ts'
 import { progressLine } from '../progress.ts'
 import { up } from './up.ts'
 
@@ -33,7 +35,13 @@ const REPORT_INTERVAL_MS = 5_000
 export async function follow(address: string, options: FollowCommandOptions, output: Output): Promise<void> {
   const { config: file, channel, mspId = process.env.CORE_PEER_LOCALMSPID } = options
   if (!isAddress(parseAddress(address))) throw new CommandError('COMMAND_BAD_ARGUMENT', `${address}: expected host:port`)
-  const settings = options.explorer && !existsSync(file) ? { peerServices: { explorer: 'explorer' } } : {}
+  const wantsExplorer = options.explorer && !existsSync(file)
+  const hasExplorer = wantsExplorer && (await loadIfInstalled('@heddle/explorer', pathToFileURL(file).href)) !== undefined
+  if (wantsExplorer && !hasExplorer)
+    output.log(
+      `to browse the ledger, run \`npx heddle add explorer\` and add \`peerServices: { explorer: explorer }\` to ${file}`,
+    )
+  const settings = hasExplorer ? { peerServices: { explorer: 'explorer' } } : {}
   const addressOverrides = pairsOf('override', options.override)
   const hash = await prepareFollower({
     ...options,

@@ -12,6 +12,7 @@ import type { Proposal, ProposalOptions, Transaction } from '@hyperledger/fabric
 import { confirm } from '../channel/confirm.ts'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectAsCaller, type NetworkClient, withCommandErrors } from '../network/client.ts'
+import { lifecycleOf } from '../network/grpc-connection.ts'
 import type { Output } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
@@ -42,10 +43,10 @@ export function submit(
     try {
       progress.show('waiting for endorsements')
       const endorsed = await proposal.endorse()
-      if (isPrivateQuery(endorsed)) {
+      if (await mayBePrivateQuery(endorsed, chaincode, client)) {
         progress.clear()
         output.log(
-          `warning: ${name} reads private data and writes nothing. Submitting it records its result in a block that every organization can read. To only see the result, use \`heddle query\`.`,
+          `warning: ${name} writes nothing, and may have read private data. Submitting it records its result in a block that every organization can read. To only see the result, use \`heddle query\`.`,
         )
         await confirm(options, 'Publish the result?')
       }
@@ -69,7 +70,7 @@ export function submit(
 }
 
 /** Whether all that a transaction would do is publish a result that may come from private data, as when `submit` is typed for `query`. */
-function isPrivateQuery(transaction: Transaction): boolean {
+async function mayBePrivateQuery(transaction: Transaction, chaincode: string, client: NetworkClient): Promise<boolean> {
   if (transaction.getResult().length === 0) return false
   const envelope = new EnvelopeView(Envelope.encode(PreparedTransaction.decode(transaction.getBytes()).envelope!))
   const namespaces = envelope.transaction.actions.flatMap((action) => action.rwset().namespaces)
@@ -78,7 +79,9 @@ function isPrivateQuery(transaction: Transaction): boolean {
     ...namespaces.flatMap(({ kv }) => [kv.writes, kv.metadataWrites]),
     ...hashed.flatMap((each) => [each.hashedWrites, each.metadataWrites]),
   ]
-  return hashed.length > 0 && writes.every(({ length }) => length === 0)
+  if (writes.some(({ length }) => length > 0)) return false
+  // A range or rich query of a collection leaves no trace in the read set.
+  return hashed.length > 0 || (await lifecycleOf(client).definition(chaincode))?.collections[0] !== undefined
 }
 
 /** Evaluates a chaincode function on one peer. */

@@ -40,7 +40,7 @@ describe('a misspelled name', () => {
   })
 
   it('does not suggest a plugin of another kind', async () => {
-    expect(await messageFor('ordering', 'levle')).toMatch(/is not found from \S+; run `npm install/)
+    expect(await messageFor('ordering', 'levle')).toMatch(/is not found from \S+; if the name is right, run `npm install/)
   })
 })
 
@@ -57,7 +57,7 @@ describe('a short name', () => {
   })
 
   it.each([
-    ['paxos', /run `npm install @heddle\/consensus-paxos` .*`npm install heddle-consensus-paxos`/],
+    ['paxos', /run `npm install heddle-consensus-paxos`$/],
     ['@acme/ordering/plugin', /run `npm install @acme\/ordering`$/],
     ['heddle-consensus-paxos', /run `npm install heddle-consensus-paxos`$/],
   ])('gives the install command for the missing %s', async (ordering, message) => {

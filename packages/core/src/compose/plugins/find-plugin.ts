@@ -122,8 +122,8 @@ function installHint(candidates: readonly string[], near: string | undefined): s
     )
   if (near === undefined && own.startsWith('@heddle/') && isKnown)
     return `; run \`npx heddle add ${own.slice('@heddle/'.length)}\`, or install ${own} yourself if the project does not have @heddle/cli`
-  const other = thirdParty === undefined ? '' : ` (or, for a third-party plugin, \`npm install ${thirdParty}\`)`
-  return `; ${near === undefined ? 'run' : `did you mean '${near}'? Otherwise run`} \`npm install ${own}\`${other}`
+  // A mistyped name may belong to anybody on the registry, so it gets no command to copy.
+  return near === undefined ? `; if the name is right, run \`npm install ${thirdParty ?? own}\`` : `; did you mean '${near}'?`
 }
 
 /**
