@@ -86,5 +86,7 @@ jobs:
           for archive in heddle-*-"$version".tgz "create-heddle-$version.tgz"; do
             name=$(tar -xzOf "$archive" package/package.json | jq -r .name)
             # A version can be published only once, so a repeated job continues where it failed.
-            if [ -z "$(npm view "$name@$version" version 2>/dev/null)" ]; then npm publish "./$archive" --provenance; fi
+            # If the registry has other contents under this version, the attempt fails the job.
+            integrity=sha512-$(openssl dgst -sha512 -binary "$archive" | base64 -w0)
+            if [ "$(npm view "$name@$version" dist.integrity 2>/dev/null)" != "$integrity" ]; then npm publish "./$archive" --provenance; fi
           done

@@ -5,7 +5,7 @@ import { isFull, suiteSeed } from '../support/settings.ts'
 import { type CampaignReport, campaign, type Examination, killDuringFirstStart, PEERS } from './campaign.ts'
 import { CASES } from './older-copy.ts'
 
-const KILLS = isFull ? 300 : 8
+const KILLS = isFull ? 300 : 15
 /** The number of kills within which a loss must appear when nothing is synced. */
 const KILLS_WITHOUT_FSYNC = 10
 const FIRST_STARTS = isFull ? 6 : 3
