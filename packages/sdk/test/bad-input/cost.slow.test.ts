@@ -68,7 +68,8 @@ describe.each(['solo', 'raft', 'bft'])('the cost of transactions under %s', (ord
 describe('an endorser', () => {
   let network: Network
   beforeAll(async () => {
-    network = await startNetwork({ chaincodes: { bulk: { chaincode: bulk, endorsement: BOTH } } })
+    // The aids for debugging would trace each of these calls, and run the chaincode three times.
+    network = await startNetwork({ chaincodes: { bulk: { chaincode: bulk, endorsement: BOTH } }, debug: false })
   })
   afterAll(() => network.stop())
   const contract = () =>
