@@ -29,7 +29,7 @@ for (const network of NETWORKS) {
 function faultSequence({ ordering, ordererCount, isThorough }: (typeof NETWORKS)[number]): void {
   const orderers = ordererNames(ordererCount)
   const peers = ['peer0.org1', 'peer0.org2']
-  const victims = isThorough ? [...peers, ...orderers] : [orderers[0]!]
+  const victims = isFull ? [...peers, ...orderers] : [...(isThorough ? [peers[0]!] : []), orderers[0]!]
   const processes = new Map<string, NodeProcess>()
   const at = (name: string): NodeProcess => processes.get(name)!
   const acknowledged: string[] = []

@@ -1,4 +1,4 @@
-// Runs three organizations as processes, once with direct deliver and once with gossip. Org1 and Org2 share collections, and Org3 becomes
+// Runs three organizations as processes, with direct deliver, and in the long form also with gossip. Org1 and Org2 share collections, and Org3 becomes
 // a member at the end. Every value is a random marker, which is searched for in each node's files, log and decrypted messages.
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
@@ -11,7 +11,7 @@ import { ORDERER, PrivateNetwork } from './private-network.ts'
 
 const newMarker = (): string => randomBytes(24).toString('base64url')
 
-describe.for(['deliver', 'gossip'])('private data among three organizations', (dissemination) => {
+describe.for(isFull ? ['deliver', 'gossip'] : ['deliver'])('private data among three organizations', (dissemination) => {
   let net: PrivateNetwork
   let org1: string[]
   let org2: string[]

@@ -13,10 +13,10 @@ export const workingDirectory = (): string => pathToFileURL('./').href
  * project's plugins share one copy of Heddle's packages. By default, only the copy next to this command is used, because the working
  * directory may be a ledger that another organization has supplied.
  */
-export async function loadIfInstalled<T>(specifier: string, base = import.meta.url): Promise<T | undefined> {
-  const url = await resolveModule(specifier, base)
-    .catch(() => resolveModule(specifier, import.meta.url))
-    .catch(() => undefined)
+export async function loadIfInstalled<T>(specifier: string, base?: string): Promise<T | undefined> {
+  const besideCommand = async () => import.meta.resolve(specifier)
+  const found = base === undefined ? besideCommand() : resolveModule(specifier, base).catch(besideCommand)
+  const url = await found.catch(() => undefined)
   return url === undefined ? undefined : import(url)
 }
 
