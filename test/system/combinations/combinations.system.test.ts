@@ -65,8 +65,9 @@ for (const features of combinations)
     for (const [i, value] of Object.values(features).entries()) assert.match(used[i]!, new RegExp(value))
   })
 
-it(`${combinations.length} combinations cover every pair of features`, () => {
-  assert.deepEqual(uncoveredPairs(DIMENSIONS, combinations), [])
+it('the short form has every choice, and the long form every pair of choices', () => {
+  assert.deepEqual(new Set(COMBINATIONS.flatMap(Object.values)), new Set(Object.values(DIMENSIONS).flat()))
+  assert.deepEqual(uncoveredPairs(DIMENSIONS, EVERY_COMBINATION), [])
 })
 
 interface Definition {

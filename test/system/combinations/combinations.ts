@@ -12,16 +12,14 @@ export type Features = Combination<typeof DIMENSIONS>
 
 const { ordering, state, runtime, dissemination, identity } = DIMENSIONS
 
-/** Each ordering with each runtime, which is the minimum. The other dimensions rotate as in a Latin square. */
-export const COMBINATIONS: readonly Features[] = ordering.flatMap((_, i) =>
-  runtime.map((_, j) => ({
-    ordering: ordering[i]!,
-    state: state[(i + j) % state.length]!,
-    runtime: runtime[j]!,
-    dissemination: dissemination[(Math.floor(i / 2) + j) % dissemination.length]!,
-    identity: identity[(i + Math.floor(j / 2)) % identity.length]!,
-  })),
-)
+/** One combination for each runtime, which is the longest dimension. The other dimensions rotate, so that every choice occurs. */
+export const COMBINATIONS: readonly Features[] = runtime.map((runtime, i) => ({
+  ordering: ordering[i % ordering.length]!,
+  state: state[i % state.length]!,
+  runtime,
+  dissemination: dissemination[i % dissemination.length]!,
+  identity: identity[Math.floor(i / 2) % identity.length]!,
+}))
 
 /** All 160 combinations of the first four dimensions. The signature scheme alternates, so that the run does not take twice as long. */
 export const EVERY_COMBINATION: readonly Features[] = ordering

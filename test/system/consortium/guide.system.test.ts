@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { createNetworkFromFile } from '@heddle/sdk'
 import type { MigrationStep } from '@heddle/sdk/types'
-import { beforeAll } from 'vitest'
+import { beforeAll, it } from 'vitest'
 import { readMigrationFile } from '../../../packages/cli/dist/channel/migration-file.js'
 import { connectTo } from '../../../packages/cli/dist/network/client.js'
 import { eventually } from '../support/eventually.ts'
@@ -35,6 +35,12 @@ function stepUnderLoad(title: string, body: StepBody): void {
     await load.progress()
     return figures ?? undefined
   })
+}
+
+/** Registers one of the changes to the running consortium, which together take minutes. */
+function longStep(title: string, body: StepBody): void {
+  if (isFull) stepUnderLoad(title, body)
+  else it(title, ({ skip }) => skip('it takes minutes, so it needs --full'))
 }
 
 /** Returns the type, the state and the BFT consenters in the channel config at an organization's own node. */
@@ -98,18 +104,18 @@ stepUnderLoad('the channel migrates to BFT with the signatures of a majority', a
   return /writes paused.*/.exec(output)?.[0]
 })
 
-stepUnderLoad('a fifth organization is admitted, and its orderer becomes a consenter', async () => {
+longStep('a fifth organization is admitted, and its orderer becomes a consenter', async () => {
   assert.match(await consortium.run('Admit an organization'), /^placed$/m)
   await consortium.run('Add a consenter')
   assert.ok((await orderingAt('notary')).consenters.includes('CarrierMSP'))
 })
 
-stepUnderLoad('a peer is added and moved, and no other node restarts', async () => {
+longStep('a peer is added and moved, and no other node restarts', async () => {
   assert.match(await consortium.run('Add a peer'), /^placed$/m)
   assert.match(await consortium.run('Move a peer'), /as seen by peer0.seller.*^peer1.buyer .* ok$/ms)
 })
 
-stepUnderLoad('the orderers reject a revoked key', async () => {
+longStep('the orderers reject a revoked key', async () => {
   await consortium.run('Revoke a key')
   using bob = await connectTo({ config: configOf('seller'), as: 'bob' })
   const contract = bob.gateway.getNetwork('main').getContract('orders')
@@ -119,16 +125,16 @@ stepUnderLoad('the orderers reject a revoked key', async () => {
   await refuses(consortium, 'seller', 'heddle submit orders put stolen yes --as bob', /COMMAND_REFUSED/)
 })
 
-stepUnderLoad('a damaged backup and a restore over live data are refused', async () => {
+longStep('a damaged backup and a restore over live data are refused', async () => {
   await consortium.run('Back up the nodes')
   await refusesBadRestores(consortium)
 })
 
-stepUnderLoad('a peer and an orderer are restored from their backups', async () => {
+longStep('a peer and an orderer are restored from their backups', async () => {
   assert.match(await consortium.run('Restore the nodes'), /^placed$/m)
 })
 
-stepUnderLoad('an organization is removed with its consenter', async () => {
+longStep('an organization is removed with its consenter', async () => {
   await consortium.run('Remove an organization')
   assert.equal((await orderingAt('bank')).consenters.length, 4)
   assert.deepEqual([...consortium.remaining.keys()], [])
@@ -141,12 +147,13 @@ step('every peer has every acknowledged transaction, and all nodes have the same
 
 step("no private key is outside its owner's folder", async () => {
   await consortium.stopAll()
-  return `${await assertKeysStayHome(consortium.root, ORGANIZATIONS, ['exchange', 'logs'])} keys`
+  const members = ORGANIZATIONS.filter((name) => isFull || name !== 'carrier')
+  return `${await assertKeysStayHome(consortium.root, members, ['exchange', 'logs'])} keys`
 })
 
 async function assertNothingLost(): Promise<string> {
   const ownerOf = (node: string): string => node.split('.')[1]!
-  const peers = ['peer0.buyer', 'peer1.buyer', 'peer0.seller', 'peer0.bank']
+  const peers = ['peer0.buyer', 'peer0.seller', 'peer0.bank', ...(isFull ? ['peer1.buyer'] : [])]
   const orderers = ['orderer0.buyer', 'orderer0.seller', 'orderer0.bank', 'orderer0.notary']
   await eventually('all nodes have the same last block', async () => {
     const lists = [...peers.map((name) => [name, 'peer']), ...orderers.map((name) => [name, 'orderer'])].map(([name, role]) =>
