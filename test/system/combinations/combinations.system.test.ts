@@ -15,8 +15,7 @@ import { startCouchDb, startPostgres } from '../state/servers.ts'
 import { CouchStore, PostgresStore, type ServerStore } from '../state/stores.ts'
 import { createNetworkFolder } from '../support/node-processes.ts'
 import { isFull } from '../support/settings.ts'
-import { COMBINATIONS, DIMENSIONS, EVERY_COMBINATION, type Features } from './combinations.ts'
-import { uncoveredPairs } from './pairs.ts'
+import { COMBINATIONS, EVERY_COMBINATION, type Features } from './combinations.ts'
 
 const EXAMPLE = join(root, 'examples/letter-of-credit')
 const MODULE = join(EXAMPLE, 'dist/chaincode.js')
@@ -64,11 +63,6 @@ for (const features of combinations)
     const used = [summary.ordering, summary.stateDb, summary.chaincodeRuntime, summary.dissemination, summary.identity]
     for (const [i, value] of Object.values(features).entries()) assert.match(used[i]!, new RegExp(value))
   })
-
-it('the short form has every choice, and the long form every pair of choices', () => {
-  assert.deepEqual(new Set(COMBINATIONS.flatMap(Object.values)), new Set(Object.values(DIMENSIONS).flat()))
-  assert.deepEqual(uncoveredPairs(DIMENSIONS, EVERY_COMBINATION), [])
-})
 
 interface Definition {
   readonly organizations: readonly object[]

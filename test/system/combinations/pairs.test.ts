@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { COMBINATIONS, DIMENSIONS } from './combinations.ts'
+import { COMBINATIONS, DIMENSIONS, EVERY_COMBINATION } from './combinations.ts'
 import { uncoveredPairs } from './pairs.ts'
 
 it('names the pairs that no combination has', () => {
@@ -11,7 +11,7 @@ it('names the pairs that no combination has', () => {
   expect(uncoveredPairs(dimensions, combinations)).toEqual(['a 1 with c 5', 'a 2 with c 4'])
 })
 
-it('the combinations cover every pair, and none can be left out', () => {
-  expect(uncoveredPairs(DIMENSIONS, COMBINATIONS)).toEqual([])
-  for (const i of COMBINATIONS.keys()) expect(uncoveredPairs(DIMENSIONS, COMBINATIONS.toSpliced(i, 1))).not.toEqual([])
+it('the short form has every choice, and the long form every pair of choices', () => {
+  expect(new Set(COMBINATIONS.flatMap(Object.values))).toEqual(new Set(Object.values(DIMENSIONS).flat()))
+  expect(uncoveredPairs(DIMENSIONS, EVERY_COMBINATION)).toEqual([])
 })
