@@ -1,10 +1,11 @@
 import { spawnSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { createWriteStream } from 'node:fs'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import { gunzipSync } from 'node:zlib'
+import { gunzipSync, gzipSync } from 'node:zlib'
 import { createNetwork } from '@heddle/sdk'
 import type { BackupInfo } from '@heddle/sdk/host'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -106,13 +107,17 @@ describe('a chaincode package', () => {
   it('leaves out a restored ledger, and refuses a backup', async () => {
     const path = await project('restored', {
       'package.json': '{}',
-      'nodes/a.js': '',
+      'src/nodes/bank/ledgers/a.js': '',
+      'new/nodes/peer0.a/ledgers/main/blocks/0': '',
       'new/nodes/peer0.a/ledgers/main/private/0': '',
     })
-    expect((await contents(path)).names).toEqual(['src/nodes/a.js', 'src/package.json'])
+    expect((await contents(path)).names).toEqual(['src/package.json', 'src/src/nodes/bank/ledgers/a.js'])
     const info = { createdAt: new Date(0).toISOString() } as BackupInfo
     await writeArchive(createWriteStream(join(path, 'peer0.tar')), { info, files: Readable.from([]) }, () => {})
     await expect(packageFolder(path, 'l')).rejects.toThrow(/peer0.tar is a node's backup/)
+    const long = Buffer.concat([await readFile(join(path, 'peer0.tar')), randomBytes(100_000)])
+    await writeFile(join(path, 'a.tar.gz'), gzipSync(long))
+    await expect(packageFolder(path, 'l')).rejects.toThrow(/a.tar.gz is a node's backup/)
   })
 
   it('includes node_modules on request', async () => {

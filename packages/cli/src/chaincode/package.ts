@@ -74,7 +74,7 @@ export async function packageFolder(folder: string, label: string, vendor = fals
 /** Whether a network keeps its keys or ledgers at this path. A folder that was just restored has only the ledgers. */
 function isDataFolder(path: string): boolean {
   const { orderingRecord, nodes } = new DataFolder(path)
-  return existsSync(nodes) && (existsSync(orderingRecord) || globSync('*/ledgers', { cwd: nodes }).length > 0)
+  return existsSync(nodes) && (existsSync(orderingRecord) || globSync('*/ledgers/*/blocks', { cwd: nodes }).length > 0)
 }
 
 /** Whether a Node.js project leaves its build to the peer, which then needs the development dependencies. */

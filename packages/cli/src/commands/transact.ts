@@ -14,7 +14,7 @@ export function transactCommands(program: Command, output: Output): void {
     .option('--transient <key=value...>', 'transient data, which is not written to the ledger')
     .option('--init', "call the chaincode's Init, which a definition with init required needs once for each version")
     .option('--timeout <seconds>', 'how long to wait for the block (default: 60)')
-    .option('--yes', 'do not ask before publishing the result of a function that only reads private data')
+    .option('--yes', 'do not ask before publishing the result of a function that writes nothing and may have read private data')
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle submit basic CreateAsset a1 blue', 'heddle submit basic Transfer --as bob -- a1 -5'))
     .action(async (chaincode: string, name: string, args: string[], options: TransactOptions) => {
