@@ -45,6 +45,7 @@ const BY_REFUSAL: readonly (readonly [text: RegExp, advice: string])[] = [
   [/, \[InvalidArguments\]/, `pass one argument that matches the function's schema, as JSON in single quotes: '{"id":"a1"}'`],
   [/, \[InvalidTransient\]/, 'pass each value that "path" names with --transient'],
   [/, \[InvalidRecord\]/, 'a stored record does not match its schema: if the schema has changed, add an upgrade to the table'],
+  [/evaluate the function instead/, 'use `heddle query`, or `heddle bench --query`'],
   [/access permission on privatedata/, "the caller's organization is not a member of that collection: call as a member"],
 ]
 

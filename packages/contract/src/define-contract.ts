@@ -9,7 +9,7 @@ import type { FieldRules } from './table.ts'
 /** A contract. It is a chaincode for Heddle and for fabric-shim, and selects the typed client in `gateway.contract()`. */
 export interface TypedContract<Name extends string, Types> extends ContractReference<Name, Types> {
   /** The entry point for Heddle's runtimes. */
-  invoke(stub: Stub): Promise<string>
+  invoke(stub: Stub): Promise<{ status: number; message: string; payload: Uint8Array }>
   /** The entry point for fabric-shim, as in `Shim.start(contract)`. */
   Invoke(stub: Stub): Promise<{ status: number; message: string; payload: Uint8Array }>
   /** The same as `Invoke`. */
@@ -60,10 +60,9 @@ export function defineContract<
     invoke: (stub) => dispatch(untyped, stub),
     Init: (stub) => contract.Invoke(stub),
     Invoke: (stub) =>
-      contract.invoke(stub).then(
-        (json) => ({ status: 200, message: '', payload: Buffer.from(json) }),
-        (thrown) => ({ status: 500, message: String(thrown?.message ?? thrown), payload: Buffer.alloc(0), thrown }),
-      ),
+      contract
+        .invoke(stub)
+        .catch((thrown) => ({ status: 500, message: String(thrown?.message ?? thrown), payload: Buffer.alloc(0), thrown })),
   }
   return contract as never
 }

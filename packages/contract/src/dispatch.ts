@@ -1,18 +1,23 @@
 import { createContext } from './context.ts'
 import type { Definition } from './definition.ts'
+import { EVALUATE_ONLY, hasPrivateTable, ignoredField } from './disclosure.ts'
 import { builtInError, ContractError, encodeReason, type Issue } from './errors.ts'
 import { textOf } from './json.ts'
 import { MAINTENANCE } from './maintenance.ts'
 import { GET_METADATA, metadataOf } from './metadata.ts'
-import { decodeInput, encode } from './schema.ts'
+import { decodeInput, encode, MAX_NAME_CHARS } from './schema.ts'
 import type { Stub } from './stub.ts'
 import { Transaction } from './transaction.ts'
 
 /** The size of an error's message as a JSON string. A longer one would be cut on its way to a remote client, so it fails in a test too. */
 const MAX_ERROR_BYTES = 6 * 1024
 
-/** Runs the function that an invocation names, and returns the JSON of its result. The message of what it throws is for the client. */
-export async function dispatch(definition: Definition, stub: Stub): Promise<string> {
+type Response = { status: number; message: string; payload: Uint8Array }
+
+const success = (json: string, message = ''): Response => ({ status: 200, message, payload: Buffer.from(json) })
+
+/** Runs the function that an invocation names, and responds with the JSON of its result. The message of what it throws is for the client. */
+export async function dispatch(definition: Definition, stub: Stub): Promise<Response> {
   try {
     return await call(definition, stub)
   } catch (error) {
@@ -30,12 +35,12 @@ export async function dispatch(definition: Definition, stub: Stub): Promise<stri
   }
 }
 
-async function call(definition: Definition, stub: Stub): Promise<string> {
+async function call(definition: Definition, stub: Stub): Promise<Response> {
   const { functions } = definition
   const [qualified = '', ...texts] = stub.getStringArgs()
-  if (qualified === GET_METADATA) return JSON.stringify(await metadataOf(definition))
+  if (qualified === GET_METADATA) return success(JSON.stringify(await metadataOf(definition)))
   if (Object.hasOwn(MAINTENANCE, qualified))
-    return JSON.stringify(await MAINTENANCE[qualified]!(definition, new Transaction(stub, false), texts[0]))
+    return success(JSON.stringify(await MAINTENANCE[qualified]!(definition, new Transaction(stub, false), texts[0])))
   const name = qualified.startsWith(`${definition.name}:`) ? qualified.slice(definition.name.length + 1) : qualified
   if (!Object.hasOwn(functions, name)) throw builtInError('UnknownFunction', { functions: Object.keys(functions) })
   const called = functions[name]!
@@ -44,6 +49,12 @@ async function call(definition: Definition, stub: Stub): Promise<string> {
   if (texts.length > (called.args ? 1 : 0))
     throw refuse([{ path: [], message: `${name} takes ${called.args ? 'one argument, as JSON' : 'no arguments'}` }])
   const args = called.args && (await decodeInput(called.args, texts[0], false, refuse))
+  const isGuarded = hasPrivateTable(definition)
+  if (isGuarded && !called.readOnly && texts[0] !== undefined) {
+    const field = await ignoredField(called.args!, texts[0], args)
+    const message = 'is not in the schema; remove it, because every organization can read the argument'
+    if (field !== undefined) throw refuse([{ path: [field.slice(0, MAX_NAME_CHARS)], message }])
+  }
   const transient: Record<string, unknown> = {}
   for (const [key, schema] of Object.entries(called.transient ?? {})) {
     const bytes = stub.getTransient().get(key)
@@ -66,7 +77,8 @@ async function call(definition: Definition, stub: Stub): Promise<string> {
   await transaction.settle()
   transaction.finish()
   const of = `the result of ${name}`
-  if (called.returns !== undefined) return encode(called.returns, result, of)
-  if (result === undefined) return ''
+  const message = isGuarded && called.readOnly && transaction.hasSecrets ? EVALUATE_ONLY : ''
+  if (called.returns !== undefined) return success(await encode(called.returns, result, of), message)
+  if (result === undefined) return success('')
   throw builtInError('InvalidOutput', { of, issues: [{ path: [], message: 'has no schema; declare `returns`' }] })
 }

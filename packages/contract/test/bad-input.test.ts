@@ -164,7 +164,7 @@ it.each([
 it("describes Valibot's schemas with its converter", async () => {
   const contract = defineContract({ name: 'a', toJsonSchema, functions: { f: { args: v.object({ id: v.string() }), run() {} } } })
   const metadata = await contract.invoke({ getStringArgs: () => ['org.hyperledger.fabric:GetMetadata'] } as never)
-  expect(JSON.parse(metadata).contracts.a.transactions[0].parameters[0].schema.required).toEqual(['id'])
+  expect(JSON.parse(String(metadata.payload)).contracts.a.transactions[0].parameters[0].schema.required).toEqual(['id'])
 })
 
 it.each([1, 2, 200])('encodes a policy of %i organizations as the stub does', (count) => {

@@ -74,6 +74,14 @@ describe.each([
     await farm.submit.remove({ farm: 'c', number: 9 }, { endorsingOrganizations: ['FarmMSP'] })
   })
 
+  it('lets no client publish a private result or an undeclared field', async () => {
+    await expect(farm.raw.submit('prices')).rejects.toThrow('evaluate the function instead')
+    const row = { farm: 'e', kilos: [1], cents: 5 }
+    await expect(farm.submit.register(row)).rejects.toThrow('cents: is not in the schema')
+    expect(await farm.evaluate.page(row)).toEqual({ values: [] })
+    await farm.raw.submit('whoami')
+  })
+
   it('refuses bad arguments and keys', async () => {
     await expect(farm.submit.register({ farm: 'd', kilos: [1, -1] })).rejects.toMatchObject({
       reason: { name: 'InvalidArguments', data: { issues: [{ path: ['kilos', 1] }] } },

@@ -4,6 +4,7 @@ import type { Awaitable, Lifecycle } from './lifecycle.ts'
 /** The response of a chaincode. A status below 400 is endorsed; 500 or above indicates a chaincode error. */
 export interface ChaincodeResponse {
   readonly status: number
+  /** With the message `evaluate only`, a chaincode keeps a successful result out of the ledger: the gateway prepares no transaction for it. */
   readonly message: string
   readonly payload: Uint8Array
   /**

@@ -89,6 +89,7 @@ export class EndorsementCoordinator {
     const hold = isHeld ? new ProposalHold(peer, call, proposal, signal) : undefined
     try {
       const transaction = prepared(proposal, await this.agree(peer, call, proposal, hold))
+      checkSubmittable(peer, call, transaction)
       checkCost(peer, call, transaction)
       hold?.endorsed(transaction.payload)
       return transaction
@@ -273,6 +274,18 @@ function prepared(proposal: ParsedProposal, endorsed: readonly Endorsed[]): Prep
     response: response.response!,
     endorsers: endorsed.map(({ candidate }) => candidate.endpoint.mspId),
   }
+}
+
+/** A chaincode cannot tell whether it is evaluated or submitted, so it marks a result that must not reach a block. */
+function checkSubmittable(
+  { node, mspId }: PeerChannel,
+  { transactionId }: ProposalCall,
+  { response }: PreparedTransaction,
+): void {
+  if (response.message !== 'evaluate only') return
+  const message =
+    'the result may contain private data, and submitting it would show it to every organization; evaluate the function instead'
+  throw new EndorseError('ENDORSE_REFUSED', message, { transactionId, details: [{ node, mspId, message }] })
 }
 
 /** Each endorser has checked the cost with its own endorsement only. */
