@@ -1,9 +1,10 @@
 import { HeddleError } from '@heddle/api'
 import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { Deadlines, within } from '@heddle/api/internal/concurrency/deadlines'
+import { decodeChaincodeAction, decodeProposalResponsePayload } from '@heddle/api/internal/model/hot-codec'
 import { costExcess, MIN_COSTLY_BYTES, payloadCost } from '@heddle/api/internal/model/transaction-cost'
 import type { ErrorData } from '@heddle/api/model'
-import { encodeTransactionPayload } from '@heddle/api/model'
+import { decoded, encodeTransactionPayload } from '@heddle/api/model'
 import type { PreparedTransaction, ProposalCall } from '../../../client/connection.ts'
 import { EndorseError, EvaluateError } from '../../../client/errors.ts'
 import { type ParsedProposal, parseProposalParts } from '../../../flow/endorse/proposal.ts'
@@ -265,13 +266,15 @@ function parse(
 
 function prepared(proposal: ParsedProposal, endorsed: readonly Endorsed[]): PreparedTransaction {
   const { response } = endorsed[0]!
+  // An endorser also sends the chaincode's response outside the payload, where no signature covers it and nothing compares it.
+  const signed = decoded(() => decodeChaincodeAction(decodeProposalResponsePayload(response.payload).extension).response)
   return {
     payload: encodeTransactionPayload(
       proposal,
       response.payload,
       endorsed.map((each) => each.response.endorsement!),
     ),
-    response: response.response!,
+    response: signed ?? { status: 0, message: '', payload: new Uint8Array() },
     endorsers: endorsed.map(({ candidate }) => candidate.endpoint.mspId),
   }
 }
