@@ -49,12 +49,15 @@ it('opens only the peers and the orderer on another address, here without chainc
   expect(reachable).toEqual(['peer0.org1.example.com', 'orderer.example.com'])
 })
 
-it('keeps the MSP IDs of a kept network when the policy changes', async () => {
+it('keeps the MSP IDs of a kept network in their order, whatever the policy names', async () => {
   await using folder = await DevFolder.make()
-  for (const policy of ["OR('BankMSP.peer')", "OR('AirMSP.peer', 'BankMSP.peer', 'Org3MSP.peer')"]) {
-    const running = folder.dev('--no-chaincode', '--no-explorer', '--keep', '--endorsement', policy)
+  for (const flags of [
+    ['--msp-id', 'ShopMSP', '--msp-id', 'BankMSP'],
+    ['--endorsement', "OR('AirMSP.peer', 'BankMSP.peer', 'Org3MSP.peer')"],
+  ]) {
+    const running = folder.dev('--no-chaincode', '--no-explorer', '--keep', ...flags)
     const endpoints = (await running.next('ready')).endpoints as { role: string; mspId: string }[]
-    expect(endpoints.filter(({ role }) => role === 'peer').map(({ mspId }) => mspId)).toEqual(['BankMSP', 'Org2MSP'])
+    expect(endpoints.filter(({ role }) => role === 'peer').map(({ mspId }) => mspId)).toEqual(['ShopMSP', 'BankMSP'])
     running.stop()
     await running.ended
   }

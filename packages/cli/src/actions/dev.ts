@@ -71,7 +71,7 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   const { endorsement, collectionsConfig } = options
   const files = collectionsConfig === undefined ? projects.flatMap((each) => collectionsFile(each) ?? []) : [collectionsConfig]
   const channels = [...new Set(options.channel ?? ['mychannel'])]
-  const mspIds = devMspIds(options, files, options.keep && new DataFolder(options.folder).genesis(channels[0]!))
+  const mspIds = devMspIds(options, files, options.keep && { folder: new DataFolder(options.folder), channel: channels[0]! })
   const hosts = devHosts(options)
   const users = (options.user ?? []).map((each) => devUser(each, mspIds))
   if (options.inspect !== undefined && projects[0] !== undefined && projects[0].type !== 'node')

@@ -12,7 +12,7 @@ import { developmentAuthorities } from './certificate-authorities.ts'
 import { advertiseNodes } from './channel-addresses.ts'
 import { CLIENT_CONFIG_FILE, DEV_NETWORK } from './client-config.ts'
 import { writeConnectionProfile } from './connection-profile.ts'
-import { removeLastNetwork } from './last-network.ts'
+import { claimFolder } from './last-network.ts'
 import { serveCas } from './running-ca.ts'
 import {
   ADMIN_PORT,
@@ -86,8 +86,7 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
   const { folder, keep, channels, hosts, anyPorts } = options
   const peers = options.mspIds.map((mspId, i) => testOrganization(i + 1, mspId))
   const all = [...peers, ORDERERS]
-  // Identities without their ledgers would only be misleading.
-  if (!keep) await removeLastNetwork(folder)
+  if (await claimFolder(folder, keep)) options.log('erased the ledger of the previous run; to keep a ledger, start with --keep')
   const environment = { clock: systemClock, random: systemRandom() }
   await Promise.all(all.map((each) => createSharedAuthority(folder, each.role, { ...each, name: each.domain }, environment)))
   const ca = ({ ca: { port } }: TestOrganization) => ({ address: `localhost:${port}`, listen: `${HOST}:${port}` })

@@ -1,33 +1,43 @@
-import { mkdir, readdir, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { existsSync, globSync } from 'node:fs'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import { takeLock } from '@heddle/sdk/host'
+import { CommandError } from '../errors.ts'
+import { REGISTRAR_USER } from './test-network.ts'
+
+/** What a network leaves in its folder. Nothing else is touched, because the folder may be the user's own, such as a clone of Fabric's samples. */
+const LEFTOVERS = ['organizations/{peer,orderer}Organizations/*', 'nodes/*', 'channels/*.block']
+const OWN_NAME = /^(?:(?:peer0|orderer|ca)\.)?(?:org\d+\.)?example\.com$|\.block$/
+
+/** Names prove nothing, because real networks also use those of Fabric's samples. */
+const MARKER = '.heddle-dev'
+/** Release 0.3 wrote no marker, but only its `heddle dev` created this user. */
+const OLD_MARKER = `organizations/peerOrganizations/org1.example.com/users/${REGISTRAR_USER}@org1.example.com`
 
 /**
- * What a previous network left in each subfolder. Nothing else is touched, because the folder may be the user's own,
- * such as a clone of Fabric's samples.
- */
-const LEFTOVERS: Readonly<Record<string, RegExp>> = {
-  organizations: /^(?:peer|orderer)Organizations$/,
-  nodes: /^(?:peer0\.org\d+|orderer|ca|ca\.org\d+)\.example\.com$/,
-  channels: /\.block$/,
-}
-
-/**
- * Removes the identities and ledgers of the previous network in a folder.
+ * Marks a folder as that of a development network. Unless the previous one is kept, this removes its identities and ledgers.
  *
- * @throws DiskError DISK_LOCKED if that network is still running
+ * @returns whether it has removed a network
+ * @throws CommandError COMMAND_FILE_EXISTS if the folder has another network; DiskError DISK_LOCKED if a network is running there
  */
-export async function removeLastNetwork(folder: string): Promise<void> {
+export async function claimFolder(folder: string, keep: boolean): Promise<boolean> {
   await mkdir(folder, { recursive: true, mode: 0o700 })
   const lock = await takeLock(folder)
   try {
-    await Promise.all(
-      Object.entries(LEFTOVERS).map(async ([name, ours]) => {
-        const found = await readdir(join(folder, name)).catch(() => [])
-        const paths = found.filter((each) => ours.test(each)).map((each) => join(folder, name, each))
-        await Promise.all(paths.map((path) => rm(path, { recursive: true, force: true })))
-      }),
+    const found = globSync(LEFTOVERS, { cwd: folder }).map((each) => join(folder, each))
+    const obsolete = keep ? [] : found
+    const isMarked = [MARKER, OLD_MARKER].some((each) => existsSync(join(folder, each)))
+    const path = isMarked ? obsolete.find((each) => !OWN_NAME.test(basename(each))) : found[0]
+    if (path !== undefined) {
+      const message = `${path} belongs to a network that \`heddle dev\` did not create, so nothing was changed; pass another --folder`
+      throw new CommandError('COMMAND_FILE_EXISTS', message, { path })
+    }
+    await writeFile(
+      join(folder, MARKER),
+      '`heddle dev` erases the identities and ledgers in this folder, unless it has --keep.\n',
     )
+    await Promise.all(obsolete.map((each) => rm(each, { recursive: true, force: true })))
+    return obsolete.length > 0
   } finally {
     await lock.release()
   }

@@ -1,26 +1,32 @@
 import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { ConfigEnvelope, MSPRole } from '@heddle/api/model'
 import { Block, parseSignaturePolicy } from '@heddle/sdk'
-import { mspIdsIn, readCollectionsFile } from '@heddle/sdk/host'
+import { type DataFolder, mspIdsIn, readCollectionsFile } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { ORDERERS } from './test-network.ts'
 
 const MAX_ORGANIZATIONS = 16
 const DEFAULT_IDS = Array.from({ length: MAX_ORGANIZATIONS }, (_, i) => `Org${i + 1}MSP`)
 
+interface KeptChannel {
+  readonly folder: DataFolder
+  readonly channel: string
+}
+
 /**
  * Returns the MSP ID of each organization: those of `--msp-id` in order, or else those that the policy and the collections name. Further
  * organizations get the test network's IDs.
  *
- * @param keptGenesis the path of a kept channel's genesis block. If it exists, its members replace those of the policies.
+ * @param kept a channel to keep. If it exists, its members replace those of the policies.
  * @throws CommandError COMMAND_BAD_ARGUMENT; ConfigError or PolicyError for a malformed file or policy
  */
 export function devMspIds(
   options: { readonly organizations?: string; readonly mspId?: readonly string[]; readonly endorsement?: string },
   collectionFiles: readonly string[],
-  keptGenesis?: string,
+  kept?: KeptChannel,
 ): string[] {
-  const named = options.mspId ?? inOrder(membersOf(keptGenesis) ?? namedIn(options.endorsement, collectionFiles))
+  const named = options.mspId ?? keptIds(kept) ?? inOrder(namedIn(options.endorsement, collectionFiles))
   const count = Number(options.organizations ?? options.mspId?.length ?? Math.max(2, named.length))
   const least = options.mspId?.length ?? 1
   if (!Number.isInteger(count) || count < least || count > MAX_ORGANIZATIONS) {
@@ -30,10 +36,16 @@ export function devMspIds(
   return DEFAULT_IDS.slice(0, count).map((id, i) => named[i] ?? id)
 }
 
-function membersOf(genesis: string | undefined): ReadonlySet<string> | undefined {
-  if (genesis === undefined || !existsSync(genesis)) return undefined
+function keptIds(kept: KeptChannel | undefined): (string | undefined)[] | undefined {
+  if (kept === undefined) return undefined
+  const genesis = kept.folder.genesis(kept.channel)
+  if (!existsSync(genesis)) return undefined
   const { config } = ConfigEnvelope.decode(Block.decode(readFileSync(genesis)).envelope(0).data)
-  return config && mspIdsIn(config)
+  // The channel does not record the order of `--msp-id`, but the connection profiles do.
+  return inOrder(mspIdsIn(config!)).map((id, i) => {
+    const profile = join(kept.folder.organizations, `peerOrganizations/org${i + 1}.example.com/connection-org${i + 1}.json`)
+    return existsSync(profile) ? /"mspid": "(.+)"/.exec(readFileSync(profile, 'utf8'))?.[1] : id
+  })
 }
 
 function namedIn(endorsement: string | undefined, files: readonly string[]): ReadonlySet<string> {

@@ -1,0 +1,43 @@
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { beforeEach, expect, it } from 'vitest'
+import { claimFolder } from './last-network.ts'
+
+const ORG1 = 'organizations/peerOrganizations/org1.example.com'
+const NETWORK = [ORG1, 'nodes/peer0.org1.example.com', 'channels/main.block']
+
+let folder: string
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'heddle-claim-'))
+  return () => rmSync(folder, { recursive: true })
+})
+const create = (...paths: string[]) => paths.map((path) => mkdirSync(join(folder, path), { recursive: true }))
+const remaining = (...paths: string[]) => paths.filter((path) => existsSync(join(folder, path)))
+
+it.each(NETWORK)('refuses an unmarked folder with %s, and changes nothing', async (path) => {
+  create(path)
+  const before = readdirSync(folder, { recursive: true })
+  for (const keep of [true, false]) await expect(claimFolder(folder, keep)).rejects.toMatchObject({ code: 'COMMAND_FILE_EXISTS' })
+  expect(readdirSync(folder, { recursive: true })).toEqual(before)
+})
+
+it('removes only its own network, and only if that is not kept', async () => {
+  expect(await claimFolder(folder, false)).toBe(false)
+  create(...NETWORK, 'organizations/cryptogen')
+  expect([await claimFolder(folder, true), remaining(...NETWORK)]).toEqual([false, NETWORK])
+  expect(await claimFolder(folder, false)).toBe(true)
+  expect(remaining(...NETWORK, 'organizations/cryptogen')).toEqual(['organizations/cryptogen'])
+})
+
+it('refuses its own folder once another network has moved in', async () => {
+  await claimFolder(folder, false)
+  create(...NETWORK, 'organizations/peerOrganizations/Bank')
+  await expect(claimFolder(folder, false)).rejects.toThrow('Bank belongs to a network')
+  expect(remaining(...NETWORK)).toEqual(NETWORK)
+})
+
+it('recognizes a folder of release 0.3', async () => {
+  create(`${ORG1}/users/Registrar@org1.example.com`)
+  expect(await claimFolder(folder, false)).toBe(true)
+})
