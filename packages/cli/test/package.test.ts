@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { createWriteStream } from 'node:fs'
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
@@ -101,7 +101,7 @@ describe('a chaincode package', () => {
     await (await createNetwork({ organizations: ['Org1'], storage: { folder: join(path, 'any name') } })).stop()
     expect((await contents(path, true)).names).toEqual(['src/node_modules/a/test.key', 'src/package.json'])
     await writeFile(join(path, 'priv_sk'), key)
-    await expect(packageFolder(path, 'l')).rejects.toThrow(/priv_sk is a private key/)
+    await expect(packageFolder(path, 'l')).rejects.toThrow(/priv_sk holds a private key/)
   })
 
   it('leaves out a restored ledger, and refuses a backup', async () => {
@@ -114,10 +114,30 @@ describe('a chaincode package', () => {
     expect((await contents(path)).names).toEqual(['src/package.json', 'src/src/nodes/bank/ledgers/a.js'])
     const info = { createdAt: new Date(0).toISOString() } as BackupInfo
     await writeArchive(createWriteStream(join(path, 'peer0.tar')), { info, files: Readable.from([]) }, () => {})
-    await expect(packageFolder(path, 'l')).rejects.toThrow(/peer0.tar is a node's backup/)
+    await expect(packageFolder(path, 'l')).rejects.toThrow(/peer0.tar holds a node's backup/)
     const long = Buffer.concat([await readFile(join(path, 'peer0.tar')), randomBytes(100_000)])
     await writeFile(join(path, 'a.tar.gz'), gzipSync(long))
-    await expect(packageFolder(path, 'l')).rejects.toThrow(/a.tar.gz is a node's backup/)
+    await expect(packageFolder(path, 'l')).rejects.toThrow(/a.tar.gz holds a node's backup/)
+  })
+
+  it('names every secret, also in a moved or archived ledger and in a Kubernetes Secret', async () => {
+    const path = await project('strays', { 'package.json': '{}', 'z.yaml': `key: ${btoa('-----BEGIN PRIVATE KEY-----\nMIG')}` })
+    const chaincodes = { notes: { chaincode: () => {} } }
+    await (await createNetwork({ organizations: ['Org1'], chaincodes, storage: { folder: join(path, 'data') } })).stop()
+    spawnSync('tar', ['cf', 'data.tar', 'data'], { cwd: path })
+    await rename(join(path, 'data/nodes/peer0.org1/ledgers/main'), join(path, 'aside'))
+    await expect(packageFolder(path, 'l')).rejects.toThrow(
+      /aside.*private data\n.*data.tar holds.*\n.*z.yaml holds a private key/,
+    )
+  })
+
+  it('packs only what `files` lists and what a peer needs, and no earlier package', async () => {
+    const manifest = { files: ['./src/', '/lib/*.js', '!src/*.env'], dependencies: { a: 'file:libs/a.tgz' } }
+    const kept = ['index.js', 'lib/a.js', 'libs/a.tgz', 'package-lock.json', 'package.json', 'src/deep/a.js']
+    const all = [...kept, 'token', 'src.old/a.js', 'lib/key.der', 'src/prod.env'].map((name) => [name, ''])
+    const path = await project('listed', { ...Object.fromEntries(all), 'package.json': JSON.stringify(manifest) })
+    await writeFile(join(path, 'src/earlier.tar.gz'), await packageFolder(path, 'l'))
+    expect((await contents(path)).names).toEqual(kept.map((name) => `src/${name}`))
   })
 
   it('includes node_modules on request', async () => {

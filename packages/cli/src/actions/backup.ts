@@ -54,7 +54,7 @@ export async function backup({ config, node, output: file, withKeys, json }: Bac
     `${isPiped ? 'the archive' : file} has ${formatBytes(bytes)}${info.role === 'peer' ? ", including the peer's private data" : ''}`,
     info.hasKeys
       ? "it contains the node's PRIVATE KEYS: protect it as you protect them"
-      : 'it contains no keys; --with-keys adds them',
+      : 'it contains no keys; --with-keys adds those in the folder of the node',
     ...(unknown.length > 0 ? [`not included, because Heddle does not know them: ${unknown.join(', ')}`] : []),
   ].join('\n')
   if (isPiped) output.log(lines)

@@ -1,4 +1,4 @@
-import { basename, join, resolve } from 'node:path'
+import { basename, resolve } from 'node:path'
 import type { Approval, DefinitionParameters, LifecycleClient } from '@heddle/sdk/host'
 import {
   configuredPackageId,
@@ -11,7 +11,7 @@ import {
 import type { SettingChange } from '@heddle/sdk/types'
 import { stringify } from 'yaml'
 import { printChanges, readable, readableCollections } from '../chaincode/definition.ts'
-import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.ts'
+import { packageFolder, packageIdOf, packageServer, readManifest } from '../chaincode/package.ts'
 import { typeOfProject } from '../chaincode/project.ts'
 import { CommandError } from '../errors.ts'
 import type { ClientOptions, NetworkClient } from '../network/client.ts'
@@ -68,13 +68,8 @@ export async function packageChaincode(folder: string | undefined, options: Pack
 
 async function labelOf(folder: string): Promise<string> {
   if ((await typeOfProject(folder)) !== 'node') return `${basename(resolve(folder))}_1.0`
-  const text = (await readInput(join(folder, 'package.json'))).toString()
-  try {
-    const { name, version } = JSON.parse(text) as { name?: string; version?: string }
-    return `${(name ?? 'chaincode').replace(/^@[^/]*\//, '')}_${version ?? '1.0'}`
-  } catch (cause) {
-    throw new CommandError('COMMAND_NO_CHAINCODE', `${folder}/package.json is not JSON`, { folder }, { cause })
-  }
+  const { name, version } = await readManifest(folder)
+  return `${(name ?? 'chaincode').replace(/^@[^/]*\//, '')}_${version ?? '1.0'}`
 }
 
 /** Installs a package on the connected peer. */

@@ -8,7 +8,6 @@ import { createHash } from 'node:crypto'
 import type { Readable, Writable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { pipeline } from 'node:stream/promises'
-import { constants, gunzipSync } from 'node:zlib'
 import { BackupError, type BackupFile, type BackupInfo, isBackupPath } from '@heddle/sdk/host'
 import { extract, pack } from 'tar-stream'
 
@@ -50,19 +49,9 @@ class Checksums {
   }
 }
 
-/** Whether a file begins as a backup does, also after gzip. A tar header has 512 bytes, and starts with the name of its entry. */
+/** Whether a file begins as a backup does. A tar header has 512 bytes, and starts with the name of its entry. */
 export function isBackup(content: Buffer): boolean {
-  const start = uncompressed(content.subarray(0, 4096))
-  return start.toString('latin1', 0, MANIFEST.length) === MANIFEST && start.subarray(512, 1024).includes(`"${FORMAT}"`)
-}
-
-/** Expands the first part of a gzip file, and returns that of any other file as it is. */
-function uncompressed(start: Buffer): Buffer {
-  try {
-    return gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH })
-  } catch {
-    return start
-  }
+  return content.toString('latin1', 0, MANIFEST.length) === MANIFEST && content.subarray(512, 1024).includes(`"${FORMAT}"`)
 }
 
 /** Streams a backup to `output`, and ends it. */

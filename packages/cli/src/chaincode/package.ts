@@ -4,13 +4,13 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join, posix, relative, sep } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { compareUtf8 } from '@heddle/api/model'
-import { DataFolder, hasPrivateKey } from '@heddle/sdk/host'
-import { isBackup } from '../backup/archive.ts'
+import { DataFolder } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { MAX_PACKAGE_BYTES } from '../limits.ts'
 import { PACKAGES } from '../packages/catalog.ts'
 import { archiveName } from '../packages/specifiers.ts'
 import { goModuleOf, isJavaOutput, typeOfProject } from './project.ts'
+import { isPackage, secretIn } from './stray-files.ts'
 import { type TarEntry, tarArchive } from './tar.ts'
 
 const LABEL = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,255}$/
@@ -24,7 +24,7 @@ export interface ServerConnection {
 
 /**
  * Creates a Fabric package from a Node.js, Go or Java project. The source goes under `src/`, without dotfiles, data folders and build output,
- * but `META-INF` goes to the top level, as Fabric requires. The same files produce the same bytes, and thus the same package ID,
+ * but `META-INF` goes to the top level, as Fabric requires. `files` in package.json narrows the selection. The same files produce the same bytes, and thus the same package ID,
  * on every machine.
  *
  * @param vendor whether to include the installed production dependencies, so that the peer needs no registry
@@ -41,8 +41,12 @@ export async function packageFolder(folder: string, label: string, vendor = fals
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--vendor needs a node_modules folder; ${remedy[type]}`, { folder })
   }
   const { root, path: mainPackage } = type === 'golang' ? await goPackageOf(folder) : { root: folder, path: '.' }
-  const tools = vendor && !(await awaitsBuild(folder)) ? await developmentTools(folder) : new Set<string>()
+  const manifest = type === 'node' ? await readManifest(folder) : {}
+  const isBuilt = !awaitsBuild(folder, manifest)
+  const tools = vendor && isBuilt ? await developmentTools(folder) : new Set<string>()
+  const isListed = isBuilt ? listedIn(folder, manifest) : undefined
   const isExcluded = (segments: readonly string[]): boolean => {
+    if (isListed?.(segments.join('/')) === false) return true
     if (tools.has(segments.join('/')) || isDataFolder(join(root, ...segments))) return true
     const name = segments.at(-1)!
     if (segments.includes('node_modules')) return !vendor || name === '.bin' || name === '.cache'
@@ -54,32 +58,76 @@ export async function packageFolder(folder: string, label: string, vendor = fals
   })
   files.sort((a, b) => compareUtf8(slashed(a.path), slashed(b.path)))
   const entries: TarEntry[] = []
+  const secrets: string[] = []
   let bytes = 0
   for (const { path, name } of files) {
     const content = await readFile(path)
     // The keys in a dependency are its published test data.
-    const isKey = hasPrivateKey(content.toString('latin1', 0, 64)) && !/\/(node_modules|vendor)\//.test(name)
-    if (isKey || isBackup(content)) {
-      const message = `${path} is ${isKey ? 'a private key' : "a node's backup"}, and every organization that installs the package could read it; move it out of the project`
-      throw new CommandError('COMMAND_BAD_ARGUMENT', message, { path })
+    if (!/\/(node_modules|vendor)\//.test(name)) {
+      if (isPackage(content)) continue
+      const secret = secretIn(content)
+      if (secret !== undefined) secrets.push(`${path} holds ${secret}`)
     }
     bytes += content.length
     if (bytes > MAX_PACKAGE_BYTES)
       throw new CommandError('COMMAND_BAD_ARGUMENT', `${folder} holds more than ${MAX_PACKAGE_BYTES} bytes`, { folder })
     entries.push({ name, content })
   }
+  if (secrets.length > 0) {
+    const remedy = type === 'node' ? 'list the sources under "files" in package.json, or move' : 'move'
+    const message = `${secrets.join('\n')}\nEvery organization can read a package, so ${remedy} the secrets out of the project`
+    throw new CommandError('COMMAND_BAD_ARGUMENT', message, { folder })
+  }
   return packed(label, type, { path: mainPackage }, entries)
 }
 
-/** Whether a network keeps its keys or ledgers at this path. A folder that was just restored has only the ledgers. */
+/** Whether a network keeps its keys or ledgers at this path. A new organization's folder has only keys, and a restored one only ledgers. */
 function isDataFolder(path: string): boolean {
   const { orderingRecord, nodes } = new DataFolder(path)
-  return existsSync(nodes) && (existsSync(orderingRecord) || globSync('*/ledgers/*/blocks', { cwd: nodes }).length > 0)
+  return (
+    existsSync(nodes) &&
+    (existsSync(orderingRecord) || globSync(['*/ledgers/*/blocks', '*/msp/keystore'], { cwd: nodes }).length > 0)
+  )
 }
 
-/** Whether a Node.js project leaves its build to the peer, which then needs the development dependencies. */
-async function awaitsBuild(folder: string): Promise<boolean> {
-  const { main = 'index.js', scripts } = JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'))
+interface Manifest {
+  readonly name?: string
+  readonly version?: string
+  readonly main?: string
+  readonly files?: readonly string[]
+  readonly scripts?: { readonly build?: string }
+  readonly dependencies?: Readonly<Record<string, string>>
+}
+
+/** @throws CommandError COMMAND_NO_CHAINCODE */
+export async function readManifest(folder: string): Promise<Manifest> {
+  try {
+    return { ...JSON.parse(await readFile(join(folder, 'package.json'), 'utf8')) }
+  } catch (cause) {
+    throw new CommandError('COMMAND_NO_CHAINCODE', `${folder}/package.json is not JSON`, { folder }, { cause })
+  }
+}
+
+/** What a peer needs although `files` does not usually list it. */
+const ALWAYS_LISTED = ['{package,package-lock,npm-shrinkwrap,tsconfig}.json', 'META-INF', 'node_modules', 'vendor']
+
+/** If a project has `files`, returns a test of whether a relative path is among them, or is a folder on the way to one. */
+function listedIn(cwd: string, { files, main = 'index.js', dependencies }: Manifest): ((path: string) => boolean) | undefined {
+  if (!Array.isArray(files)) return undefined
+  const local = Object.values({ ...dependencies }).flatMap((specifier) => /^file:(.+)/.exec(specifier)?.[1] ?? [])
+  const find = (patterns: readonly string[]) =>
+    globSync(
+      patterns.map((each) => each.replace(/^!?\/?/, '')),
+      { cwd },
+    ).map(slashed)
+  const listed = find([...files.filter((each) => !each.startsWith('!')), main, `${main}.js`, ...local, ...ALWAYS_LISTED])
+  const negated = new Set(find(files.filter((each) => each.startsWith('!'))))
+  const contains = (outer: string, inner: string) => outer === '.' || `${inner}/`.startsWith(`${outer}/`)
+  return (path) => !negated.has(path) && listed.some((each) => contains(each, path) || contains(path, each))
+}
+
+/** Whether a Node.js project leaves its build to the peer, which then needs all sources and the development dependencies. */
+function awaitsBuild(folder: string, { main = 'index.js', scripts }: Manifest): boolean {
   return scripts?.build !== undefined && ![main, `${main}.js`].some((file) => existsSync(join(folder, file)))
 }
 

@@ -1,0 +1,32 @@
+// Recognizes, by their content, the files that other commands leave in a project and that do not belong in its package.
+import { constants, gunzipSync } from 'node:zlib'
+import { hasPrivateKey } from '@heddle/sdk/host'
+import { isBackup } from '../backup/archive.ts'
+
+/** The start of a peer's file of private data. */
+const PRIVATE_DATA = 'HDLPRIVD\0'
+/** The start of a key in a Kubernetes Secret. */
+const ENCODED_KEY = btoa('-----BEGIN PRIVATE KEY-----')
+
+/** Says what kind of secret a file is, if any. Source code may quote a test key, so a plain key counts only at the start. */
+export function secretIn(content: Buffer): string | undefined {
+  if (hasPrivateKey(content.toString('latin1', 0, 64)) || content.includes(ENCODED_KEY)) return 'a private key'
+  if (isBackup(startOf(content))) return "a node's backup"
+  return content.includes(PRIVATE_DATA) ? "a peer's private data" : undefined
+}
+
+/** Whether a file is a chaincode package. A tar archive starts with the name of its first entry. */
+export function isPackage(content: Buffer): boolean {
+  const start = startOf(content)
+  return start.indexOf('metadata.json\0') === 0 && start.includes('code.tar.gz\0')
+}
+
+/** Returns the first part of a file, expanded if it is compressed with gzip. */
+function startOf(content: Buffer): Buffer {
+  const start = content.subarray(0, 4096)
+  try {
+    return gunzipSync(start, { finishFlush: constants.Z_SYNC_FLUSH })
+  } catch {
+    return start
+  }
+}
