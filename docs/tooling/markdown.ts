@@ -62,17 +62,29 @@ export function codeBlocks(md: MarkdownRenderer): void {
     if (language === 'mermaid') return `<MermaidDiagram source="${encodeURIComponent(token.content)}" />`
     if (env.isForSearch) return `<pre>${escapeHtml(token.content)}</pre>`
 
-    const diff = language === 'diff' && title !== '' ? token.content.trimEnd().split('\n') : undefined
-    token.info = diff === undefined ? language : posix.extname(title).slice(1)
-    if (diff !== undefined) token.content = diff.map((line) => (line.startsWith('@@') ? '' : line.slice(1))).join('\n')
-    const code = render(tokens, index, options, env, self)
-    if (title === '') return code
-    const caption = `<figcaption v-pre>${escapeHtml(title)}</figcaption>`
-    return `<figure class="titled-code">${caption}${diff === undefined ? code : markLines(code, diff)}</figure>`
+    const highlight = (info: string, content: string): string => {
+      Object.assign(token, { info, content })
+      return render(tokens, index, options, env, self)
+    }
+    if (title === '') return highlight(language, token.content)
+    // Each hunk is a block of its own, so that its copy button gives the text for one place in the file.
+    const hunk = (text: string): string => {
+      const lines = text.replace(/\n$/, '').split('\n')
+      const gap = text.startsWith('@@') ? `<div class="gap" v-pre>${escapeHtml(lines.shift()!.slice(3))}</div>` : ''
+      return gap + markLines(highlight(posix.extname(title).slice(1), lines.map((line) => line.slice(1)).join('\n')), lines)
+    }
+    const code =
+      language === 'diff'
+        ? token.content
+            .split(/^(?=@@)/m)
+            .map(hunk)
+            .join('')
+        : highlight(language, token.content)
+    return `<figure class="titled-code"><figcaption v-pre>${escapeHtml(title)}</figcaption>${code}</figure>`
   }
 }
 
-const LINE_CLASSES: Readonly<Record<string, string>> = { '+': ' diff add', '-': ' diff remove', '@': ' gap' }
+const LINE_CLASSES: Readonly<Record<string, string>> = { '+': ' diff add', '-': ' diff remove' }
 
 function markLines(html: string, diff: readonly string[]): string {
   let line = 0

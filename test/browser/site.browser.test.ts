@@ -113,8 +113,10 @@ it('marks the lines of a diff, and copies the text that results from it', async 
   const page = await open(first!.url, { permissions: ['clipboard-read', 'clipboard-write'] })
   const block = page.locator('.titled-code:has(.diff.remove)').first()
   expect(await block.locator('.diff.add').count()).toBe(first!.diff.match(/^\+/gm)?.length ?? 0)
-  await block.getByRole('button').click()
-  await expect.poll(() => page.evaluate('navigator.clipboard.readText()')).toBe(first!.diff.replace(/^(-.*\n?|@@|.)/gm, ''))
+  for (const [i, hunk] of first!.diff.split(/\n@@.*\n/).entries()) {
+    await block.getByRole('button').nth(i).click()
+    await expect.poll(() => page.evaluate('navigator.clipboard.readText()')).toBe(hunk.replace(/^(-.*\n?|.)/gm, ''))
+  }
 })
 
 it("shows an example's folders and files", async () => {
