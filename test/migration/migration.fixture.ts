@@ -8,6 +8,7 @@ import raft from '@heddle/consensus-raft'
 import solo from '@heddle/consensus-solo'
 import { createNetwork, defineChaincode, HeddleError, type Network, type NetworkOptions } from '@heddle/sdk'
 import { expect, onTestFinished } from 'vitest'
+import { isFull } from '../system/support/settings.ts'
 
 /** The plugins of this repository, each with a different number of orderers. */
 export const SETUPS = {
@@ -78,7 +79,8 @@ export class Load {
         if (!(error instanceof HeddleError) || !['retry', 'ask-status'].includes(error.duty))
           return void this.failures.push(error)
       }
-      await delay(2)
+      // The nodes share this thread, so a load that saturates it makes a migration take several times as long.
+      await delay(isFull ? 2 : 250 * Math.random())
     }
   }
 }

@@ -6,10 +6,10 @@ import { Child } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
 import { nodeProgram } from '../support/install.ts'
 import { createNetworkFolder, NodeProcesses } from '../support/node-processes.ts'
-import { keepsFolders } from '../support/settings.ts'
+import { isFull, keepsFolders } from '../support/settings.ts'
 
 /** The oldest releases that `engines` allows, and the newest major version. */
-const VERSIONS = ['22.22.0', '24.6.0', '26.15.1']
+const VERSIONS = ['22.22.0', ...(isFull ? ['24.6.0'] : []), '26.15.1']
 const ORDERER = 'orderer0.orderer'
 const PEER = 'peer0.org1'
 

@@ -55,7 +55,7 @@ export function createTests(workspace: Workspace): Installed {
     if (isFull) await shell(project, 'node --require pkcs11js -e 0')
   })
 
-  it('a plugin in a clone of the project installs from the archives', async () => {
+  it.runIf(isFull)('a plugin in a clone of the project installs from the archives (long form)', async () => {
     const output = await shell(join(await clone('with-plugin'), 'mine'), 'npm install 2>&1 && npm run build')
     expect(output).not.toMatch(SCRIPT_WARNING)
   })
