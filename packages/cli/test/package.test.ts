@@ -101,12 +101,14 @@ describe('a chaincode package', () => {
     await (await createNetwork({ organizations: ['Org1'], storage: { folder: join(path, 'any name') } })).stop()
     expect((await contents(path, true)).names).toEqual(['src/node_modules/a/test.key', 'src/package.json'])
     await writeFile(join(path, 'priv_sk'), key)
-    await expect(packageFolder(path, 'l')).rejects.toThrow(/priv_sk holds a private key/)
+    await writeFile(join(path, 'ca.json'), JSON.stringify({ certificate: 'x'.repeat(999), key }))
+    await expect(packageFolder(path, 'l')).rejects.toThrow(/ca.json holds.*\n.*priv_sk holds a private key/)
   })
 
-  it('leaves out a restored ledger, and refuses a backup', async () => {
+  it('leaves out a restored ledger and the passwords for Compose, and refuses a backup', async () => {
     const path = await project('restored', {
       'package.json': '{}',
+      'compose/secrets/couchdb.env': '',
       'src/nodes/bank/ledgers/a.js': '',
       'new/nodes/peer0.a/ledgers/main/blocks/0': '',
       'new/nodes/peer0.a/ledgers/main/private/0': '',
@@ -132,9 +134,12 @@ describe('a chaincode package', () => {
   })
 
   it('packs only what `files` lists and what a peer needs, and no earlier package', async () => {
-    const manifest = { files: ['./src/', '/lib/*.js', '!src/*.env'], dependencies: { a: 'file:libs/a.tgz' } }
+    const manifest = {
+      files: ['./src/', '/lib/*.js', '!*.env', '!*.json', '!src/deep', 'src/deep/a.js', null],
+      dependencies: { a: 'file:libs/a.tgz' },
+    }
     const kept = ['index.js', 'lib/a.js', 'libs/a.tgz', 'package-lock.json', 'package.json', 'src/deep/a.js']
-    const all = [...kept, 'token', 'src.old/a.js', 'lib/key.der', 'src/prod.env'].map((name) => [name, ''])
+    const all = [...kept, 'token', 'src.old/a.js', 'lib/key.der', 'src/prod.env', 'src/deep/b.js'].map((name) => [name, ''])
     const path = await project('listed', { ...Object.fromEntries(all), 'package.json': JSON.stringify(manifest) })
     await writeFile(join(path, 'src/earlier.tar.gz'), await packageFolder(path, 'l'))
     expect((await contents(path)).names).toEqual(kept.map((name) => `src/${name}`))

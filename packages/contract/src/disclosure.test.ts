@@ -3,7 +3,6 @@ import * as v from 'valibot'
 import { expect, it } from 'vitest'
 import { z } from 'zod'
 import { ignoredField } from './disclosure.ts'
-import { validate } from './schema.ts'
 
 const Id = z.object({ id: z.string() })
 const row = { id: 'a', cents: 1 }
@@ -14,6 +13,16 @@ it.each<[string, Schema, unknown, string?]>([
   ['an unknown field in a list', z.object({ rows: z.array(Id) }), { rows: [{ id: 'b' }, row] }, 'cents'],
   ['an unknown field that every object inherits', Id, { id: 'a', constructor: 1 }, 'constructor'],
   ['an unknown field beside a default', Id.extend({ n: z.bigint().default(1n) }), row, 'cents'],
+  ['an unknown object', Id, { id: 'a', price: { cents: 1 } }, 'price'],
+  [
+    'an unknown field beside a transformed list',
+    Id.extend({ tags: z.array(z.any()).transform((each) => new Set(each)) }),
+    { ...row, tags: [1, 1] },
+    'cents',
+  ],
+  ['an unknown field beside a renamed one', Id.transform(({ id }) => ({ key: id })), row, 'cents'],
+  ['a coerced and renamed field', z.object({ a: z.coerce.boolean() }).transform(({ a }) => ({ b: a })), { a: true }],
+  ['a value that is passed on unchecked', z.array(z.any()).transform((each) => new Set(each)), [{ row }]],
   ['declared fields', Id, { id: 'a' }],
   ['a field that a loose object keeps', Id.loose(), row],
   ['a renamed field', z.object({ old: z.any() }).transform(({ old }) => ({ id: old })), { old: 'a' }],
@@ -21,6 +30,5 @@ it.each<[string, Schema, unknown, string?]>([
   ['the keys of a map', z.record(z.string(), z.any()).transform((each) => new Map(Object.entries(each))), row],
   ['a list that is sorted', z.array(Id.partial()).transform((each) => each.toReversed()), [{ id: 'a' }, {}]],
 ])('reports only what a schema ignores: %s', async (_, schema, value, expected = undefined) => {
-  const output = await validate(schema, value, false, () => new Error('refused'))
-  expect(await ignoredField(schema, JSON.stringify(value), output)).toBe(expected)
+  expect(await ignoredField(schema, JSON.stringify(value))).toBe(expected)
 })

@@ -51,7 +51,7 @@ async function call(definition: Definition, stub: Stub): Promise<Response> {
   const args = called.args && (await decodeInput(called.args, texts[0], false, refuse))
   const isGuarded = hasPrivateTable(definition)
   if (isGuarded && !called.readOnly && texts[0] !== undefined) {
-    const field = await ignoredField(called.args!, texts[0], args)
+    const field = await ignoredField(called.args!, texts[0])
     const message = 'is not in the schema; remove it, because every organization can read the argument'
     if (field !== undefined) throw refuse([{ path: [field.slice(0, MAX_NAME_CHARS)], message }])
   }
@@ -79,6 +79,6 @@ async function call(definition: Definition, stub: Stub): Promise<Response> {
   const of = `the result of ${name}`
   const message = isGuarded && called.readOnly && transaction.hasSecrets ? EVALUATE_ONLY : ''
   if (called.returns !== undefined) return success(await encode(called.returns, result, of), message)
-  if (result === undefined) return success('')
+  if (result === undefined) return success('', message)
   throw builtInError('InvalidOutput', { of, issues: [{ path: [], message: 'has no schema; declare `returns`' }] })
 }

@@ -60,6 +60,7 @@ export class LedgerTable {
 
   matches(value: unknown): Promise<boolean> {
     const { records } = this
+    this.transaction.hasSecrets ||= this.collection !== undefined
     // The contract may change its object before the operations ahead of this one have ended.
     const encoded = (async () => records.encode(value))()
     encoded.catch(() => {})

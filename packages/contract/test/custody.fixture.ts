@@ -57,6 +57,11 @@ export default defineContract({
       returns: v.array(v.number()),
       run: async (ctx) => (await ctx.tables.prices.list()).map(({ cents }) => cents),
     },
+    checkPrice: {
+      readOnly: true,
+      args: v.object({ deal: v.string(), cents: v.number() }),
+      run: async (ctx, price) => void (await ctx.tables.prices.matches(price)),
+    },
     page: {
       readOnly: true,
       args: z.object({ farm: z.string(), from: LotKey.optional() }),

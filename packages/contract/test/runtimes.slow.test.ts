@@ -76,6 +76,7 @@ describe.each([
 
   it('lets no client publish a private result or an undeclared field', async () => {
     await expect(farm.raw.submit('prices')).rejects.toThrow('evaluate the function instead')
+    await expect(farm.raw.submit('checkPrice', '{"deal":"d","cents":5}')).rejects.toThrow('evaluate the function instead')
     const row = { farm: 'e', kilos: [1], cents: 5 }
     await expect(farm.submit.register(row)).rejects.toThrow('cents: is not in the schema')
     expect(await farm.evaluate.page(row)).toEqual({ values: [] })

@@ -5,6 +5,7 @@ import { join, posix, relative, sep } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { compareUtf8 } from '@heddle/api/model'
 import { DataFolder } from '@heddle/sdk/host'
+import { PRIVATE_FOLDER } from '../compose/project.ts'
 import { CommandError } from '../errors.ts'
 import { MAX_PACKAGE_BYTES } from '../limits.ts'
 import { PACKAGES } from '../packages/catalog.ts'
@@ -49,6 +50,7 @@ export async function packageFolder(folder: string, label: string, vendor = fals
     if (isListed?.(segments.join('/')) === false) return true
     if (tools.has(segments.join('/')) || isDataFolder(join(root, ...segments))) return true
     const name = segments.at(-1)!
+    if (name === PRIVATE_FOLDER && existsSync(join(root, ...segments, 'secrets'))) return true
     if (segments.includes('node_modules')) return !vendor || name === '.bin' || name === '.cache'
     return (name.startsWith('.') && name !== '.mvn') || (type === 'java' && isJavaOutput(segments))
   }
@@ -63,7 +65,7 @@ export async function packageFolder(folder: string, label: string, vendor = fals
   for (const { path, name } of files) {
     const content = await readFile(path)
     // The keys in a dependency are its published test data.
-    if (!/\/(node_modules|vendor)\//.test(name)) {
+    if (!name.includes(type === 'golang' ? '/vendor/' : '/node_modules/')) {
       if (isPackage(content)) continue
       const secret = secretIn(content)
       if (secret !== undefined) secrets.push(`${path} holds ${secret}`)
@@ -96,6 +98,8 @@ interface Manifest {
   readonly main?: string
   readonly files?: readonly string[]
   readonly scripts?: { readonly build?: string }
+  readonly workspaces?: readonly string[]
+  readonly optionalDependencies?: Readonly<Record<string, string>>
   readonly dependencies?: Readonly<Record<string, string>>
 }
 
@@ -109,21 +113,33 @@ export async function readManifest(folder: string): Promise<Manifest> {
 }
 
 /** What a peer needs although `files` does not usually list it. */
-const ALWAYS_LISTED = ['{package,package-lock,npm-shrinkwrap,tsconfig}.json', 'META-INF', 'node_modules', 'vendor']
+const ALWAYS_LISTED = [
+  '{package,package-lock,npm-shrinkwrap,tsconfig*}.json',
+  'server.js',
+  'META-INF',
+  'contract-metadata',
+  'node_modules',
+  'vendor/*.tgz',
+]
 
 /** If a project has `files`, returns a test of whether a relative path is among them, or is a folder on the way to one. */
-function listedIn(cwd: string, { files, main = 'index.js', dependencies }: Manifest): ((path: string) => boolean) | undefined {
+function listedIn(cwd: string, manifest: Manifest): ((path: string) => boolean) | undefined {
+  const { files, main = 'index.js', workspaces = [], dependencies, optionalDependencies } = manifest
   if (!Array.isArray(files)) return undefined
-  const local = Object.values({ ...dependencies }).flatMap((specifier) => /^file:(.+)/.exec(specifier)?.[1] ?? [])
-  const find = (patterns: readonly string[]) =>
-    globSync(
-      patterns.map((each) => each.replace(/^!?\/?/, '')),
-      { cwd },
-    ).map(slashed)
-  const listed = find([...files.filter((each) => !each.startsWith('!')), main, `${main}.js`, ...local, ...ALWAYS_LISTED])
-  const negated = new Set(find(files.filter((each) => each.startsWith('!'))))
+  const local = Object.values({ ...dependencies, ...optionalDependencies }).flatMap(
+    (each) => /^(?:file:|\.\/)(.+)/.exec(each)?.[1] ?? [],
+  )
+  // As for npm, the last pattern that matches wins, and an exclusion without a slash applies in every folder.
+  const rules = [workspaces, local, files, main, `${main}.js`, ALWAYS_LISTED]
+    .flat()
+    .map(String)
+    .flatMap((pattern) => {
+      const glob = pattern.replace(/^!(?=[^/]+\/?$)/, '**/').replace(/^!?\/?/, '')
+      return globSync(glob, { cwd }).map((match) => ({ match: slashed(match), isListed: !pattern.startsWith('!') }))
+    })
   const contains = (outer: string, inner: string) => outer === '.' || `${inner}/`.startsWith(`${outer}/`)
-  return (path) => !negated.has(path) && listed.some((each) => contains(each, path) || contains(path, each))
+  return (path) =>
+    rules.findLast(({ match, isListed }) => contains(match, path) || (isListed && contains(path, match)))?.isListed ?? false
 }
 
 /** Whether a Node.js project leaves its build to the peer, which then needs all sources and the development dependencies. */

@@ -8,9 +8,11 @@ const PRIVATE_DATA = 'HDLPRIVD\0'
 /** The start of a key in a Kubernetes Secret. */
 const ENCODED_KEY = btoa('-----BEGIN PRIVATE KEY-----')
 
-/** Says what kind of secret a file is, if any. Source code may quote a test key, so a plain key counts only at the start. */
+/** Says what kind of secret a file is, if any. Source code may quote a test key, so a plain key counts only at the start, or in JSON. */
 export function secretIn(content: Buffer): string | undefined {
-  if (hasPrivateKey(content.toString('latin1', 0, 64)) || content.includes(ENCODED_KEY)) return 'a private key'
+  const isJson = content.toString('latin1', 0, 1) === '{'
+  if (hasPrivateKey(content.toString('latin1', 0, isJson ? undefined : 64)) || content.includes(ENCODED_KEY))
+    return 'a private key'
   if (isBackup(startOf(content))) return "a node's backup"
   return content.includes(PRIVATE_DATA) ? "a peer's private data" : undefined
 }

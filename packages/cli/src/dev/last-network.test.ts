@@ -18,7 +18,8 @@ const remaining = (...paths: string[]) => paths.filter((path) => existsSync(join
 it.each(NETWORK)('refuses an unmarked folder with %s, and changes nothing', async (path) => {
   create(path)
   const before = readdirSync(folder, { recursive: true })
-  for (const keep of [true, false]) await expect(claimFolder(folder, keep)).rejects.toMatchObject({ code: 'COMMAND_FILE_EXISTS' })
+  for (const keep of [true, false])
+    await expect(claimFolder(folder, keep)).rejects.toMatchObject({ code: 'COMMAND_BAD_ARGUMENT' })
   expect(readdirSync(folder, { recursive: true })).toEqual(before)
 })
 
@@ -35,6 +36,13 @@ it('refuses its own folder once another network has moved in', async () => {
   create(...NETWORK, 'organizations/peerOrganizations/Bank')
   await expect(claimFolder(folder, false)).rejects.toThrow('Bank belongs to a network')
   expect(remaining(...NETWORK)).toEqual(NETWORK)
+})
+
+it('refuses a network with the same names that has replaced its own', async () => {
+  await claimFolder(folder, false)
+  rmSync(join(folder, 'organizations/peerOrganizations'), { recursive: true })
+  create(...NETWORK)
+  await expect(claimFolder(folder, false)).rejects.toThrow('belongs to a network')
 })
 
 it('recognizes a folder of release 0.3', async () => {

@@ -1,6 +1,6 @@
 import { existsSync, globSync } from 'node:fs'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { takeLock } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { REGISTRAR_USER } from './test-network.ts'
@@ -9,8 +9,8 @@ import { REGISTRAR_USER } from './test-network.ts'
 const LEFTOVERS = ['organizations/{peer,orderer}Organizations/*', 'nodes/*', 'channels/*.block']
 const OWN_NAME = /^(?:(?:peer0|orderer|ca)\.)?(?:org\d+\.)?example\.com$|\.block$/
 
-/** Names prove nothing, because real networks also use those of Fabric's samples. */
-const MARKER = '.heddle-dev'
+/** Names prove nothing, because real networks also use those of Fabric's samples. The marker lies with the keys, so that it goes when somebody else removes them. */
+const MARKER = 'organizations/peerOrganizations/.heddle-dev'
 /** Release 0.3 wrote no marker, but only its `heddle dev` created this user. */
 const OLD_MARKER = `organizations/peerOrganizations/org1.example.com/users/${REGISTRAR_USER}@org1.example.com`
 
@@ -18,7 +18,7 @@ const OLD_MARKER = `organizations/peerOrganizations/org1.example.com/users/${REG
  * Marks a folder as that of a development network. Unless the previous one is kept, this removes its identities and ledgers.
  *
  * @returns whether it has removed a network
- * @throws CommandError COMMAND_FILE_EXISTS if the folder has another network; DiskError DISK_LOCKED if a network is running there
+ * @throws CommandError COMMAND_BAD_ARGUMENT if the folder has another network; DiskError DISK_LOCKED if a network is running there
  */
 export async function claimFolder(folder: string, keep: boolean): Promise<boolean> {
   await mkdir(folder, { recursive: true, mode: 0o700 })
@@ -30,12 +30,10 @@ export async function claimFolder(folder: string, keep: boolean): Promise<boolea
     const path = isMarked ? obsolete.find((each) => !OWN_NAME.test(basename(each))) : found[0]
     if (path !== undefined) {
       const message = `${path} belongs to a network that \`heddle dev\` did not create, so nothing was changed; pass another --folder`
-      throw new CommandError('COMMAND_FILE_EXISTS', message, { path })
+      throw new CommandError('COMMAND_BAD_ARGUMENT', message, { path })
     }
-    await writeFile(
-      join(folder, MARKER),
-      '`heddle dev` erases the identities and ledgers in this folder, unless it has --keep.\n',
-    )
+    await mkdir(dirname(join(folder, MARKER)), { recursive: true, mode: 0o700 })
+    await writeFile(join(folder, MARKER), '`heddle dev` erases these identities and their ledgers, unless it has --keep.\n')
     await Promise.all(obsolete.map((each) => rm(each, { recursive: true, force: true })))
     return obsolete.length > 0
   } finally {

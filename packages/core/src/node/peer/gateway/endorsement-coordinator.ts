@@ -287,7 +287,7 @@ function checkSubmittable(
 ): void {
   if (response.message !== 'evaluate only') return
   const message =
-    'the result may contain private data, and submitting it would show it to every organization; evaluate the function instead'
+    'this call may contain private data, which a block would show to every organization; evaluate the function instead'
   throw new EndorseError('ENDORSE_REFUSED', message, { transactionId, details: [{ node, mspId, message }] })
 }
 
