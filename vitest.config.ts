@@ -1,6 +1,7 @@
 import { globSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { BaseSequencer, type TestSpecification } from 'vitest/node'
 import testConfig from './tsconfig.test.json' with { type: 'json' }
 
 /** Turns an entry of the compiler's `paths` into an alias. */
@@ -63,6 +64,16 @@ const onTheBuild = (
   },
 })
 
+/** Vitest starts the largest files first. These are small but take minutes, so the other cores would end up waiting for them. */
+const longTests = /\/(?:(?:tutorials|packages|couchdb|postgres|hostile-member|operator)\.system|site\.browser)\.test\.ts$/
+
+class LongTestsFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification) => (longTests.test(moduleId) ? 0 : 1)
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b))
+  }
+}
+
 export default defineConfig({
   // Tests import the sources, not the build, so that there is only one copy of each class.
   resolve: {
@@ -111,6 +122,7 @@ export default defineConfig({
     ],
     // Tests often wait for disks, timers and other processes, so they use every core. The default leaves one idle.
     maxWorkers: '100%',
+    sequence: { sequencer: LongTestsFirst },
     // These timeouts only catch hangs: a busy machine can be twenty times slower than an idle one.
     testTimeout: 400_000,
     hookTimeout: 400_000,
