@@ -44,6 +44,8 @@ const subject: OrderingSubject = {
     const members = new Members(world)
     const restores = world.rng.fork('restores')
     const genesisHash = world.genesis.hash()
+    // An initial consenter that loses power before it has stored its log is like one that has lost its disk, although it is listed as a voter.
+    const withLog = new Set<string>()
     world.network.addProbe({
       sent(node, { service }, bytes): Message | undefined {
         if (service !== 'order') return undefined
@@ -54,7 +56,10 @@ const subject: OrderingSubject = {
         }
         const carried = read.kind === 'relay' || read.kind === 'relayed' ? read.message : read
         if (carried.kind !== 'raft') return undefined
-        if (read.kind !== 'relayed') checker.sent(node, carried.message)
+        if (read.kind !== 'relayed') {
+          checker.sent(node, carried.message)
+          if (carried.message.type.startsWith('append')) withLog.add(node)
+        }
         return read.kind === 'relay' ? undefined : carried.message
       },
       isRare: (message) => message !== undefined && RARE.includes(message.type),
@@ -79,7 +84,7 @@ const subject: OrderingSubject = {
         node.start()
       },
       backupRestored: (node) => checker.putBack(node),
-      mayLoseDisk: () => members.toleratesFailure(),
+      mayLoseDisk: (node) => members.toleratesFailure() && world.nodes.every((each) => each === node || withLog.has(each.name)),
       settled: () => world.nodes.length === 1 || members.settled(),
     }
   },

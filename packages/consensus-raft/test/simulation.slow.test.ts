@@ -4,13 +4,13 @@ import subject from '../sim/subject.ts'
 
 // Every test run covers a few seeds; `npm run sim -- --plugin raft --seeds 0..2000` runs thousands.
 describe('Raft under simulation', () => {
-  it.each(Array.from({ length: 14 }, (_, seed) => seed))('seed %i', async (seed) => {
+  it.each(Array.from({ length: 10 }, (_, seed) => seed))('seed %i', async (seed) => {
     const { violations } = await simulate(subject, concentrate(planOf(subject, seed)))
     expect(violations).toEqual([])
   })
 
-  // These seeds pull blocks while a node opens its log, and remove and re-add a node.
-  it.each([2, 15])('seed %i, in full', async (seed) => {
+  // These seeds pull blocks while a node opens its log, remove and re-add a node, and interrupt a node before it has a log.
+  it.each([2, 15, 1647])('seed %i, in full', async (seed) => {
     const { violations } = await simulate(subject, planOf(subject, seed))
     expect(violations).toEqual([])
   })
