@@ -25,15 +25,15 @@ it.each(NETWORK)('refuses an unmarked folder with %s, and changes nothing', asyn
 
 it('removes only its own network, and only if that is not kept', async () => {
   expect(await claimFolder(folder, false)).toBe(false)
-  create(...NETWORK, 'organizations/cryptogen')
+  create(...NETWORK, 'nodes/notes')
   expect([await claimFolder(folder, true), remaining(...NETWORK)]).toEqual([false, NETWORK])
   expect(await claimFolder(folder, false)).toBe(true)
-  expect(remaining(...NETWORK, 'organizations/cryptogen')).toEqual(['organizations/cryptogen'])
+  expect(remaining(...NETWORK, 'nodes/notes')).toEqual(['nodes/notes'])
 })
 
 it('refuses its own folder once another network has moved in', async () => {
   await claimFolder(folder, false)
-  create(...NETWORK, 'organizations/peerOrganizations/Bank')
+  create(...NETWORK, 'organizations/peerOrganizations/Bank/msp')
   await expect(claimFolder(folder, false)).rejects.toThrow('Bank belongs to a network')
   expect(remaining(...NETWORK)).toEqual(NETWORK)
 })

@@ -14,6 +14,9 @@ const MARKER = 'organizations/peerOrganizations/.heddle-dev'
 /** Release 0.3 wrote no marker, but only its `heddle dev` created this user. */
 const OLD_MARKER = `organizations/peerOrganizations/org1.example.com/users/${REGISTRAR_USER}@org1.example.com`
 
+const isOfNetwork = (path: string): boolean =>
+  OWN_NAME.test(basename(path)) || ['msp', 'ca', 'ledgers'].some((each) => existsSync(join(path, each)))
+
 /**
  * Marks a folder as that of a development network. Unless the previous one is kept, this removes its identities and ledgers.
  *
@@ -24,7 +27,9 @@ export async function claimFolder(folder: string, keep: boolean): Promise<boolea
   await mkdir(folder, { recursive: true, mode: 0o700 })
   const lock = await takeLock(folder)
   try {
-    const found = globSync(LEFTOVERS, { cwd: folder }).map((each) => join(folder, each))
+    const found = globSync(LEFTOVERS, { cwd: folder })
+      .map((each) => join(folder, each))
+      .filter(isOfNetwork)
     const obsolete = keep ? [] : found
     const isMarked = [MARKER, OLD_MARKER].some((each) => existsSync(join(folder, each)))
     const path = isMarked ? obsolete.find((each) => !OWN_NAME.test(basename(each))) : found[0]
