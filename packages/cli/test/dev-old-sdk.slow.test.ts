@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
+import { claimFolder } from '../src/dev/last-network.ts'
 import { DevFolder, type Ready, type RunningDev } from './dev.fixture.ts'
 
 // Fabric's older client libraries, on which fabric-network 2.2 and its samples are built.
@@ -39,6 +40,8 @@ let registrar: Untyped
 beforeAll(async () => {
   folder = await DevFolder.make()
   const network = join(folder.path, 'network')
+  // Org9 stands for what an earlier run has left.
+  await claimFolder(network, false)
   for (const path of ['nodes/mine', 'organizations/peerOrganizations/org9.example.com'])
     await mkdir(join(network, path), { recursive: true })
   await writeFile(join(network, 'organizations', 'mine.txt'), 'kept')
