@@ -9,7 +9,7 @@ import { REGISTRAR_USER } from './test-network.ts'
 const LEFTOVERS = ['organizations/{peer,orderer}Organizations/*', 'nodes/*', 'channels/*.block']
 const OWN_NAME = /^(?:(?:peer0|orderer|ca)\.)?(?:org\d+\.)?example\.com$|\.block$/
 
-/** Names prove nothing, because real networks also use those of Fabric's samples. The marker lies with the keys, so that it goes when somebody else removes them. */
+/** Names prove nothing, because real networks also use those of Fabric's samples. The marker lies with the keys, so that it goes when another tool removes them. */
 const MARKER = 'organizations/peerOrganizations/.heddle-dev'
 /** Release 0.3 wrote no marker, but only its `heddle dev` created this user. */
 const OLD_MARKER = `organizations/peerOrganizations/org1.example.com/users/${REGISTRAR_USER}@org1.example.com`
