@@ -109,11 +109,16 @@ describe('a chaincode package', () => {
     const path = await project('restored', {
       'package.json': '{}',
       'compose/secrets/couchdb.env': '',
+      'src/compose/secrets/a.js': '',
       'src/nodes/bank/ledgers/a.js': '',
       'new/nodes/peer0.a/ledgers/main/blocks/0': '',
       'new/nodes/peer0.a/ledgers/main/private/0': '',
     })
-    expect((await contents(path)).names).toEqual(['src/package.json', 'src/src/nodes/bank/ledgers/a.js'])
+    expect((await contents(path)).names).toEqual([
+      'src/package.json',
+      'src/src/compose/secrets/a.js',
+      'src/src/nodes/bank/ledgers/a.js',
+    ])
     const info = { createdAt: new Date(0).toISOString() } as BackupInfo
     await writeArchive(createWriteStream(join(path, 'peer0.tar')), { info, files: Readable.from([]) }, () => {})
     await expect(packageFolder(path, 'l')).rejects.toThrow(/peer0.tar holds a node's backup/)
@@ -137,8 +142,9 @@ describe('a chaincode package', () => {
     const manifest = {
       files: ['./src/', '/lib/*.js', '!*.env', '!*.json', '!src/deep', 'src/deep/a.js', null],
       dependencies: { a: 'file:libs/a.tgz' },
+      scripts: { start: 'node --env-file=src/prod.env ./bin/start.mjs .' },
     }
-    const kept = ['index.js', 'lib/a.js', 'libs/a.tgz', 'package-lock.json', 'package.json', 'src/deep/a.js']
+    const kept = ['bin/start.mjs', 'index.js', 'lib/a.js', 'libs/a.tgz', 'package-lock.json', 'package.json', 'src/deep/a.js']
     const all = [...kept, 'token', 'src.old/a.js', 'lib/key.der', 'src/prod.env', 'src/deep/b.js'].map((name) => [name, ''])
     const path = await project('listed', { ...Object.fromEntries(all), 'package.json': JSON.stringify(manifest) })
     await writeFile(join(path, 'src/earlier.tar.gz'), await packageFolder(path, 'l'))

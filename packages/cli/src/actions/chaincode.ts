@@ -11,7 +11,7 @@ import {
 import type { SettingChange } from '@heddle/sdk/types'
 import { stringify } from 'yaml'
 import { printChanges, readable, readableCollections } from '../chaincode/definition.ts'
-import { packageFolder, packageIdOf, packageServer, readManifest } from '../chaincode/package.ts'
+import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.ts'
 import { typeOfProject } from '../chaincode/project.ts'
 import { CommandError } from '../errors.ts'
 import type { ClientOptions, NetworkClient } from '../network/client.ts'
@@ -19,6 +19,7 @@ import { connectAsAdministrator, withCommandErrors } from '../network/client.ts'
 import { lifecycleOf } from '../network/grpc-connection.ts'
 import type { Output } from '../output.ts'
 import { printable, table } from '../output.ts'
+import { readManifest } from '../packages/manifest.ts'
 import { progressLine } from '../progress.ts'
 import { readInput } from '../read-input.ts'
 import { writeOutput } from '../write-output.ts'
@@ -68,7 +69,7 @@ export async function packageChaincode(folder: string | undefined, options: Pack
 
 async function labelOf(folder: string): Promise<string> {
   if ((await typeOfProject(folder)) !== 'node') return `${basename(resolve(folder))}_1.0`
-  const { name, version } = await readManifest(folder)
+  const { name, version } = readManifest(folder)
   return `${(name ?? 'chaincode').replace(/^@[^/]*\//, '')}_${version ?? '1.0'}`
 }
 

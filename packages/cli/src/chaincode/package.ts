@@ -8,13 +8,13 @@ import { DataFolder } from '@heddle/sdk/host'
 import { PRIVATE_FOLDER } from '../compose/project.ts'
 import { CommandError } from '../errors.ts'
 import { MAX_PACKAGE_BYTES } from '../limits.ts'
-import { PACKAGES } from '../packages/catalog.ts'
-import { archiveName } from '../packages/specifiers.ts'
+import { neededByPeer } from './node-files.ts'
 import { goModuleOf, isJavaOutput, typeOfProject } from './project.ts'
 import { isPackage, secretIn } from './stray-files.ts'
 import { type TarEntry, tarArchive } from './tar.ts'
 
 const LABEL = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,255}$/
+const COMPOSE_PASSWORD = new RegExp(`(^|/)${PRIVATE_FOLDER}/secrets/[^/]+\\.env$`)
 
 /** The connection details of a chaincode server (type `ccaas`). */
 export interface ServerConnection {
@@ -42,15 +42,10 @@ export async function packageFolder(folder: string, label: string, vendor = fals
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--vendor needs a node_modules folder; ${remedy[type]}`, { folder })
   }
   const { root, path: mainPackage } = type === 'golang' ? await goPackageOf(folder) : { root: folder, path: '.' }
-  const manifest = type === 'node' ? await readManifest(folder) : {}
-  const isBuilt = !awaitsBuild(folder, manifest)
-  const tools = vendor && isBuilt ? await developmentTools(folder) : new Set<string>()
-  const isListed = isBuilt ? listedIn(folder, manifest) : undefined
+  const isNeeded = type === 'node' ? await neededByPeer(folder, vendor) : () => true
   const isExcluded = (segments: readonly string[]): boolean => {
-    if (isListed?.(segments.join('/')) === false) return true
-    if (tools.has(segments.join('/')) || isDataFolder(join(root, ...segments))) return true
-    const name = segments.at(-1)!
-    if (name === PRIVATE_FOLDER && existsSync(join(root, ...segments, 'secrets'))) return true
+    const [path, name] = [segments.join('/'), segments.at(-1)!]
+    if (!isNeeded(path) || COMPOSE_PASSWORD.test(path) || isDataFolder(join(root, path))) return true
     if (segments.includes('node_modules')) return !vendor || name === '.bin' || name === '.cache'
     return (name.startsWith('.') && name !== '.mvn') || (type === 'java' && isJavaOutput(segments))
   }
@@ -90,86 +85,6 @@ function isDataFolder(path: string): boolean {
     existsSync(nodes) &&
     (existsSync(orderingRecord) || globSync(['*/ledgers/*/blocks', '*/msp/keystore'], { cwd: nodes }).length > 0)
   )
-}
-
-interface Manifest {
-  readonly name?: string
-  readonly version?: string
-  readonly main?: string
-  readonly files?: readonly string[]
-  readonly scripts?: { readonly build?: string }
-  readonly workspaces?: readonly string[]
-  readonly optionalDependencies?: Readonly<Record<string, string>>
-  readonly dependencies?: Readonly<Record<string, string>>
-}
-
-/** @throws CommandError COMMAND_NO_CHAINCODE */
-export async function readManifest(folder: string): Promise<Manifest> {
-  try {
-    return { ...JSON.parse(await readFile(join(folder, 'package.json'), 'utf8')) }
-  } catch (cause) {
-    throw new CommandError('COMMAND_NO_CHAINCODE', `${folder}/package.json is not JSON`, { folder }, { cause })
-  }
-}
-
-/** What a peer needs although `files` does not usually list it. */
-const ALWAYS_LISTED = [
-  '{package,package-lock,npm-shrinkwrap,tsconfig*}.json',
-  'server.js',
-  'META-INF',
-  'contract-metadata',
-  'node_modules',
-  'vendor/*.tgz',
-]
-
-/** If a project has `files`, returns a test of whether a relative path is among them, or is a folder on the way to one. */
-function listedIn(cwd: string, manifest: Manifest): ((path: string) => boolean) | undefined {
-  const { files, main = 'index.js', workspaces = [], dependencies, optionalDependencies } = manifest
-  if (!Array.isArray(files)) return undefined
-  const local = Object.values({ ...dependencies, ...optionalDependencies }).flatMap(
-    (each) => /^(?:file:|\.\/)(.+)/.exec(each)?.[1] ?? [],
-  )
-  // As for npm, the last pattern that matches wins, and an exclusion without a slash applies in every folder.
-  const rules = [workspaces, local, files, main, `${main}.js`, ALWAYS_LISTED]
-    .flat()
-    .map(String)
-    .flatMap((pattern) => {
-      const glob = pattern.replace(/^!(?=[^/]+\/?$)/, '**/').replace(/^!?\/?/, '')
-      return globSync(glob, { cwd }).map((match) => ({ match: slashed(match), isListed: !pattern.startsWith('!') }))
-    })
-  const contains = (outer: string, inner: string) => outer === '.' || `${inner}/`.startsWith(`${outer}/`)
-  return (path) =>
-    rules.findLast(({ match, isListed }) => contains(match, path) || (isListed && contains(path, match)))?.isListed ?? false
-}
-
-/** Whether a Node.js project leaves its build to the peer, which then needs all sources and the development dependencies. */
-function awaitsBuild(folder: string, { main = 'index.js', scripts }: Manifest): boolean {
-  return scripts?.build !== undefined && ![main, `${main}.js`].some((file) => existsSync(join(folder, file)))
-}
-
-/** An entry of npm's record of the installed packages, node_modules/.package-lock.json. */
-interface InstalledPackage {
-  readonly dev?: boolean
-  readonly resolved?: string
-  readonly bin?: Readonly<Record<string, string>>
-}
-
-/**
- * Returns the relative paths of what npm has installed but a peer does not need: development dependencies, the archives in the project
- * that they came from, and a copy of Node itself. Other package managers keep no such record, so nothing is left out for them.
- */
-async function developmentTools(folder: string): Promise<Set<string>> {
-  const record = join(folder, 'node_modules', '.package-lock.json')
-  if (!existsSync(record)) return new Set()
-  const { packages = {} } = JSON.parse(await readFile(record, 'utf8')) as { packages?: Record<string, InstalledPackage> }
-  // `npm run create` also keeps the archives of the packages that it has not installed.
-  const paths = new Set(Object.keys(PACKAGES).map((name) => `vendor/${archiveName(name)}`))
-  for (const [path, { dev, resolved, bin }] of Object.entries(packages)) {
-    if (dev !== true && bin?.node === undefined) continue
-    paths.add(path)
-    if (resolved?.startsWith('file:')) paths.add(resolved.slice('file:'.length))
-  }
-  return paths
 }
 
 /** Returns the root of the module that contains a Go package, and the package's import path. */

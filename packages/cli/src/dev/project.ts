@@ -1,8 +1,7 @@
-import { readFile } from 'node:fs/promises'
-import { basename, join, resolve } from 'node:path'
+import { basename, resolve } from 'node:path'
 import type { ProjectType } from '@heddle/api/chaincode-runtime'
 import { typeOfProject } from '../chaincode/project.ts'
-import { CommandError } from '../errors.ts'
+import { readManifest } from '../packages/manifest.ts'
 
 /** A folder with a chaincode project. */
 export interface ChaincodeProject {
@@ -15,19 +14,13 @@ export interface ChaincodeProject {
 /**
  * Detects the language and the name of the project in a folder.
  *
- * @throws CommandError COMMAND_NO_CHAINCODE
+ * @throws CommandError COMMAND_NO_CHAINCODE, COMMAND_BAD_ARGUMENT
  */
 export async function readProject(given: string): Promise<ChaincodeProject> {
   const folder = resolve(given)
   const type = await typeOfProject(folder)
-  if (type !== 'node') return { folder, type, name: nameOf(basename(folder)) }
-  const path = join(folder, 'package.json')
-  try {
-    const { name = basename(folder) } = JSON.parse(await readFile(path, 'utf8'))
-    return { folder, type, name: nameOf(String(name)) }
-  } catch (cause) {
-    throw new CommandError('COMMAND_NO_CHAINCODE', `${path} is not JSON: ${(cause as Error).message}`, { folder }, { cause })
-  }
+  const name = type === 'node' ? readManifest(folder).name : undefined
+  return { folder, type, name: nameOf(String(name ?? basename(folder))) }
 }
 
 /** Derives a chaincode name (letters, digits, dashes and underscores) from a package name, which may have a scope. */

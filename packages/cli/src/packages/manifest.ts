@@ -9,7 +9,12 @@ export type Specifiers = Readonly<Record<string, string>>
 /** The content of a package.json. */
 export interface Manifest {
   readonly [field: string]: unknown
+  readonly name?: string
+  readonly version?: string
+  readonly main?: string
+  readonly scripts?: Readonly<Record<string, string>>
   readonly dependencies?: Specifiers
+  readonly optionalDependencies?: Specifiers
   readonly devDependencies?: Specifiers
   readonly peerDependencies?: Specifiers
   readonly peerDependenciesMeta?: Readonly<Record<string, { readonly optional?: boolean }>>
