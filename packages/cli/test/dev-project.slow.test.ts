@@ -49,16 +49,19 @@ it('opens only the peers and the orderer on another address, here without chainc
   expect(reachable).toEqual(['peer0.org1.example.com', 'orderer.example.com'])
 })
 
-it('keeps the MSP IDs of a kept network in their order, whatever the policy names', async () => {
-  await using folder = await DevFolder.make()
-  for (const flags of [
-    ['--msp-id', 'ShopMSP', '--msp-id', 'BankMSP'],
-    ['--endorsement', "OR('AirMSP.peer', 'BankMSP.peer', 'Org3MSP.peer')"],
-  ]) {
-    const running = folder.dev('--no-chaincode', '--no-explorer', '--keep', ...flags)
-    const endpoints = (await running.next('ready')).endpoints as { role: string; mspId: string }[]
-    expect(endpoints.filter(({ role }) => role === 'peer').map(({ mspId }) => mspId)).toEqual(['ShopMSP', 'BankMSP'])
-    running.stop()
-    await running.ended
-  }
-})
+it.for([['ShopMSP', 'BankMSP'], ['Org3MSP']])(
+  'keeps the MSP IDs of a network that begins with %s, whatever the policy names',
+  async (ids) => {
+    await using folder = await DevFolder.make()
+    for (const flags of [
+      ids.flatMap((id) => ['--msp-id', id]),
+      ['--endorsement', "OR('AirMSP.peer', 'BankMSP.peer', 'Org3MSP.peer')"],
+    ]) {
+      const running = folder.dev('--no-chaincode', '--no-explorer', '--keep', ...flags)
+      const endpoints = (await running.next('ready')).endpoints as { role: string; mspId: string }[]
+      expect(endpoints.filter(({ role }) => role === 'peer').map(({ mspId }) => mspId)).toEqual(ids)
+      running.stop()
+      await running.ended
+    }
+  },
+)

@@ -26,8 +26,9 @@ export function devMspIds(
   collectionFiles: readonly string[],
   kept?: KeptChannel,
 ): string[] {
-  const named = options.mspId ?? keptIds(kept) ?? inOrder(namedIn(options.endorsement, collectionFiles))
-  const count = Number(options.organizations ?? options.mspId?.length ?? Math.max(2, named.length))
+  const given = options.mspId ?? keptIds(kept)
+  const named = given ?? inOrder(namedIn(options.endorsement, collectionFiles))
+  const count = Number(options.organizations ?? given?.length ?? Math.max(2, named.length))
   const least = options.mspId?.length ?? 1
   if (!Number.isInteger(count) || count < least || count > MAX_ORGANIZATIONS) {
     const message = `--organizations ${options.organizations ?? count}: expected a number from 1 to ${MAX_ORGANIZATIONS}, and at least one for each --msp-id`
@@ -41,11 +42,12 @@ function keptIds(kept: KeptChannel | undefined): (string | undefined)[] | undefi
   const genesis = kept.folder.genesis(kept.channel)
   if (!existsSync(genesis)) return undefined
   const { config } = ConfigEnvelope.decode(Block.decode(readFileSync(genesis)).envelope(0).data)
-  // The channel does not record the order of `--msp-id`, but the connection profiles do.
-  return inOrder(mspIdsIn(config!)).map((id, i) => {
-    const profile = join(kept.folder.organizations, `peerOrganizations/org${i + 1}.example.com/connection-org${i + 1}.json`)
-    return existsSync(profile) ? /"mspid": "(.+)"/.exec(readFileSync(profile, 'utf8'))?.[1] : id
-  })
+  const members = mspIdsIn(config!)
+  // The channel does not record the order of `--msp-id`, but the connection profiles do, unless the first start was interrupted.
+  const ordered = DEFAULT_IDS.map((_, i) => `peerOrganizations/org${i + 1}.example.com/connection-org${i + 1}.json`)
+    .map((profile) => join(kept.folder.organizations, profile))
+    .flatMap((profile) => (existsSync(profile) ? [/"mspid": "(.+)"/.exec(readFileSync(profile, 'utf8'))?.[1]] : []))
+  return [...members].every((id) => id === ORDERERS.mspId || ordered.includes(id)) ? ordered : inOrder(members)
 }
 
 function namedIn(endorsement: string | undefined, files: readonly string[]): ReadonlySet<string> {
