@@ -83,6 +83,7 @@ describe('heddle state', () => {
     const rest = await state('list', 'cars', 'car119', /--bookmark=\S+/.exec(first.log)![0], '--json')
     expect([rest.json.map(({ key }) => key), rest.log]).toEqual([['car1198', 'car1199'], ''])
     expect((await state('list', 'cars', 'color~id', 'blue')).out).toMatch(/^\[color~id blue car7] +block \d+ +0xff00\n$/)
+    expect((await state('list', 'cars', 'color~id')).log).toContain('add --composite')
     expect((await state('list', 'cars', 'note')).out).toContain('\\x1b[2J')
   })
 

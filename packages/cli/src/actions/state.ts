@@ -55,12 +55,16 @@ export function history(chaincode: string, parts: readonly string[], options: St
 async function printPages(read: Read, options: StateOptions, output: Output): Promise<void> {
   let last: StateResponse | undefined
   let examined = 0
+  let isEmpty = options.bookmark === undefined
   for await (last of pages(read, options)) {
     examined += last.statistics?.examined ?? 0
+    isEmpty &&= last.records.length === 0
     if (options.json === true) for (const record of last.records) output.json(readable(record))
     else output.print(table(last.records.map(rowOf)))
   }
   const { bookmark, statistics, firstBlock } = last!
+  if (isEmpty && read.read === 'list' && !read.argument.startsWith('\0'))
+    output.log("no plain key matches; to list a typed contract's tables, add --composite")
   if (firstBlock) output.log(`this peer lacks the changes before block ${Number(firstBlock)}; ask one that has all blocks`)
   if (options.explain === true && statistics === undefined) output.log('the state database does not report how it runs queries')
   else if (options.explain === true) output.log(`index: ${statistics!.index ?? 'none'}; values examined: ${examined}`)
