@@ -19,6 +19,7 @@ const CUSTOMIZE = 'docs/guides/customize-the-pipeline.md'
 const DEPLOY = 'docs/guides/deploy-chaincode.md'
 const QUERY = 'docs/guides/query-the-state.md'
 const PRIVATE_DATA = 'docs/guides/use-private-data.md'
+const OPERATE_PRIVATE_DATA = 'docs/guides/operate-private-data.md'
 const RECOVER = 'docs/guides/back-up-and-recover.md'
 const RUN_NODES = 'docs/guides/run-nodes.md'
 const SNAPSHOTS = 'docs/guides/use-snapshots.md'
@@ -54,6 +55,8 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [DEPLOY]: ['network.yaml', 'asset-contract.cjs', 'run-contract.ts'],
   [QUERY]: ['cars.ts', 'META-INF/statedb/couchdb/indexes/by-owner.json'],
   [PRIVATE_DATA]: ['trade.ts', 'prices.ts'],
+  [OPERATE_PRIVATE_DATA]: ['stream.ts'],
+  'docs/guides/deploy-a-consortium.md': ['exchange/orders.ts', 'buyer/network.yaml'],
   [RECOVER]: ['verify.ts'],
   [SNAPSHOTS]: ['join-by-snapshot.ts'],
   [RUN_NODES]: ['network.yaml', 'regions.yaml', 'behind-a-proxy.yaml'],
@@ -111,6 +114,7 @@ beforeAll(async () => {
       writeFileSync(path, code + suffix)
     }
   }
+  cpSync(join(folderOf(PRIVATE_DATA), 'trade.ts'), join(folderOf(OPERATE_PRIVATE_DATA), 'trade.ts'))
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
   // Each file is emitted next to its source, because Node cannot run a snippet with decorators as TypeScript.
   const compilerOptions = { composite: false, declaration: false, declarationMap: false, sourceMap: false, rootDir: '.' }

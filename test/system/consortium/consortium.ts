@@ -1,5 +1,5 @@
 import { appendFileSync } from 'node:fs'
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -35,6 +35,8 @@ export class Consortium {
     const root = await mkdtemp(join(tmpdir(), 'heddle-guide-'))
     for (const name of [...ORGANIZATIONS, 'exchange', 'logs', 'bin', 'impostor']) await mkdir(join(root, name))
     await writeFile(join(root, 'bin', 'heddle'), `#!/bin/sh\nexec '${process.execPath}' '${HEDDLE}' "$@"\n`, { mode: 0o755 })
+    await writeFile(join(root, 'package.json'), '{ "type": "module" }')
+    await symlink(new URL('../../../node_modules', import.meta.url), join(root, 'node_modules'))
     const first = await freePortRange(PORTS)
     const rewrite = (code: string) =>
       code.replace(GUIDE_PORT, (_, organization, port) => `${first + (organization - 1) * 10 + Number(port)}`)
@@ -94,9 +96,7 @@ export class Consortium {
   }
 
   private async perform(organization: string, command: string): Promise<string> {
-    // A query prints nothing while the peer has the chaincode's definition, but not yet the block with the key.
-    if (REPEATABLE.test(command))
-      return eventually(`\`${command}\` prints a result`, async () => (await this.shell(organization, command)) || false)
+    if (REPEATABLE.test(command)) return eventually(`\`${command}\` succeeds`, () => this.shell(organization, command))
     if (!command.startsWith('heddle node start')) return this.shell(organization, command)
     const server = { child: this.spawn(organization, command), lines: [] as string[] }
     this.servers.push(server)

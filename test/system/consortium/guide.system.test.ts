@@ -105,13 +105,13 @@ stepUnderLoad('the channel migrates to BFT with the signatures of a majority', a
 })
 
 longStep('a fifth organization is admitted, and its orderer becomes a consenter', async () => {
-  assert.match(await consortium.run('Admit an organization'), /^placed$/m)
+  assert.match(await consortium.run('Admit an organization'), /"placed"/)
   await consortium.run('Add a consenter')
   assert.ok((await orderingAt('notary')).consenters.includes('CarrierMSP'))
 })
 
 longStep('a peer is added and moved, and no other node restarts', async () => {
-  assert.match(await consortium.run('Add a peer'), /^placed$/m)
+  assert.match(await consortium.run('Add a peer'), /"placed"/)
   assert.match(await consortium.run('Move a peer'), /as seen by peer0.seller.*^peer1.buyer .* ok$/ms)
 })
 
@@ -119,10 +119,11 @@ longStep('the orderers reject a revoked key', async () => {
   await consortium.run('Revoke a key')
   using bob = await connectTo({ config: configOf('seller'), as: 'bob' })
   const contract = bob.gateway.getNetwork('main').getContract('orders')
-  const endorsed = await contract.newProposal('put', { arguments: ['stolen', 'yes'] }).endorse()
+  const order = JSON.stringify({ id: 'stolen', status: 'placed' })
+  const endorsed = await contract.newProposal('put', { arguments: [order] }).endorse()
   await consortium.run('Publish the revocation')
   await assert.rejects(endorsed.submit(), (error: object) => /revoked/i.test(JSON.stringify({ ...error, text: String(error) })))
-  await refuses(consortium, 'seller', 'heddle submit orders put stolen yes --as bob', /COMMAND_REFUSED/)
+  await refuses(consortium, 'seller', `heddle submit orders put '${order}' --as bob`, /COMMAND_REFUSED/)
 })
 
 longStep('a damaged backup and a restore over live data are refused', async () => {
@@ -131,7 +132,7 @@ longStep('a damaged backup and a restore over live data are refused', async () =
 })
 
 longStep('a peer and an orderer are restored from their backups', async () => {
-  assert.match(await consortium.run('Restore the nodes'), /^placed$/m)
+  assert.match(await consortium.run('Restore the nodes'), /"placed"/)
 })
 
 longStep('an organization is removed with its consenter', async () => {
@@ -163,11 +164,11 @@ async function assertNothingLost(): Promise<string> {
     for (const other of others) assert.deepEqual(other, first)
   })
   for (const peer of peers) {
-    const records = await consortium.json<{ key: string; value: string }>(
+    const records = await consortium.json<{ value: string }>(
       ownerOf(peer),
-      `state list orders --limit all --peer ${peer}`,
+      `state list orders orders --composite --limit all --peer ${peer}`,
     )
-    const state = new Map(records.map(({ key, value }) => [key, value]))
+    const state = new Map(records.map(({ value }) => JSON.parse(value)).map(({ id, status }) => [id, status]))
     assert.deepEqual(
       load.acknowledged.filter((key) => state.get(key) !== key),
       [],

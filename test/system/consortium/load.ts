@@ -8,7 +8,7 @@ const CALL_TIMEOUT_MS = 60_000
 
 /** Clients that each write new keys through their own organization's peer, with Fabric's gateway client. */
 export class Load {
-  /** The keys whose transactions were reported as valid. Each key's value is the key itself. */
+  /** The keys whose transactions were reported as valid. The status of each order is its key. */
   readonly acknowledged: string[] = []
   /** Transactions that failed or whose outcome stayed unknown, as they do while a migration pauses writes. */
   failures = 0
@@ -47,7 +47,9 @@ export class Load {
       const key = `${mspId}-${index}`
       const limit = { deadline: Date.now() + CALL_TIMEOUT_MS }
       try {
-        const endorsed = await contract.newProposal('put', { arguments: [key, key] }).endorse(limit)
+        const endorsed = await contract
+          .newProposal('put', { arguments: [JSON.stringify({ id: key, status: key })] })
+          .endorse(limit)
         const { successful, code } = await (await endorsed.submit(limit)).getStatus(limit)
         if (!successful) throw new Error(`${key} is invalid with code ${code}`)
         this.acknowledged.push(key)
