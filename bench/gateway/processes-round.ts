@@ -16,7 +16,7 @@ const COLD_SHARE = 1 / 3
 const GATEWAY_WARM_UP_SHARE = 1 / 6
 const GATEWAY_SHARE = 1 / 2
 const SEQUENTIAL_SHARE = 1 / 40
-/** Idle time is measured for this many milliseconds per transaction of the warm phase, after a pause of the same length. */
+/** Idle time is measured for this many milliseconds per transaction of the warm phase. */
 const IDLE_MS_PER_TRANSACTION = 1 / 3
 const RUN_TIMEOUT_MS = 600_000
 
@@ -98,8 +98,8 @@ export async function measureRound(layout: ProcessLayout, transactions: number, 
 
 /** Returns the share of a core that each node uses without load, and that the machine's other processes use meanwhile. */
 async function idlePercentages(nodes: readonly MeasuredProcess[], milliseconds: number) {
-  // The nodes collect the garbage of their start in this time.
-  await sleep(milliseconds)
+  // A node collects the garbage of its start once, after a few idle seconds. That is not a cost of being idle.
+  await sleep(3 * milliseconds)
   const busyMs = (): number => sum(cpus().map(({ times }) => times.user + times.nice + times.sys))
   const [started, busyBefore] = [performance.now(), busyMs()]
   const timers = nodes.map((node) => node.startCpuTimer())
