@@ -14,7 +14,8 @@ it('the `overhead` benchmark commits transactions and reports them', async () =>
   expect(rows.map(({ metric }) => metric)).toEqual(expect.arrayContaining(['throughput-to-hashes', 'time-model', 'time-rest']))
 })
 
-it('the `processes` benchmark goes through all its phases', async () => {
+it('the `processes` benchmark goes through all its phases', async ({ skip }) => {
+  skip(!isFull, '`contention` starts the same network, so this needs --full')
   const processes = new URL('../bench/gateway/processes.bench.ts', import.meta.url)
   const stdout = await Child.node('the benchmark', processes, ['--transactions', '60', '--json']).output()
   const { rows } = JSON.parse(stdout) as { rows: { metric: string; value: number }[] }

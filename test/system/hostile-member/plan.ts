@@ -11,8 +11,8 @@ export const ATTACKS = { ...CONFIG_ATTACKS, ...MESSAGE_ATTACKS, ...REQUEST_ATTAC
 >
 export const ORDERINGS = ['solo', 'raft', 'kafka', 'bft'] as const
 
-/** Any this many consecutive seeds include every attack. */
-export const SEEDS_FOR_ALL_ATTACKS = 8
+/** The first seeds share out all attacks, so that a short run misses none. Later seeds draw theirs at random. */
+export const SEEDS_FOR_ALL_ATTACKS = ORDERINGS.length
 
 /** What a seed determines. The nodes run on real sockets and clocks, so their interleaving differs from run to run. */
 export interface Plan {
@@ -28,8 +28,10 @@ export interface Plan {
 export function planOf(seed: number): Plan {
   const rng = new Rng(`hostile-member ${seed}`)
   const all = Object.keys(ATTACKS) as Plan['attacks']
-  const due = all.filter((_, i) => i % SEEDS_FOR_ALL_ATTACKS === seed % SEEDS_FOR_ALL_ATTACKS)
-  const chosen = [...new Set([...due, ...rng.shuffle([...all])])].slice(0, rng.int(5, 8))
+  const chosen =
+    seed < SEEDS_FOR_ALL_ATTACKS
+      ? all.filter((_, i) => i % SEEDS_FOR_ALL_ATTACKS === seed)
+      : rng.shuffle([...all]).slice(0, rng.int(5, 8))
   return {
     seed,
     ordering: ORDERINGS[seed % ORDERINGS.length]!,

@@ -10,8 +10,7 @@ import { networkCampaign } from './network-campaign.ts'
 import { GIVEN_BROKERS, log } from './test-cluster.ts'
 import { channelInfo, errorOf, MAX_RECORD_BYTES, provider, some, uniquePrefix } from './test-logs.ts'
 
-/** Three rounds kill the partition's leader, the controller and another broker. */
-const KILLS = isFull ? 40 : 3
+const KILLS = 40
 /** Endorsement and peers compete with the brokers for CPU, so a complete network has a shorter long form. */
 const NETWORK_KILLS = isFull ? 10 : 3
 
@@ -62,7 +61,8 @@ describe.skipIf(GIVEN_BROKERS.length > 0)('three brokers', () => {
 
   it(`three orderers on three brokers, ${KILLS} brokers and ${KILLS} orderers killed under load: nothing acknowledged is lost, all chains are equal`, {
     timeout: KILLS * 90_000,
-  }, async ({ annotate }) => {
+  }, async ({ annotate, skip }) => {
+    skip(!isFull, 'it takes minutes, so it needs --full')
     await annotate(JSON.stringify(await new Campaign({ cluster, admin, kills: KILLS, options: {}, log }).run()))
   })
 

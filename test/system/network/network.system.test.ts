@@ -23,7 +23,7 @@ const NETWORKS = [
 
 for (const network of NETWORKS) {
   describe(`a network of processes on ${network.ordering}`, () => faultSequence(network))
-  if (network.isThorough) describe(`five processes on ${network.ordering}`, () => letterOfCredit(network))
+  describe(`five processes on ${network.ordering}`, () => letterOfCredit(network))
 }
 
 function faultSequence({ ordering, ordererCount, isThorough }: (typeof NETWORKS)[number]): void {
@@ -208,7 +208,9 @@ function letterOfCredit({ ordering, ordererCount }: (typeof NETWORKS)[number]): 
   const seed = suiteSeed()
   it('the letter of credit completes while each of five processes is killed, and its ledgers verify and are equal', async ({
     annotate,
+    skip,
   }) => {
+    skip(!isFull, 'it takes minutes, so it needs --full')
     const random = seededRandom(seed)
     const letters = await LettersOnProcesses.start(ordering, ordererCount, () => random.float())
     try {
