@@ -6,8 +6,8 @@ import { withCallerStack } from './caller-stack.ts'
 import type { CommitOutcome, Conflict } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { CommitError, CommitStatusError } from './errors.ts'
+import { explainPolicyFailure, isRecorded } from './ledger-queries.ts'
 import { checkBytes, checkSignature } from './options.ts'
-import { explainPolicyFailure } from './policy-failure.ts'
 import { problemList } from './timeout-suffix.ts'
 
 /** The commit status of a transaction. */
@@ -32,15 +32,25 @@ export class Commit {
   private readonly transactionId: string
   private readonly signal: AbortSignal | undefined
   private readonly receipt: unknown
+  /** The payload of a transaction whose ID another call may share. A peer reports the status of whichever came first. */
+  private readonly contested: Uint8Array | undefined
   private signature: Uint8Array | undefined
 
   /** @internal */
-  constructor(context: GatewayContext, channel: string, transactionId: string, signal?: AbortSignal, receipt?: unknown) {
+  constructor(
+    context: GatewayContext,
+    channel: string,
+    transactionId: string,
+    signal?: AbortSignal,
+    receipt?: unknown,
+    contested?: Uint8Array,
+  ) {
     this.context = context
     this.channel = channel
     this.transactionId = transactionId
     this.signal = signal
     this.receipt = receipt
+    this.contested = contested
   }
 
   getTransactionId(): string {
@@ -88,7 +98,7 @@ export class Commit {
    * @param isPartOfSubmit whether the caller does not know that the transaction was ordered, and would take GATEWAY_CLOSED for a refusal
    */
   async status(isPartOfSubmit = false): Promise<CommitStatus> {
-    const { context, channel, transactionId, signature, receipt } = this
+    const { context, channel, transactionId, signature, receipt, contested } = this
     try {
       context.checkOpen()
     } catch (cause) {
@@ -115,14 +125,21 @@ export class Commit {
         )
       },
     )
+    let { code } = outcome
+    if (
+      code === TxValidationCode.VALID &&
+      contested &&
+      !(await isRecorded(context, channel, transactionId, contested, this.signal))
+    )
+      code = TxValidationCode.DUPLICATE_TXID
     const status = {
       transactionId,
       blockNumber: outcome.blockNumber,
-      code: outcome.code,
-      status: validationCodeName(outcome.code),
-      successful: outcome.code === TxValidationCode.VALID,
+      code,
+      status: validationCodeName(code),
+      successful: code === TxValidationCode.VALID,
     }
-    if (outcome.code === TxValidationCode.ENDORSEMENT_POLICY_FAILURE) {
+    if (code === TxValidationCode.ENDORSEMENT_POLICY_FAILURE) {
       const reason = await explainPolicyFailure(context, channel, transactionId, this.signal)
       if (reason !== undefined) return { ...status, reason }
     }
@@ -148,7 +165,11 @@ export function restoreCommit(context: GatewayContext, bytes: Uint8Array): Commi
 /** Returns the error for an unsuccessful status. */
 export function commitError(status: CommitStatus): InstanceType<typeof CommitError> {
   const { transactionId, blockNumber, conflict, reason } = status
-  const message = `transaction ${transactionId} changed nothing, because block ${blockNumber} marks it as ${status.status}${reason === undefined ? '' : `: ${reason}`}`
+  const why =
+    status.code === TxValidationCode.DUPLICATE_TXID
+      ? 'another call with the same nonce came first'
+      : `block ${blockNumber} marks it as ${status.status}`
+  const message = `transaction ${transactionId} changed nothing, because ${why}${reason === undefined ? '' : `: ${reason}`}`
   const data = { transactionId, blockNumber, code: status.code, status: status.status }
   if (!isConflict(status.code)) return new CommitError('TRANSACTION_INVALID', message, data)
   const what = conflict === undefined ? message : `${message}: ${describe(conflict)}`

@@ -30,6 +30,24 @@ export function preparedTransaction({ proposalBytes, transactionId }: ProposalCa
   throw new EndorseError('ENDORSE_WRONG_TRANSACTION', message, { transactionId, details: [] })
 }
 
+/**
+ * A chaincode cannot tell whether it is evaluated or submitted, so it marks a result that must not reach a block. Both the gateway and the
+ * client check the mark, because the other one may be Fabric's.
+ *
+ * @throws EndorseError ENDORSE_REFUSED
+ */
+export function checkSubmittable(
+  { transactionId }: ProposalCall,
+  { response }: PreparedTransaction,
+  gateway?: { readonly node: string; readonly mspId: string },
+): void {
+  if (response.message !== 'evaluate only') return
+  const message =
+    'this call may contain private data, which a block would show to every organization; evaluate the function instead'
+  const details = gateway === undefined ? [] : [{ node: gateway.node, mspId: gateway.mspId, message }]
+  throw new EndorseError('ENDORSE_REFUSED', message, { transactionId, details })
+}
+
 function matching(proposal: Proposal, payload: Uint8Array): PreparedTransaction | undefined {
   const [first] = Transaction.decode(Payload.decode(payload).data).actions
   const action = first && ChaincodeActionPayload.decode(first.payload).action

@@ -19,6 +19,7 @@ import type { GatewayContext } from './context.ts'
 import { encodeProposal } from './encode-proposal.ts'
 import { EndorseError, EvaluateError, GatewayError } from './errors.ts'
 import { type Call, checkBytes, checkSignature } from './options.ts'
+import { checkSubmittable } from './prepared-transaction.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
 import { Transaction } from './transaction.ts'
 
@@ -36,6 +37,7 @@ interface ProposalData {
   readonly signal: AbortSignal | undefined
   /** Whether the enclosing call already holds a permit. */
   readonly hasPermit?: boolean
+  readonly hasChosenNonce?: boolean
 }
 
 /**
@@ -150,7 +152,10 @@ export class Proposal {
         () => context.connection.endorse(call, signal),
         timeoutError,
       )
-      return new Transaction(context, { channel, transactionId: id, prepared, signal })
+      checkSubmittable(call, prepared)
+      // A client that signs offline could not sign the query.
+      const isReadBack = data.hasChosenNonce && this.signature === undefined
+      return new Transaction(context, { channel, transactionId: id, prepared, signal, isReadBack })
     }
     const collect = () => context.untilClosed(send)
     return hasPermit ? collect() : withCallerStack(context.withPermit('endorse', signal, collect, timeoutError))
@@ -220,6 +225,7 @@ export function newProposal(
     avoidConflicts: call.options.avoidConflicts,
     signal: call.options.signal,
     hasPermit,
+    hasChosenNonce: call.options.nonce !== undefined,
   })
 }
 

@@ -23,6 +23,8 @@ interface TransactionData {
   readonly transactionId: string
   readonly prepared: PreparedTransaction
   readonly signal: AbortSignal | undefined
+  /** Whether to check after the commit that the ledger has this transaction, and not another with its ID. */
+  readonly isReadBack?: boolean | undefined
 }
 
 /** The second step: an endorsed transaction. `submit` sends it to the ordering service and returns a {@link Commit}. */
@@ -118,7 +120,7 @@ export class Transaction {
           { cause },
         ),
     )
-    return new Commit(context, channel, transactionId, draft.signal, receipt)
+    return new Commit(context, channel, transactionId, draft.signal, receipt, draft.isReadBack ? payload : undefined)
   }
 }
 

@@ -7,6 +7,7 @@ import type { ErrorData } from '@heddle/api/model'
 import { decoded, encodeTransactionPayload } from '@heddle/api/model'
 import type { PreparedTransaction, ProposalCall } from '../../../client/connection.ts'
 import { EndorseError, EvaluateError } from '../../../client/errors.ts'
+import { checkSubmittable } from '../../../client/prepared-transaction.ts'
 import { type ParsedProposal, parseProposalParts } from '../../../flow/endorse/proposal.ts'
 import type { DirectoryPeer, EndorserEndpoint } from '../../directory.ts'
 import { credibleHeight, isFarBehind } from '../../far-behind.ts'
@@ -90,7 +91,7 @@ export class EndorsementCoordinator {
     const hold = isHeld ? new ProposalHold(peer, call, proposal, signal) : undefined
     try {
       const transaction = prepared(proposal, await this.agree(peer, call, proposal, hold))
-      checkSubmittable(peer, call, transaction)
+      checkSubmittable(call, transaction, peer)
       checkCost(peer, call, transaction)
       hold?.endorsed(transaction.payload)
       return transaction
@@ -277,18 +278,6 @@ function prepared(proposal: ParsedProposal, endorsed: readonly Endorsed[]): Prep
     response: signed ?? { status: 0, message: '', payload: new Uint8Array() },
     endorsers: endorsed.map(({ candidate }) => candidate.endpoint.mspId),
   }
-}
-
-/** A chaincode cannot tell whether it is evaluated or submitted, so it marks a result that must not reach a block. */
-function checkSubmittable(
-  { node, mspId }: PeerChannel,
-  { transactionId }: ProposalCall,
-  { response }: PreparedTransaction,
-): void {
-  if (response.message !== 'evaluate only') return
-  const message =
-    'this call may contain private data, which a block would show to every organization; evaluate the function instead'
-  throw new EndorseError('ENDORSE_REFUSED', message, { transactionId, details: [{ node, mspId, message }] })
 }
 
 /** Each endorser has checked the cost with its own endorsement only. */
