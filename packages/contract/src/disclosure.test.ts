@@ -23,6 +23,16 @@ it.each<[string, Schema, unknown, string?]>([
   ['an unknown field beside a renamed one', Id.transform(({ id }) => ({ key: id })), row, 'cents'],
   ['a coerced and renamed field', z.object({ a: z.coerce.boolean() }).transform(({ a }) => ({ b: a })), { a: true }],
   ['a value that is passed on unchecked', z.array(z.any()).transform((each) => new Set(each)), [{ row }]],
+  ["an element beyond Valibot's tuple", v.tuple([v.string()]), ['a', 'b'], '1'],
+  ['a list in place of an object', v.object({}), ['a'], '0'],
+  [
+    'a list that is only counted',
+    v.pipe(
+      v.array(v.any()),
+      v.transform(({ length }) => length),
+    ),
+    [1, 2],
+  ],
   ['declared fields', Id, { id: 'a' }],
   ['a field that a loose object keeps', Id.loose(), row],
   ['a renamed field', z.object({ old: z.any() }).transform(({ old }) => ({ id: old })), { old: 'a' }],

@@ -2,7 +2,7 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Definition } from './definition.ts'
 
-/** The message of a successful response for which Heddle's gateway prepares no transaction. */
+/** The message of a successful response that Heddle's gateway and client refuse to submit. */
 export const EVALUATE_ONLY = 'evaluate only'
 
 export function hasPrivateTable({ tables = {} }: Definition): boolean {
@@ -16,8 +16,8 @@ export function hasPrivateTable({ tables = {} }: Definition): boolean {
 export async function ignoredField(schema: Schema, json: string): Promise<string | undefined> {
   const unread: Set<string | symbol>[] = []
   const watch = (_: string, value: unknown): unknown => {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
-    const names = new Set(Reflect.ownKeys(value))
+    if (typeof value !== 'object' || value === null) return value
+    const names = new Set<string | symbol>(Object.keys(value))
     unread.push(names)
     return new Proxy(value, {
       get(target, name) {

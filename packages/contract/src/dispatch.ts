@@ -77,7 +77,7 @@ async function call(definition: Definition, stub: Stub): Promise<Response> {
   await transaction.settle()
   transaction.finish()
   const of = `the result of ${name}`
-  const message = isGuarded && called.readOnly && transaction.hasSecrets ? EVALUATE_ONLY : ''
+  const message = isGuarded && called.readOnly ? EVALUATE_ONLY : ''
   if (called.returns !== undefined) return success(await encode(called.returns, result, of), message)
   if (result === undefined) return success('', message)
   throw builtInError('InvalidOutput', { of, issues: [{ path: [], message: 'has no schema; declare `returns`' }] })

@@ -80,7 +80,7 @@ describe.each([
     const row = { farm: 'e', kilos: [1], cents: 5 }
     await expect(farm.submit.register(row)).rejects.toThrow('cents: is not in the schema')
     expect(await farm.evaluate.page(row)).toEqual({ values: [] })
-    await farm.raw.submit('whoami')
+    await expect(farm.raw.submit('page', JSON.stringify(row))).rejects.toThrow('evaluate the function instead')
   })
 
   it('refuses bad arguments and keys', async () => {
