@@ -162,8 +162,12 @@ export function restoreCommit(context: GatewayContext, bytes: Uint8Array): Commi
   return new Commit(context, channelId, transactionId)
 }
 
-/** Returns the error for an unsuccessful status. */
-export function commitError(status: CommitStatus): InstanceType<typeof CommitError> {
+/**
+ * Returns the error for an unsuccessful status.
+ *
+ * @param hasChosenNonce whether the caller chose the nonce, which the invalid transaction has used up
+ */
+export function commitError(status: CommitStatus, hasChosenNonce = false): InstanceType<typeof CommitError> {
   const { transactionId, blockNumber, conflict, reason } = status
   const why =
     status.code === TxValidationCode.DUPLICATE_TXID
@@ -173,10 +177,8 @@ export function commitError(status: CommitStatus): InstanceType<typeof CommitErr
   const data = { transactionId, blockNumber, code: status.code, status: status.status }
   if (!isConflict(status.code)) return new CommitError('TRANSACTION_INVALID', message, data)
   const what = conflict === undefined ? message : `${message}: ${describe(conflict)}`
-  return new CommitError('TRANSACTION_CONFLICT', `${what}; call the function again, or set the option retryConflicts`, {
-    ...data,
-    conflict,
-  })
+  const how = hasChosenNonce ? 'with a new nonce' : 'or set the option retryConflicts'
+  return new CommitError('TRANSACTION_CONFLICT', `${what}; call the function again, ${how}`, { ...data, conflict })
 }
 
 function describe({ namespace, key, range, read, committed, transactionId }: Conflict): string {

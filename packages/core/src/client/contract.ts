@@ -72,7 +72,7 @@ export class Contract {
         const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
         const status = await (await transaction.send(true)).status(true)
         if (status.successful) return transaction.getResult()
-        const error = commitError(status)
+        const error = commitError(status, call.options.nonce !== undefined)
         if (retry >= retryConflicts || error.code !== 'TRANSACTION_CONFLICT') throw error
         await this.context.backOff(retry, signal)
         if (signal?.aborted === true) throw error

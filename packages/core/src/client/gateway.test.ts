@@ -1,4 +1,4 @@
-import { ProcessedTransaction } from '@heddle/api/model'
+import { ProcessedTransaction, TxValidationCode } from '@heddle/api/model'
 import { expect, it } from 'vitest'
 import type { GatewayConnection, ProposalCall } from './connection.ts'
 import { connect } from './gateway.ts'
@@ -19,14 +19,14 @@ it('connects over a custom connection with only an identity', async () => {
   expect(new Set(calls.map(({ transactionId }) => transactionId)).size).toBe(2)
 })
 
-/** Returns a contract on a peer that checks nothing, and reports every ID as valid. Its ledger has the payload `recorded`. */
-function onPlainPeer({ message = '', recorded }: { message?: string; recorded?: string }) {
+/** Returns a contract on a peer that checks nothing, and reports the same `code` for every ID. Its ledger has the payload `recorded`. */
+function onPlainPeer({ message = '', code = 0, recorded }: { message?: string; code?: number; recorded?: string }) {
   const response = { status: 200, message, payload: Buffer.from('result') }
   const connection: Partial<GatewayConnection> = {
     channels: ['main'],
     endorse: async () => ({ payload: Buffer.from('mine'), response, endorsers: [] }),
     submit: async () => {},
-    commitStatus: async () => ({ code: 0, blockNumber: 7 }),
+    commitStatus: async () => ({ code, blockNumber: 7 }),
     async evaluate() {
       if (recorded === undefined) throw new Error('access denied')
       return { ...response, payload: ProcessedTransaction.encode({ transactionEnvelope: { payload: Buffer.from(recorded) } }) }
@@ -51,4 +51,10 @@ it('reads a transaction back only if the caller chose its nonce, and fails unles
     status: 'DUPLICATE_TXID',
     successful: false,
   })
+})
+
+it('advises a new nonce after a conflict has used up the chosen one', async () => {
+  const contract = onPlainPeer({ code: TxValidationCode.MVCC_READ_CONFLICT })
+  await expect(contract.submit('put', { nonce: new Uint8Array(24) })).rejects.toThrow('again, with a new nonce')
+  await expect(contract.submit('put')).rejects.toThrow('retryConflicts')
 })

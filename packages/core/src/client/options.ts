@@ -80,8 +80,8 @@ export interface CallOptions {
   readonly isInit?: boolean
   /**
    * The nonce, from which the transaction ID is derived together with the identity. The ledger applies an ID only once, so a nonce that is
-   * derived from a request makes its repetition harmless: one call takes effect, and the others fail. To tell which, the client reads its
-   * transaction back after the commit. At least 16 bytes. Default: random.
+   * derived from a request makes its repetition harmless: at most one call takes effect. To tell which, the client reads its
+   * transaction back after the commit. An invalid transaction uses up its nonce too. At least 16 bytes. Default: random.
    */
   readonly nonce?: Uint8Array
   readonly signal?: AbortSignal
