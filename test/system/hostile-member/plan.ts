@@ -32,12 +32,14 @@ export function planOf(seed: number): Plan {
     seed < SEEDS_FOR_ALL_ATTACKS
       ? all.filter((_, i) => i % SEEDS_FOR_ALL_ATTACKS === seed)
       : rng.shuffle([...all]).slice(0, rng.int(5, 8))
+  // Chance would give none of the first seeds gossip or a restart.
+  const hasBoth = seed === 1
   return {
     seed,
     ordering: ORDERINGS[seed % ORDERINGS.length]!,
-    dissemination: rng.chance(0.3) ? 'gossip' : 'deliver',
+    dissemination: rng.chance(0.3) || hasBoth ? 'gossip' : 'deliver',
     attacks: rng.shuffle(chosen),
-    restart: rng.chance(0.3),
+    restart: rng.chance(0.3) || hasBoth,
     logLevel: 'silent',
   }
 }
