@@ -109,6 +109,8 @@ describe('a chaincode package', () => {
     const path = await project('restored', {
       'package.json': '{}',
       'compose/secrets/couchdb.env': '',
+      'compose/secrets/couchdb.txt': '',
+      'old/compose/secrets/couchdb.env.bak': '',
       'src/compose/secrets/a.js': '',
       'src/nodes/bank/ledgers/a.js': '',
       'new/nodes/peer0.a/ledgers/main/blocks/0': '',

@@ -14,7 +14,6 @@ import { isPackage, secretIn } from './stray-files.ts'
 import { type TarEntry, tarArchive } from './tar.ts'
 
 const LABEL = /^[a-zA-Z0-9][a-zA-Z0-9_.+-]{0,255}$/
-const COMPOSE_PASSWORD = new RegExp(`(^|/)${PRIVATE_FOLDER}/secrets/[^/]+\\.env$`)
 
 /** The connection details of a chaincode server (type `ccaas`). */
 export interface ServerConnection {
@@ -45,7 +44,7 @@ export async function packageFolder(folder: string, label: string, vendor = fals
   const isNeeded = type === 'node' ? await neededByPeer(folder, vendor) : () => true
   const isExcluded = (segments: readonly string[]): boolean => {
     const [path, name] = [segments.join('/'), segments.at(-1)!]
-    if (!isNeeded(path) || COMPOSE_PASSWORD.test(path) || isDataFolder(join(root, path))) return true
+    if (!isNeeded(path) || isPasswordFolder(join(root, path)) || isDataFolder(join(root, path))) return true
     if (segments.includes('node_modules')) return !vendor || name === '.bin' || name === '.cache'
     return (name.startsWith('.') && name !== '.mvn') || (type === 'java' && isJavaOutput(segments))
   }
@@ -76,6 +75,11 @@ export async function packageFolder(folder: string, label: string, vendor = fals
     throw new CommandError('COMMAND_BAD_ARGUMENT', message, { folder })
   }
   return packed(label, type, { path: mainPackage }, entries)
+}
+
+/** Whether a generated Compose project keeps its passwords at this path. Sources can have a folder of the same name. */
+function isPasswordFolder(path: string): boolean {
+  return `/${slashed(path)}`.endsWith(`/${PRIVATE_FOLDER}/secrets`) && globSync('*.env*', { cwd: path }).length > 0
 }
 
 /** Whether a network keeps its keys or ledgers at this path. A new organization's folder has only keys, and a restored one only ledgers. */
