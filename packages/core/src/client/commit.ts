@@ -177,7 +177,7 @@ export function commitError(status: CommitStatus, hasChosenNonce = false): Insta
   const data = { transactionId, blockNumber, code: status.code, status: status.status }
   if (!isConflict(status.code)) return new CommitError('TRANSACTION_INVALID', message, data)
   const what = conflict === undefined ? message : `${message}: ${describe(conflict)}`
-  const how = hasChosenNonce ? 'with a new nonce' : 'or set the option retryConflicts'
+  const how = hasChosenNonce ? 'with a nonce derived from the request and the attempt' : 'or set the option retryConflicts'
   return new CommitError('TRANSACTION_CONFLICT', `${what}; call the function again, ${how}`, { ...data, conflict })
 }
 

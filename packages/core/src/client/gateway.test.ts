@@ -55,6 +55,6 @@ it('reads a transaction back only if the caller chose its nonce, and fails unles
 
 it('advises a new nonce after a conflict has used up the chosen one', async () => {
   const contract = onPlainPeer({ code: TxValidationCode.MVCC_READ_CONFLICT })
-  await expect(contract.submit('put', { nonce: new Uint8Array(24) })).rejects.toThrow('again, with a new nonce')
+  await expect(contract.submit('put', { nonce: new Uint8Array(24) })).rejects.toThrow('again, with a nonce derived from')
   await expect(contract.submit('put')).rejects.toThrow('retryConflicts')
 })
