@@ -120,6 +120,7 @@ export default defineConfig({
       onTheBuild('cluster', clusterTests, { fileParallelism: false, hookTimeout: 1_800_000 }),
       onTheBuild('soak', soakTests),
     ],
+    tags: [{ name: 'extended', description: 'A long scenario, which `.ci/run` runs only with --extended or --full.' }],
     // Tests often wait for disks, timers and other processes, so they use every core. The default leaves one idle.
     maxWorkers: '100%',
     sequence: { sequencer: LongTestsFirst },

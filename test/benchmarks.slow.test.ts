@@ -1,10 +1,11 @@
+// @module-tag extended
 import { expect, it } from 'vitest'
 import { Child } from '../packages/testkit/src/child.ts'
 import { isFull } from './system/support/settings.ts'
 
 const overhead = new URL('../bench/pipeline/overhead.bench.ts', import.meta.url)
 
-// `.ci/run` runs no benchmarks, so this one, which has its own identity plugin, could otherwise break unnoticed.
+// CI measures no benchmarks, so this one, which has its own identity plugin, could otherwise break unnoticed.
 it('the `overhead` benchmark commits transactions and reports them', async () => {
   const env = { HEDDLE_BENCH_KEYS: '1000', HEDDLE_BENCH_TRANSACTIONS: '300' }
   const stdout = await Child.node('the benchmark', overhead, ['--json'], { env }).output()

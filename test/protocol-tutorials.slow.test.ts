@@ -1,4 +1,5 @@
 // Runs the commands in the README of the Tendermint example. test/system/tutorials runs the tutorial on Paxos.
+// @module-tag extended
 import { execFile } from 'node:child_process'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

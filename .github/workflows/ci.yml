@@ -20,7 +20,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ inputs.full && 360 || 90 }}
+    timeout-minutes: ${{ inputs.full && 360 || 150 }}
     # The tests install Debian packages, create network namespaces and switch users, so they run as root.
     container:
       image: node:24-bookworm
@@ -40,4 +40,4 @@ jobs:
         with:
           init-shell: none
       - name: Test
-        run: .ci/run ${{ inputs.full && '--full' || '' }}
+        run: .ci/run ${{ inputs.full && '--full' || github.event_name != 'pull_request' && '--extended' || '' }}

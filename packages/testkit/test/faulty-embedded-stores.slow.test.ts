@@ -1,3 +1,4 @@
+// @module-tag extended
 import type { Disk } from '@heddle/api/utilities'
 import { like } from './collect.fixture.ts'
 import { testCorrect, testFaults } from './faulty-plugins.fixture.ts'

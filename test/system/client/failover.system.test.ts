@@ -1,4 +1,5 @@
 // Runs `connect()` against peer processes that are killed, stopped and suspended. Each step has one client with a session and one without.
+// @module-tag extended
 import assert from 'node:assert/strict'
 import { BlockMetadataIndex, validationCodeName } from '@heddle/api/model'
 import { type Block, type Contract, type Gateway, HeddleError } from '@heddle/sdk'

@@ -1,5 +1,6 @@
 // Runs the letter of credit on combinations of features that cover every pair, or in the long form on all of them. Each run must end with
 // the content hash of the example's own network.
+// @module-tag extended
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'

@@ -1,4 +1,5 @@
 // Validates the projects that `heddle deploy compose` writes with `docker-compose config`, and runs what that prints in Linux namespaces.
+// @module-tag extended
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,5 +1,6 @@
 // Executes the commands of docs/guides/deploy-a-consortium.md, each in the folder of one organization, while clients submit transactions.
 // Between the sections of the guide it checks their effects and tries bad input.
+// @module-tag extended
 import assert from 'node:assert/strict'
 import { createNetworkFromFile } from '@heddle/sdk'
 import type { MigrationStep } from '@heddle/sdk/types'

@@ -1,3 +1,4 @@
+// @module-tag extended
 import assert from 'node:assert/strict'
 import { beforeAll, describe, it } from 'vitest'
 import { requiredSettings } from '../../../packages/consensus-kafka/src/cluster/topic-settings.ts'

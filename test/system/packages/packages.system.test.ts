@@ -1,4 +1,5 @@
 // Tests the packed packages as their users get them, in projects outside the repository. It needs only npm's registry.
+// @module-tag extended
 import { afterAll, beforeAll, describe } from 'vitest'
 import { consumerTests } from './consumer.ts'
 import { createTests } from './create.ts'

@@ -42,7 +42,7 @@ describe.each(['npm', 'pnpm'] as const)('%s create heddle', (manager) => {
   })
 
   // In the short form, the application tutorial runs such commands with pnpm.
-  it.runIf(isFull || manager === 'npm')('writes a README whose commands work', async () => {
+  it.runIf(isFull || manager === 'npm')('writes a README whose commands work', { tags: ['extended'] }, async () => {
     await created()
     expect(await run(readmeScript(project()))).toMatch(
       /^\S+ pass 1$.+npx heddle add explorer.+'blue'.+of ann, valid until.+"color": ?"blue"/ms,

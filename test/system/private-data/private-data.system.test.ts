@@ -1,5 +1,6 @@
 // Runs three organizations as processes, with direct deliver, and in the long form also with gossip. Org1 and Org2 share collections, and Org3 becomes
 // a member at the end. Every value is a random marker, which is searched for in each node's files, log and decrypted messages.
+// @module-tag extended
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
 import type { PrivateDataWrite } from '@heddle/sdk/types'

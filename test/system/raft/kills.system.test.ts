@@ -1,3 +1,4 @@
+// @module-tag extended
 import { beforeAll, describe, expect, it } from 'vitest'
 import { isFull, suiteSeed } from '../support/settings.ts'
 import { type CampaignReport, killCampaign, lossesWithoutSync } from './kill-campaign.ts'

@@ -1,4 +1,5 @@
 // LevelDB, CouchDB and PostgreSQL must be indistinguishable to chaincode and to other peers.
+// @module-tag extended
 import { mkdtempDisposableSync, mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

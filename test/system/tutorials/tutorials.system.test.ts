@@ -34,8 +34,8 @@ const INSTALLERS = {
 const PATHS = [
   { name: 'getting started', pages: 'docs/getting-started.md', installer: 'npm' },
   { name: 'application', pages: 'docs/tutorials/application/*.md', installer: 'pnpm' },
-  { name: 'network', pages: 'docs/tutorials/network/*.md', installer: 'npm' },
-  { name: 'plugin', pages: 'docs/tutorials/plugin/*.md', installer: 'pnpm' },
+  { name: 'network', pages: 'docs/tutorials/network/*.md', installer: 'npm', tags: ['extended'] },
+  { name: 'plugin', pages: 'docs/tutorials/plugin/*.md', installer: 'pnpm', tags: ['extended'] },
 ]
 
 const servers = new AsyncDisposableStack()
@@ -55,7 +55,7 @@ async function onThisMachine(page: string, port: number): Promise<string> {
 
 for (const path of PATHS)
   for (const [installer, adapt] of Object.entries(INSTALLERS).filter(([each]) => isFull || each === path.installer))
-    describe(`${path.name}, from ${installer}`, () => {
+    describe(`${path.name}, from ${installer}`, { tags: path.tags ?? [] }, () => {
       const cleanups = new AsyncDisposableStack()
       afterAll(() => cleanups.disposeAsync())
       const begin = once(async () => {
