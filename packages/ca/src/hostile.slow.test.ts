@@ -9,6 +9,7 @@ import { newKeyFor, presentedCertificate, signerOfKey } from '@heddle/identity-x
 import { CertificateAuthority, type ManualClock, manualClock, systemRandom } from '@heddle/sdk'
 import fc from 'fast-check'
 import { afterEach, describe, expect, it } from 'vitest'
+import { withCurveParameters } from '../../identity-x509/test/support/identity/hand-made.fixture.ts'
 import {
   certificateIn,
   organizationKeys,
@@ -522,4 +523,6 @@ it('requires a certificate of the organization under mutual TLS', async () => {
   expect(await ask(service.admin)).toContain('"success":true')
   const verdict = await ask(other).catch(() => '')
   expect(verdict).not.toContain('success')
+  const crafted = { privateKey: service.admin.privateKey, certificate: service.admin.certificate + withCurveParameters() }
+  expect(await ask(crafted).catch(() => '')).not.toContain('success')
 })

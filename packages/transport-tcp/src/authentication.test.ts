@@ -5,6 +5,7 @@ import { CertificateAuthority } from '@heddle/identity-x509'
 import { MemoryMetrics, mspConfig, serializeIdentity, systemRandom } from '@heddle/sdk'
 import { pemBlock } from '@heddle/sdk/testing'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { withCurveParameters } from '../../identity-x509/test/support/identity/hand-made.fixture.ts'
 import { RawClient } from '../test/support/raw-client.fixture.ts'
 import { TestNetwork } from '../test/support/tcp.fixture.ts'
 import { ALPN } from './frame.ts'
@@ -218,6 +219,20 @@ describe('the TCP transport rejects', () => {
   it("a client that responds in a node's name", async () => {
     await server({ who: network.enroll('Org1MSP', 'b', 'client') })
     expect(await attempt(await network.node('a'))).toBe('TRANSPORT_PEER_REFUSED WRONG_NAME')
+  })
+
+  it.each([
+    ['a', 'b'],
+    ['b', 'a'],
+  ])('a chain with curve parameters, which could stall OpenSSL, from %s to %s', async (sender) => {
+    const enrolled = (name: string) => {
+      const who = network.enroll('Org1MSP', name)
+      const certificates = who.credentials.certificates + (name === sender ? withCurveParameters() : '')
+      return { ...who, credentials: { ...who.credentials, certificates } }
+    }
+    const { heard: senders } = await server({ who: enrolled('b') })
+    expect(await attempt(await network.node('a', { who: enrolled('a') }))).toMatch(/^TRANSPORT_UNREACHABLE/)
+    expect(senders).toEqual([])
   })
 
   it('a connection without a certificate', async () => {

@@ -1,6 +1,8 @@
-import tls, { type TLSSocket } from 'node:tls'
+import net, { type Socket } from 'node:net'
+import type { TLSSocket } from 'node:tls'
 import { type Admission, type Admitted, type Credentials, TransportError } from '@heddle/api/transport'
 import { backoffDelay, type Clock, microtask, type Random, serverNameOf, withJitter } from '@heddle/api/utilities'
+import { connectScreened } from '@heddle/identity-x509/tls'
 import type { FrameReader, Hello, Lane } from './frame.ts'
 import { handshake } from './handshake.ts'
 import { type TcpLimits, UNRESPONSIVE_AFTER_INTERVALS } from './limits.ts'
@@ -39,7 +41,8 @@ export class Dialer {
   private readonly deps: DialerDeps
   private currentLink: Link | undefined
   private dialing: Promise<Link> | undefined
-  private socket: TLSSocket | undefined
+  /** The TCP socket of the latest attempt. */
+  private socket: Socket | undefined
   /** One-way messages queued while the connection is being established. */
   private queued: { readonly route: RouteName; readonly message: Uint8Array }[] = []
   private queuedBytes = 0
@@ -215,15 +218,13 @@ export class Dialer {
       new TransportError('TRANSPORT_UNREACHABLE', `${self} cannot reach ${to}: ${why}`, { from: self, to }, { cause })
     if (this.stopped) return Promise.reject(new TransportError('TRANSPORT_CLOSED', `${self} is stopped`, { node: self }))
     return new Promise((resolve, reject) => {
-      const socket = tls.connect({
-        ...tlsOptions(credentials()),
-        host: address.host,
-        port: address.port,
+      const options = tlsOptions(credentials())
+      this.socket = net.connect({ host: address.host, port: address.port, noDelay: true })
+      const socket = connectScreened(this.socket, {
+        ...options,
         servername: serverNameOf(address.host),
         checkServerIdentity: () => undefined,
       })
-      socket.setNoDelay(true)
-      this.socket = socket
       const timer = clock.setTimer(limits.handshakeTimeout, () => {
         this.isUnresponsive = true
         reject(unreachable('the connection timed out'))

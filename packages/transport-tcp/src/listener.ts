@@ -3,7 +3,8 @@ import net, { type Socket } from 'node:net'
 import tls, { type TLSSocket } from 'node:tls'
 import { type Credentials, TransportError } from '@heddle/api/transport'
 import type { Clock } from '@heddle/api/utilities'
-import { ConnectionLimit } from '@heddle/api/utilities'
+import { ConnectionLimit, HeddleError } from '@heddle/api/utilities'
+import { acceptScreened } from '@heddle/identity-x509/tls'
 import { ALPN } from './frame.ts'
 import { LINGER_MS, type TcpLimits } from './limits.ts'
 
@@ -119,10 +120,8 @@ export class Listener {
   accept(raw: Socket): void {
     const { limits, clock, connected, dropped } = this.deps
     const address = raw.remoteAddress ?? ''
-    raw.on('error', () => {})
     // From here on, use only the TLS socket, which owns the raw one.
-    const socket = new tls.TLSSocket(raw, {
-      isServer: true,
+    const socket = acceptScreened(raw, {
       secureContext: this.context,
       requestCert: true,
       rejectUnauthorized: false,
@@ -132,11 +131,15 @@ export class Listener {
     this.pending.add(socket)
     const release = this.limit.add(socket)
     const timer = clock.setTimer(limits.handshakeTimeout, () => socket.destroy())
-    socket.on('error', () => socket.destroy())
+    let reason = 'NOT_GREETED'
+    socket.on('error', (error) => {
+      if (error instanceof HeddleError) reason = error.code
+      socket.destroy()
+    })
     socket.once('close', () => {
       timer.cancel()
       this.sockets.delete(socket)
-      if (this.pending.delete(socket)) dropped('NOT_GREETED', address)
+      if (this.pending.delete(socket)) dropped(reason, address)
     })
     socket.once('secure', () => {
       timer.cancel()

@@ -1,8 +1,10 @@
 import { once } from 'node:events'
 import { type ClientHttp2Session, connect } from 'node:http2'
+import net from 'node:net'
 import { addAbortSignal, Readable } from 'node:stream'
-import tls, { type ConnectionOptions } from 'node:tls'
+import type { ConnectionOptions, TLSSocket } from 'node:tls'
 import type { Lease } from '@heddle/api/utilities'
+import { connectScreened } from '@heddle/identity-x509/tls'
 import { formatAddress } from '@heddle/sdk/host'
 import type { Address } from '@heddle/sdk/types'
 import { GrpcClientStream, SESSION_OPTIONS } from './client-stream.ts'
@@ -42,7 +44,7 @@ export class GrpcConnection {
 
   private constructor(
     private readonly address: string,
-    private readonly socket: tls.TLSSocket,
+    private readonly socket: TLSSocket,
   ) {
     this.certificate = socket.getPeerCertificate().raw
     this.session = connect(`https://${address}`, { ...SESSION_OPTIONS, createConnection: () => socket })
@@ -53,7 +55,8 @@ export class GrpcConnection {
 
   /** Rejects with the error of Node's TLS client, or when the signal aborts. */
   static async dial(options: ConnectionOptions & Address, signal: AbortSignal): Promise<GrpcConnection> {
-    const socket = tls.connect({ ...options, ALPNProtocols: ['h2'] }).on('error', () => {})
+    const raw = net.connect({ host: options.host, port: options.port, noDelay: true })
+    const socket = connectScreened(raw, { ...options, ALPNProtocols: ['h2'] }).on('error', () => {})
     try {
       await once(socket, 'secureConnect', { signal })
       return new GrpcConnection(formatAddress(options), socket)

@@ -5,6 +5,7 @@ import { connect } from 'node:net'
 import { Block, BlockMessage, Envelope } from '@heddle/api/model'
 import { CertificateAuthority, createNetwork, type Network, pinoLogger, systemClock, systemRandom } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { withCurveParameters } from '../../../identity-x509/test/support/identity/hand-made.fixture.ts'
 import { renamedGenesis } from '../../test/genesis.fixture.ts'
 import { type FabricServices, serveFabric } from '../serve.ts'
 import { MAX_BODY_BYTES } from './form.ts'
@@ -294,9 +295,9 @@ describe('channel participation over TLS', () => {
       endpoint: (_node, role) => (role === 'orderer' ? { tls } : undefined),
     })
     const port = Number(fabric.adminAddress(ORDERER)!.split(':')[1])
-    const list = (authority: CertificateAuthority | undefined, method = 'GET', path = CHANNELS) => {
+    const list = (authority: CertificateAuthority | undefined, method = 'GET', path = CHANNELS, chain = '') => {
       const issued = authority?.issueTls('admin', ['admin'])
-      const options = issued === undefined ? {} : { key: issued.privateKey!, cert: issued.certificate }
+      const options = issued === undefined ? {} : { key: issued.privateKey!, cert: issued.certificate + chain }
       return reply(httpsRequest({ host: 'localhost', port, method, path, ca: own!.certificate, agent: false, ...options }))
     }
     expect((await list(own)).status).toBe(200)
@@ -305,6 +306,9 @@ describe('channel participation over TLS', () => {
     })
     await expect(list(clients)).rejects.toMatchObject({
       code: expect.stringMatching(/ECONNRESET|ERR_SSL_TLSV1_ALERT_UNKNOWN_CA|EPIPE/),
+    })
+    await expect(list(own, 'GET', CHANNELS, withCurveParameters())).rejects.toMatchObject({
+      code: expect.stringMatching(/ECONNRESET|EPIPE/),
     })
     // The log records who made a change.
     expect((await list(own, 'DELETE', `${CHANNELS}/main`)).status).toBe(204)

@@ -9,6 +9,7 @@ import { derElement } from '../crypto/der-writer.ts'
 import { holdsWithSmallOrder } from '../crypto/ed25519-small-order.ts'
 import { type Certificate, Oid, type SubjectPublicKey } from './certificate.ts'
 import { certificateOutline } from './fast-certificate-parser.ts'
+import { checkImportable } from './importable-key.ts'
 import { isUnpadded, scalarsOf } from './lax-signature.ts'
 
 /**
@@ -33,12 +34,6 @@ export const ORDERS: Readonly<Record<string, bigint>> = {
   '1.3.132.0.35':
     0x01fffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffa51868783bf2f966b7fcc0148f709a5d03bb5c9b8899c47aebb6fb71e91386409n,
 }
-
-/** The identifiers of keys that Heddle may verify with: ECDSA, RSA, Ed25519, Ed448, and NIST's arc for ML-DSA and SLH-DSA. */
-const KEY_ALGORITHM = /^(?:1\.2\.840\.(?:10045\.2\.1|113549\.1\.1\.1)|1\.3\.101\.11[23]|2\.16\.840\.1\.101\.3\.4\.3\.\d+)$/
-
-/** The first byte of an uncompressed point (SEC 1, 2.3.3). */
-const UNCOMPRESSED = 4
 
 const imported = new WeakMap<SubjectPublicKey, Map<string, PublicKey | KeyObject>>()
 
@@ -132,17 +127,9 @@ function cachedKeyObject(key: SubjectPublicKey): KeyObject {
 }
 
 /** Imports a key into node:crypto. Throws if its type is unknown, if OpenSSL rejects it, or if it is a point in a form that Go does not read. */
-export function keyObjectOf({ spki, algorithm, curve, bits }: SubjectPublicKey): KeyObject {
-  // OpenSSL also reads curves under other identifiers, such as that of SM2, and crafted parameters keep it busy for a quarter of a second.
-  if (!KEY_ALGORITHM.test(algorithm)) throw new CryptoError('CRYPTO_BAD_KEY', 'not a known type of key', { algorithm })
-  // Node 22.22 and 24.6 accept the point at infinity and crash when it is used. A compressed P-224 point takes
-  // milliseconds to load.
-  if (algorithm === Oid.EC_PUBLIC_KEY && bits[0] !== UNCOMPRESSED)
-    throw new CryptoError('CRYPTO_BAD_KEY', 'not an uncompressed point', { algorithm })
-  // OpenSSL would compute with a stranger's curve parameters, and gives a copy of a known curve that curve's name.
-  if (algorithm === Oid.EC_PUBLIC_KEY && curve === undefined)
-    throw new CryptoError('CRYPTO_BAD_KEY', 'not a named curve', { algorithm })
-  return createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' })
+export function keyObjectOf(key: SubjectPublicKey): KeyObject {
+  checkImportable(key)
+  return createPublicKey({ key: Buffer.from(key.spki), format: 'der', type: 'spki' })
 }
 
 /**

@@ -40,10 +40,15 @@ export function keyCost({ algorithm, curve, bits }: SubjectPublicKey): number {
   return der.failed ? UNKNOWN_KEY_MS : VERIFICATION_MS[Oid.P256]! + RSA_MS_PER_CUBIC_BYTE * modulus.length ** 2 * exponent.length
 }
 
+/** Returns the cost of trying a key as that of a certificate's issuer. */
+export function issuerKeyCost(key: SubjectPublicKey): number {
+  return Math.max(ISSUER_MS, keyCost(key))
+}
+
 /** Returns the cost of trying each of some CAs as the issuer of a certificate. A key that several of them have is tried once. */
 export function issuerCost(authorities: readonly Certificate[]): number {
   const keys = new Map(authorities.map(({ publicKey }) => [Buffer.from(publicKey.spki).toString('latin1'), publicKey]))
-  return sum(keys.values(), (key) => Math.max(0, keyCost(key) - ISSUER_MS)) + authorities.length * ISSUER_MS
+  return sum(keys.values(), (key) => issuerKeyCost(key) - ISSUER_MS) + authorities.length * ISSUER_MS
 }
 
 /** Returns the cost of comparing the names of a certificate with the constraints of some CAs. It is 0 only if they have none. */

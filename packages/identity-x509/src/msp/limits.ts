@@ -10,6 +10,8 @@ export const MAX_ISSUER_SEARCH_MS = 4
 export const MAX_MSP_LOAD_MS = 100
 /** The work of checking one identity that a request brings: parsing its certificate, finding its issuer, and verifying one signature. */
 export const MAX_IDENTITY_CHECK_MS = 10
+/** The work of loading and verifying the certificates that the remote side sends in a TLS handshake, which OpenSSL does on the event loop. */
+export const MAX_TLS_CHAIN_MS = 25
 /** Work that takes less than this is done at once, because handing it to another thread would save little. */
 export const MAX_INLINE_MS = 0.5
 /** The new identities of one MSP for which requests may wait. Anyone can forge them, so the queue needs a bound. */

@@ -107,3 +107,7 @@ export function revocationList(issuer: HandMade, serialNumbers: readonly Uint8Ar
 }
 
 export const pems = (all: readonly HandMade[]): string[] => all.map(({ certificate }) => certificate)
+
+/** Returns a certificate whose key spells out its curve. This curve is harmless, but crafted ones keep OpenSSL busy. */
+export const withCurveParameters = (): string =>
+  authority({ key: generateKeyPairSync('ec', { namedCurve: 'prime256v1', paramEncoding: 'explicit' }) }).certificate

@@ -1,0 +1,74 @@
+import { createCipheriv } from 'node:crypto'
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { ContentType, HandshakeReader } from './handshake-reader.ts'
+
+const hex = (text: string): Buffer => Buffer.from(text, 'hex')
+
+/** The server's handshake traffic secret in RFC 8448, section 3, and the key and IV that the RFC derives from it. */
+const KEYS = { suite: 'TLS_AES_128_GCM_SHA256', secret: hex('b67b7d690cc16c4e75e54213cb2d37b4e9c912bcded9105d42befd59d391ad38') }
+const [KEY, IV] = [hex('3fce516009c21727d0f2e4e86ee403bc'), hex('5d313eb2671276ee13000b30')]
+
+function vector(lengthBytes: number, ...parts: readonly Uint8Array[]): Buffer {
+  const content = Buffer.concat(parts)
+  const length = Buffer.alloc(lengthBytes)
+  length.writeUIntBE(content.length, 0, lengthBytes)
+  return Buffer.concat([length, content])
+}
+const message = (type: number, ...parts: readonly Uint8Array[]) => Buffer.concat([Buffer.of(type), vector(3, ...parts)])
+const record = (type: number, content: Uint8Array) => Buffer.concat([Buffer.of(type, 3, 3), vector(2, content)])
+
+function encrypted(fragment: Uint8Array, sequence: number, padding = 0): Buffer {
+  const inner = Buffer.concat([fragment, Buffer.of(ContentType.HANDSHAKE), Buffer.alloc(padding)])
+  const header = record(ContentType.APPLICATION_DATA, Buffer.alloc(inner.length + 16)).subarray(0, 5)
+  const cipher = createCipheriv('aes-128-gcm', KEY, IV.with(11, IV[11]! ^ sequence)).setAAD(header)
+  return Buffer.concat([header, cipher.update(inner), cipher.final(), cipher.getAuthTag()])
+}
+
+const tls12List = (all: readonly Uint8Array[]) => message(11, vector(3, ...all.map((each) => vector(3, each))))
+const tls13List = (all: readonly Uint8Array[]) =>
+  message(11, vector(1, hex('0b')), vector(3, ...all.flatMap((each) => [vector(3, each), vector(2, hex('0005'))])))
+
+it('finds the same certificates wherever the records are cut', () => {
+  const certificates = fc.array(fc.uint8Array({ maxLength: 300 }).map(Buffer.from), { maxLength: 4 })
+  fc.assert(
+    fc.property(certificates, fc.array(fc.nat(), { maxLength: 20 }), fc.nat(40), fc.boolean(), (all, cuts, padding, isTls13) => {
+      const flight = Buffer.concat([message(13, hex('0b0000')), (isTls13 ? tls13List : tls12List)(all), message(15, hex('0b'))])
+      const ends = [...cuts.map((cut) => cut % flight.length).toSorted((a, b) => a - b), flight.length]
+      const reader = new HandshakeReader()
+      const found = ends.flatMap((end, index) => {
+        const fragment = flight.subarray(ends[index - 1] ?? 0, end)
+        return isTls13
+          ? reader.read(encrypted(fragment, index, padding), KEYS)
+          : reader.read(record(ContentType.HANDSHAKE, fragment), undefined)
+      })
+      expect(found).toEqual(all)
+    }),
+  )
+})
+
+it('is not shifted by a hello that a ChangeCipherSpec interrupts', () => {
+  const reader = new HandshakeReader()
+  const hello = message(1, Buffer.alloc(500))
+  reader.read(record(ContentType.HANDSHAKE, hello.subarray(0, 10)), undefined)
+  reader.read(record(ContentType.CHANGE_CIPHER_SPEC, Buffer.of(1)), undefined)
+  reader.read(record(ContentType.HANDSHAKE, hello.subarray(10)), undefined)
+  expect(reader.read(encrypted(tls13List([hex('aa')]), 0), KEYS)).toEqual([hex('aa')])
+})
+
+it.each([
+  ['before the keys are known', encrypted(tls13List([]), 0), undefined, 'unexpected record'],
+  ['under other keys', encrypted(tls13List([]), 1), KEYS, 'authenticate'],
+  ['of an unknown cipher suite', encrypted(tls13List([]), 0), { ...KEYS, suite: 'TLS_AES_128_CCM_SHA256' }, 'cipher suite'],
+  ['with compressed certificates', encrypted(message(25, hex('00')), 0), KEYS, 'compressed'],
+  ['with a truncated list', encrypted(message(11, hex('00000004000009aa')), 0), KEYS, 'truncated'],
+])('refuses a record %s', (_what, bytes, keys, reason) => {
+  expect(() => new HandshakeReader().read(bytes, keys)).toThrow(reason)
+})
+
+it('refuses a flood of records', () => {
+  const reader = new HandshakeReader()
+  const read = () => reader.read(record(ContentType.CHANGE_CIPHER_SPEC, Buffer.of(1)), undefined)
+  for (let count = 0; count < 100; count++) read()
+  expect(read).toThrow('too many records')
+})

@@ -1,0 +1,233 @@
+import { generateKeyPairSync, randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import net, { type AddressInfo, type Socket } from 'node:net'
+import { buffer } from 'node:stream/consumers'
+import tls, { type SecureContextOptions, type TLSSocket } from 'node:tls'
+import { afterEach, describe, expect, it } from 'vitest'
+import { element, sequence } from '../../test/support/crypto/der.fixture.ts'
+import {
+  authority,
+  ecKey,
+  extension,
+  type HandMade,
+  member,
+  pems,
+  rsaKey,
+  times,
+  withCurveParameters,
+} from '../../test/support/identity/hand-made.fixture.ts'
+import { acceptScreened, connectScreened, screenClients } from './screened-tls.ts'
+
+const root = authority()
+const leaf = member(root)
+const credentials = (own: HandMade = leaf, ...chain: readonly string[]): SecureContextOptions => ({
+  key: own.key.privateKey!.export({ type: 'pkcs8', format: 'pem' }),
+  cert: [own.certificate, ...chain].join(''),
+})
+
+const cleanups: (() => unknown)[] = []
+afterEach(() => {
+  for (const cleanup of cleanups.splice(0)) cleanup()
+})
+
+function closedLater<S extends Socket>(socket: S): S {
+  cleanups.push(() => socket.destroy())
+  return socket.on('error', () => {})
+}
+
+async function listen(server: net.Server): Promise<{ host: string; port: number }> {
+  cleanups.push(() => server.close())
+  await once(server.on('connection', closedLater).listen(0, '127.0.0.1'), 'listening')
+  return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
+}
+
+const UNVERIFIED = { requestCert: true, rejectUnauthorized: false }
+
+/** Connects an ordinary socket with the options `theirs` to a screened one. `screened` rejects if the handshake is refused. */
+type Pairing = (
+  theirs: SecureContextOptions,
+  ours?: SecureContextOptions,
+) => Promise<{ readonly screened: Promise<TLSSocket>; readonly remote: Promise<TLSSocket> }>
+
+const secured = (socket: TLSSocket, event: string): Promise<TLSSocket> => once(closedLater(socket), event).then(() => socket)
+const dial = (options: tls.ConnectionOptions): Promise<TLSSocket> =>
+  optional(secured(tls.connect({ ...UNVERIFIED, ...options }), 'secureConnect'))
+function optional<T>(promise: Promise<T>): Promise<T> {
+  promise.catch(() => {})
+  return promise
+}
+function firstClientOf(server: tls.Server): Promise<TLSSocket> {
+  return new Promise((resolve, reject) => {
+    server.once('secureConnection', (socket) => resolve(closedLater(socket))).once('tlsClientError', reject)
+  })
+}
+
+const PAIRINGS: Readonly<Record<string, Pairing>> = {
+  async connectScreened(theirs, ours) {
+    const server = tls.createServer({ ...UNVERIFIED, ...theirs })
+    const raw = net.connect(await listen(server))
+    const screened = secured(connectScreened(raw, { ...UNVERIFIED, ...credentials(), ...ours }), 'secureConnect')
+    return { screened, remote: optional(firstClientOf(server)) }
+  },
+  async acceptScreened(theirs, ours) {
+    const server = net.createServer()
+    const remote = dial({ ...(await listen(server)), ...theirs })
+    const [raw] = await once(server, 'connection')
+    return { screened: secured(acceptScreened(raw, { ...UNVERIFIED, ...credentials(), ...ours }), 'secure'), remote }
+  },
+  async screenClients(theirs, ours) {
+    const server = tls.createServer({ ...UNVERIFIED, ...credentials(), ...ours })
+    screenClients(server)
+    const address = await listen(server)
+    return { screened: firstClientOf(server), remote: dial({ ...address, ...theirs }) }
+  },
+}
+
+const PROTOCOLS: Readonly<Record<string, SecureContextOptions>> = {
+  'TLS 1.2': { maxVersion: 'TLSv1.2' },
+  'TLS 1.3 with AES-128': { ciphers: 'TLS_AES_128_GCM_SHA256' },
+  'TLS 1.3 with AES-256': { ciphers: 'TLS_AES_256_GCM_SHA384' },
+  'TLS 1.3 with ChaCha20': { ciphers: 'TLS_CHACHA20_POLY1305_SHA256' },
+}
+
+const dnsNames = (count: number) =>
+  extension('551d11', sequence(...times(count, (i) => element(0x82, Buffer.from(`n${i}.test`)))))
+
+describe.each(Object.entries(PAIRINGS))('%s', (name, pair) => {
+  describe.each(Object.entries(PROTOCOLS))('with %s', (_protocol, protocol) => {
+    it('carries data in both directions, and knows the certificate and the address of the remote side', async () => {
+      const pairing = await pair({ ...credentials(leaf, root.certificate), ...protocol })
+      const [screened, remote] = await Promise.all([pairing.screened, pairing.remote])
+      expect(screened.getPeerCertificate().subject.CN).toBe('a user')
+      expect([screened.remoteAddress, screened.remotePort]).toEqual(['127.0.0.1', remote.localPort])
+      const sent = randomBytes(300_000)
+      screened.pipe(screened)
+      expect((await buffer(remote.end(sent))).equals(sent)).toBe(true)
+    })
+
+    it('refuses a key with curve parameters behind a good certificate', async () => {
+      const { screened } = await pair({ ...credentials(leaf, root.certificate, withCurveParameters()), ...protocol })
+      await expect(screened).rejects.toMatchObject({ code: 'CRYPTO_BAD_KEY' })
+    })
+
+    it('finds a certificate in a message that spans several records', async () => {
+      const large = authority({ extensions: [extension('2a0304', element(0x04, Buffer.alloc(20_000, 0xff)))] }).certificate
+      await (await pair({ ...credentials(leaf, large), ...protocol })).screened
+      const { screened } = await pair({ ...credentials(leaf, large, withCurveParameters()), ...protocol })
+      await expect(screened).rejects.toMatchObject({ code: 'CRYPTO_BAD_KEY' })
+    })
+  })
+
+  it('reads a handshake in which the server asks for a second hello', async () => {
+    // The client's first hello has no key share for this curve.
+    const curve = { ecdhCurve: 'secp384r1' }
+    const retried = (theirs: SecureContextOptions) =>
+      name === 'connectScreened' ? pair({ ...theirs, ...curve }) : pair(theirs, curve)
+    await (await retried(credentials())).screened
+    await expect((await retried(credentials(leaf, withCurveParameters()))).screened).rejects.toMatchObject({
+      code: 'CRYPTO_BAD_KEY',
+    })
+  })
+
+  it('does not renegotiate, which would hide a second list of certificates', async () => {
+    const pairing = await pair({ ...credentials(), maxVersion: 'TLSv1.2' })
+    const [screened, remote] = await Promise.all([pairing.screened, pairing.remote])
+    screened.resume()
+    remote.resume().renegotiate({}, () => {})
+    const [error] = await once(screened, 'error')
+    expect(error.message).toBe('TLS renegotiation is not supported')
+  })
+
+  it('keeps unread data after both sides have ended', async () => {
+    const pairing = await pair(credentials())
+    const [screened, remote] = await Promise.all([pairing.screened, pairing.remote])
+    screened.end()
+    remote.resume().end('last words')
+    await once(remote, 'close')
+    expect(String(await buffer(screened))).toBe('last words')
+  })
+
+  it('stops reading from the network while the application does not read', async () => {
+    const pairing = await pair(credentials())
+    const [screened, remote] = await Promise.all([pairing.screened, pairing.remote])
+    const size = 32 * 1024 * 1024
+    remote.resume().end(Buffer.alloc(size))
+    await once(screened, 'readable')
+    // Without backpressure, every turn of the event loop would take more of the data.
+    for (let turn = 0; turn < 200; turn++) await new Promise(setImmediate)
+    expect(remote.writableFinished).toBe(false)
+    expect(await buffer(screened)).toHaveLength(size)
+  })
+})
+
+describe('the certificates of the remote side', () => {
+  const chainOf = (count: number, key: () => HandMade['key']) => pems(times(count, () => authority({ key: key() }, root)))
+
+  it.each([
+    ['ten CAs with P-521 keys', () => chainOf(10, () => ecKey('P-521'))],
+    ['four CAs with RSA keys of 8,192 bits', () => chainOf(4, () => rsaKey(1024))],
+    ['an Ed25519 key', () => chainOf(1, () => generateKeyPairSync('ed25519'))],
+    ['a thousand host names', () => pems([member(root, { extensions: [dnsNames(1000)] })])],
+  ])('may have %s', async (_what, chain) => {
+    const { screened } = await PAIRINGS.screenClients!(credentials(leaf, ...chain()))
+    expect((await screened).getPeerCertificate().subject.CN).toBe('a user')
+  })
+
+  it.each([
+    ['sixty CAs', () => chainOf(60, ecKey)],
+    ['three RSA keys with huge exponents', () => chainOf(3, () => rsaKey(384, Buffer.alloc(383, 0xff)))],
+    ['three thousand host names', () => pems([member(root, { extensions: [dnsNames(3000)] })])],
+  ])('are too expensive with %s', async (_what, chain) => {
+    const { screened } = await PAIRINGS.screenClients!(credentials(leaf, ...chain()))
+    await expect(screened).rejects.toMatchObject({ code: 'IDENTITY_TOO_EXPENSIVE' })
+  })
+})
+
+describe('a screened server', () => {
+  async function serve(options: tls.TlsOptions = {}) {
+    const server = tls.createServer({ ...UNVERIFIED, ...credentials(), ...options })
+    screenClients(server)
+    return { server, address: await listen(server) }
+  }
+
+  it.each(['TLSv1.2', 'TLSv1.3'] as const)('resumes a session of %s', async (maxVersion) => {
+    const { server, address } = await serve({ maxVersion })
+    const [session] = await once(closedLater(tls.connect({ ...UNVERIFIED, ...address, ...credentials() })).resume(), 'session')
+    const accepted = new Promise<TLSSocket>((resolve) => {
+      server.on('secureConnection', (socket) => socket.isSessionReused() && resolve(socket))
+    })
+    const client = await dial({ ...address, session })
+    expect((await accepted).remotePort).toBe(client.localPort)
+  })
+
+  it('still refuses a client that its CAs have not certified', async () => {
+    const { server, address } = await serve({ ca: authority().certificate, rejectUnauthorized: true })
+    const accepted = firstClientOf(server)
+    void dial({ ...address, ...credentials() })
+    await expect(accepted).rejects.toThrow()
+  })
+
+  it('refuses a hello in the format of SSL 2, whose end it could not find', async () => {
+    const { server, address } = await serve()
+    closedLater(net.connect(address)).write(Buffer.from('802e0103030015', 'hex'))
+    await expect(firstClientOf(server)).rejects.toThrow('does not speak TLS')
+  })
+})
+
+describe('a screened client', () => {
+  it('does not offer finite-field Diffie-Hellman', async () => {
+    const own = member(root, { key: generateKeyPairSync('rsa', { modulusLength: 2048 }) })
+    const theirs = { ...credentials(own), maxVersion: 'TLSv1.2', dhparam: 'auto', ciphers: 'DHE-RSA-AES128-GCM-SHA256' } as const
+    await dial(await listen(tls.createServer(theirs)))
+    await expect((await PAIRINGS.connectScreened!(theirs)).screened).rejects.toThrow('handshake failure')
+  })
+
+  it('reports the error of its TCP socket', async () => {
+    const server = net.createServer()
+    const address = await listen(server)
+    await once(server.close(), 'close')
+    await expect(secured(connectScreened(net.connect(address), {}), 'secureConnect')).rejects.toMatchObject({
+      code: 'ECONNREFUSED',
+    })
+  })
+})
