@@ -7,6 +7,8 @@ import { ContentType, type HandshakeKeys, HandshakeReader, RECORD_HEADER_BYTES }
 
 /** What a TLS socket does not know about its connection unless it is directly on the TCP socket. */
 const ADDRESSES = ['remoteAddress', 'remotePort', 'remoteFamily', 'localAddress', 'localPort', 'localFamily'] as const
+/** The methods that would otherwise have no effect there. */
+const SETTINGS = ['ref', 'unref', 'setNoDelay', 'setKeepAlive'] as const
 const CONTENT_TYPES: ReadonlySet<number> = new Set(Object.values(ContentType))
 
 /**
@@ -54,6 +56,11 @@ export class ScreenedStream extends Duplex {
     if (this.socket !== undefined) return
     this.socket = socket
     for (const name of ADDRESSES) Object.defineProperty(socket, name, { get: () => this.raw[name], configurable: true })
+    for (const name of SETTINGS)
+      socket[name] = (...settings: unknown[]) => {
+        Reflect.apply(this.raw[name], this.raw, settings)
+        return socket
+      }
     socket.prependOnceListener('secure', () => {
       this.protocol = socket.getProtocol()
       this.secret = undefined

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import tls, { type SecureContextOptions, type TLSSocket } from 'node:tls'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { element, sequence } from '../../test/support/crypto/der.fixture.ts'
 import {
   authority,
@@ -220,6 +220,15 @@ describe('a screened client', () => {
     const theirs = { ...credentials(own), maxVersion: 'TLSv1.2', dhparam: 'auto', ciphers: 'DHE-RSA-AES128-GCM-SHA256' } as const
     await dial(await listen(tls.createServer(theirs)))
     await expect((await PAIRINGS.connectScreened!(theirs)).screened).rejects.toThrow('handshake failure')
+  })
+
+  it('passes its settings on to its TCP socket', async () => {
+    const raw = net.connect(await listen(tls.createServer(credentials())))
+    const [unref, setNoDelay] = [vi.spyOn(raw, 'unref'), vi.spyOn(raw, 'setNoDelay')]
+    const socket = await secured(connectScreened(raw, UNVERIFIED), 'secureConnect')
+    expect(socket.unref().setNoDelay(true)).toBe(socket)
+    expect(unref).toHaveBeenCalled()
+    expect(setNoDelay).toHaveBeenCalledWith(true)
   })
 
   it('reports the error of its TCP socket', async () => {

@@ -6,7 +6,7 @@ import { ScreenedStream } from './screened-stream.ts'
  * Starts TLS as the client, like `tls.connect`, but refuses a server whose certificates would be slow to load or verify. The refusal is
  * an `error` of the returned socket, such as CRYPTO_BAD_KEY or IDENTITY_TOO_EXPENSIVE. Whether the server is trusted still depends on `options`.
  *
- * @param raw a TCP socket, which may still be connecting. Set options such as `noDelay` on this socket. Closing either socket closes both.
+ * @param raw a TCP socket, which may still be connecting. Closing either socket closes both.
  */
 export function connectScreened(raw: Socket, options: ConnectionOptions): TLSSocket {
   // With finite-field Diffie-Hellman in TLS 1.2, the server could choose a group in which the key exchange is slow.
