@@ -12,12 +12,17 @@ const key = privateKey!
 const crafted = certificate + withCurveParameters()
 
 describe.each([
-  ['requires', { clientAuthorities: [authority.certificate] }, false],
-  ['only asks for', {}, true],
-])('a connection to a server that %s a client certificate', (_what, clients, requestsCertificate) => {
+  ['requires a client certificate', { clientAuthorities: [authority.certificate] }, {}],
+  ['only asks for a client certificate', {}, { requestsCertificate: true }],
+  [
+    'shares its port',
+    { clientAuthorities: [authority.certificate] },
+    { transport: { sharesPort: true, adopt: () => expect.unreachable() } },
+  ],
+])('a connection to a server that %s', (_what, clients, options) => {
   async function call(serverChain: string, clientChain: string): Promise<Uint8Array> {
     const [host, tls] = ['127.0.0.1', { key, certificate: serverChain, ...clients }]
-    const server = await GrpcServer.listen({ host, port: 0, tls, requestsCertificate, logger: silentLogger, methods: {} })
+    const server = await GrpcServer.listen({ host, port: 0, tls, ...options, logger: silentLogger, methods: {} })
     onTestFinished(() => server.stop())
     const target = { host, port: server.port, servername: 'localhost', ca: authority.certificate, key, cert: clientChain }
     using connection = await GrpcConnection.dial(target, new AbortController().signal)

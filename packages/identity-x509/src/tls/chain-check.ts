@@ -1,11 +1,19 @@
 import { CryptoError, IdentityError } from '@heddle/api/identity'
-import { issuerKeyCost, parseCost } from '../msp/check-cost.ts'
-import { certificateOutline, parsePublicKey } from '../msp/fast-certificate-parser.ts'
+import { Oid } from '../msp/certificate-fields.ts'
+import { issuerKeyCost } from '../msp/check-cost.ts'
+import { certificateOutline, extensionsOf, parsePublicKey } from '../msp/fast-certificate-parser.ts'
 import { checkImportable } from '../msp/importable-key.ts'
 import { MAX_TLS_CHAIN_MS } from '../msp/limits.ts'
 
-/** OpenSSL parses far faster than the library that `parseCost` estimates, but it also compares each name with each constraint. */
-const PARSE_SHARE = 0.25
+// The work of OpenSSL 3.5, in milliseconds for its densest input. It is counted in bytes and not in ASN.1 elements, because OpenSSL
+// also reads lax encodings, in which elements could hide from a count.
+
+/** Parsing a byte. */
+const BYTE_MS = 4e-4
+/** Comparing every name with every name constraint, for each pair of their bytes. */
+const CONSTRAINT_MS = 2e-6
+/** Copying the issuer's name for every CRL distribution point that is relative to it, for each pair of their bytes. */
+const DISTRIBUTION_POINT_MS = 2e-5
 
 /**
  * Checks that OpenSSL can load and verify the DER certificates of a TLS handshake quickly. This does not decide whether they are trusted.
@@ -13,20 +21,32 @@ const PARSE_SHARE = 0.25
  * @throws CryptoError CRYPTO_BAD_DER, CRYPTO_BAD_KEY; IdentityError IDENTITY_TOO_EXPENSIVE
  */
 export function checkChain(certificates: Iterable<Uint8Array>): void {
-  let costMs = 0
+  let [ownCosts, nameBytes, constraintBytes] = [0, 0, 0]
   for (const certificate of certificates) {
     const outline = certificateOutline(certificate)
-    if (outline === undefined) throw new CryptoError('CRYPTO_BAD_DER', "the remote side's TLS certificate is not in DER", {})
+    if (outline === undefined) throw new CryptoError('CRYPTO_BAD_DER', "the remote side's TLS certificate is malformed", {})
     const key = parsePublicKey(outline.spki)
     if (key === undefined)
-      throw new CryptoError('CRYPTO_BAD_KEY', "a key in the remote side's TLS certificates has parameters of its own", {})
+      throw new CryptoError(
+        'CRYPTO_BAD_KEY',
+        "a key in the remote side's TLS certificates is malformed or has explicit parameters",
+        {},
+      )
     checkImportable(key)
-    costMs += issuerKeyCost(key) + PARSE_SHARE * parseCost(outline, true)
+    const extensions = extensionsOf(outline.rest)
+    // If the extensions are in an unusual form, any of them might fill the whole field.
+    const bytesOf = (id: string): number =>
+      extensions === undefined ? outline.rest.length : (extensions.get(id)?.value.length ?? 0)
+    ownCosts += issuerKeyCost(key) + BYTE_MS * certificate.length
+    ownCosts += DISTRIBUTION_POINT_MS * bytesOf(Oid.CRL_DISTRIBUTION_POINTS) * outline.issuer.length
+    nameBytes += outline.subject.length + bytesOf(Oid.SUBJECT_ALT_NAME)
+    constraintBytes += bytesOf(Oid.NAME_CONSTRAINTS)
+    const costMs = Math.ceil(ownCosts + CONSTRAINT_MS * nameBytes * constraintBytes)
     if (costMs > MAX_TLS_CHAIN_MS)
       throw new IdentityError(
         'IDENTITY_TOO_EXPENSIVE',
         "the remote side's TLS certificates would take too long to check; it needs a shorter chain, faster keys or fewer names",
-        { costMs: Math.ceil(costMs), limitMs: MAX_TLS_CHAIN_MS, contributor: 'the TLS certificates' },
+        { costMs, limitMs: MAX_TLS_CHAIN_MS, contributor: 'the TLS certificates' },
       )
   }
 }

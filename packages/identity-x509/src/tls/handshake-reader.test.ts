@@ -1,4 +1,5 @@
 import { createCipheriv } from 'node:crypto'
+import { MalformedError } from '@heddle/api/utilities'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { ContentType, HandshakeReader } from './handshake-reader.ts'
@@ -47,13 +48,44 @@ it('finds the same certificates wherever the records are cut', () => {
   )
 })
 
-it('is not shifted by a hello that a ChangeCipherSpec interrupts', () => {
+const plain = (content: Uint8Array) => record(ContentType.HANDSHAKE, content)
+const CHANGE = record(ContentType.CHANGE_CIPHER_SPEC, Buffer.of(1))
+
+it('lets no certificate through unseen, whatever records come between its parts', () => {
+  const certificate = Buffer.alloc(200, 0xaa)
+  const list = tls12List([certificate])
+  const noise = fc.constantFrom(
+    CHANGE,
+    record(ContentType.CHANGE_CIPHER_SPEC, hex('')),
+    record(ContentType.ALERT, hex('015a')),
+    plain(hex('')),
+  )
+  fc.assert(
+    fc.property(
+      fc.array(fc.tuple(fc.array(noise, { maxLength: 3 }), fc.nat(list.length)), { minLength: 1, maxLength: 4 }),
+      (parts) => {
+        const starts = [0, ...parts.slice(1).map(([, at]) => at)].toSorted((a, b) => a - b)
+        const records = parts.flatMap(([before], index) => [...before, plain(list.subarray(starts[index], starts[index + 1]))])
+        const reader = new HandshakeReader()
+        let found: Uint8Array[]
+        try {
+          found = records.flatMap((each) => reader.read(each, undefined))
+        } catch (error) {
+          return void expect(error).toBeInstanceOf(MalformedError)
+        }
+        expect(found).toEqual([certificate])
+      },
+    ),
+    { numRuns: 1000 },
+  )
+})
+
+it.each([
+  ['plain text after the keys', [[plain(tls12List([])), KEYS]]],
+  ['a message that is partly encrypted', [[plain(hex('0100ffff'))], [encrypted(tls13List([]), 0), KEYS]]],
+] as const)('refuses %s, which could shift the encrypted messages', (_what, records) => {
   const reader = new HandshakeReader()
-  const hello = message(1, Buffer.alloc(500))
-  reader.read(record(ContentType.HANDSHAKE, hello.subarray(0, 10)), undefined)
-  reader.read(record(ContentType.CHANGE_CIPHER_SPEC, Buffer.of(1)), undefined)
-  reader.read(record(ContentType.HANDSHAKE, hello.subarray(10)), undefined)
-  expect(reader.read(encrypted(tls13List([hex('aa')]), 0), KEYS)).toEqual([hex('aa')])
+  expect(() => records.map(([bytes, keys]) => reader.read(bytes, keys))).toThrow(MalformedError)
 })
 
 it.each([

@@ -13,6 +13,8 @@ const COMPRESSED_CERTIFICATE = 25
 const MESSAGE_HEADER_BYTES = 4
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
+/** The encrypted Finished of TLS 1.2 with the longest IV, MAC and minimal padding. */
+const MAX_FINISHED_BYTES = 96
 /** An ordinary handshake has fewer than ten records. A flood of tiny ones would be slow to reassemble. */
 const MAX_RECORDS = 100
 
@@ -32,14 +34,15 @@ export interface HandshakeKeys {
 }
 
 /**
- * Finds the certificates in the records that the remote side of a TLS handshake sends. It only reads along: OpenSSL still runs the
- * protocol, and enforces the order of the messages.
+ * Finds the certificates in the records that the remote side of a TLS handshake sends. It only reads along, and OpenSSL still runs the
+ * protocol. It reads every message whatever the order, so it does not depend on which orders OpenSSL accepts.
  */
 export class HandshakeReader {
   /** The beginning of a message whose last record has not arrived. */
   private partial: Buffer = Buffer.alloc(0)
   private records = 0
-  private hasChangedCipher = false
+  /** Whether unencrypted messages may follow. ChangeCipherSpec alone does not end them, because OpenSSL sometimes ignores it. */
+  private plaintext: 'open' | 'ending' | 'ended' = 'open'
   /** The sequence number of the next encrypted record. */
   private sequence = 0
 
@@ -51,25 +54,26 @@ export class HandshakeReader {
    */
   read(record: Buffer, keys: HandshakeKeys | undefined): Uint8Array[] {
     if (++this.records > MAX_RECORDS) throw new MalformedError('the TLS handshake has too many records')
-    switch (record[0]) {
-      case ContentType.ALERT:
-        return []
-      case ContentType.CHANGE_CIPHER_SPEC:
-        this.hasChangedCipher = true
-        return []
-      case ContentType.HANDSHAKE:
-        // No certificate is accepted in the clear after that. What follows is TLS 1.2's encrypted Finished, or a second hello of TLS 1.3.
-        return this.hasChangedCipher ? [] : this.append(record.subarray(RECORD_HEADER_BYTES), false)
-      default: {
-        if (keys === undefined) throw new MalformedError('the TLS handshake has an unexpected record')
-        // The end of a hello may have been skipped above, and its beginning must not shift the encrypted messages.
-        if (this.sequence === 0) this.partial = Buffer.alloc(0)
-        const inner = decrypt(record, keys, this.sequence++)
-        // The real content type is the last byte before the padding (RFC 8446, 5.2).
-        const end = inner.findLastIndex((byte) => byte !== 0)
-        return inner[end] === ContentType.HANDSHAKE ? this.append(inner.subarray(0, end), true) : []
-      }
+    const [type, content] = [record[0], record.subarray(RECORD_HEADER_BYTES)]
+    if (type === ContentType.ALERT) return []
+    if (type === ContentType.APPLICATION_DATA && keys !== undefined) return this.readEncrypted(record, keys)
+    if (type === ContentType.CHANGE_CIPHER_SPEC && this.partial.length === 0) {
+      if (this.plaintext === 'open') this.plaintext = 'ending'
+      return []
     }
+    if (type !== ContentType.HANDSHAKE || keys !== undefined || this.plaintext === 'ended')
+      throw new MalformedError('the TLS handshake has an unexpected record')
+    // In TLS 1.2, the encrypted Finished follows ChangeCipherSpec. It cannot be read, but it is too short to hide a slow certificate.
+    this.plaintext = this.plaintext === 'ending' && content.length <= MAX_FINISHED_BYTES ? 'ended' : 'open'
+    return this.plaintext === 'ended' ? [] : this.append(content, false)
+  }
+
+  private readEncrypted(record: Buffer, keys: HandshakeKeys): Uint8Array[] {
+    if (this.sequence === 0 && this.partial.length > 0) throw new MalformedError('a TLS message is only partly encrypted')
+    const inner = decrypt(record, keys, this.sequence++)
+    // The real content type is the last byte before the padding (RFC 8446, 5.2).
+    const end = inner.findLastIndex((byte) => byte !== 0)
+    return inner[end] === ContentType.HANDSHAKE ? this.append(inner.subarray(0, end), true) : []
   }
 
   private append(fragment: Buffer, isTls13: boolean): Uint8Array[] {

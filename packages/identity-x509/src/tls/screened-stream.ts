@@ -4,11 +4,8 @@ import type { TLSSocket } from 'node:tls'
 import { MalformedError } from '@heddle/api/utilities'
 import { checkChain } from './chain-check.ts'
 import { ContentType, type HandshakeKeys, HandshakeReader, RECORD_HEADER_BYTES } from './handshake-reader.ts'
+import { adaptToStream } from './socket-over-stream.ts'
 
-/** What a TLS socket does not know about its connection unless it is directly on the TCP socket. */
-const ADDRESSES = ['remoteAddress', 'remotePort', 'remoteFamily', 'localAddress', 'localPort', 'localFamily'] as const
-/** The methods that would otherwise have no effect there. */
-const SETTINGS = ['ref', 'unref', 'setNoDelay', 'setKeepAlive'] as const
 const CONTENT_TYPES: ReadonlySet<number> = new Set(Object.values(ContentType))
 
 /**
@@ -16,7 +13,7 @@ const CONTENT_TYPES: ReadonlySet<number> = new Set(Object.values(ContentType))
  *
  * OpenSSL loads the key of every certificate in a handshake on the event loop, before Node calls any hook, and one handshake with crafted
  * keys can keep it busy for many seconds. This stream therefore passes the handshake on one record at a time. Node processes a record
- * as soon as it is pushed, so the keys for the next one are known by then. If they were not, the connection would be refused.
+ * as soon as it is emitted, so the keys for the next one are known by then. If they were not, the connection would be refused.
  */
 export class ScreenedStream extends Duplex {
   /** The stream whose record Node is processing. A server does not otherwise tell which stream a TLS socket belongs to. */
@@ -55,12 +52,7 @@ export class ScreenedStream extends Duplex {
   attach(socket: TLSSocket): void {
     if (this.socket !== undefined) return
     this.socket = socket
-    for (const name of ADDRESSES) Object.defineProperty(socket, name, { get: () => this.raw[name], configurable: true })
-    for (const name of SETTINGS)
-      socket[name] = (...settings: unknown[]) => {
-        Reflect.apply(this.raw[name], this.raw, settings)
-        return socket
-      }
+    adaptToStream(socket, this.raw)
     socket.prependOnceListener('secure', () => {
       this.protocol = socket.getProtocol()
       this.secret = undefined
@@ -88,7 +80,9 @@ export class ScreenedStream extends Duplex {
   }
 
   override _final(done: () => void): void {
-    this.raw.end(done)
+    // All writes have completed. While Node waits for the end, it cannot handle a write that new input provokes.
+    this.raw.end()
+    done()
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
@@ -123,9 +117,11 @@ export class ScreenedStream extends Duplex {
       this.destroy(error as Error)
       return
     }
+    if (this.protocol !== null) return this.pass(record)
     ScreenedStream.current = this
     try {
-      this.pass(record)
+      // `push` might buffer the record. The limit on records makes up for the lack of backpressure.
+      this.emit('data', record)
     } finally {
       ScreenedStream.current = undefined
     }

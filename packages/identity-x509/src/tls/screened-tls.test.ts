@@ -1,7 +1,9 @@
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import { writeSync } from 'node:fs'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
+import { setTimeout } from 'node:timers/promises'
 import tls, { type SecureContextOptions, type TLSSocket } from 'node:tls'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { element, sequence } from '../../test/support/crypto/der.fixture.ts'
@@ -11,6 +13,7 @@ import {
   extension,
   type HandMade,
   member,
+  oid,
   pems,
   rsaKey,
   times,
@@ -40,6 +43,12 @@ async function listen(server: net.Server): Promise<{ host: string; port: number 
   await once(server.on('connection', closedLater).listen(0, '127.0.0.1'), 'listening')
   return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
 }
+
+/** A second socket on the same connection, which writes past TLS. */
+const tcpSocketOf = (socket: TLSSocket): Pick<Socket, 'write'> => ({
+  write: (bytes: Uint8Array) => writeSync((socket as unknown as { _handle: { fd: number } })._handle.fd, bytes) > 0,
+})
+const BAD_RECORD = Buffer.concat([Buffer.from('1703030020', 'hex'), Buffer.alloc(32)])
 
 const UNVERIFIED = { requestCert: true, rejectUnauthorized: false }
 
@@ -138,6 +147,19 @@ describe.each(Object.entries(PAIRINGS))('%s', (name, pair) => {
     expect(error.message).toBe('TLS renegotiation is not supported')
   })
 
+  it('survives an empty write while it has an alert to send', async () => {
+    const pairing = await pair(credentials())
+    const [screened, remote] = await Promise.all([pairing.screened, pairing.remote])
+    const tcp = tcpSocketOf(remote)
+    await new Promise((written) => screened.resume().write('first', written))
+    // After a timer, the event loop reads the record before it completes the write.
+    await setTimeout(1)
+    tcp.write(BAD_RECORD)
+    screened.write('')
+    const [error] = await once(screened, 'error')
+    expect(error.code).toMatch(/^ERR_SSL_/)
+  })
+
   it('keeps unread data after both sides have ended', async () => {
     const pairing = await pair(credentials())
     const [screened, remote] = await Promise.all([pairing.screened, pairing.remote])
@@ -163,7 +185,14 @@ describe.each(Object.entries(PAIRINGS))('%s', (name, pair) => {
 describe('the certificates of the remote side', () => {
   const chainOf = (count: number, key: () => HandMade['key']) => pems(times(count, () => authority({ key: key() }, root)))
 
+  const subtrees = times(500, (i) => sequence(element(0x82, Buffer.from(`c${i}.test`))))
+  const constrained = (...more: readonly Uint8Array[]) =>
+    authority({ extensions: [extension('551d1e', sequence(element(0xa1, ...subtrees))), ...more] })
+  const relativeName = element(0xa1, sequence(oid('550403'), element(0x0c, Buffer.from('a'))))
+  const points = extension('551d1f', sequence(...times(100, () => sequence(element(0xa0, relativeName)))))
+
   it.each([
+    ['five hundred name constraints', () => pems([constrained()])],
     ['ten CAs with P-521 keys', () => chainOf(10, () => ecKey('P-521'))],
     ['four CAs with RSA keys of 8,192 bits', () => chainOf(4, () => rsaKey(1024))],
     ['an Ed25519 key', () => chainOf(1, () => generateKeyPairSync('ed25519'))],
@@ -176,7 +205,13 @@ describe('the certificates of the remote side', () => {
   it.each([
     ['sixty CAs', () => chainOf(60, ecKey)],
     ['three RSA keys with huge exponents', () => chainOf(3, () => rsaKey(384, Buffer.alloc(383, 0xff)))],
-    ['three thousand host names', () => pems([member(root, { extensions: [dnsNames(3000)] })])],
+    ['seven thousand host names', () => pems(times(2, () => member(root, { extensions: [dnsNames(3500)] })))],
+    ['many names under many constraints', () => pems([member(root, { extensions: [dnsNames(500)] }), constrained()])],
+    ['the same constraints in a list that has an extension twice', () => pems([constrained(dnsNames(1), dnsNames(1))])],
+    [
+      'many distribution points below a long name',
+      () => pems([member({ ...root, name: 'x'.repeat(2000) }, { extensions: [points] })]),
+    ],
   ])('are too expensive with %s', async (_what, chain) => {
     const { screened } = await PAIRINGS.screenClients!(credentials(leaf, ...chain()))
     await expect(screened).rejects.toMatchObject({ code: 'IDENTITY_TOO_EXPENSIVE' })
@@ -205,6 +240,19 @@ describe('a screened server', () => {
     const accepted = firstClientOf(server)
     void dial({ ...address, ...credentials() })
     await expect(accepted).rejects.toThrow()
+  })
+
+  it('reads a hello that was put back, as on a shared port', async () => {
+    const { server } = await serve()
+    const front = net.createServer((raw) =>
+      raw.once('readable', () => {
+        raw.unshift(raw.read())
+        server.emit('connection', raw)
+      }),
+    )
+    const accepted = firstClientOf(server)
+    const client = await dial({ ...(await listen(front)), ...credentials() })
+    expect((await accepted).remotePort).toBe(client.localPort)
   })
 
   it('refuses a hello in the format of SSL 2, whose end it could not find', async () => {

@@ -16,7 +16,9 @@ export function connectScreened(raw: Socket, options: ConnectionOptions): TLSSoc
 
 /** Starts TLS as the server of an accepted TCP socket, like `new TLSSocket`, with the protection of {@link connectScreened}. */
 export function acceptScreened(raw: Socket, options: TLSSocketOptions): TLSSocket {
-  return screened(raw, 'CLIENT', (stream) => new TLSSocket(stream, { ...options, isServer: true }))
+  const socket = screened(raw, 'CLIENT', (stream) => new TLSSocket(stream, { ...options, isServer: true }))
+  // Without a server, Node reports an error after the handshake only through this event, and then buffers all further input.
+  return socket.on('_tlsError', (error) => socket.destroy(error))
 }
 
 /**
