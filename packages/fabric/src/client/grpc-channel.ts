@@ -1,12 +1,11 @@
 import { X509Certificate } from 'node:crypto'
-import { addAbortListener, once } from 'node:events'
+import { addAbortListener } from 'node:events'
 import type { Socket } from 'node:net'
-import { type ConnectionOptions, createSecureContext } from 'node:tls'
 import {
-  CallCredentials,
   ChannelCredentials,
   Client,
   type ClientDuplexStream,
+  credentials,
   InterceptingCall,
   type Interceptor,
   Metadata,
@@ -14,7 +13,6 @@ import {
 } from '@grpc/grpc-js'
 import { sha256 } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
-import { connectScreened } from '@heddle/identity-x509/tls'
 import type { Cancellation } from '@heddle/sdk/host'
 import { ConnectError } from '../errors.ts'
 import { STREAM_WINDOW_BYTES } from '../grpc/limits.ts'
@@ -64,7 +62,8 @@ export class GrpcChannel {
     }
     try {
       this.tlsCertHash = tls?.cert && sha256(new X509Certificate(tls.cert).raw)
-      this.#client = new Client(proxy?.address ?? address, new PreparedCredentials(tls && tlsOptionsOf(tls), prepare), {
+      const security = tls ? credentials.createSsl(tls.roots, tls.key, tls.cert, tls.verify) : credentials.createInsecure()
+      this.#client = new Client(proxy?.address ?? address, new PreparedCredentials(security, prepare), {
         ...(tls && { 'grpc.ssl_target_name_override': tls.serverName }),
         ...(proxy && { 'grpc.default_authority': address, interceptors: [naming(this.route)] }),
         'grpc.enable_http_proxy': 0,
@@ -146,48 +145,32 @@ export class GrpcChannel {
   }
 }
 
-/**
- * Credentials that let the channel work on each new TCP connection, and that then start TLS on it. grpc-js has no other access to its
- * sockets, and its own TLS would let a hostile peer's certificates stall the application.
- */
+/** Credentials that let the channel work on each new TCP connection before TLS starts. grpc-js has no other access to its sockets. */
 class PreparedCredentials extends ChannelCredentials {
   constructor(
-    private readonly tls: ConnectionOptions | undefined,
+    private readonly inner: ChannelCredentials,
     private readonly prepare: (socket: Socket) => Promise<void>,
   ) {
     super()
   }
 
   _isSecure(): boolean {
-    return this.tls !== undefined
+    return this.inner._isSecure()
   }
 
   _equals(other: ChannelCredentials): boolean {
     return other === this
   }
 
-  _createSecureConnector() {
+  _createSecureConnector(...settings: Parameters<ChannelCredentials['_createSecureConnector']>) {
+    const connector = this.inner._createSecureConnector(...settings)
     return {
-      connect: async (raw: Socket) => {
-        await this.prepare(raw)
-        if (this.tls === undefined) return { socket: raw, secure: false }
-        const socket = connectScreened(raw, this.tls).on('error', () => {})
-        await once(socket, 'secureConnect')
-        return { socket, secure: true }
-      },
-      waitForReady: async () => {},
-      getCallCredentials: () => CallCredentials.createEmpty(),
-      destroy: () => {},
+      connect: (socket: Socket) => this.prepare(socket).then(() => connector.connect(socket)),
+      waitForReady: () => connector.waitForReady(),
+      getCallCredentials: () => connector.getCallCredentials(),
+      destroy: () => connector.destroy(),
     }
   }
-}
-
-/** Returns the options for `tls.connect`. Throws now, and not at the first connection, if the key or a certificate is unusable. */
-function tlsOptionsOf({ roots, key, cert, serverName, verify }: NonNullable<GrpcEndpoint['tls']>): ConnectionOptions {
-  if ((key === undefined) !== (cert === undefined)) throw new Error('the client needs both a key and a certificate')
-  const options = { ca: roots, key, cert, servername: serverName, ALPNProtocols: ['h2'], rejectUnauthorized: true, ...verify }
-  createSecureContext(options)
-  return options
 }
 
 /** Adds the proxy and the peer's address to the error of a call that got no connection. */
