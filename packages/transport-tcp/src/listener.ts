@@ -1,10 +1,10 @@
 import { constants } from 'node:crypto'
 import net, { type Socket } from 'node:net'
-import tls, { type TLSSocket } from 'node:tls'
+import type { TLSSocket } from 'node:tls'
 import { type Credentials, TransportError } from '@heddle/api/transport'
 import type { Clock } from '@heddle/api/utilities'
 import { ConnectionLimit, HeddleError } from '@heddle/api/utilities'
-import { acceptScreened } from '@heddle/identity-x509/tls'
+import { screenedAcceptor } from '@heddle/identity-x509/tls'
 import { ALPN } from './frame.ts'
 import { LINGER_MS, type TcpLimits } from './limits.ts'
 
@@ -27,9 +27,8 @@ export interface ListenerDeps {
 }
 
 /** Session tickets are disabled, so that every connection proves its key. */
-function serverContext(credentials: Credentials): tls.SecureContext {
-  const { cert, key, minVersion, maxVersion } = tlsOptions(credentials)
-  return tls.createSecureContext({ cert, key, minVersion, maxVersion, secureOptions: constants.SSL_OP_NO_TICKET })
+function acceptorWith(credentials: Credentials): (raw: Socket) => TLSSocket {
+  return screenedAcceptor({ ...tlsOptions(credentials), requestCert: true, secureOptions: constants.SSL_OP_NO_TICKET })
 }
 
 /** Returns the TLS options for both sides: TLS 1.3 only, with certificates that Heddle verifies instead of OpenSSL. */
@@ -48,7 +47,7 @@ export function tlsOptions({ certificates, privateKey }: Credentials) {
 export class Listener {
   private readonly deps: ListenerDeps
   private readonly server: net.Server
-  private context: tls.SecureContext
+  private startTls: (raw: Socket) => TLSSocket
   /** The unauthenticated connections. */
   private readonly pending = new Set<TLSSocket>()
   private readonly sockets = new Set<TLSSocket>()
@@ -59,7 +58,7 @@ export class Listener {
   constructor(deps: ListenerDeps) {
     this.deps = deps
     this.limit = new ConnectionLimit(deps.limits.maxPending)
-    this.context = serverContext(deps.credentials)
+    this.startTls = acceptorWith(deps.credentials)
     this.server = net.createServer({ noDelay: true }, (socket) => this.accept(socket))
   }
 
@@ -96,7 +95,7 @@ export class Listener {
 
   /** Uses these credentials for new connections. */
   rotate(credentials: Credentials): void {
-    this.context = serverContext(credentials)
+    this.startTls = acceptorWith(credentials)
   }
 
   /** Stops accepting connections, and closes the unauthenticated ones. */
@@ -121,12 +120,7 @@ export class Listener {
     const { limits, clock, connected, dropped } = this.deps
     const address = raw.remoteAddress ?? ''
     // From here on, use only the TLS socket, which owns the raw one.
-    const socket = acceptScreened(raw, {
-      secureContext: this.context,
-      requestCert: true,
-      rejectUnauthorized: false,
-      ALPNProtocols: [ALPN],
-    })
+    const socket = this.startTls(raw)
     this.sockets.add(socket)
     this.pending.add(socket)
     const release = this.limit.add(socket)

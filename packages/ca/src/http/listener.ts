@@ -5,7 +5,7 @@ import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { AuthorityEndpoint } from '@heddle/api/certificate-authority'
 import { ConnectionLimit, FairPool, type Lease, type Logger, type Metrics } from '@heddle/api/utilities'
-import { screenClients } from '@heddle/identity-x509/tls'
+import { createScreenedServer } from '@heddle/identity-x509/tls'
 import { type CaContext, Call } from '../endpoints/call.ts'
 import type { Reply } from '../endpoints/reply.ts'
 import { CaServiceError } from '../errors.ts'
@@ -48,7 +48,7 @@ export class Listener {
     this.deps = deps
     const { limits, logger } = deps
     this.requests = new FairPool(limits.requests)
-    this.server = createServer({
+    this.server = createScreenedServer((options) => createServer(options), {
       ...secureOptions(tls),
       handshakeTimeout: limits.head,
       headersTimeout: limits.head,
@@ -59,7 +59,6 @@ export class Listener {
       noDelay: true,
     })
     const { server } = this
-    if (tls.clientAuthorities !== undefined) screenClients(server)
     ConnectionLimit.of(server, limits.connections)
     server.maxRequestsPerSocket = 10_000
     server.on('connection', (socket: Socket) => this.admit(socket))

@@ -11,7 +11,7 @@ import {
 import type { AddressInfo, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { anonymous, ConnectionLimit, FairPool, InFlightSet, type Logger, type Metrics } from '@heddle/api/utilities'
-import { screenClients } from '@heddle/identity-x509/tls'
+import { createScreenedServer } from '@heddle/identity-x509/tls'
 import { type BridgeHost, countRefusal, requestScheduler } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
@@ -93,16 +93,13 @@ export class GrpcServer {
     this.server =
       tls === undefined
         ? createServer(settings)
-        : createSecureServer({
+        : createScreenedServer((secure) => createSecureServer(secure), {
             ...settings,
             ...(options.requestsCertificate === true && { requestCert: true, rejectUnauthorized: false }),
             ...secureOptions(tls),
             ALPNProtocols: ['h2'],
             handshakeTimeout: this.limits.handshake,
           })
-    // A listener that asks for no certificate never parses one.
-    if (tls !== undefined && (tls.clientAuthorities !== undefined || options.requestsCertificate === true))
-      screenClients(this.server as Http2SecureServer)
     this.connections = new ConnectionLimit(this.limits.connections)
     const [serve] = this.server.listeners('connection')
     this.server

@@ -4,7 +4,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import { type PeerCertificate, TLSSocket } from 'node:tls'
 import type { Logger } from '@heddle/api/utilities'
 import { ConnectionLimit } from '@heddle/api/utilities'
-import { screenClients } from '@heddle/identity-x509/tls'
+import { createScreenedServer } from '@heddle/identity-x509/tls'
 import type { Orderer } from '@heddle/sdk'
 import { isLoopbackAddress } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
@@ -66,8 +66,11 @@ export class AdminServer {
     this.server =
       tls === undefined
         ? createServer(limits, handle)
-        : createSecureServer({ ...limits, ...administratorsOnly(tls), handshakeTimeout: HEADERS_TIMEOUT_MS }, handle)
-    if (tls !== undefined) screenClients(this.server as SecureServer)
+        : createScreenedServer((options) => createSecureServer(options, handle), {
+            ...limits,
+            ...administratorsOnly(tls),
+            handshakeTimeout: HEADERS_TIMEOUT_MS,
+          })
     this.server.on('tlsClientError', (error) => this.logger.debug({ err: error }, 'TLS handshake failed'))
     const connections = ConnectionLimit.of(this.server, MAX_ADMIN_CONNECTIONS)
     // The handshake needs a client certificate.

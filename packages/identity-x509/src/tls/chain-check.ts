@@ -5,8 +5,8 @@ import { certificateOutline, extensionsOf, parsePublicKey } from '../msp/fast-ce
 import { checkImportable } from '../msp/importable-key.ts'
 import { MAX_TLS_CHAIN_MS } from '../msp/limits.ts'
 
-// The work of OpenSSL 3.5, in milliseconds for its densest input. It is counted in bytes and not in ASN.1 elements, because OpenSSL
-// also reads lax encodings, in which elements could hide from a count.
+// The work of OpenSSL 3.5, in milliseconds. It is counted in bytes and not in ASN.1 elements, because OpenSSL also reads lax encodings,
+// in which elements could hide from a count. The densest input takes about three times as long, but such prices would refuse honest chains.
 
 /** Parsing a byte. */
 const BYTE_MS = 4e-4

@@ -35,7 +35,7 @@ export interface HandshakeKeys {
 
 /**
  * Finds the certificates in the records that the remote side of a TLS handshake sends. It only reads along, and OpenSSL still runs the
- * protocol. It reads every message whatever the order, so it does not depend on which orders OpenSSL accepts.
+ * protocol. It reads the messages in any order, but cannot read those that TLS 1.2 encrypts. Renegotiation must therefore be off.
  */
 export class HandshakeReader {
   /** The beginning of a message whose last record has not arrived. */

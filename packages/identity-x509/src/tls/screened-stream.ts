@@ -111,7 +111,7 @@ export class ScreenedStream extends Duplex {
   private screen(record: Buffer): void {
     try {
       if (this.protocol === null) checkChain(this.reader.read(record, this.keys()))
-      // A second handshake of TLS 1.2 would be encrypted with keys that this stream does not have.
+      // OpenSSL refuses a second handshake too, but would answer any number of attempts.
       else if (record[0] === ContentType.HANDSHAKE) throw new MalformedError('TLS renegotiation is not supported')
     } catch (error) {
       this.destroy(error as Error)

@@ -19,7 +19,7 @@ import {
   times,
   withCurveParameters,
 } from '../../test/support/identity/hand-made.fixture.ts'
-import { acceptScreened, connectScreened, screenClients } from './screened-tls.ts'
+import { connectScreened, createScreenedServer, screenedAcceptor } from './screened-tls.ts'
 
 const root = authority()
 const leaf = member(root)
@@ -71,22 +71,30 @@ function firstClientOf(server: tls.Server): Promise<TLSSocket> {
   })
 }
 
+const screenedServer = (options: tls.TlsOptions = {}): tls.Server =>
+  createScreenedServer((all) => tls.createServer(all), { ...UNVERIFIED, ...credentials(), ...options })
+
 const PAIRINGS: Readonly<Record<string, Pairing>> = {
+  async 'createScreenedServer after a renewal'(theirs, ours) {
+    const server = screenedServer()
+    server.setSecureContext({ ...credentials(), ...ours })
+    const address = await listen(server)
+    return { screened: firstClientOf(server), remote: dial({ ...address, ...theirs }) }
+  },
   async connectScreened(theirs, ours) {
     const server = tls.createServer({ ...UNVERIFIED, ...theirs })
     const raw = net.connect(await listen(server))
     const screened = secured(connectScreened(raw, { ...UNVERIFIED, ...credentials(), ...ours }), 'secureConnect')
     return { screened, remote: optional(firstClientOf(server)) }
   },
-  async acceptScreened(theirs, ours) {
+  async screenedAcceptor(theirs, ours) {
     const server = net.createServer()
     const remote = dial({ ...(await listen(server)), ...theirs })
     const [raw] = await once(server, 'connection')
-    return { screened: secured(acceptScreened(raw, { ...UNVERIFIED, ...credentials(), ...ours }), 'secure'), remote }
+    return { screened: secured(screenedAcceptor({ ...UNVERIFIED, ...credentials(), ...ours })(raw), 'secure'), remote }
   },
-  async screenClients(theirs, ours) {
-    const server = tls.createServer({ ...UNVERIFIED, ...credentials(), ...ours })
-    screenClients(server)
+  async createScreenedServer(theirs, ours) {
+    const server = screenedServer(ours)
     const address = await listen(server)
     return { screened: firstClientOf(server), remote: dial({ ...address, ...theirs }) }
   },
@@ -147,6 +155,12 @@ describe.each(Object.entries(PAIRINGS))('%s', (name, pair) => {
     expect(error.message).toBe('TLS renegotiation is not supported')
   })
 
+  it('has renegotiation turned off in OpenSSL, which alone sees one inside the Finished record', async () => {
+    const screened = await (await pair({ ...credentials(), maxVersion: 'TLSv1.2' })).screened
+    const error = await new Promise((resolve) => screened.renegotiate({}, resolve))
+    expect(error).toMatchObject({ code: 'ERR_SSL_NO_RENEGOTIATION' })
+  })
+
   it('survives an empty write while it has an alert to send', async () => {
     const pairing = await pair(credentials())
     const [screened, remote] = await Promise.all([pairing.screened, pairing.remote])
@@ -198,7 +212,7 @@ describe('the certificates of the remote side', () => {
     ['an Ed25519 key', () => chainOf(1, () => generateKeyPairSync('ed25519'))],
     ['a thousand host names', () => pems([member(root, { extensions: [dnsNames(1000)] })])],
   ])('may have %s', async (_what, chain) => {
-    const { screened } = await PAIRINGS.screenClients!(credentials(leaf, ...chain()))
+    const { screened } = await PAIRINGS.createScreenedServer!(credentials(leaf, ...chain()))
     expect((await screened).getPeerCertificate().subject.CN).toBe('a user')
   })
 
@@ -213,15 +227,14 @@ describe('the certificates of the remote side', () => {
       () => pems([member({ ...root, name: 'x'.repeat(2000) }, { extensions: [points] })]),
     ],
   ])('are too expensive with %s', async (_what, chain) => {
-    const { screened } = await PAIRINGS.screenClients!(credentials(leaf, ...chain()))
+    const { screened } = await PAIRINGS.createScreenedServer!(credentials(leaf, ...chain()))
     await expect(screened).rejects.toMatchObject({ code: 'IDENTITY_TOO_EXPENSIVE' })
   })
 })
 
 describe('a screened server', () => {
   async function serve(options: tls.TlsOptions = {}) {
-    const server = tls.createServer({ ...UNVERIFIED, ...credentials(), ...options })
-    screenClients(server)
+    const server = screenedServer(options)
     return { server, address: await listen(server) }
   }
 
