@@ -56,9 +56,10 @@ export class GrpcConnection {
   /** Rejects with the error of Node's TLS client, or when the signal aborts. */
   static async dial(options: ConnectionOptions & Address, signal: AbortSignal): Promise<GrpcConnection> {
     const raw = net.connect({ host: options.host, port: options.port, noDelay: true })
-    const socket = connectScreened(raw, { ...options, ALPNProtocols: ['h2'] }).on('error', () => {})
+    const socket = connectScreened(raw, { ...options, ALPNProtocols: ['h2'] })
     try {
       await once(socket, 'secureConnect', { signal })
+      if (socket.destroyed) throw socket.errored ?? new Error('the connection failed right after the TLS handshake')
       return new GrpcConnection(formatAddress(options), socket)
     } catch (error) {
       socket.destroy()

@@ -19,8 +19,10 @@ function vector(lengthBytes: number, ...parts: readonly Uint8Array[]): Buffer {
 const message = (type: number, ...parts: readonly Uint8Array[]) => Buffer.concat([Buffer.of(type), vector(3, ...parts)])
 const record = (type: number, content: Uint8Array) => Buffer.concat([Buffer.of(type, 3, 3), vector(2, content)])
 
-function encrypted(fragment: Uint8Array, sequence: number, padding = 0): Buffer {
-  const inner = Buffer.concat([fragment, Buffer.of(ContentType.HANDSHAKE), Buffer.alloc(padding)])
+const encrypted = (fragment: Uint8Array, sequence: number, padding = 0): Buffer =>
+  sealed(Buffer.concat([fragment, Buffer.of(ContentType.HANDSHAKE), Buffer.alloc(padding)]), sequence)
+
+function sealed(inner: Buffer, sequence: number): Buffer {
   const header = record(ContentType.APPLICATION_DATA, Buffer.alloc(inner.length + 16)).subarray(0, 5)
   const cipher = createCipheriv('aes-128-gcm', KEY, IV.with(11, IV[11]! ^ sequence)).setAAD(header)
   return Buffer.concat([header, cipher.update(inner), cipher.final(), cipher.getAuthTag()])
@@ -90,6 +92,8 @@ it.each([
 
 it.each([
   ['before the keys are known', encrypted(tls13List([]), 0), undefined, 'unexpected record'],
+  ['that is empty, which OpenSSL would skip as early data', sealed(hex(''), 0), KEYS, 'unexpected record'],
+  ['with application data', sealed(hex('0b17'), 0), KEYS, 'unexpected record'],
   ['under other keys', encrypted(tls13List([]), 1), KEYS, 'authenticate'],
   ['of an unknown cipher suite', encrypted(tls13List([]), 0), { ...KEYS, suite: 'TLS_AES_128_CCM_SHA256' }, 'cipher suite'],
   ['with compressed certificates', encrypted(message(25, hex('00')), 0), KEYS, 'compressed'],

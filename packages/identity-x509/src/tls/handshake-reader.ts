@@ -73,7 +73,10 @@ export class HandshakeReader {
     const inner = decrypt(record, keys, this.sequence++)
     // The real content type is the last byte before the padding (RFC 8446, 5.2).
     const end = inner.findLastIndex((byte) => byte !== 0)
-    return inner[end] === ContentType.HANDSHAKE ? this.append(inner.subarray(0, end), true) : []
+    if (inner[end] === ContentType.HANDSHAKE) return this.append(inner.subarray(0, end), true)
+    if (inner[end] === ContentType.ALERT) return []
+    // OpenSSL would skip an empty record as rejected early data, and then decrypt the next ones with other sequence numbers.
+    throw new MalformedError('the TLS handshake has an unexpected record')
   }
 
   private append(fragment: Buffer, isTls13: boolean): Uint8Array[] {

@@ -4,7 +4,7 @@ import type { TLSSocket } from 'node:tls'
 import { MalformedError } from '@heddle/api/utilities'
 import { checkChain } from './chain-check.ts'
 import { ContentType, type HandshakeKeys, HandshakeReader, RECORD_HEADER_BYTES } from './handshake-reader.ts'
-import { adaptToStream } from './socket-over-stream.ts'
+import { adaptToStream, closeOnError } from './socket-over-stream.ts'
 
 const CONTENT_TYPES: ReadonlySet<number> = new Set(Object.values(ContentType))
 
@@ -53,6 +53,7 @@ export class ScreenedStream extends Duplex {
     if (this.socket !== undefined) return
     this.socket = socket
     adaptToStream(socket, this.raw)
+    closeOnError(socket)
     socket.prependOnceListener('secure', () => {
       this.protocol = socket.getProtocol()
       this.secret = undefined

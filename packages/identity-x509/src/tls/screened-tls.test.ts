@@ -1,6 +1,7 @@
 import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { writeSync } from 'node:fs'
+import { createSecureServer } from 'node:http2'
 import net, { type AddressInfo, type Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { setTimeout } from 'node:timers/promises'
@@ -161,7 +162,7 @@ describe.each(Object.entries(PAIRINGS))('%s', (name, pair) => {
     expect(error).toMatchObject({ code: 'ERR_SSL_NO_RENEGOTIATION' })
   })
 
-  it('survives an empty write while it has an alert to send', async () => {
+  it('closes at a bad record, even during an empty write', async () => {
     const pairing = await pair(credentials())
     const [screened, remote] = await Promise.all([pairing.screened, pairing.remote])
     const tcp = tcpSocketOf(remote)
@@ -172,6 +173,8 @@ describe.each(Object.entries(PAIRINGS))('%s', (name, pair) => {
     screened.write('')
     const [error] = await once(screened, 'error')
     expect(error.code).toMatch(/^ERR_SSL_/)
+    // An open socket would buffer all further input.
+    expect(screened.destroyed).toBe(true)
   })
 
   it('keeps unread data after both sides have ended', async () => {
@@ -267,6 +270,23 @@ describe('a screened server', () => {
     const client = await dial({ ...(await listen(front)), ...credentials() })
     expect((await accepted).remotePort).toBe(client.localPort)
   })
+
+  it.each([true, false])(
+    'closes a client of HTTP/2 that has no ALPN and sends a bad record, with requestCert %s',
+    async (requestCert) => {
+      const server = createScreenedServer((options) => createSecureServer(options), {
+        ...UNVERIFIED,
+        ...credentials(),
+        requestCert,
+      })
+      const accepted = once(server, 'unknownProtocol')
+      const client = await dial(await listen(server))
+      const [socket] = await accepted
+      tcpSocketOf(client).write(BAD_RECORD)
+      await once(socket.resume(), 'error')
+      expect(socket.destroyed).toBe(true)
+    },
+  )
 
   it('refuses a hello in the format of SSL 2, whose end it could not find', async () => {
     const { server, address } = await serve()

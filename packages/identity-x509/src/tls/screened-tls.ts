@@ -2,6 +2,7 @@ import { constants } from 'node:crypto'
 import type { Socket } from 'node:net'
 import tls, { type ConnectionOptions, type SecureContextOptions, type Server, TLSSocket, type TLSSocketOptions } from 'node:tls'
 import { ScreenedStream } from './screened-stream.ts'
+import { closeOnError } from './socket-over-stream.ts'
 
 // These functions take no ready-made secure context, because they must be able to restrict it.
 
@@ -11,7 +12,7 @@ import { ScreenedStream } from './screened-stream.ts'
  *
  * Do not give the socket to grpc-js, which needs microtasks to run between the events of one read. They do not run on this socket.
  *
- * @param raw a TCP socket, which may still be connecting. Closing either socket closes both.
+ * @param raw a TCP socket, which may still be connecting. Closing either socket closes both, and so does any error.
  */
 export function connectScreened(raw: Socket, options: Omit<ConnectionOptions, 'secureContext'>): TLSSocket {
   // With finite-field Diffie-Hellman in TLS 1.2, the server could choose a group in which the key exchange is slow.
@@ -27,7 +28,7 @@ export function screenedAcceptor(options: Omit<TLSSocketOptions, 'secureContext'
   const settings = { ...options, isServer: true, secureContext: tls.createSecureContext(restricted(options)) }
   return (raw) => {
     const socket = screened(raw, 'CLIENT', (stream) => new TLSSocket(stream, settings))
-    // Without a server, Node reports an error after the handshake only through this event, and then buffers all further input.
+    // Without a server, Node reports an error after the handshake only through this event.
     return socket.on('_tlsError', (error) => socket.destroy(error))
   }
 }
@@ -41,8 +42,9 @@ export function createScreenedServer<Options extends tls.TlsOptions, S extends S
   create: (options: Options) => S,
   options: Options,
 ): S {
-  // A server that asks for no certificate never parses one.
-  if (options.requestCert !== true) return create(options)
+  // A server that asks for no certificate never parses one. It still needs a handler for errors, which Node's HTTP/2 server lacks
+  // for a client without ALPN.
+  if (options.requestCert !== true) return create(options).prependListener('secureConnection', closeOnError)
   const server = create(restricted(options))
   const setSecureContext = server.setSecureContext.bind(server)
   server.setSecureContext = (renewed) => setSecureContext(restricted(renewed))

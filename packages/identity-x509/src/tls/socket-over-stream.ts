@@ -17,3 +17,8 @@ export function adaptToStream(socket: TLSSocket, raw: Socket): void {
   socket._write = (chunk, encoding, done) => (chunk.length === 0 ? done() : write(chunk, encoding, done))
   socket._writev = (chunks, done) => (chunks.every(({ chunk }) => chunk.length === 0) ? done() : writev(chunks, done))
 }
+
+/** Closes a socket at its first error. After a TLS error, Node would keep it open and buffer all further input. */
+export function closeOnError(socket: TLSSocket): void {
+  socket.on('error', () => socket.destroy())
+}
