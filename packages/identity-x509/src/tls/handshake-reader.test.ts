@@ -84,6 +84,13 @@ it('lets no certificate through unseen, whatever records come between its parts'
 
 it.each([
   ['plain text after the keys', [[plain(tls12List([])), KEYS]]],
+  [
+    'a plain alert after an encrypted record',
+    [
+      [encrypted(hex('0b'), 0), KEYS],
+      [record(ContentType.ALERT, hex('015a')), KEYS],
+    ],
+  ],
   ['a message that is partly encrypted', [[plain(hex('0100ffff'))], [encrypted(tls13List([]), 0), KEYS]]],
 ] as const)('refuses %s, which could shift the encrypted messages', (_what, records) => {
   const reader = new HandshakeReader()

@@ -55,7 +55,8 @@ export class HandshakeReader {
   read(record: Buffer, keys: HandshakeKeys | undefined): Uint8Array[] {
     if (++this.records > MAX_RECORDS) throw new MalformedError('the TLS handshake has too many records')
     const [type, content] = [record[0], record.subarray(RECORD_HEADER_BYTES)]
-    if (type === ContentType.ALERT) return []
+    // Once encryption has begun, an alert must be encrypted too, or OpenSSL might skip it and restart its sequence numbers.
+    if (type === ContentType.ALERT && this.sequence === 0) return []
     if (type === ContentType.APPLICATION_DATA && keys !== undefined) return this.readEncrypted(record, keys)
     if (type === ContentType.CHANGE_CIPHER_SPEC && this.partial.length === 0) {
       if (this.plaintext === 'open') this.plaintext = 'ending'
