@@ -118,7 +118,7 @@ export class ScreenedStream extends Duplex {
       this.destroy(error as Error)
       return
     }
-    if (this.protocol !== null) return this.pass(record)
+    if (this.protocol !== null) return void this.pass(record)
     ScreenedStream.current = this
     try {
       // `push` might buffer the record. The limit on records makes up for the lack of backpressure.
