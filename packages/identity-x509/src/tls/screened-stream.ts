@@ -57,6 +57,8 @@ export class ScreenedStream extends Duplex {
     socket.prependOnceListener('secure', () => {
       this.protocol = socket.getProtocol()
       this.secret = undefined
+      // Node repeats this event, and its check of the certificates, for each of the thousands of renegotiations that one record can request.
+      socket.removeAllListeners('secure')
     })
   }
 

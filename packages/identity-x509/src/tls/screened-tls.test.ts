@@ -303,6 +303,14 @@ describe('a screened client', () => {
     await expect((await PAIRINGS.connectScreened!(theirs)).screened).rejects.toThrow('handshake failure')
   })
 
+  it('checks the name of the server once, although Node signals each refused renegotiation as a handshake', async () => {
+    const checkServerIdentity = vi.fn(() => undefined)
+    const raw = net.connect(await listen(tls.createServer(credentials())))
+    const socket = await secured(connectScreened(raw, { ca: root.certificate, checkServerIdentity }), 'secureConnect')
+    socket.emit('secure')
+    expect(checkServerIdentity).toHaveBeenCalledOnce()
+  })
+
   it('passes its settings on to its TCP socket', async () => {
     const raw = net.connect(await listen(tls.createServer(credentials())))
     const [unref, setNoDelay] = [vi.spyOn(raw, 'unref'), vi.spyOn(raw, 'setNoDelay')]
