@@ -1,4 +1,3 @@
-import type { ConnectionLimit } from '@heddle/api/utilities'
 import type { ClientIdentity, PeerHost } from '@heddle/sdk'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { shareCapacity } from './budgets.ts'
@@ -64,7 +63,6 @@ export async function addRoutes(
     reply.header('cache-control', 'no-store')
     const caller = await authenticate(request)
     callers.set(request, caller)
-    if (app.hasDecorator('connections')) app.getDecorator<ConnectionLimit>('connections').identify(request.socket, caller.tenant)
   })
   shareCapacity(app, callerOf)
   await openApiRoute(app, callerOf)

@@ -13,9 +13,9 @@ export const MAX_CONNECTIONS = 4096
 /** The time allowed to receive a whole request. */
 export const REQUEST_TIMEOUT_MS = 30_000
 
-/** The memory that callers share for the bodies of requests in flight and for responses that they have not read. */
+/** The memory that callers share for the bodies of requests in flight, and again for responses that they have not read. */
 export const MAX_PENDING_BYTES = 128 * 1024 * 1024
-/** The least that a request counts for, which allows 2,048 at a time. */
+/** The least that a request counts for, which covers a small response. */
 export const MIN_REQUEST_BYTES = 64 * 1024
 
 /** How many requests read the ledger at a time. Each may load blocks of any size. The others wait. */

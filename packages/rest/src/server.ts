@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { type AddressInfo, isIP } from 'node:net'
 import cors from '@fastify/cors'
 import helmet from '@fastify/helmet'
-import { ConnectionLimit } from '@heddle/api/utilities'
+import { ConnectionLimit, scaledToMemory } from '@heddle/api/utilities'
 import type { PeerHost } from '@heddle/sdk'
 import { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/sdk/host'
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
@@ -69,7 +69,7 @@ export async function startServer(
     clientErrorHandler: refuseConnection,
   }
   const app = (tls === undefined ? Fastify(settings) : await withTls(settings, tls, base)) as FastifyInstance
-  app.decorate('connections', ConnectionLimit.of(app.server, MAX_CONNECTIONS))
+  app.decorate('connections', ConnectionLimit.of(app.server, scaledToMemory(MAX_CONNECTIONS)))
   app.setErrorHandler(fail)
   app.setNotFoundHandler(({ method, url }) => {
     throw new RestError('REST_NOT_FOUND', `there is no route ${method} ${url.slice(0, 300)}`)

@@ -10,14 +10,14 @@ it("refuses a caller whose unread responses fill its share, serves another organ
   const url = new URL(`${network.peer('peer0.org1').status().services[0]!.details.url}`)
   const body = JSON.stringify({ args: [`${8 << 20}`] })
   const head = `POST ${BLOB} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer ${tokenOf('client')}\r\ncontent-type: application/json`
-  const socket = connect(Number(url.port), url.hostname).pause()
-  socket.write(`${head}\r\ncontent-length: ${body.length}\r\n\r\n${body}`.repeat(20))
+  const sockets = Array.from({ length: 20 }, () => connect(Number(url.port), url.hostname).pause())
+  for (const socket of sockets) socket.write(`${head}\r\ncontent-length: ${body.length}\r\n\r\n${body}`)
   const fetchBlob = (as: string) => call(`${url.origin}${BLOB}`, { as, body: JSON.parse(body) })
   const codeFor = async (as: string) => (await fetchBlob(as)).body.code
 
   await expect.poll(() => codeFor('client'), { timeout: 30_000 }).toBe('REST_OVERLOADED')
   expect((await fetchBlob('Org2/client')).status).toBe(200)
-  socket.destroy()
+  for (const socket of sockets) socket.destroy()
   await expect.poll(() => codeFor('client'), { timeout: 30_000 }).toBeUndefined()
 
   const many = await call(`${url.origin}${BLOB}`, { body: { args: Array(10_001).fill('') } })

@@ -1,7 +1,7 @@
 import { type Admitted, countRefusal, nodeTenant } from '@heddle/api/transport'
-import { FairPool, type Lease, type Metrics, type Tenant } from '@heddle/api/utilities'
+import { FairPool, type Lease, type Metrics, RequestBudget, type Tenant } from '@heddle/api/utilities'
 import type { Budget } from './inbox.ts'
-import { OPEN_REQUEST_BYTES, type TcpLimits } from './limits.ts'
+import type { TcpLimits } from './limits.ts'
 
 /** Returns the tenant to which a connection's work is charged. */
 export function tenantOf({ mspId, name, isNode }: Admitted): Tenant {
@@ -11,7 +11,7 @@ export function tenantOf({ mspId, name, isNode }: Admitted): Tenant {
 /** The memory that the connections of one transport share. */
 export class CallerBudgets {
   private readonly partial: Readonly<Record<'maxClientPartialBytes' | 'maxNodePartialBytes', FairPool>>
-  private readonly requests: FairPool
+  readonly requests: RequestBudget
   private readonly responses: FairPool
   private readonly metrics: Metrics
 
@@ -20,7 +20,7 @@ export class CallerBudgets {
       maxClientPartialBytes: new FairPool(limits.maxClientPartialBytes),
       maxNodePartialBytes: new FairPool(limits.maxNodePartialBytes),
     }
-    this.requests = new FairPool(limits.maxOpenRequestBytes)
+    this.requests = new RequestBudget(limits.maxOpenRequestBytes)
     this.responses = new FairPool(limits.maxUnreadResponseBytes)
     this.metrics = metrics
   }
@@ -48,13 +48,6 @@ export class CallerBudgets {
         lease = undefined
       },
     }
-  }
-
-  /** Returns the memory for a request or a stream, or undefined if the caller has used its share. */
-  request(tenant: Tenant, bytes: number): Lease | undefined {
-    const lease = this.requests.take(tenant, bytes + OPEN_REQUEST_BYTES)
-    if (lease === undefined) this.refused('maxOpenRequestBytes')
-    return lease
   }
 
   /** Returns the memory for a response, or undefined if the caller has used its share. */

@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { RawClient } from '../test/support/raw-client.fixture.ts'
 import { TestNetwork } from '../test/support/tcp.fixture.ts'
 import { ALPN, CHUNK_BYTES, encodeFrame, encodeRoute, Flag, FrameType } from './frame.ts'
-import { FRAMES_PER_TURN, OPEN_REQUEST_BYTES } from './limits.ts'
+import { FRAMES_PER_TURN } from './limits.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const route = { to: 'b', service: 'echo', channel: 'c' }
@@ -431,7 +431,7 @@ describe('members that violate the TCP protocol', () => {
   })
 
   it.each([FrameType.REQUEST, FrameType.STREAM])('hold the memory of a call of type %d until its handler ends', async (type) => {
-    const { b, metrics } = await server({ limits: { maxOpenRequestBytes: 3 * OPEN_REQUEST_BYTES } })
+    const { b, metrics } = await server({ limits: { maxOpenRequestBytes: 3 * 9 * 1024 } })
     const held = Promise.withResolvers<Uint8Array>()
     b.onRequest('held', 'c', () => held.promise)
     b.onStream('held', 'c', async function* () {

@@ -6,7 +6,7 @@ import {
   requestScheduler,
   TransportError,
 } from '@heddle/api/transport'
-import { BoundedMap, InFlightMap, type Lease, type Tenant } from '@heddle/api/utilities'
+import { BoundedMap, InFlightMap, type Lease, type Reservation, type Tenant } from '@heddle/api/utilities'
 import { type CallerBudgets, tenantOf } from './caller-budgets.ts'
 import { Flag, type Frame, FrameError, FrameType } from './frame.ts'
 import { type CompleteTransfer, type InboundRoute, Inbox } from './inbox.ts'
@@ -40,7 +40,6 @@ interface QueuedResponse {
 }
 
 const NEVER = new AbortController().signal
-const EMPTY = new Uint8Array(0)
 
 /** Handles the inbound messages, requests and streams of one connection, and sends the responses. */
 export class InboundCalls {
@@ -58,7 +57,9 @@ export class InboundCalls {
   >()
   /** Who the caller is on each channel, or null if it is not a member. Cached until the membership changes. */
   private readonly callers = new BoundedMap<string, Admitted | null>(MAX_CACHED_ADMISSIONS)
-  /** The requests whose handler has not finished. A canceled one still counts, because the work goes on. */
+  /** The requests and streams that wait for their turn. Their bytes are in the budget. */
+  private readonly waiting = new InFlightMap<number, { readonly reservation: Reservation; readonly size: number }>()
+  /** The requests whose handler is running. A canceled one still counts, because the work goes on. */
   private running = 0
   /** The size of the requests that wait for their turn. */
   private waitingBytes = 0
@@ -123,6 +124,7 @@ export class InboundCalls {
 
   close(reason: TransportError): void {
     this.closed = true
+    for (const id of this.waiting.keys()) this.stopWaiting(id)
     for (const { source } of this.sources.values()) source.stop(reason)
     this.sources.clear()
     for (const abort of this.aborts.values()) abort.abort(reason)
@@ -141,42 +143,47 @@ export class InboundCalls {
   private request({ id, route, data }: CompleteTransfer): void {
     this.checkFree(id)
     const { requests } = this.deps.handlers
-    const memory = this.admit(route!, requests, data)
-    if (memory instanceof TransportError) {
-      this.respond(id, undefined, memory)
-      return
-    }
+    const refusal = this.refusalOf(route!, requests)
+    if (refusal !== undefined) return void this.respond(id, undefined, refusal)
     const caller = this.callerOn(route!.channel)!
     const handler = requests.get(route!.key)!
-    const signal = this.signalFor(id, handler.length)
-    const finish = (bytes: Uint8Array | undefined, error?: unknown): void => {
-      this.running--
-      memory.release()
-      this.respond(id, bytes, error)
-    }
     this.requests.set(id, undefined)
-    this.running++
-    this.inTurn(data, () => {
-      if (!this.requests.has(id)) return finish(EMPTY)
+    this.reserve(id, data.length).inTurn(data.length, async () => {
+      this.stopWaiting(id)
+      this.running++
       try {
-        handler(caller, data, signal).then(finish, (error: unknown) =>
-          finish(undefined, error ?? new Error('the request failed')),
-        )
+        this.respond(id, await handler(caller, data, this.signalFor(id, handler.length)), undefined)
       } catch (error) {
-        finish(undefined, error)
+        this.respond(id, undefined, error ?? new Error('the request failed'))
       }
+      this.running--
     })
   }
 
-  /** Starts a call in the caller's turn. */
-  private inTurn({ length }: Uint8Array, start: () => void): void {
-    this.waitingBytes += length
-    this.throttle()
-    requestScheduler.run(this.tenant, length, () => {
-      this.waitingBytes -= length
-      this.throttle()
-      start()
+  /** Returns the reservation of a request or a stream that is about to wait for its turn. */
+  private reserve(id: number, size: number): Reservation {
+    const { self, budgets, limits } = this.deps
+    const reservation = budgets.requests.reserve({ tenant: this.tenant }, () => {
+      this.stopWaiting(id)
+      budgets.refused('maxOpenRequestBytes')
+      const error = overShare(self, limits, 'maxOpenRequestBytes', 'open requests')
+      if (this.sources.has(id)) this.sources.get(id)!.source.fail(error)
+      else this.respond(id, undefined, error)
     })
+    this.waiting.set(id, { reservation, size })
+    this.waitingBytes += size
+    this.throttle()
+    return reservation
+  }
+
+  /** Drops a call that waits. One that has just started stays in the budget until its handler ends. */
+  private stopWaiting(id: number): void {
+    const call = this.waiting.get(id)
+    if (call === undefined) return
+    this.waiting.delete(id)
+    call.reservation.release()
+    this.waitingBytes -= call.size
+    this.throttle()
   }
 
   /** Creating a signal costs more than a small request, so only a handler that declares the parameter gets its own. */
@@ -244,14 +251,22 @@ export class InboundCalls {
 
   private stream({ id, route, data }: CompleteTransfer): void {
     this.checkFree(id)
-    const { handlers, limits, maxResponseBytes, streamWindow } = this.deps
-    const { channel } = route!
-    const memory = this.admit(route!, handlers.streams, data)
-    if (memory instanceof TransportError) {
-      this.put(FrameType.END, id, encodeError(memory), true)
-      return
-    }
-    const source = new StreamSource({
+    const { streams } = this.deps.handlers
+    const refusal = this.refusalOf(route!, streams)
+    if (refusal !== undefined) return void this.put(FrameType.END, id, encodeError(refusal), true)
+    const source = this.createSource(id)
+    const handler = streams.get(route!.key)!
+    const caller = this.callerOn(route!.channel)!
+    this.sources.set(id, { source, channel: route!.channel, mspId: caller.mspId })
+    this.reserve(id, data.length).inTurn(data.length, async () => {
+      this.stopWaiting(id)
+      if (!source.signal.aborted) await source.run(() => handler(caller, data, source.signal))
+    })
+  }
+
+  private createSource(id: number): StreamSource {
+    const { limits, maxResponseBytes, streamWindow } = this.deps
+    return new StreamSource({
       id,
       outbox: this.outbox,
       credit: Math.min(streamWindow, limits.streamWindow),
@@ -272,26 +287,17 @@ export class InboundCalls {
         if (this.sources.get(id)?.source === one) this.sources.delete(id)
       },
     })
-    const handler = handlers.streams.get(route!.key)!
-    const caller = this.callerOn(channel)!
-    this.sources.set(id, { source, channel, mspId: caller.mspId })
-    this.running++
-    this.inTurn(data, () => {
-      this.running--
-      if (source.signal.aborted) memory.release()
-      else void source.run(() => handler(caller, data, source.signal)).then(() => memory.release())
-    })
   }
 
   private checkFree(id: number): void {
-    if (this.requests.has(id) || this.sources.has(id)) throw new FrameError(`request ${id} is already in flight`)
+    if (this.requests.has(id) || this.sources.has(id) || this.waiting.has(id))
+      throw new FrameError(`request ${id} is already in flight`)
   }
 
-  /** Returns the memory for a call, which it holds until its handler ends, or the reason for refusing it. */
-  private admit<H>(route: InboundRoute, handlers: ReadonlyMap<string, H>, data: Uint8Array): Lease | TransportError {
-    const { self, peer, maxRequests, budgets, limits } = this.deps
+  private refusalOf(route: InboundRoute, handlers: ReadonlyMap<string, unknown>): TransportError | undefined {
+    const { self, peer, maxRequests, budgets } = this.deps
     const { service, channel, key } = route
-    const open = Math.max(this.running, this.requests.size + this.sources.size)
+    const open = Math.max(this.running + this.waiting.size, this.requests.size + this.sources.size)
     if (open >= maxRequests) {
       budgets.refused(peer.isNode ? 'maxRequests' : 'maxClientRequests')
       const message = `${open} requests of ${peer.name} are in flight at ${self}`
@@ -301,8 +307,7 @@ export class InboundCalls {
       const message = `${self} does not serve ${service} of channel ${channel}`
       return new TransportError('TRANSPORT_NO_SERVICE', message, { to: self, service, channel })
     }
-    if (this.callerOn(channel) === null) return this.notAdmitted(channel)
-    return budgets.request(this.tenant, data.length) ?? overShare(self, limits, 'maxOpenRequestBytes', 'open requests')
+    return this.callerOn(channel) === null ? this.notAdmitted(channel) : undefined
   }
 
   private notAdmitted(channel: string): TransportError {
@@ -321,6 +326,7 @@ export class InboundCalls {
   }
 
   private onCancel(id: number): void {
+    this.stopWaiting(id)
     this.inbox.forget(FrameType.REQUEST, id)
     this.inbox.forget(FrameType.STREAM, id)
     const running = this.sources.get(id)

@@ -1,3 +1,5 @@
+import { scaledToMemory } from '@heddle/api/utilities'
+
 /** The limits of a TCP transport. Times are in milliseconds and sizes in bytes. */
 export interface TcpLimits {
   /** Maximum size of a message, request, response or stream item between nodes. */
@@ -49,19 +51,19 @@ export interface TcpLimits {
   readonly maxPending: number
 }
 
-/** The default limits. */
-export const TCP_LIMITS: TcpLimits = {
+/** Returns the default limits. The comments describe a process that may use 4 GiB or more. */
+export const defaultLimits = (): TcpLimits => ({
   // Many times Fabric's absolute block size limit, and the same as the in-process transport.
   maxMessageBytes: 128 << 20,
   // Three times the largest envelope under Fabric's defaults.
   maxClientMessageBytes: 32 << 20,
-  maxClientPartialBytes: 256 << 20,
-  // Four of the largest messages.
-  maxNodePartialBytes: 512 << 20,
+  maxClientPartialBytes: scaledToMemory(256 << 20),
+  // Four of the largest messages, and always one, because a node that cannot receive a block would stop for good.
+  maxNodePartialBytes: Math.max(128 << 20, scaledToMemory(512 << 20)),
   // As much as a gRPC server holds for its members.
-  maxOpenRequestBytes: 512 << 20,
+  maxOpenRequestBytes: scaledToMemory(512 << 20),
   // One largest message. An organization's first response is accepted whatever its size.
-  maxUnreadResponseBytes: 128 << 20,
+  maxUnreadResponseBytes: scaledToMemory(128 << 20),
   // Enough for the largest message at 1 MB/s.
   clientTransferTimeout: 30_000,
   maxQueue: 4096,
@@ -88,7 +90,7 @@ export const TCP_LIMITS: TcpLimits = {
   maxConnections: 2048,
   maxConnectionsPerClient: 64,
   maxPending: 1024,
-}
+})
 
 /** How long a closing connection stays open so that its last frames can arrive. */
 export const LINGER_MS = 1000
@@ -121,9 +123,6 @@ export const MAX_TRACKED_REJECTIONS = 1000
 /** The frames that a connection may send before it waits for its turn, and the size of a request that costs as much as one frame. */
 export const FRAMES_PER_TURN = 256
 export const FRAME_COST_BYTES = 2 * 1024
-
-/** What an open request or stream counts beyond its own size. */
-export const OPEN_REQUEST_BYTES = 8 * 1024
 
 /** A smaller response counts only against the limits of its connection. */
 export const MIN_COUNTED_RESPONSE_BYTES = 16 * 1024

@@ -1,5 +1,12 @@
 import type { TLSSocket } from 'node:tls'
-import { type Admission, type Admitted, type Handlers, requestScheduler, TransportError } from '@heddle/api/transport'
+import {
+  type Admission,
+  type Admitted,
+  type Handlers,
+  type QueuedTurn,
+  requestScheduler,
+  TransportError,
+} from '@heddle/api/transport'
 import { type Clock, messageOf, microtask, type Timer } from '@heddle/api/utilities'
 import { type CallerBudgets, tenantOf } from './caller-budgets.ts'
 import { FailureDetector } from './failure-detector.ts'
@@ -61,6 +68,7 @@ export class Link {
   private writtenAt: number
   /** How long this process has been paused since the connection opened, in milliseconds. */
   private pausedMs = 0
+  private turn: QueuedTurn | undefined
   private timer: Timer | undefined
   private closed: TransportError | undefined
 
@@ -199,6 +207,7 @@ export class Link {
     if (this.closed !== undefined) return
     this.closed = reason
     this.timer?.cancel()
+    if (this.turn !== undefined) requestScheduler.cancel(this.turn)
     if (byeReason !== undefined) {
       // Flush the queued responses, which may still reach the remote side.
       this.outbox.flushLast()
@@ -250,7 +259,7 @@ export class Link {
     this.socket.pause()
     // Responses and consensus messages do not wait behind clients.
     if (this.deps.isDialer || this.peer.isOrderer) setImmediate(resume)
-    else requestScheduler.run(tenantOf(this.peer), FRAMES_PER_TURN * FRAME_COST_BYTES, resume)
+    else this.turn = requestScheduler.run(tenantOf(this.peer), FRAMES_PER_TURN * FRAME_COST_BYTES, resume)
   }
 
   private get isReading(): boolean {

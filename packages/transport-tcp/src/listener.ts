@@ -1,10 +1,11 @@
 import { constants } from 'node:crypto'
 import net, { type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { type Credentials, TransportError } from '@heddle/api/transport'
+import { type Admitted, type Credentials, TransportError } from '@heddle/api/transport'
 import type { Clock } from '@heddle/api/utilities'
 import { ConnectionLimit, HeddleError } from '@heddle/api/utilities'
 import { screenedAcceptor } from '@heddle/identity-x509/tls'
+import { tenantOf } from './caller-budgets.ts'
 import { ALPN } from './frame.ts'
 import { LINGER_MS, type TcpLimits } from './limits.ts'
 
@@ -21,7 +22,7 @@ export interface ListenerDeps {
   readonly clock: Clock
   readonly limits: TcpLimits
   /** Called when the TLS handshake is complete but the remote side is not yet authenticated. Call `authenticated` once it is. */
-  readonly connected: (socket: TLSSocket, authenticated: () => void) => void
+  readonly connected: (socket: TLSSocket, authenticated: (peer?: Admitted) => void) => void
   /** Called when a connection closes before it is authenticated. */
   readonly dropped: (reason: string, address: string) => void
 }
@@ -57,7 +58,8 @@ export class Listener {
 
   constructor(deps: ListenerDeps) {
     this.deps = deps
-    this.limit = new ConnectionLimit(deps.limits.maxPending)
+    // The transport limits its clients' open connections. This also counts those that are closing, and shrinks under pressure.
+    this.limit = new ConnectionLimit(deps.limits.maxPending, 2 * deps.limits.maxConnections)
     this.startTls = acceptorWith(deps.credentials)
     this.server = net.createServer({ noDelay: true }, (socket) => this.accept(socket))
   }
@@ -123,7 +125,7 @@ export class Listener {
     const socket = this.startTls(raw)
     this.sockets.add(socket)
     this.pending.add(socket)
-    const release = this.limit.add(socket)
+    const connection = this.limit.add(raw)
     const timer = clock.setTimer(limits.handshakeTimeout, () => socket.destroy())
     let reason = 'NOT_GREETED'
     socket.on('error', (error) => {
@@ -137,9 +139,12 @@ export class Listener {
     })
     socket.once('secure', () => {
       timer.cancel()
-      connected(socket, () => {
+      connected(socket, (peer) => {
         this.pending.delete(socket)
-        release()
+        // Consensus and delivery must go on under any pressure, and the transport bounds the connections of each node.
+        if (peer === undefined || peer.isNode) return connection.release()
+        connection.identify(tenantOf(peer))
+        socket.on('data', ({ length }: Buffer) => connection.received(length))
       })
     })
   }

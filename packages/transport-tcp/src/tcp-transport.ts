@@ -24,7 +24,7 @@ import { DialerPool } from './dialer-pool.ts'
 import type { FrameReader, Hello, Lane } from './frame.ts'
 import { MAX_CHANNEL_NAME_BYTES, MAX_SERVICE_NAME_BYTES } from './frame.ts'
 import { handshake } from './handshake.ts'
-import { MAX_CONNECTIONS_PER_NODE_LANE, TCP_LIMITS, type TcpLimits } from './limits.ts'
+import { defaultLimits, MAX_CONNECTIONS_PER_NODE_LANE, type TcpLimits } from './limits.ts'
 import { Link, type LinkCounts } from './link.ts'
 import { linkCounts } from './link-counts.ts'
 import { type Endpoint, Listener } from './listener.ts'
@@ -74,7 +74,7 @@ export class TcpTransport implements RemoteTransport {
     this.self = options.self
     this.mspId = SerializedIdentity.decode(options.identity).mspid
     this.#options = options
-    this.limits = { ...TCP_LIMITS, ...options.limits }
+    this.limits = { ...defaultLimits(), ...options.limits }
     this.#credentials = options.credentials
     this.handlers = new Handlers(options.self)
     this.rejections = new RejectionLog(options.clock)
@@ -251,7 +251,7 @@ export class TcpTransport implements RemoteTransport {
   }
 
   /** Handles an inbound connection. */
-  private accept(socket: TLSSocket, known: () => void): void {
+  private accept(socket: TLSSocket, known: (peer?: Admitted) => void): void {
     const { self, admission, clock } = this.#options
     const limits = this.limits
     handshake({
@@ -266,7 +266,7 @@ export class TcpTransport implements RemoteTransport {
       admitted: (peer, hello, frames) => {
         const full = this.makeRoom(peer, hello.lane)
         if (full) return 'BUSY'
-        known()
+        known(peer)
         return this.addInbound(socket, peer, hello, frames)
       },
       failed: (error, isMisdirected) => {

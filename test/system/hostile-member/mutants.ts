@@ -64,8 +64,8 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: "budgets: the transport's open requests are not counted",
     file: 'packages/transport-tcp/src/caller-budgets.ts',
-    find: 'bytes + OPEN_REQUEST_BYTES',
-    replace: '0',
+    find: 'limits.maxOpenRequestBytes',
+    replace: 'Number.POSITIVE_INFINITY',
     isExposedBy: after('transportRequests'),
   },
   {
@@ -127,8 +127,8 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'sessions: an evicted session keeps its unread requests',
     file: 'packages/fabric/src/grpc/http2-call.ts',
-    find: 'this.reader = undefined\n    this.stream.resume()',
-    replace: 'this.reader = undefined',
+    find: 'this.receiver = undefined\n    this.stream.resume()',
+    replace: 'this.receiver = undefined',
     isExposedBy: after('fillSessionWindows'),
   },
   {
@@ -176,8 +176,8 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'sessions: a client that does not read is not slowed down',
     file: session,
-    find: 'await stream.flushed()\n    requestScheduler.run(',
-    replace: 'requestScheduler.run(',
+    find: 'await stream.flushed()\n    const resume',
+    replace: 'const resume',
     isExposedBy: after('unreadSessions'),
   },
   {

@@ -14,13 +14,19 @@ export class EvictingPool {
 
   /** @param onEvicted called once if the lease is taken away, possibly before this method returns */
   hold(tenant: Tenant, weight: number, onEvicted: () => void): Lease<unknown> {
+    const lease = this.pool.add(tenant, weight, onEvicted)
+    this.setLimit(this.pool.limit)
+    return lease
+  }
+
+  /** Changes the limit, and evicts the leases that are beyond it. */
+  setLimit(limit: number): void {
     const { pool } = this
-    const lease = pool.add(tenant, weight, onEvicted)
+    pool.limit = limit
     while (pool.used > pool.limit) {
       const victim = pool.largest(this.tie).reduce((a, b) => (b.weight > a.weight ? b : a))
       victim.release()
       victim.holder()
     }
-    return lease
   }
 }

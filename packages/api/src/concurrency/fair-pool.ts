@@ -38,7 +38,8 @@ const IDENTITY_OVERDRAFT = 1.5
  * stays within its limit.
  */
 export class FairPool<T = void> {
-  readonly limit: number
+  /** Changing it affects only later decisions. */
+  limit: number
   private readonly organizations = new Map<string, OrganizationUsage<T>>()
   private readonly waiters = new FairQueue<Waiter>()
   private total = 0
@@ -52,6 +53,12 @@ export class FairPool<T = void> {
   /** The total weight of the leases. */
   get used(): number {
     return this.total
+  }
+
+  /** Whether an organization holds more than its equal share. */
+  get hasBorrower(): boolean {
+    this.forgetIdle()
+    return this.organizations.values().some(({ used }) => used > this.limit / this.organizations.size)
   }
 
   /** Returns the total weight of an organization's leases. */

@@ -20,10 +20,10 @@ export interface SimulationLimits {
   readonly maxCalls: number
 }
 
-/** The total size of the results that a peer has produced and not yet handed to a server. Each is copied a few times on its way. */
-export const MAX_PENDING_RESULT_BYTES = 256 * 1024 * 1024
-/** A smaller result is not counted. The limit on concurrent proposals bounds their total. */
-export const MIN_COUNTED_RESULT_BYTES = 64 * 1024
+/** The total size of the proposals in flight, and of the results that no server has taken yet. Each is copied a few times on its way. */
+export const MAX_PENDING_ENDORSEMENT_BYTES = 256 * 1024 * 1024
+/** A smaller one is not counted. The limit on concurrent proposals bounds their total. */
+export const MIN_COUNTED_ENDORSEMENT_BYTES = 64 * 1024
 /** How many proposals that read a whole block run at a time. The others wait. */
 export const MAX_CONCURRENT_BULK_READS = 2
 

@@ -1,62 +1,159 @@
-import type { Server, Socket } from 'node:net'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
 import { EvictingPool } from '../concurrency/evicting-pool.ts'
 import type { Lease } from '../concurrency/fair-pool.ts'
 import type { Tenant } from '../concurrency/fair-queue.ts'
+import { FRAMING_BYTES, MAX_OVERHEAD_BYTES, MAX_PIPELINED_REQUESTS, MIN_CONNECTIONS, OVERHEAD_HALF_LIFE_MS } from './limits.ts'
+import { overload } from './overload.ts'
 
-interface Connection {
-  readonly close: () => void
-  lease: Lease<unknown>
-  isIdentified?: true
+/** A connection that a {@link ConnectionLimit} counts. */
+export interface LimitedConnection {
+  /** Protects the connection from unauthenticated ones. Its first owner counts. */
+  identify(owner: Tenant): void
+  /** Reports received data that belongs to a call, and is therefore subject to budgets and turns. This may end calls and connections. */
+  received(bytes: number): void
+  /** Returns the size of such data that the server has not looked at yet. A server that pauses calls sets this. */
+  unreadBytes?: () => number
+  close(): void
+  /** Stops counting the connection. */
+  release(): void
 }
 
 /**
- * Bounds the connections of a listener without refusing new ones, because behind a proxy a stranger has the same address as the members.
+ * Bounds the connections of a listener without refusing new ones, because behind a proxy an outsider has the same address as the members.
  * When there are too many unauthenticated connections, the address that has the most loses its oldest. Authenticated ones are counted
  * separately, by their owners.
+ *
+ * While the process is overloaded, both limits shrink. The listener then also closes the connections that have much overhead: bytes that
+ * the socket has read but that no budget has seen, such as pings, tiny frames, TLS key updates and the bodies of refused requests.
  */
 export class ConnectionLimit {
-  private readonly strangers: EvictingPool
-  private readonly members: EvictingPool
+  private readonly pools: Pools
   private readonly open = new Map<string, Connection>()
 
-  /** @param limit the connections of each of the two kinds */
-  constructor(limit: number) {
-    this.strangers = new EvictingPool(limit, 'oldest')
-    this.members = new EvictingPool(limit, 'oldest')
-  }
-
-  /** Limits all connections that a server accepts. */
-  static of(server: Server, limit: number): ConnectionLimit {
-    const connections = new ConnectionLimit(limit)
-    server.on('connection', (socket) => connections.add(socket))
-    return connections
-  }
-
-  /** Counts a connection until it closes, or until the returned function is called. */
-  add(socket: Socket): () => void {
-    const key = keyOf(socket)
-    const close = (): void => void socket.destroy()
-    const connection = { close, lease: this.strangers.hold({ mspId: socket.remoteAddress ?? '', id: '' }, 1, close) }
-    const release = (): void => {
-      connection.lease.release()
-      if (this.open.get(key) === connection) this.open.delete(key)
-    }
-    this.open.set(key, connection)
-    socket.once('close', release)
-    return release
+  /**
+   * @param limit the number of unauthenticated connections
+   * @param memberLimit the number of authenticated ones
+   */
+  constructor(
+    private readonly limit: number,
+    private readonly memberLimit = limit,
+  ) {
+    this.pools = { anonymous: new EvictingPool(limit, 'oldest'), members: new EvictingPool(memberLimit, 'oldest') }
   }
 
   /**
-   * Protects a connection from strangers. Its first owner counts.
-   *
-   * @param socket the one that was added, or a TLS socket on it
+   * Limits all connections of an HTTP server whose `request` listeners have been added. Those then get the requests of a connection one
+   * at a time, so a client that does not read holds only one response. A connection with more than 32 unanswered requests is closed.
    */
-  identify(socket: Socket, owner: Tenant): void {
-    const connection = this.open.get(keyOf(socket))
-    if (connection === undefined || connection.isIdentified) return
-    connection.isIdentified = true
-    connection.lease.release()
-    connection.lease = this.members.hold(owner, 1, connection.close)
+  static of(server: Server, limit: number): ConnectionLimit {
+    const connections = new ConnectionLimit(limit)
+    const handlers = server.listeners('request')
+    server.on('connection', (socket) => connections.add(socket))
+    // Node parses all requests that it has read, and a client can pipeline thousands in one packet.
+    server.removeAllListeners('request').on('request', (request: IncomingMessage, response: ServerResponse) => {
+      const connection = connections.open.get(keyOf(request.socket))
+      if (connection === undefined || ++connection.requests > MAX_PIPELINED_REQUESTS) return void request.socket.destroy()
+      response.once('close', () => connection.requests--)
+      const handle = (): void => {
+        for (const handler of handlers) if (!request.socket.destroyed) handler.call(server, request, response)
+      }
+      if (response.socket !== null) handle()
+      else response.once('socket', () => setImmediate(handle))
+    })
+    return connections
+  }
+
+  /** Counts a TCP socket until it closes. */
+  add(socket: Socket): LimitedConnection {
+    const key = keyOf(socket)
+    const connection = new Connection(socket, this.pools, () => this.open.get(key) === connection && this.open.delete(key))
+    this.open.set(key, connection)
+    socket.once('close', () => connection.release())
+    overload.watch(this)
+    connection.countAsAnonymous('silent')
+    return connection
+  }
+
+  /** Returns the connection of a socket that was added, or of a TLS socket on it, unless it has been closed. */
+  find(socket: Socket): LimitedConnection | undefined {
+    return this.open.get(keyOf(socket))
+  }
+
+  /** @internal */
+  shed(elapsedMs: number): boolean {
+    const pressure = Math.max(overload.pressure.memory, overload.pressure.delay)
+    const decay = 0.5 ** (elapsedMs / OVERHEAD_HALF_LIFE_MS)
+    for (const connection of this.open.values())
+      if (connection.hasMuchOverhead(decay) && pressure > (connection.isIdentified ? 1 : 0)) connection.close()
+    const shrunk = (limit: number, fraction: number): number => Math.max(limit * fraction, Math.min(limit, MIN_CONNECTIONS))
+    this.pools.anonymous.setLimit(shrunk(this.limit, overload.anonymousFraction))
+    this.pools.members.setLimit(shrunk(this.memberLimit, overload.memberFraction))
+    return this.open.size > 0
+  }
+}
+
+type Pools = Readonly<Record<'anonymous' | 'members', EvictingPool>>
+
+class Connection implements LimitedConnection {
+  unreadBytes?: () => number
+  isIdentified = false
+  /** The unanswered requests of HTTP/1. */
+  requests = 0
+  private lease: Lease<unknown> | undefined
+  private isReleased = false
+  private overheadBytes = 0
+  private measuredBytes = 0
+
+  constructor(
+    private readonly socket: Socket,
+    private readonly pools: Pools,
+    private readonly onReleased: () => void,
+  ) {}
+
+  /**
+   * Sockets can be opened much faster than handshakes complete. The connections of an address that the server has answered therefore
+   * have a share of their own, from which silent ones cannot evict them.
+   */
+  countAsAnonymous(stage: 'silent' | 'answered'): void {
+    const onEvicted = () =>
+      stage === 'silent' && this.socket.bytesWritten > 0 ? this.countAsAnonymous('answered') : this.close()
+    const lease = this.pools.anonymous.hold({ mspId: this.socket.remoteAddress ?? '', id: stage }, 1, onEvicted)
+    if (lease.weight > 0) this.lease = lease
+  }
+
+  identify(owner: Tenant): void {
+    if (this.isIdentified || this.isReleased) return
+    this.isIdentified = true
+    this.lease?.release()
+    this.lease = this.pools.members.hold(owner, 1, () => this.close())
+  }
+
+  received(bytes: number): void {
+    // If the memory is nearly used up although the budgets have shrunk, their accounts are wrong, and only the socket's count is trusted.
+    if (bytes >= FRAMING_BYTES && overload.pressure.memory < 2) this.overheadBytes -= bytes + FRAMING_BYTES
+    overload.monitor?.poll()
+  }
+
+  /** @param decay the fraction of the overhead that is not forgiven yet */
+  hasMuchOverhead(decay: number): boolean {
+    // A client acknowledges what it reads.
+    const bytes = this.socket.bytesRead - this.socket.bytesWritten / 2
+    this.overheadBytes = (this.overheadBytes + bytes - this.measuredBytes) * decay
+    this.measuredBytes = bytes
+    return this.overheadBytes > MAX_OVERHEAD_BYTES && this.overheadBytes - 2 * (this.unreadBytes?.() ?? 0) > MAX_OVERHEAD_BYTES
+  }
+
+  close(): void {
+    if (!this.isReleased) overload.monitor?.countClosedConnection()
+    this.release()
+    this.socket.destroy()
+  }
+
+  release(): void {
+    this.isReleased = true
+    this.lease?.release()
+    this.onReleased()
   }
 }
 

@@ -1,4 +1,5 @@
 import { FairQueue, type Tenant } from '../concurrency/fair-queue.ts'
+import type { InFlightHandle } from '../concurrency/in-flight.ts'
 import {
   ANONYMOUS_COST_FACTOR,
   BYTES_PER_COST,
@@ -25,6 +26,12 @@ interface Task {
   readonly cost: number
   readonly start: () => void
 }
+
+/** A turn that has been requested. It refers to the function that it starts. */
+export type QueuedTurn = InFlightHandle<Task>
+
+/** A new member's first request is anonymous and usually small, and must not wait for the rounds that large ones use up. */
+const LARGE_ANONYMOUS = '\0large'
 
 /** What an organization has started in the current round. */
 interface Spending {
@@ -65,17 +72,25 @@ export class FairScheduler {
   }
 
   /**
-   * Calls `start` in the tenant's turn, never synchronously. The caller must bound the number of queued requests.
+   * Calls `start` in the tenant's turn, never synchronously. The caller must bound the number of queued turns. A request
+   * waits in a `RequestBudget` instead, which does that.
    *
    * @param bytes the size of the data that the request works on
    * @param start must not throw
    */
-  run(tenant: Tenant, bytes: number, start: () => void): void {
+  run(tenant: Tenant, bytes: number, start: () => void): QueuedTurn {
     const { mspId, id } = this.lastTenant ?? tenant
     this.hasNewTenant ||= mspId !== tenant.mspId || id !== tenant.id
     this.lastTenant = tenant
-    this.queue.push(tenant, { tenant, cost: 1 + Math.floor(bytes / BYTES_PER_COST), start })
+    const cost = 1 + Math.floor(bytes / BYTES_PER_COST)
+    const queued = tenant.mspId === '' && cost > 1 ? { mspId: LARGE_ANONYMOUS, id: tenant.id } : tenant
     this.requestTurn()
+    return this.queue.push(queued, { tenant: queued, cost: tenant.mspId === '' ? cost * ANONYMOUS_COST_FACTOR : cost, start })
+  }
+
+  /** Removes a turn from the queue, unless it has started. */
+  cancel(turn: QueuedTurn): void {
+    this.queue.delete(turn.entry.tenant, turn)
   }
 
   /** Charges work that has been done, such as a large response. */
@@ -120,7 +135,7 @@ export class FairScheduler {
     const began = this.loop.now()
     start()
     const measured = Math.floor((this.loop.now() - began) / MS_PER_COST)
-    const cost = estimate * (tenant.mspId === '' ? ANONYMOUS_COST_FACTOR : 1) + measured
+    const cost = estimate + measured
     const spent: Spending = this.spent.get(tenant.mspId) ?? { total: 0, identities: new Map() }
     this.spent.set(tenant.mspId, spent)
     spent.total += cost

@@ -25,3 +25,27 @@ export const MAX_DRAIN_MS = 100
 
 /** How long a round waits for a caller's next request: enough for a client to receive a response or a commit, and go on. */
 export const MAX_ANTICIPATION_MS = 10
+
+// The weights of a request budget.
+
+/** What the objects of an open call take, and those of a message that waits. */
+export const CALL_BYTES = 8 * 1024
+export const MESSAGE_BYTES = 1024
+
+/** How many calls a full budget may examine, on average, for each one that it adds or evicts. */
+export const LEASES_PER_SEARCH = 32
+
+// The limits of connections.
+
+/** No pressure takes a limit below this. At a thousand handshakes a second, a connection still has a quarter second to authenticate. */
+export const MIN_CONNECTIONS = 256
+
+/** The unanswered requests of one HTTP/1 connection. Few clients pipeline at all. */
+export const MAX_PIPELINED_REQUESTS = 32
+
+/** The overhead that a connection may have under pressure, and how quickly it is forgiven. Together they allow 18 KiB a second. */
+export const MAX_OVERHEAD_BYTES = 256 * 1024
+export const OVERHEAD_HALF_LIFE_MS = 10_000
+
+/** What TLS and HTTP/2 may add to a piece of data. A smaller piece is all overhead, because it takes as long to handle as a large one. */
+export const FRAMING_BYTES = 64

@@ -4,13 +4,22 @@ import type { AddressInfo, Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { AuthorityEndpoint } from '@heddle/api/certificate-authority'
-import { ConnectionLimit, FairPool, type Lease, type Logger, type Metrics } from '@heddle/api/utilities'
+import {
+  anonymous,
+  ConnectionLimit,
+  FairPool,
+  type Lease,
+  type Logger,
+  type Metrics,
+  RequestBudget,
+  scaledToMemory,
+} from '@heddle/api/utilities'
 import { createScreenedServer } from '@heddle/identity-x509/tls'
 import { type CaContext, Call } from '../endpoints/call.ts'
 import type { Reply } from '../endpoints/reply.ts'
 import { CaServiceError } from '../errors.ts'
 import { Code, Failure } from '../failure.ts'
-import { MAX_HEADER_BYTES, TIMEOUT_CHECK_INTERVAL_MS } from '../limits.ts'
+import { MAX_HEADER_BYTES, MAX_PENDING_BYTES, TIMEOUT_CHECK_INTERVAL_MS } from '../limits.ts'
 import type { Limits } from '../options.ts'
 import { ROUTES, routeOf } from './routes.ts'
 
@@ -43,6 +52,7 @@ export class Listener {
   private readonly handshakes = new Map<string, Socket>()
   /** Requests in flight, shared between addresses and then between connections. */
   private readonly requests: FairPool
+  private readonly memory = new RequestBudget(scaledToMemory(MAX_PENDING_BYTES))
 
   private constructor(deps: ListenerDeps, tls: ListenerTls) {
     this.deps = deps
@@ -59,7 +69,6 @@ export class Listener {
       noDelay: true,
     })
     const { server } = this
-    ConnectionLimit.of(server, limits.connections)
     server.maxRequestsPerSocket = 10_000
     server.on('connection', (socket: Socket) => this.admit(socket))
     server.on('secureConnection', (socket) => this.handshakes.delete(socketKey(socket)))
@@ -71,6 +80,7 @@ export class Listener {
         response.destroy()
       })
     })
+    ConnectionLimit.of(server, limits.connections)
     server.on('tlsClientError', (error) => logger.debug({ err: error }, 'a TLS handshake failed'))
   }
 
@@ -119,8 +129,36 @@ export class Listener {
     socket.once('close', () => this.handshakes.delete(key))
   }
 
+  /**
+   * Reads the body of a request, and passes it to `work` in the connection's turn. If the client leaves before that, the request is dropped.
+   *
+   * @throws Failure 400, 413, 503; whatever `work` throws
+   */
+  private withBody(request: IncomingMessage, work: (body: Uint8Array) => Promise<Reply>): Promise<Reply> {
+    const { socket } = request
+    const { promise, resolve, reject } = Promise.withResolvers<Reply>()
+    const id = socketKey(socket)
+    const drop = (): void =>
+      reject(new Failure(503, Code.UNKNOWN, 'the requests of callers use too much memory, try again later'))
+    const reservation = this.memory.reserve({ tenant: anonymous(id), origin: { mspId: socket.remoteAddress ?? '', id } }, drop)
+    const headBytes = request.rawHeaders.reduce((sum, { length }) => sum + length, request.url!.length)
+    socket.once('close', drop)
+    reservation.resize(headBytes)
+    readBody(request, this.deps.limits.bodyBytes, (bytes) => reservation.resize(headBytes + bytes)).then((body) => {
+      reservation.resize(0)
+      reservation.inTurn(headBytes + body.length, () => {
+        socket.off('close', drop)
+        return work(body).then(resolve, reject)
+      })
+    }, reject)
+    return promise.finally(() => {
+      socket.off('close', drop)
+      reservation.release()
+    })
+  }
+
   private async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { context, limits, logger, metrics, name } = this.deps
+    const { context, logger, metrics, name } = this.deps
     const { method = '', url: uri = '/' } = request
     const url = parseUrl(uri)
     const route = url === undefined ? undefined : routeOf(url.pathname)
@@ -133,17 +171,18 @@ export class Listener {
       if (route === undefined || url === undefined) throw new Failure(404, Code.UNKNOWN, 'no such endpoint')
       const endpoint = ROUTES.get(route.path)![method]
       if (endpoint === undefined) throw new Failure(405, Code.METHOD_NOT_ALLOWED, `Method ${method} is not allowed`)
-      const body = await readBody(request, limits.bodyBytes)
       const { authorization = '' } = request.headers
       const address = request.socket.remoteAddress ?? ''
-      // Anyone can send slowly, or keep the service busy with wrong secrets. Neither must hold up a renewal from the same address.
-      slot = this.requests.take({ mspId: `${address} ${/^basic /i.test(authorization)}`, id: socketKey(request.socket) })
-      if (slot === undefined)
-        throw new Failure(503, Code.UNKNOWN, 'too many concurrent requests (limits.requests), try again later')
-      await context.hostRegistry.sync()
-      reply = await endpoint(
-        new Call(context, { method, uri, name: route.name, query: url.searchParams, address, authorization, body }),
-      )
+      reply = await this.withBody(request, async (body) => {
+        // Anyone can send slowly, or keep the service busy with wrong secrets. Neither must hold up a renewal from the same address.
+        slot = this.requests.take({ mspId: `${address} ${/^basic /i.test(authorization)}`, id: socketKey(request.socket) })
+        if (slot === undefined)
+          throw new Failure(503, Code.UNKNOWN, 'too many concurrent requests (limits.requests), try again later')
+        await context.hostRegistry.sync()
+        return endpoint(
+          new Call(context, { method, uri, name: route.name, query: url.searchParams, address, authorization, body }),
+        )
+      })
       await context.crlPublisher.settled()
     } catch (error) {
       failure = error instanceof Failure ? error : undefined
@@ -194,18 +233,13 @@ async function write(
       yield* pieces
       yield end
     }
-    // A pipelined response that waits behind another gets no event when its connection closes.
-    const closed = new AbortController()
-    const abort = (): void => closed.abort()
-    request.socket.once('close', abort)
     // The pipeline fails only if the client disconnects, which needs no handling.
-    await pipeline(Readable.from(chunks()), response, { signal: closed.signal }).catch(() => {})
-    request.socket.off('close', abort)
+    await pipeline(Readable.from(chunks()), response).catch(() => {})
   }
 }
 
 /** @throws Failure 413 */
-async function readBody(request: IncomingMessage, limit: number): Promise<Uint8Array> {
+async function readBody(request: IncomingMessage, limit: number, onGrown: (bytes: number) => void): Promise<Uint8Array> {
   const tooLarge = () => new Failure(413, Code.READING_BODY, `Failed reading request body: it has more than ${limit} bytes`)
   if (Number(request.headers['content-length'] ?? 0) > limit) throw tooLarge()
   const chunks: Buffer[] = []
@@ -215,6 +249,7 @@ async function readBody(request: IncomingMessage, limit: number): Promise<Uint8A
       size += chunk.length
       if (size > limit) throw tooLarge()
       chunks.push(chunk)
+      onGrown(size)
     }
   } catch (error) {
     if (error instanceof Failure) throw error

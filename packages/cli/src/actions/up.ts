@@ -4,7 +4,7 @@ import process from 'node:process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type FabricServices, serveConfigured } from '@heddle/fabric'
 import { type Network, type NetworkConfig, NetworkError, prepareNetwork, startNetwork } from '@heddle/sdk'
-import { DataFolder, formatAddress, openSnapshotFolder, organizationPath } from '@heddle/sdk/host'
+import { DataFolder, formatAddress, monitorOverload, openSnapshotFolder, organizationPath } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import { DRAIN_TIMEOUT_MS } from '../limits.ts'
@@ -66,6 +66,7 @@ export async function up(
     process.exit(Exit.INTERRUPTED)
   }
   await using network = await starting
+  using _monitor = monitorOverload(network.logger, network.metricsOf(only?.join() ?? network.name))
   await using services = await serveConfigured(network, only && { limits: { drain: DRAIN_TIMEOUT_MS } })
   // The members of a consortium migrate together, through their nodes' addresses.
   await using _control = only === undefined && !config.consortium ? await acceptMigrations(network, services, output) : undefined

@@ -1,7 +1,6 @@
 import process from 'node:process'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import type { Logger } from '@heddle/api/utilities'
+import { garbageCollector } from '@heddle/sdk/host'
 
 const CHECK_INTERVAL_MS = 2_000
 /** A process is idle if its event loop was busy for less than this share of an interval. Heartbeats take about a tenth of that. */
@@ -36,13 +35,3 @@ export function shrinkHeapWhenIdle(logger: Logger): Disposable {
 }
 
 const heapMiB = (): number => Math.round(process.memoryUsage().heapTotal / MIB)
-
-/** Returns V8's `gc`, if it has one. The flag adds it to every new context, so it is cleared before chaincode can get one. */
-function garbageCollector(): NodeJS.GCFunction | undefined {
-  // A flag that the user has set stays set.
-  if (globalThis.gc !== undefined) return globalThis.gc
-  setFlagsFromString('--expose-gc')
-  const gc: NodeJS.GCFunction | undefined = runInNewContext('globalThis.gc')
-  setFlagsFromString('--no-expose-gc')
-  return gc
-}

@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { checkServerIdentity } from 'node:tls'
 import { sha256 } from '@heddle/api/model'
 import { TransportError } from '@heddle/api/transport'
-import { FairPool, type Logger, serverNameOf } from '@heddle/api/utilities'
+import { FairPool, type Logger, scaledToMemory, serverNameOf } from '@heddle/api/utilities'
 import type { ChannelConfig } from '@heddle/sdk'
 import { keyFingerprint, parseAddress, type SharedChannel, tlsAuthoritiesOf } from '@heddle/sdk/host'
 import { GrpcConnection } from '../grpc/client-connection.ts'
@@ -67,7 +67,7 @@ export function certificateHashOf({ certificate }: Pick<ServerTls, 'certificate'
 export class Connections implements Disposable {
   /** By address. Channels may trust different CAs for one. */
   private readonly attempts = new Map<string, readonly Attempt[]>()
-  private readonly memory = new FairPool(MAX_RESPONSE_MEMORY_BYTES)
+  private readonly memory = new FairPool(scaledToMemory(MAX_RESPONSE_MEMORY_BYTES))
   private readonly closed = new AbortController()
   private readonly timer = setInterval(() => this.closeIdle(), IDLE_MS).unref()
 

@@ -4,7 +4,7 @@ import { ErrorDetail as DetailMessage, decoded, errorCatalog, Status as FabricSt
 import { messageOf } from '@heddle/api/utilities'
 import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, HeddleError, SubmitError } from '@heddle/sdk'
 import type { ErrorDetail, StepErrorData } from '@heddle/sdk/types'
-import { EXACT_ERROR, Status } from '../grpc/status.ts'
+import { EXACT_ERROR, SHED, Status } from '../grpc/status.ts'
 import { readExactError } from '../services/exact-error.ts'
 import { DETAIL_TYPE } from '../services/gateway-status.ts'
 
@@ -67,7 +67,8 @@ function endorseCode(failure: Failure): EndorseError['code'] {
 
 function submitCode({ status, message }: Failure): SubmitError['code'] {
   if (isRefusal(status)) return 'SUBMIT_REFUSED'
-  return NOT_FORWARDED.test(message) || NOT_CONNECTED.test(message) ? 'SUBMIT_UNAVAILABLE' : 'OUTCOME_UNKNOWN'
+  const isUnsent = NOT_FORWARDED.test(message) || NOT_CONNECTED.test(message) || message.startsWith(SHED)
+  return isUnsent ? 'SUBMIT_UNAVAILABLE' : 'OUTCOME_UNKNOWN'
 }
 
 function statusCode(failure: Failure): CommitStatusError['code'] {

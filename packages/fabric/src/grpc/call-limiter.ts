@@ -14,7 +14,7 @@ export function isIdentified({ tenant }: Caller): boolean {
 }
 
 /** Capacity that members and unauthenticated connections have separately, `limit` each, so that neither can evict the other. */
-export class CallerPools {
+class CallerPools {
   private readonly unauthenticated: EvictingPool
   private readonly members: EvictingPool
 

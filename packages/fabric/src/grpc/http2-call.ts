@@ -1,5 +1,4 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
-import { requestScheduler } from '@heddle/sdk/host'
 import { timeoutOf } from './deadline.ts'
 import { FrameReader, frame, prefixFor } from './frame-reader.ts'
 import { HALF_CLOSE_LINGER_MS, MAX_BATCH_BYTES, STREAM_WINDOW_BYTES } from './limits.ts'
@@ -17,28 +16,32 @@ const OK_TRAILERS: Record<string, string> = { 'grpc-status': '0' }
 /** A call on an HTTP/2 stream of its own, as gRPC defines it. */
 export class Http2Call extends ServerCall implements SessionStream {
   private readonly stream: ServerHttp2Stream
-  /** Undefined once the call has ended, so that an incomplete message is freed. */
+  /** Undefined once the call takes no more messages, so that an incomplete one is freed. */
   private reader: FrameReader | undefined
   private receiver: StreamReceiver | undefined
+  private incompleteBytes = 0
   private linger: NodeJS.Timeout | undefined
-  private requested = false
   private halfClosed = false
   private responded = false
   /** The size of the messages sent since the stream last waited for its turn. */
   private sentBytes = 0
-  private waiting: (() => void)[] = []
+  private readonly waiting = new Set<() => void>()
 
   constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, method: Method, context: CallContext) {
     const path = headers[':path'] ?? ''
     super({ path, allowsConflicts: ALLOW_CONFLICTS in headers, wantsExactError: EXACT_ERROR in headers }, method, context)
     this.stream = stream
     const messageBytes = method.kind === 'session' ? MAX_BATCH_BYTES : context.limits.messageBytes
-    this.reader = new FrameReader(messageBytes, (bytes) => this.holdMemory(bytes, this.waitingBytes))
+    this.reader = new FrameReader(messageBytes, (bytes) => {
+      this.incompleteBytes = bytes
+      this.countMemory()
+    })
     stream.on('data', (chunk: Buffer) => this.received(chunk))
     stream.on('end', () => this.halfClose())
     // The 'close' event that follows handles the failure. Without a listener, the error would crash the process.
     stream.on('error', () => {})
     stream.on('close', () => {
+      this.reader = undefined
       clearTimeout(this.linger)
       this.close(stream.rstCode === NGHTTP2_CANCEL)
       this.wake()
@@ -46,6 +49,7 @@ export class Http2Call extends ServerCall implements SessionStream {
     if (method.kind !== 'unary') stream.on('drain', () => this.wake())
     try {
       this.begin(timeoutOf(headers['grpc-timeout'] as string | undefined))
+      this.countMemory()
       if (this.ended || method.kind === 'unary') return
       this.receiver = method.kind === 'session' ? new ServerSession(this, method.methods, context) : method.open(this)
     } catch (error) {
@@ -58,45 +62,63 @@ export class Http2Call extends ServerCall implements SessionStream {
     return this.stream.closed || this.stream.destroyed
   }
 
-  /** The client of a paused stream can still fill its window. */
-  protected override get windowBytes(): number {
-    return this.stream.isPaused() ? STREAM_WINDOW_BYTES : 0
+  override get unreadBytes(): number {
+    return this.stream.readableLength
+  }
+
+  /** The client of a paused stream can still fill its window. A larger backlog is a block, which has a budget of its own. */
+  protected override get bufferedBytes(): number {
+    const windowBytes = this.stream.isPaused() ? STREAM_WINDOW_BYTES : 0
+    return this.incompleteBytes + windowBytes + Math.min(this.unsentBytes, STREAM_WINDOW_BYTES)
+  }
+
+  protected override get unsentBytes(): number {
+    return this.stream.writableLength
   }
 
   send(message: Uint8Array): boolean {
     if (this.ended || this.isDisconnected) return true
     this.respond()
     this.sentBytes += message.length
-    return this.stream.write(this.lastChunkOf(message))
+    const hasRoom = this.stream.write(this.lastChunkOf(message))
+    this.countMemory()
+    return hasRoom
   }
 
   async flushed(): Promise<void> {
     if (this.ended || this.isDisconnected || !this.stream.writableNeedDrain) return
-    await new Promise<void>((resolve) => this.waiting.push(resolve))
+    await new Promise<void>((resolve) => this.waiting.add(resolve))
+    this.countMemory()
   }
 
   async drained(): Promise<void> {
-    if (this.ended || this.isDisconnected) return
     await this.flushed()
+    if (this.ended || this.isDisconnected) return
     const bytes = this.sentBytes
     this.sentBytes = 0
-    await new Promise<void>((resolve) => requestScheduler.run(this.context.caller.tenant, bytes, resolve))
+    const { promise, resolve } = Promise.withResolvers<void>()
+    // The turn never comes if the call ends first.
+    this.waiting.add(resolve)
+    this.inTurn(0, resolve, bytes)
+    await promise
+    this.waiting.delete(resolve)
   }
 
   pause(): void {
     this.stream.pause()
-    this.holdMemory(this.bufferedBytes, this.waitingBytes)
+    this.countMemory()
   }
 
   resume(): void {
     this.stream.resume()
-    this.holdMemory(this.bufferedBytes, this.waitingBytes)
+    this.countMemory()
   }
 
   override end(error?: unknown): void {
     super.end(error)
     // The call no longer counts against any limit, so it must not keep what it has received.
     this.reader = undefined
+    this.receiver = undefined
     this.stream.resume()
     this.wake()
   }
@@ -140,7 +162,8 @@ export class Http2Call extends ServerCall implements SessionStream {
   }
 
   private received(chunk: Buffer): void {
-    if (this.ended) return
+    if (this.reader === undefined) return
+    this.context.connection.received(chunk.length)
     try {
       this.reader?.push(chunk, (message) => this.onMessage(message))
     } catch (error) {
@@ -149,15 +172,16 @@ export class Http2Call extends ServerCall implements SessionStream {
   }
 
   private onMessage(message: Buffer): void {
+    this.incompleteBytes = 0
+    this.countMemory()
     if (this.ended) return
     const { method } = this
     if (method.kind !== 'unary') {
-      this.holdMemory(0, this.waitingBytes)
       this.receiver?.message(message)
       return
     }
-    if (this.requested) throw new GrpcStatus(Status.INVALID_ARGUMENT, 'a unary call takes only one message')
-    this.requested = true
+    if (this.reader === undefined) throw new GrpcStatus(Status.INVALID_ARGUMENT, 'a unary call takes only one message')
+    this.reader = undefined
     this.onRequest(method, message)
   }
 
@@ -183,14 +207,12 @@ export class Http2Call extends ServerCall implements SessionStream {
     if (this.ended) return
     if (this.reader?.hasPartialMessage) this.end(new GrpcStatus(Status.INVALID_ARGUMENT, 'the last message is truncated'))
     else if (this.method.kind !== 'unary') this.receiver?.halfClosed()
-    else if (!this.requested) this.end(new GrpcStatus(Status.INVALID_ARGUMENT, 'a unary call needs a message'))
+    else if (this.reader !== undefined) this.end(new GrpcStatus(Status.INVALID_ARGUMENT, 'a unary call needs a message'))
   }
 
   private wake(): void {
-    const waiting = this.waiting
-    if (waiting.length === 0) return
-    this.waiting = []
-    for (const resolve of waiting) resolve()
+    for (const resolve of this.waiting) resolve()
+    this.waiting.clear()
   }
 }
 

@@ -1,4 +1,7 @@
-/** The limits that a gRPC server applies to all clients. */
+/**
+ * The limits that a gRPC server applies to all clients. The defaults of `memory`, `unreadResponseBytes` and `connections` are
+ * proportionally smaller in a process that may use less than 4 GiB.
+ */
 export interface ServerLimits {
   /** Maximum message size in bytes. Default: 100 MiB, as in Fabric. */
   readonly messageBytes: number
@@ -41,11 +44,11 @@ export const DEFAULT_LIMITS: ServerLimits = Object.freeze({
   drain: 0,
 })
 
-/** A smaller message is not counted against the memory limits. The limits on the number of calls bound their total. */
+/** A smaller response is not counted against the memory limits. The limits on the number of calls bound their total. */
 export const MIN_COUNTED_BYTES = 16 * 1024
 
-/** How many refused calls wait for their caller's turn, which slows down a client that retries at once. Further ones do not wait. */
-export const MAX_DELAYED_REFUSALS = 20_000
+/** The memory for calls that have failed or ended, but that stay open because their client does not read. It holds about 30,000. */
+export const MAX_UNREAD_STATUS_BYTES = 256 * 1024 * 1024
 
 /**
  * The most of one call that a session sends at a time, so that a large call delays the others only briefly. A client makes an ordinary call
@@ -57,7 +60,7 @@ export const MAX_RECORD_BYTES = 64 * 1024
 export const MAX_BATCH_BYTES = 4 * MAX_RECORD_BYTES
 export const MAX_BATCH_RECORDS = 256
 
-/** The size of a follow-up, which waits outside the memory limits. A status request needs about a tenth of it. */
+/** The size of a follow-up together with both paths, which wait outside the memory limits. A status request needs about a tenth of it. */
 export const MAX_FOLLOW_UP_BYTES = 1024
 
 /** The HTTP/2 stream window: how much the remote side may send before it is read. */

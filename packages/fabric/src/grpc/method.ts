@@ -1,4 +1,4 @@
-import type { Tenant } from '@heddle/api/utilities'
+import type { Reservation, Tenant } from '@heddle/api/utilities'
 import type { Cancellation } from '@heddle/sdk/host'
 
 /** With this header, the gateway neither holds a proposal nor holds others for its sake. Its value is ignored. */
@@ -73,8 +73,8 @@ export interface StreamCall extends Call {
   send(message: Uint8Array): boolean
   /** Resolves when the send buffer has drained and it is the caller's turn, or when the call has ended. */
   drained(): Promise<void>
-  /** Calls `start` in the caller's turn, unless the call has ended by then. The request's bytes count as memory until then. */
-  inTurn(bytes: number, start: () => void): void
+  /** Calls `start` in the caller's turn, unless the call has ended by then. See {@link Reservation.inTurn}. */
+  inTurn: Reservation['inTurn']
   /** Counts a message against the caller's memory, which may end the call, until the returned function is called. */
   retain(bytes: number): () => void
   /** Stops reading until `resume`, which closes the client's flow-control window. */

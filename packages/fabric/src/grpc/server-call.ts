@@ -1,21 +1,31 @@
-import type { FairPool, InFlightHandle, InFlightSet, Lease, Tenant } from '@heddle/api/utilities'
+import type {
+  FairPool,
+  InFlightHandle,
+  InFlightSet,
+  Lease,
+  LimitedConnection,
+  RequestBudget,
+  Reservation,
+  Tenant,
+} from '@heddle/api/utilities'
 import { Cancellation, requestScheduler } from '@heddle/sdk/host'
-import { type Caller, type CallerPools, type CallLimiter, isIdentified } from './call-limiter.ts'
+import { type Caller, type CallLimiter, isIdentified } from './call-limiter.ts'
 import { MIN_COUNTED_BYTES, type ServerLimits } from './limits.ts'
 import type { Call, Method, UnaryMethod } from './method.ts'
-import { GrpcStatus, Status } from './status.ts'
+import { GrpcStatus, SHED, Status } from './status.ts'
 
 /** What a call needs from its server and connection. */
 export interface CallContext {
   readonly limits: ServerLimits
   readonly caller: Caller
-  /** The open calls of the whole server. */
+  /** The open calls of the connection. */
   readonly calls: InFlightSet<ServerCall>
   /** Returns undefined for a method without its own concurrency limit. */
   readonly limiterOf: (method: Method) => CallLimiter | undefined
-  /** Called when the first request on the connection has been authenticated. */
-  readonly onIdentified: (client: Tenant) => void
-  readonly memory: CallerPools
+  readonly connection: LimitedConnection
+  readonly memory: RequestBudget
+  /** Returns the reservation of a call that has ended, but whose status the client has not taken. Its eviction closes the connection. */
+  readonly reserveForStatus: () => Reservation
   readonly unreadResponses: FairPool
   readonly clientCertificate: () => Uint8Array | undefined
   readonly countRefusal: (limit: string) => void
@@ -46,10 +56,7 @@ export abstract class ServerCall implements Call {
   readonly method: Method
   protected readonly context: CallContext
   protected ended = false
-  /** The size of the incomplete message, or of a unary call's request. */
-  protected bufferedBytes = 0
-  /** The size of the messages that wait for their turn or are retained. */
-  protected waitingBytes = 0
+  private retainedBytes = 0
   private readonly path: string
   private readonly limiter: CallLimiter | undefined
   private readonly registration: InFlightHandle<ServerCall>
@@ -57,9 +64,9 @@ export abstract class ServerCall implements Call {
   /** The client's deadline, on the `performance.now` clock. */
   private expires: number | undefined
   private slot: Lease<unknown> | undefined
-  private memory: Lease<unknown> | undefined
+  private memory: Reservation
   private responseMemory: Lease | undefined
-  /** Whether a unary handler is queued or running. It keeps its slot and memory even if the client gives up, because the work goes on. */
+  /** Whether a unary handler is running. It keeps its slot even if the client gives up, because the work goes on. */
   private isHandling = false
   private isClosed = false
 
@@ -71,6 +78,9 @@ export abstract class ServerCall implements Call {
     this.context = context
     this.limiter = context.limiterOf(method)
     this.registration = context.calls.add(this)
+    // Some messages of a stream may have been handled.
+    const outcome = method.kind === 'unary' ? SHED : 'SERVICE_OVERLOADED: the server has ended the stream, so retry later'
+    this.memory = context.memory.reserve(context.caller, () => this.end(this.overBudget('memory', outcome)))
   }
 
   /** Whether nothing can be sent to the client any more. */
@@ -103,24 +113,32 @@ export abstract class ServerCall implements Call {
     return !isIdentified(this.context.caller)
   }
 
-  retain(bytes: number): () => void {
-    this.holdMemory(this.bufferedBytes, this.waitingBytes + bytes)
-    return () => this.holdMemory(this.bufferedBytes, this.waitingBytes - bytes)
+  /** The size of the data that has arrived while the call is paused. */
+  get unreadBytes(): number {
+    return 0
   }
 
-  inTurn(bytes: number, start: () => void): void {
-    const release = this.retain(bytes)
-    requestScheduler.run(this.context.caller.tenant, bytes, () => {
-      release()
-      if (!this.ended) start()
-    })
+  retain(bytes: number): () => void {
+    const add = (change: number): void => {
+      this.retainedBytes += change
+      this.countMemory()
+    }
+    add(bytes)
+    return () => add(-bytes)
+  }
+
+  inTurn(...message: Parameters<Reservation['inTurn']>): void {
+    if (!this.ended) this.memory.inTurn(...message)
   }
 
   end(error?: unknown): void {
     if (this.ended) return
-    this.ended = true
-    clearTimeout(this.deadline)
-    if (!this.isDisconnected) this.sendStatus(error === undefined ? OK : this.statusOf(error))
+    this.finish()
+    if (!this.isDisconnected) {
+      this.sendStatus(error === undefined ? OK : this.statusOf(error))
+      this.memory = this.context.reserveForStatus()
+      this.memory.resize(this.unsentBytes)
+    }
     if (error !== undefined) this.cancellation.cancel(error)
   }
 
@@ -162,46 +180,51 @@ export abstract class ServerCall implements Call {
     // The client's deadline, if there is one, replaces the time allowed for sending the request.
     clearTimeout(this.deadline)
     if (this.expires !== undefined) this.arm(Math.max(0, this.timeLeft))
-    if (!this.activate()) {
-      // A client that retries at once would otherwise get the event loop without waiting for its turn.
-      this.inTurn(0, () => this.end(this.overLimit()))
-      return
-    }
-    this.holdMemory(request.length, 0)
-    this.isHandling = true
-    requestScheduler.run(this.context.caller.tenant, request.length, () => void this.handle(method, request))
+    if (this.activate()) this.memory.inTurn(request.length, () => this.handle(method, request))
+    else this.refuseInTurn()
   }
 
-  /** The bytes that the client can still make the server buffer although the call does not read. */
-  protected get windowBytes(): number {
+  /** The size of the buffers that the call has, or that the client can still make it fill, apart from complete messages. */
+  protected get bufferedBytes(): number {
     return 0
   }
 
-  /** Sets the bytes that the call holds. The server ends a call whose memory it takes back. */
-  protected holdMemory(bufferedBytes: number, waitingBytes: number): void {
-    this.bufferedBytes = bufferedBytes
-    this.waitingBytes = waitingBytes
-    this.memory?.release()
-    const bytes = bufferedBytes + waitingBytes + this.windowBytes
-    if (bytes < MIN_COUNTED_BYTES || this.ended) return
-    this.memory = this.context.memory.hold(this.context.caller, bytes, () => this.end(this.overBudget('memory', 'requests')))
+  /** The size of the messages that have not left the server. */
+  protected get unsentBytes(): number {
+    return 0
+  }
+
+  /** Brings the call's part of the budget up to date, which may end the call. */
+  protected countMemory(): void {
+    if (!this.ended) this.memory.resize(this.bufferedBytes + this.retainedBytes)
   }
 
   /** Releases what the call holds, once nothing more of it will be sent or received. */
   protected close(isCanceled: boolean): void {
-    clearTimeout(this.deadline)
     this.responseMemory?.release()
     this.isClosed = true
-    if (!this.isHandling) this.releaseRequest()
+    if (!this.isHandling) this.slot?.release()
     const isBroken = !this.ended
-    this.ended = true
+    this.finish()
     if (isBroken || isCanceled) this.cancellation.cancel(canceledError())
     this.context.calls.delete(this.registration)
   }
 
+  private finish(): void {
+    this.ended = true
+    clearTimeout(this.deadline)
+    this.memory.release()
+  }
+
+  /** A client that retries at once would otherwise get the event loop without waiting. This closure must not see the request. */
+  private refuseInTurn(): void {
+    this.inTurn(0, () => this.end(this.overLimit()))
+  }
+
   private setCaller(client: Tenant): void {
-    if (!isIdentified(this.context.caller)) this.context.onIdentified(client)
+    this.context.connection.identify(client)
     this.context.caller.tenant = client
+    this.countMemory()
   }
 
   /** Moves the call to the active pool. Returns false if the caller has used its share. */
@@ -221,10 +244,10 @@ export abstract class ServerCall implements Call {
     return overLimitStatus(this.path, this.method, this.context.countRefusal)
   }
 
-  private overBudget(limit: 'memory' | 'unreadResponseBytes', what: string): GrpcStatus {
+  private overBudget(limit: 'memory' | 'unreadResponseBytes', outcome: string): GrpcStatus {
     this.countRefusal(`grpc.${limit}`)
-    const message = `the caller has used its share of the server's ${this.context.limits[limit]} bytes for ${what} (limits.${limit})`
-    return new GrpcStatus(Status.RESOURCE_EXHAUSTED, `SERVICE_OVERLOADED: ${message}`)
+    const message = `the caller has used its share of the server's ${this.context.limits[limit]} bytes (limits.${limit})`
+    return new GrpcStatus(Status.RESOURCE_EXHAUSTED, `${outcome}: ${message}`)
   }
 
   private arm(delay: number): void {
@@ -233,13 +256,14 @@ export abstract class ServerCall implements Call {
   }
 
   private async handle(method: UnaryMethod, request: Uint8Array): Promise<void> {
+    this.isHandling = true
     try {
-      if (!this.ended) this.answer(await method.handle(request, this))
+      this.answer(await method.handle(request, this))
     } catch (error) {
       this.end(error)
     }
     this.isHandling = false
-    if (this.isClosed) this.releaseRequest()
+    if (this.isClosed) this.slot?.release()
   }
 
   private answer(message: Uint8Array): void {
@@ -248,16 +272,11 @@ export abstract class ServerCall implements Call {
       const { tenant } = this.context.caller
       requestScheduler.charge(tenant, message.length)
       this.responseMemory = this.context.unreadResponses.take(tenant, message.length)
-      if (this.responseMemory === undefined) throw this.overBudget('unreadResponseBytes', 'unread responses')
+      if (this.responseMemory === undefined)
+        throw this.overBudget('unreadResponseBytes', 'SERVICE_OVERLOADED: too many responses are unread')
     }
-    this.ended = true
-    clearTimeout(this.deadline)
+    this.finish()
     this.sendResponse(message)
-  }
-
-  private releaseRequest(): void {
-    this.slot?.release()
-    this.memory?.release()
   }
 
   private statusOf(error: unknown): FinalStatus {

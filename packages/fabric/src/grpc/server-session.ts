@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { decoded, type Input, requestDecodeLimits } from '@heddle/api/model'
 import { MAX_TIMER_MS } from '@heddle/api/utilities'
-import { requestScheduler } from '@heddle/sdk/host'
 import { checkMessageSize } from './frame-reader.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_FOLLOW_UP_BYTES, MAX_RECORD_BYTES, MIN_COUNTED_BYTES } from './limits.ts'
 import type { SessionMethod, SessionState, StreamCall, StreamReceiver, UnaryMethod } from './method.ts'
@@ -31,9 +30,9 @@ export class ServerSession implements StreamReceiver, SessionState {
   private readonly calls = new Map<number, RecordCall>()
   /**
    * The records that wait to be sent, oldest first, by their call. That keeps its slot and memory until then, as an ordinary call does until
-   * its stream closes. The refusal of an unknown method has no call.
+   * its stream closes.
    */
-  private readonly outbox = new Map<RecordCall | symbol, OutgoingRecord>()
+  private readonly outbox = new Map<RecordCall, OutgoingRecord>()
   private isFlushing = false
   /** The number of records since the session last waited for its turn. */
   private unpaced = 0
@@ -79,7 +78,7 @@ export class ServerSession implements StreamReceiver, SessionState {
   }
 
   /** Queues a record. Those that are queued in one turn of the event loop share a message. */
-  enqueue(call: RecordCall | symbol, record: OutgoingRecord): void {
+  enqueue(call: RecordCall, record: OutgoingRecord): void {
     this.outbox.set(call, record)
     if (this.isFlushing) return
     this.isFlushing = true
@@ -94,17 +93,13 @@ export class ServerSession implements StreamReceiver, SessionState {
     }
     if (open !== undefined) throw violation(`call ${id} is still open`)
     if (this.calls.size >= this.context.limits.streamsPerConnection) throw violation('too many calls are open')
-    if (followUp !== undefined && followUp.request.length + followUp.path.length > MAX_FOLLOW_UP_BYTES)
-      throw violation('a follow-up is too large')
+    if (call.path.length + (followUp?.request.length ?? 0) + (followUp?.path.length ?? 0) > MAX_FOLLOW_UP_BYTES)
+      throw violation('a path or a follow-up is too large')
     this.start(id, copyOf(call), followUp && copyOf(followUp))
   }
 
   private start(id: number, call: SessionCall, followUp?: SessionCall): void {
-    const method = Object.hasOwn(this.methods, call.path) ? this.methods[call.path] : undefined
-    if (method === undefined) {
-      this.enqueue(Symbol(), failure(id, unknownMethod(call.path)))
-      return
-    }
+    const method = Object.hasOwn(this.methods, call.path) ? this.methods[call.path]! : unimplemented(call.path)
     const started = new RecordCall(this, id, call, method, followUp)
     this.calls.set(id, started)
     started.start(method, call)
@@ -116,11 +111,12 @@ export class ServerSession implements StreamReceiver, SessionState {
     this.isPaused = true
     stream.pause()
     await stream.flushed()
-    requestScheduler.run(this.context.caller.tenant, this.unpaced * BYTES_PER_RECORD, () => {
+    const resume = (): void => {
       this.unpaced = 0
       this.isPaused = false
       stream.resume()
-    })
+    }
+    stream.inTurn(0, resume, this.unpaced * BYTES_PER_RECORD)
   }
 
   private async flush(): Promise<void> {
@@ -141,7 +137,7 @@ export class ServerSession implements StreamReceiver, SessionState {
   /** Sends the oldest records. The rest of a large response goes to the end of the queue. Returns false under back-pressure. */
   private sendBatch(): boolean {
     const { outbox } = this
-    const taken: [RecordCall | symbol, OutgoingRecord][] = []
+    const taken: [RecordCall, OutgoingRecord][] = []
     let bytes = 0
     for (const entry of outbox) {
       const { response = EMPTY, details = EMPTY, exactError = EMPTY } = entry[1]
@@ -157,7 +153,7 @@ export class ServerSession implements StreamReceiver, SessionState {
     })
     const hasRoom = this.stream.send(ResponseBatch.encode({ records }))
     for (const [i, [call]] of taken.entries()) {
-      if (records[i]!.hasMore || typeof call === 'symbol' || this.calls.get(call.id) !== call) continue
+      if (records[i]!.hasMore || this.calls.get(call.id) !== call) continue
       this.close(call, false)
       if (call.followUp !== undefined) this.start(call.id, call.followUp)
     }
@@ -221,6 +217,10 @@ const EMPTY = new Uint8Array(0)
 /** A decoded request is a view of its batch, and would keep all of that in memory for as long as the call waits. */
 function copyOf(call: SessionCall): SessionCall {
   return { ...call, request: Buffer.from(call.request) }
+}
+
+function unimplemented(path: string): UnaryMethod {
+  return { kind: 'unary', handle: () => Promise.reject(unknownMethod(path)) }
 }
 
 function failure(id: number, { status, message, details, exactError }: FinalStatus): OutgoingRecord {

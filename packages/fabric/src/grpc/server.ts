@@ -10,19 +10,28 @@ import {
 } from 'node:http2'
 import type { AddressInfo, Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { anonymous, ConnectionLimit, FairPool, InFlightSet, type Logger, type Metrics } from '@heddle/api/utilities'
+import {
+  anonymous,
+  ConnectionLimit,
+  FairPool,
+  InFlightSet,
+  type Logger,
+  type Metrics,
+  RequestBudget,
+  scaledToMemory,
+} from '@heddle/api/utilities'
 import { createScreenedServer } from '@heddle/identity-x509/tls'
-import { type BridgeHost, countRefusal, requestScheduler } from '@heddle/sdk/host'
+import { type BridgeHost, countRefusal } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
-import { type Caller, CallerPools, CallLimiter } from './call-limiter.ts'
+import { type Caller, CallLimiter } from './call-limiter.ts'
 import { peekClientHello } from './client-hello.ts'
 import { Http2Call, resetAfterLinger } from './http2-call.ts'
 import {
   CONNECTION_WINDOW_BYTES,
   DEFAULT_LIMITS,
-  MAX_DELAYED_REFUSALS,
   MAX_HEADER_BYTES,
+  MAX_UNREAD_STATUS_BYTES,
   RESET_BURST,
   RESETS_PER_SECOND,
   SESSION_MEMORY_MB,
@@ -60,22 +69,28 @@ export class GrpcServer {
   private readonly logger: Logger
   private readonly server: Http2Server | Http2SecureServer
   private readonly sessions = new Map<Http2Session, CallContext>()
-  private readonly calls = new InFlightSet<ServerCall>()
   /** Includes the connections that are still in the handshake. */
   private readonly sockets = new Set<Socket>()
   private readonly connections: ConnectionLimit
   private readonly limiter = new Map<Method, CallLimiter>()
-  private readonly memory: CallerPools
+  private readonly memory: RequestBudget
+  private readonly unreadStatuses: RequestBudget
   private readonly unreadResponses: FairPool
   private readonly countRefusal = (limit: string): void => this.options.metrics && countRefusal(this.options.metrics, limit)
-  private delayedRefusals = 0
   private stopping = false
   private onNoSockets: (() => void) | undefined
 
   private constructor(options: GrpcServerOptions) {
     this.options = options
-    this.limits = { ...DEFAULT_LIMITS, ...options.limits }
-    this.memory = new CallerPools(this.limits.memory / 2)
+    this.limits = {
+      ...DEFAULT_LIMITS,
+      memory: scaledToMemory(DEFAULT_LIMITS.memory),
+      unreadResponseBytes: scaledToMemory(DEFAULT_LIMITS.unreadResponseBytes),
+      connections: scaledToMemory(DEFAULT_LIMITS.connections),
+      ...options.limits,
+    }
+    this.memory = new RequestBudget(this.limits.memory / 2)
+    this.unreadStatuses = new RequestBudget(scaledToMemory(MAX_UNREAD_STATUS_BYTES))
     this.unreadResponses = new FairPool(this.limits.unreadResponseBytes)
     this.logger = options.logger.child({ subsystem: 'grpc' })
     const settings = {
@@ -141,7 +156,7 @@ export class GrpcServer {
 
   /** Open connections and calls, for metrics and tests. */
   get load(): { readonly connections: number; readonly calls: number } {
-    return { connections: this.sessions.size, calls: this.calls.size }
+    return { connections: this.sessions.size, calls: this.calls().length }
   }
 
   /**
@@ -163,9 +178,9 @@ export class GrpcServer {
     if (this.sockets.size === 0) setImmediate(resolve)
     // Sends GOAWAY, and closes when the last call has ended.
     for (const session of this.sessions.keys()) session.close()
-    for (const call of this.calls.all()) call.onServerStopping()
+    for (const call of this.calls()) call.onServerStopping()
     const endCalls = (): void => {
-      for (const call of this.calls.all()) call.end(new GrpcStatus(Status.UNAVAILABLE, 'the server is stopping'))
+      for (const call of this.calls()) call.end(new GrpcStatus(Status.UNAVAILABLE, 'the server is stopping'))
       // Let the statuses that were just written flush first.
       setImmediate(() => {
         for (const session of this.sessions.keys()) session.destroy()
@@ -177,7 +192,7 @@ export class GrpcServer {
     }
     const deadline = performance.now() + this.limits.drain
     const check = (): void => {
-      if (performance.now() < deadline && this.calls.all().some(({ method }) => method.kind === 'unary'))
+      if (performance.now() < deadline && this.calls().some(({ method }) => method.kind === 'unary'))
         timer = setTimeout(check, SHUTDOWN_LINGER_MS)
       else endCalls()
     }
@@ -186,13 +201,17 @@ export class GrpcServer {
     clearTimeout(timer)
   }
 
+  private calls(): readonly ServerCall[] {
+    return [...this.sessions.values()].flatMap(({ calls }) => calls.all())
+  }
+
   private admit(socket: Socket, serve: () => void): void {
     this.sockets.add(socket)
-    const release = this.connections.add(socket)
+    const connection = this.connections.add(socket)
     socket.setNoDelay(true)
     const forget = (): void => {
       this.sockets.delete(socket)
-      release()
+      connection.release()
       if (this.sockets.size === 0) this.onNoSockets?.()
     }
     socket.once('close', forget)
@@ -207,20 +226,25 @@ export class GrpcServer {
   }
 
   private opened(session: ServerHttp2Session): void {
-    if (this.stopping) {
+    const connection = this.connections.find(session.socket)
+    if (this.stopping || connection === undefined) {
       session.destroy()
       return
     }
     const { remoteAddress = '', remotePort } = session.socket
     const id = `${remoteAddress} ${remotePort}`
+    const caller = { origin: { mspId: remoteAddress, id }, tenant: anonymous(id) }
+    const calls = new InFlightSet<ServerCall>()
+    connection.unreadBytes = () => calls.all().reduce((sum, call) => sum + call.unreadBytes, 0)
     this.sessions.set(session, {
       limits: this.limits,
-      caller: { origin: { mspId: remoteAddress, id }, tenant: anonymous(id) },
-      calls: this.calls,
+      caller,
+      calls,
       limiterOf: (method) => this.limiterOf(method),
       memory: this.memory,
       unreadResponses: this.unreadResponses,
-      onIdentified: (client) => void (session.destroyed || this.connections.identify(session.socket, client)),
+      connection,
+      reserveForStatus: () => this.unreadStatuses.reserve(caller, () => connection.close()),
       clientCertificate: () => certificateOf(session),
       countRefusal: this.countRefusal,
       onInternalError: (path, error) => this.logger.error({ err: error, path }, 'call failed with an unexpected error'),
@@ -241,19 +265,18 @@ export class GrpcServer {
     }
     const rejection = this.rejection(headers, method, context.caller)
     if (rejection !== undefined || method === undefined) {
-      this.refuse(stream, rejection ?? UNKNOWN_METHOD, context.caller)
+      this.refuse(stream, rejection ?? UNKNOWN_METHOD, context)
       return
     }
     // The call adds itself to `calls`.
     new Http2Call(stream, headers, method, context)
   }
 
-  private refuse(stream: ServerHttp2Stream, { status, message }: Rejection, { tenant }: Caller): void {
+  private refuse(stream: ServerHttp2Stream, { status, message }: Rejection, context: CallContext): void {
     stream.on('error', () => {})
     // Discard the rest of the request.
     stream.resume()
     const respond = (): void => {
-      this.delayedRefusals--
       if (stream.closed || stream.destroyed) return
       const trailers = {
         'content-type': 'application/grpc',
@@ -264,8 +287,10 @@ export class GrpcServer {
       const late = resetAfterLinger(stream)
       stream.on('close', () => clearTimeout(late))
     }
-    if (++this.delayedRefusals > MAX_DELAYED_REFUSALS) respond()
-    else requestScheduler.run(tenant, 0, respond)
+    const reservation = context.reserveForStatus()
+    stream.on('close', () => reservation.release())
+    // Waiting for its turn slows down a client that retries at once.
+    reservation.inTurn(0, respond)
   }
 
   private rejection(headers: IncomingHttpHeaders, method: Method | undefined, caller: Caller): Rejection | undefined {

@@ -34,12 +34,19 @@ export class GrpcStatus extends Error {
   exactError?: Uint8Array
 
   constructor(status: number, message: string, details?: Uint8Array) {
+    // A stack trace would keep every object on the stack alive, such as the large request that has evicted this call.
+    const { stackTraceLimit } = Error
+    Error.stackTraceLimit = 0
     super(message)
+    Error.stackTraceLimit = stackTraceLimit
     this.name = 'GrpcStatus'
     this.status = status
     this.details = details
   }
 }
+
+/** How the status of an evicted unary call begins. Its handler has not run, so the client can safely retry. */
+export const SHED = 'SERVICE_OVERLOADED: the server has dropped the request, so retry later'
 
 export function unknownMethod(path: string): GrpcStatus {
   return new GrpcStatus(Status.UNIMPLEMENTED, `unknown method ${path.slice(0, 200)}`)

@@ -75,7 +75,7 @@ export class AdminServer {
     const connections = ConnectionLimit.of(this.server, MAX_ADMIN_CONNECTIONS)
     // The handshake needs a client certificate.
     this.server.on('secureConnection', (socket: TLSSocket) =>
-      connections.identify(socket, { mspId: '', id: socket.getPeerCertificate().fingerprint256 }),
+      connections.find(socket)?.identify({ mspId: '', id: socket.getPeerCertificate().fingerprint256 }),
     )
     this.server.on('connection', (socket: Socket) => {
       this.sockets.add(socket)

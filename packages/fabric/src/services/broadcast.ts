@@ -6,7 +6,6 @@ import {
   SerializedIdentity,
   sha256Hex,
 } from '@heddle/api/model'
-import { InFlightSet } from '@heddle/api/utilities'
 import { HeddleError } from '@heddle/sdk'
 import type { OrdererApi } from '@heddle/sdk/host'
 import type { Methods, StreamCall, StreamReceiver } from '../grpc/method.ts'
@@ -35,8 +34,6 @@ class BroadcastStream implements StreamReceiver {
   private readonly call: StreamCall
   private readonly orderer: OrdererApi
   private readonly pending: PendingEnvelope[] = []
-  /** The envelopes that wait for their turn. The stream's tenant can change, so each turn takes the oldest. */
-  private readonly waiting = new InFlightSet<() => void>()
   private bytes = 0
   private paused = false
   private awaitingDrain = false
@@ -56,16 +53,9 @@ class BroadcastStream implements StreamReceiver {
       this.paused = true
       this.call.pause()
     }
-    this.waiting.add(() => {
-      void this.order(envelope).then((response) => {
-        entry.response = response
-        this.flush()
-      })
-    })
-    this.call.inTurn(envelope.length, () => {
-      const next = this.waiting.oldest!
-      this.waiting.delete(next)
-      next.entry()
+    this.call.inTurn(envelope.length, async () => {
+      entry.response = await this.order(envelope)
+      this.flush()
     })
   }
 

@@ -83,7 +83,7 @@ class DeliverStream {
     readonly status: (code: number) => Uint8Array
     readonly options: DeliverOptions
   }
-  private readonly seeks: Uint8Array[] = []
+  private readonly seeks: { readonly envelope: Uint8Array; readonly release: () => void }[] = []
   private serving = false
   private closed = false
 
@@ -93,8 +93,9 @@ class DeliverStream {
   }
 
   message(envelope: Uint8Array): void {
-    // No seek is this large, and queued ones are not counted as memory. An empty one is answered with BAD_REQUEST.
-    this.seeks.push(envelope.length > MAX_SEEK_BYTES ? EMPTY : envelope)
+    // No seek is this large. An empty one is answered with BAD_REQUEST.
+    const seek = envelope.length > MAX_SEEK_BYTES ? EMPTY : envelope
+    this.seeks.push({ envelope: seek, release: this.call.retain(seek.length) })
     if (this.seeks.length >= MAX_QUEUED_SEEKS) this.call.pause()
     if (this.serving) return
     this.serving = true
@@ -111,7 +112,8 @@ class DeliverStream {
     try {
       for (let seek = this.seeks.shift(); seek !== undefined && !call.signal.aborted; seek = this.seeks.shift()) {
         if (this.seeks.length < MAX_QUEUED_SEEKS) call.resume()
-        const code = await this.seek(seek)
+        const code = await this.seek(seek.envelope)
+        seek.release()
         call.send(kind.status(code))
         if (code !== FabricStatus.SUCCESS) {
           call.end()

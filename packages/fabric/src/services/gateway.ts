@@ -59,15 +59,14 @@ export function gatewayService(peer: PeerApi, addressOf: AddressOf, concurrency:
         let isRequested = false
         return {
           message(request) {
-            // A stream carries one request. Further messages are ignored.
-            if (isRequested) return
+            if (isRequested) throw invalid('a stream of chaincode events takes only one request')
             isRequested = true
-            call.inTurn(request.length, () => {
+            call.inTurn(request.length, () =>
               service.events(request, call).then(
                 () => call.end(),
                 (error) => call.end(withExactError(readStatus(error), error)),
-              )
-            })
+              ),
+            )
           },
           halfClosed: () => {},
         }

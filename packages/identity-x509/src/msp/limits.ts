@@ -12,6 +12,10 @@ export const MAX_MSP_LOAD_MS = 100
 export const MAX_IDENTITY_CHECK_MS = 10
 /** The work of loading and verifying the certificates that the remote side sends in a TLS handshake, which OpenSSL does on the event loop. */
 export const MAX_TLS_CHAIN_MS = 25
+/** The work for five certificates with P-256 keys, or three with P-384 keys. */
+export const ORDINARY_TLS_CHAIN_MS = 4
+/** The share of an overloaded node's time that costlier chains get. A crafted one takes up to three times its estimate. */
+export const COSTLY_TLS_CHAIN_SHARE = 0.05
 /** Work that takes less than this is done at once, because handing it to another thread would save little. */
 export const MAX_INLINE_MS = 0.5
 /** The new identities of one MSP for which requests may wait. Anyone can forge them, so the queue needs a bound. */

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { MalformedError } from '@heddle/api/utilities'
-import { checkChain } from './chain-check.ts'
+import { admitChain, checkChain } from './chain-check.ts'
 import { ContentType, type HandshakeKeys, HandshakeReader, RECORD_HEADER_BYTES } from './handshake-reader.ts'
 import { adaptToStream, closeOnError } from './socket-over-stream.ts'
 
@@ -20,7 +20,7 @@ export class ScreenedStream extends Duplex {
   static current: ScreenedStream | undefined
 
   private readonly raw: Socket
-  private readonly secretLabel: string
+  private readonly remote: 'CLIENT' | 'SERVER'
   private readonly reader = new HandshakeReader()
   private socket: TLSSocket | undefined
   private secret: Uint8Array | undefined
@@ -36,7 +36,7 @@ export class ScreenedStream extends Duplex {
   constructor(raw: Socket, remote: 'CLIENT' | 'SERVER', wrap: (stream: ScreenedStream) => void) {
     super({ allowHalfOpen: raw.allowHalfOpen, autoDestroy: false })
     this.raw = raw
-    this.secretLabel = `${remote}_HANDSHAKE_TRAFFIC_SECRET`
+    this.remote = remote
     raw.pause().on('data', (chunk: Buffer) => this.received(chunk))
     raw.on('end', () => this.push(null))
     raw.on('error', (error) => this.destroy(error))
@@ -65,7 +65,7 @@ export class ScreenedStream extends Duplex {
   /** Takes a line of the TLS socket's `keylog` event, which has a label, the client's random value, and a secret. */
   learn(line: Buffer): void {
     const [label, , secret = ''] = line.toString('latin1').trimEnd().split(' ')
-    if (label === this.secretLabel) this.secret = Buffer.from(secret, 'hex')
+    if (label === `${this.remote}_HANDSHAKE_TRAFFIC_SECRET`) this.secret = Buffer.from(secret, 'hex')
   }
 
   override _read(): void {
@@ -113,9 +113,11 @@ export class ScreenedStream extends Duplex {
 
   private screen(record: Buffer): void {
     try {
-      if (this.protocol === null) checkChain(this.reader.read(record, this.keys()))
+      const costMs = this.protocol === null ? checkChain(this.reader.read(record, this.keys())) : 0
+      if (this.remote === 'CLIENT') admitChain(costMs)
       // OpenSSL refuses a second handshake too, but would answer any number of attempts.
-      else if (record[0] === ContentType.HANDSHAKE) throw new MalformedError('TLS renegotiation is not supported')
+      if (this.protocol !== null && record[0] === ContentType.HANDSHAKE)
+        throw new MalformedError('TLS renegotiation is not supported')
     } catch (error) {
       this.destroy(error as Error)
       return

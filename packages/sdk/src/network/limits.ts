@@ -33,3 +33,6 @@ export const MIGRATION_STATUS_TIMEOUT_MS = 2_000
 
 /** After it has measured its ledgers, a process pauses this many times as long as that took. */
 export const LEDGER_SIZE_PAUSE_FACTOR = 100
+
+/** A request of this size takes about as long as writing all metrics. */
+export const OPERATIONS_SCRAPE_BYTES = 256 * 1024

@@ -1,7 +1,8 @@
 import { readFile } from 'node:fs/promises'
-import { createServer, type IncomingMessage, type Server } from 'node:http'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { isLoopbackAddress } from '@heddle/api/internal/model/address'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
+import { requestScheduler } from '@heddle/api/transport'
 import type { Clock, Logger, Metrics } from '@heddle/api/utilities'
 import { ConnectionLimit } from '@heddle/api/utilities'
 import type { LogLevels } from '../observability/log-levels.ts'
@@ -11,6 +12,7 @@ import {
   OPERATIONS_MAX_CONNECTIONS,
   OPERATIONS_MAX_HEADER_BYTES,
   OPERATIONS_REQUEST_TIMEOUT_MS,
+  OPERATIONS_SCRAPE_BYTES,
 } from './limits.ts'
 
 /** The problems that fail `/healthz`, unless they would survive the restart that it asks for. */
@@ -65,7 +67,8 @@ export async function serveOperations(
   const server = createServer(
     { maxHeaderSize: OPERATIONS_MAX_HEADER_BYTES, requestTimeout: OPERATIONS_REQUEST_TIMEOUT_MS },
     (request, response) => {
-      handleRequest(request, deps)
+      turnOf(response)
+        .then(() => handleRequest(request, deps))
         .catch((error: unknown) => {
           deps.logger.error({ err: error, url: request.url }, 'operations request failed')
           return json(500, { error: 'internal error' })
@@ -90,6 +93,15 @@ export async function serveOperations(
         server.closeAllConnections()
       }),
   }
+}
+
+/** Resolves in a request's turn, unless its client leaves first. Probes wait neither for scrapes nor for the callers of other listeners. */
+function turnOf(response: ServerResponse): Promise<void> {
+  const [mspId, bytes] = response.req.url?.startsWith('/metrics') ? ['(scrapes)', OPERATIONS_SCRAPE_BYTES] : ['(probes)', 0]
+  return new Promise((resolve) => {
+    const turn = requestScheduler.run({ mspId, id: response.req.socket.remoteAddress ?? '' }, bytes, resolve)
+    response.once('close', () => requestScheduler.cancel(turn))
+  })
 }
 
 async function handleRequest(

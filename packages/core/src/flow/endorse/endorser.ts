@@ -5,8 +5,8 @@ import { Deadlines, type Expiring } from '@heddle/api/internal/concurrency/deadl
 import { EndorserError } from '@heddle/api/internal/endorsement/errors'
 import {
   MAX_CONCURRENT_BULK_READS,
-  MAX_PENDING_RESULT_BYTES,
-  MIN_COUNTED_RESULT_BYTES,
+  MAX_PENDING_ENDORSEMENT_BYTES,
+  MIN_COUNTED_ENDORSEMENT_BYTES,
   PROPOSAL_TIME_WINDOW_MS,
   type SimulationLimits,
   simulationLimits,
@@ -15,7 +15,7 @@ import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import type { ProposalResponse } from '@heddle/api/model'
 import type { Awaitable, Clock, Environment } from '@heddle/api/utilities'
-import { FairPool, InFlightSet, type Lease } from '@heddle/api/utilities'
+import { FairPool, InFlightSet, type Lease, scaledToMemory } from '@heddle/api/utilities'
 import { enabledFormat, type FormatProvider, transactionVerifier } from '../../channel/policy/transaction-signatures.ts'
 import { inject, injectable } from '../../injection.ts'
 import { type OwnSignatures, OwnSignaturesToken } from '../validate/own-signatures.ts'
@@ -82,7 +82,7 @@ export class Endorser {
   private readonly slots: FairPool
   private readonly simulations: SimulationQueue
   private readonly bulkReads = new FairPool(MAX_CONCURRENT_BULK_READS)
-  private readonly resultBytes = new FairPool(MAX_PENDING_RESULT_BYTES)
+  private readonly memory = new FairPool(scaledToMemory(MAX_PENDING_ENDORSEMENT_BYTES))
   private active = 0
   /** The invocations that have not responded yet. */
   private readonly invocations = new InFlightSet<Invocation>()
@@ -167,7 +167,7 @@ export class Endorser {
     let slot: Lease | undefined
     let turn: SimulationTurn | undefined
     let bulkRead: Lease | undefined
-    let result: Lease | undefined
+    let memory: Lease | undefined
     try {
       const parsed = proposal instanceof Uint8Array ? parseProposal(proposal) : proposal
       channel = this.channelOf(parsed)
@@ -182,6 +182,8 @@ export class Endorser {
       checkTimestamp(parsed, this.clock.now(), this.options.timeWindow ?? PROPOSAL_TIME_WINDOW_MS)
       slot = this.slots.take(creator)
       if (slot === undefined) throw overloaded(this.slots.limit, 'concurrent proposals (limits.concurrentEndorsements)')
+      // A proposal can outlast the call that brought it, and so the budget of the server.
+      memory = this.holdMemory(creator, parsed.proposalBytes.length)
       const system = this.host.systemChaincodes.get(parsed.chaincode)
       if (channel !== undefined) {
         if (await channel.hasTransaction(parsed.txId)) throw duplicate(parsed)
@@ -193,7 +195,8 @@ export class Endorser {
       } else if (system.isBulkRead?.(parsed.args) === true) bulkRead = await this.waitFor(this.bulkReads.acquire(creator))
       const answer = await this.answer(parsed, channel, creator, options, turn)
       turn?.release()
-      result = this.holdResult(creator, answer)
+      memory?.release()
+      memory = this.holdMemory(creator, answer.payload.length + answer.response!.payload.length)
       const name = channel?.name ?? ''
       if (answer.payload.length === 0 || answer.response!.status >= 400) {
         this.metrics.responded(name, parsed.chaincode, answer.response!.status >= 400 ? 'refused' : 'evaluated', started)
@@ -211,7 +214,7 @@ export class Endorser {
     } finally {
       slot?.release()
       turn?.release()
-      if (bulkRead !== undefined || result !== undefined) this.releaseLater(bulkRead, result)
+      if (bulkRead !== undefined || memory !== undefined) this.releaseLater(bulkRead, memory)
       this.active--
       if (this.active === 0) this.idle?.resolve()
     }
@@ -245,11 +248,10 @@ export class Endorser {
   }
 
   /** @throws EndorserError ENDORSER_OVERLOADED */
-  private holdResult(creator: Identity, { payload, response }: ProposalResponse): Lease | undefined {
-    const bytes = payload.length + response!.payload.length
-    if (bytes < MIN_COUNTED_RESULT_BYTES) return undefined
-    const lease = this.resultBytes.take(creator, bytes)
-    if (lease === undefined) throw overloaded(this.resultBytes.limit, 'bytes of pending results (fixed)')
+  private holdMemory(creator: Identity, bytes: number): Lease | undefined {
+    if (bytes < MIN_COUNTED_ENDORSEMENT_BYTES) return undefined
+    const lease = this.memory.take(creator, bytes)
+    if (lease === undefined) throw overloaded(this.memory.limit, 'bytes of pending proposals and results')
     return lease
   }
 

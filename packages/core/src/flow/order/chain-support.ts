@@ -8,6 +8,7 @@ import type { ChannelHost, Consenter } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { RemoteNode } from '@heddle/api/transport'
 import type { Awaitable, Environment } from '@heddle/api/utilities'
+import { scaledToMemory } from '@heddle/api/utilities'
 import { signerProblemOf } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { consensusIdentity } from '../../channel/config/raft-consenters.ts'
@@ -148,7 +149,7 @@ export class ChainSupport {
     this.configs = configs
     this.catchUp = catchUp
     this.recovery = recovery
-    this.inFlight = new InFlightEnvelopes(deps.capacity ?? DEFAULT_IN_FLIGHT_CAPACITY)
+    this.inFlight = new InFlightEnvelopes(deps.capacity ?? scaledToMemory(DEFAULT_IN_FLIGHT_CAPACITY))
     this.channelHost = new PluginHost({
       ...deps,
       inFlight: this.inFlight,

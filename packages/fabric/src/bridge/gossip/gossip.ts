@@ -13,7 +13,7 @@ import { Connections, certificateHashOf, type Target, targetOf } from '../connec
 import { type FabricNodeDeps } from '../fabric-node.ts'
 import { FoundNodes, firstContacts } from '../found-nodes.ts'
 import { CONNECT_TIMEOUT_MS, GOSSIP_INTERVAL_MS, LINK_TIMEOUT_MS, MAX_INBOUND_LINKS, MAX_STATEMENT_BYTES } from '../limits.ts'
-import { Link, turnOf } from './link.ts'
+import { Link } from './link.ts'
 import { channelMac, Dropped, IDENTITIES, Message, Sealed, unseal } from './messages.ts'
 import { type GossipPeer, HEDDLE_METADATA, PeerTable } from './peer-table.ts'
 
@@ -83,7 +83,10 @@ export class Gossip {
     const { clientCertificate } = call
     call.inTurn(0, () => {
       const binding = { own: certificateHashOf(this.deps.tls()), theirs: clientCertificate && sha256(clientCertificate) }
-      void this.serve(stream, binding, undefined, (peer) => call.markWaiting(peer))
+      void this.serve(stream, binding, undefined, (link) => {
+        call.markWaiting(link.peer)
+        addAbortListener(call.signal, () => link.close())
+      })
     })
     return {
       message(bytes) {
@@ -195,7 +198,7 @@ export class Gossip {
       const { grpc, certificateHash } = await this.deps.connections.connect(target)
       if (isLinked()) return
       const binding = { own: certificateHash, theirs: sha256(grpc.certificate) }
-      await this.serve(grpc.open('/gossip.Gossip/GossipStream'), binding, address, ({ id }) => this.answered.set(key, id))
+      await this.serve(grpc.open('/gossip.Gossip/GossipStream'), binding, address, ({ peer }) => this.answered.set(key, peer.id))
     } catch {
       // The connection has logged why it failed.
     } finally {
@@ -208,22 +211,22 @@ export class Gossip {
     call: DuplexCall,
     binding: Binding,
     dialed: string | undefined,
-    onPeer: (peer: GossipPeer) => void,
+    onLinked: (link: Link) => void,
   ): Promise<void> {
     const timer = setTimeout(() => call.end(), CONNECT_TIMEOUT_MS)
     let link: Link | undefined
     try {
       const peer = await this.shakeHands(call, binding, dialed !== undefined).finally(() => clearTimeout(timer))
       if (peer === undefined || this.stopped.signal.aborted) return
-      onPeer(peer)
       peer.linkedAt = peer.heardAt = performance.now()
       for (const other of this.links) if (other.peer === peer && !other.dialed === !dialed) other.close()
       link = new Link(this.host, call, peer, dialed)
       this.links.add(link)
+      onLinked(link)
       this.announce(link)
       for await (const bytes of call.messages) {
         link.heardAt = performance.now()
-        await turnOf(peer, bytes.length)
+        if (!(await link.turn(bytes.length))) return
         await this.handle(link, bytes).catch((error: unknown) => this.drop(error))
       }
     } catch (error) {
@@ -302,7 +305,7 @@ export class Gossip {
     const before = extent()
     for (const statement of single ?? listed) {
       if ((await table.learn(statement, peer).catch((error: unknown) => this.drop(error))) === false) link.knowsMore = true
-      if (single === undefined) await turnOf(peer, statement.length)
+      if (single === undefined && !(await link.turn(statement.length))) return
     }
     if (extent() > before) this.publish()
     if (membersRequest !== undefined) await this.sendMembers(link, message.nonce)

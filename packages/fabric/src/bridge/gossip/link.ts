@@ -3,7 +3,6 @@ import { addAbortListener } from 'node:events'
 import type { Long } from '@heddle/api/model'
 import { CollectionConfigPackage, GossipTag, type Input } from '@heddle/api/model'
 import { TransportError } from '@heddle/api/transport'
-import type { Tenant } from '@heddle/api/utilities'
 import { type BridgeHost, type ForeignNode, requestScheduler, type WriteSetDigest } from '@heddle/sdk/host'
 import { type DuplexCall } from '../../grpc/client-connection.ts'
 import { MAX_QUEUED_BYTES, MAX_QUEUED_SETS, REQUEST_TIMEOUT_MS } from '../limits.ts'
@@ -49,10 +48,7 @@ export class Link {
    */
   async tellList(statements: readonly Uint8Array[], message: Input<Message>): Promise<void> {
     if (this.congestion !== undefined) return
-    await turnOf(
-      this.peer,
-      statements.reduce((sum, { length }) => sum + length, 0),
-    )
+    await this.turn(statements.reduce((sum, { length }) => sum + length, 0))
     this.tell(message)
   }
 
@@ -81,6 +77,19 @@ export class Link {
     if (this.queue.length >= MAX_QUEUED_SETS || this.queuedBytes >= MAX_QUEUED_BYTES) await this.serving
   }
 
+  /**
+   * Resolves in the peer's turn, so that its messages get no more of the event loop than its organization's clients do. It resolves with
+   * false as soon as the link closes, so that the caller drops a message that no budget counts any more.
+   */
+  async turn(size: number): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const turn = requestScheduler.run({ mspId: this.peer.mspId, id: this.peer.id }, size, resolve)
+    using _ = addAbortListener(this.closed.signal, () => resolve())
+    await promise
+    requestScheduler.cancel(turn)
+    return !this.closed.signal.aborted
+  }
+
   close(): void {
     this.closed.abort()
     this.call.end()
@@ -103,7 +112,7 @@ export class Link {
           this.send({ nonce, ack: { error: stored[i] ? '' : 'the write set was refused' } })
         for (const { nonce, pull } of messages) {
           if (pull === undefined || this.closed.signal.aborted) continue
-          await Promise.all([this.congestion, turnOf(peer)])
+          await Promise.all([this.congestion, this.turn(0)])
           const sets = isServed ? await host.supply(channel, from, pull.digests.slice(0, MAX_QUEUED_SETS)).catch(() => []) : []
           // Fabric would wait five seconds for a digest without an element.
           const elements = pull.digests.map((digest, i) => ({ digest, sets: sets[i] ? [sets[i]] : [] }))
@@ -139,9 +148,4 @@ export class Link {
       this.congestion = undefined
     })
   }
-}
-
-/** Resolves in a peer's turn, so that its messages get no more of the event loop than its organization's clients do. */
-export function turnOf({ mspId, id }: Tenant, size = 0): Promise<void> {
-  return new Promise((resolve) => requestScheduler.run({ mspId, id }, size, resolve))
 }

@@ -1,0 +1,149 @@
+import { openSync, readSync } from 'node:fs'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { memoryLimit } from '@heddle/api/internal/environment/memory-limit'
+import { type OverloadMonitor, overload } from '@heddle/api/internal/transport/overload'
+import { countRefusal } from '@heddle/api/transport'
+import type { Logger, Metrics } from '@heddle/api/utilities'
+
+const INTERVAL_MS = 50
+
+/** The fraction of the memory at which pressure begins, and the further fraction that raises it by 1. */
+const MEMORY_THRESHOLD = 0.6
+const MEMORY_STEP = 0.15
+
+/** The event loop is late if a timer is this much overdue. */
+const LATE_MS = 50
+/** How long the loop must be late until pressure begins, and for how much longer to raise it by 1. */
+const DELAY_THRESHOLD_MS = 500
+const DELAY_STEP_MS = 1_000
+/** One long pause, such as that of a suspended machine, counts for no more than this. */
+const MAX_PAUSE_MS = 250
+/** Pressure from delay falls this many times more slowly than it rises, so that a flood gains little from pausing. */
+const RECOVERY_FACTOR = 4
+
+/** Under pressure, garbage is collected when the memory has grown by this fraction of the limit, and otherwise at this interval. */
+const COLLECTION_GROWTH = 0.05
+const COLLECTION_INTERVAL_MS = 5_000
+const WARNING_INTERVAL_MS = 60_000
+
+/**
+ * Measures the memory of this process and the delay of its event loop, and makes its nodes shed load while either is too high. The
+ * `heddle` command calls this. Call it once, and only in a process that does nothing but run nodes, because the nodes would otherwise
+ * refuse calls whenever the rest of the program is large or busy.
+ *
+ * @throws ConfigError CONFIG_INVALID if the environment variable HEDDLE_MEMORY_LIMIT is not a size
+ */
+export function monitorOverload(logger: Logger, metrics: Metrics): Disposable {
+  const monitor = new ProcessMonitor(logger, metrics)
+  const timer = setInterval(() => monitor.onTimer(), INTERVAL_MS).unref()
+  monitor.onTimer()
+  overload.monitor = monitor
+  return {
+    [Symbol.dispose]() {
+      clearInterval(timer)
+      overload.monitor = undefined
+      overload.update({ memory: 0, delay: 0 }, 0)
+    },
+  }
+}
+
+class ProcessMonitor implements OverloadMonitor {
+  private readonly limit = memoryLimit()
+  private measuredAt = performance.now()
+  private timerRanAt = this.measuredAt
+  private lateForMs = 0
+  private collectedAt = Number.NEGATIVE_INFINITY
+  private leastUseSinceCollection = 0
+  private warnedAt = Number.NEGATIVE_INFINITY
+
+  constructor(
+    private readonly logger: Logger,
+    private readonly metrics: Metrics,
+  ) {}
+
+  onTimer(): void {
+    this.measure()
+    this.timerRanAt = this.measuredAt
+  }
+
+  poll(): void {
+    if (performance.now() - this.measuredAt > INTERVAL_MS + LATE_MS) this.measure()
+  }
+
+  countClosedConnection(): void {
+    countRefusal(this.metrics, 'connections')
+  }
+
+  private measure(): void {
+    const now = performance.now()
+    const elapsedMs = now - this.measuredAt
+    const pressure = { delay: this.delayPressure(now, elapsedMs), memory: this.memoryPressure(now) }
+    this.measuredAt = performance.now()
+    const help = 'How far the process is overloaded. Above 0 it sheds anonymous callers, and above 1 members too.'
+    for (const [resource, value] of Object.entries(pressure))
+      this.metrics.gauge('heddle_overload_pressure', help, { resource }).set(value)
+    if (pressure.memory > 0 && now - this.warnedAt > WARNING_INTERVAL_MS) {
+      this.warnedAt = now
+      const fields = { pressure: pressure.memory, limitBytes: this.limit }
+      this.logger.warn(fields, 'memory is short, so the node sheds load; unless it is being flooded, give it more memory')
+    }
+    overload.update(pressure, elapsedMs)
+  }
+
+  private delayPressure(now: number, elapsedMs: number): number {
+    const isLate = now - this.timerRanAt > INTERVAL_MS + LATE_MS
+    const change = isLate ? Math.min(elapsedMs, MAX_PAUSE_MS) : -elapsedMs / RECOVERY_FACTOR
+    this.lateForMs = clamp(this.lateForMs + change, DELAY_THRESHOLD_MS + 2 * DELAY_STEP_MS)
+    return clamp((this.lateForMs - DELAY_THRESHOLD_MS) / DELAY_STEP_MS, 2)
+  }
+
+  /** V8 does not know how little room is left, and would keep the buffers of dropped requests for a long time. */
+  private memoryPressure(now: number): number {
+    let use = this.memoryUse()
+    const isDue = use > this.leastUseSinceCollection + COLLECTION_GROWTH || now - this.collectedAt > COLLECTION_INTERVAL_MS
+    if (use > MEMORY_THRESHOLD && isDue) {
+      garbageCollector()?.()
+      this.collectedAt = now
+      use = this.leastUseSinceCollection = this.memoryUse()
+    }
+    this.leastUseSinceCollection = Math.min(this.leastUseSinceCollection, use)
+    return clamp((use - MEMORY_THRESHOLD) / MEMORY_STEP, 2)
+  }
+
+  /** Returns the fraction that is in use of the process's memory or of V8's heap, whichever is more. Exhausting either is fatal. */
+  private memoryUse(): number {
+    const heap = getHeapStatistics()
+    return Math.max(residentBytes() / this.limit, heap.used_heap_size / heap.heap_size_limit)
+  }
+}
+
+const clamp = (value: number, maximum: number): number => Math.min(maximum, Math.max(0, value))
+
+let statusFile: number | undefined
+const statusBuffer = Buffer.alloc(8 * 1024)
+
+/**
+ * Returns the size of the process, if possible without mapped files. LevelDB maps gigabytes of an old ledger, and the system takes those
+ * pages back when it needs them.
+ */
+function residentBytes(): number {
+  if (process.platform !== 'linux' || process.permission !== undefined) return process.memoryUsage.rss()
+  // The file stays open, because a flood may use up the file descriptors.
+  statusFile ??= openSync('/proc/self/status', 'r')
+  const text = statusBuffer.toString('latin1', 0, readSync(statusFile, statusBuffer, { position: 0 }))
+  return 1024 * Number((/RssAnon:\s*(\d+)/.exec(text) ?? /VmRSS:\s*(\d+)/.exec(text))?.[1] ?? 0)
+}
+
+let collector: NodeJS.GCFunction | undefined
+
+/** Returns V8's `gc`, if it has one. The flag adds it to every new context, so it is cleared before chaincode can get one. */
+export function garbageCollector(): NodeJS.GCFunction | undefined {
+  // A flag that the user has set stays set.
+  collector ??= globalThis.gc
+  if (collector !== undefined) return collector
+  setFlagsFromString('--expose-gc')
+  collector = runInNewContext('globalThis.gc')
+  setFlagsFromString('--no-expose-gc')
+  return collector
+}
