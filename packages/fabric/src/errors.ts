@@ -13,7 +13,7 @@ export class ServiceError extends errorFamily('ServiceError', {
   SERVICE_OVERLOADED: {
     duty: 'retry',
     meaning:
-      "The caller has used its share of a gRPC server's memory. Read the pending responses, or make fewer large calls at a time.",
+      "The caller has used its share of a gRPC server's memory, which shrinks while the node is overloaded. Retry later, read the pending responses, or make fewer large calls at a time.",
   },
   SERVICE_OPEN_TO_ALL: {
     duty: 'fix-config',

@@ -1,7 +1,7 @@
 import { connect } from 'node:net'
 import { createNetwork } from '@heddle/sdk'
-import { expect, it } from 'vitest'
-import { call, definition, tokenOf } from './network.fixture.ts'
+import { expect, it, vi } from 'vitest'
+import { call, definition, hooks, tokenOf } from './network.fixture.ts'
 
 const BLOB = '/channels/main/chaincodes/counter/evaluate/blob'
 
@@ -22,4 +22,25 @@ it("refuses a caller whose unread responses fill its share, serves another organ
 
   const many = await call(`${url.origin}${BLOB}`, { body: { args: Array(10_001).fill('') } })
   expect(many.body).toMatchObject({ code: 'REST_BAD_REQUEST', detail: expect.stringContaining('10000') })
+})
+
+it('counts the body of a request until its handler ends, even if the client has left', async () => {
+  vi.stubEnv('HEDDLE_MEMORY_LIMIT', '512MiB')
+  await using network = await createNetwork(definition()).finally(() => vi.unstubAllEnvs())
+  const url = `${network.peer('peer0.org1').status().services[0]!.details.url}/channels/main/chaincodes/counter/evaluate/add`
+  const body = { args: ['key', '1', 'x'.repeat(1_000_000)] }
+  const held = Promise.withResolvers<void>()
+  // The budget of 16 MiB holds 16 of these.
+  for (let i = 0; i < 16; i++) {
+    const leave = new AbortController()
+    hooks.afterRead = () => {
+      leave.abort()
+      return held.promise
+    }
+    await expect(call(url, { body, signal: leave.signal })).rejects.toThrow('aborted')
+  }
+  delete hooks.afterRead
+  expect((await call(url, { body })).body.code).toBe('REST_OVERLOADED')
+  held.resolve()
+  await expect.poll(async () => (await call(url, { body })).status, { timeout: 30_000 }).toBe(200)
 })

@@ -4,6 +4,7 @@ import tls from 'node:tls'
 import { requestScheduler } from '@heddle/api/transport'
 import { manualClock, seededRandom } from '@heddle/api/utilities'
 import { MemoryMetrics } from '@heddle/sdk'
+import { garbageCollector } from '@heddle/sdk/host'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { RawClient } from '../test/support/raw-client.fixture.ts'
 import { TestNetwork } from '../test/support/tcp.fixture.ts'
@@ -450,6 +451,27 @@ describe('members that violate the TCP protocol', () => {
     await end(3)
     call(5)
     expect((await end(5))!.flags & Flag.ERROR).toBe(0)
+  })
+
+  it('hold no memory with requests that they cancel before their turn', async () => {
+    await server()
+    const a = await network.node('a')
+    const run = requestScheduler.run.bind(requestScheduler)
+    const request = new Uint8Array(4 << 20)
+    // The turns of these requests never come, and the spy keeps its arguments as a queue would.
+    using turns = vi.spyOn(requestScheduler, 'run')
+    turns.mockImplementation((tenant, size, start) => run(tenant, 0, size === request.length ? () => {} : start))
+    const buffers = (): number => {
+      for (let i = 0; i < 2; i++) garbageCollector()!()
+      return process.memoryUsage().arrayBuffers
+    }
+    const before = buffers()
+    const cancel = new AbortController()
+    const calls = Promise.allSettled([1, 2, 3, 4].map(() => a.request(route, request, cancel.signal)))
+    await expect.poll(() => turns.mock.calls.filter(([, size]) => size === request.length), { timeout: 30_000 }).toHaveLength(4)
+    cancel.abort()
+    await calls
+    await expect.poll(() => buffers() - before, { timeout: 30_000 }).toBeLessThan(request.length / 2)
   })
 
   it('share a budget for incomplete messages if they are nodes', async () => {

@@ -45,7 +45,7 @@ export class EndorserError extends errorFamily('EndorserError', {
   ENDORSER_OVERLOADED: {
     duty: 'retry',
     meaning:
-      "The caller has used its share of the peer's concurrent proposals, simulations or pending results; retry later or on another peer.",
+      "The caller has used its share of the peer's concurrent proposals, simulations or memory; retry later or on another peer.",
   },
   ENDORSER_STOPPED: { duty: 'retry', meaning: 'The peer is stopping; retry on another peer.' },
 }) {}

@@ -33,6 +33,6 @@ export class IdentityError extends errorFamily('IdentityError', {
   IDENTITY_OVERLOADED: {
     duty: 'retry',
     meaning:
-      'Too many identities of this MSP that the node has not seen before await their check. Retry later or use another node.',
+      'Too many identities of this MSP that the node has not seen before await their check, or an overloaded node has no time for costly TLS certificates. Retry later or use another node.',
   },
 }) {}

@@ -5,14 +5,15 @@ import { BYTES_PER_COST, IDENTITY_QUOTA, MAX_ANTICIPATION_MS, ORGANIZATION_QUOTA
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setImmediate', 'setTimeout', 'clearTimeout'] }))
 afterEach(() => void vi.useRealTimers())
 
-/** A scheduler on an event loop whose busy and idle time the test decides. The first letter of a name is the organization. */
+/** A scheduler on an event loop whose busy and idle time the test decides. The first letter of a name is the organization, or ? for none. */
 function setUp() {
   const time = { now: 0, idle: 0 }
   const scheduler = new FairScheduler({ now: () => time.now, idleTime: () => time.idle })
   const started: string[] = []
   return {
     send(name: string, count = 1, bytes = 0): void {
-      for (let i = 0; i < count; i++) scheduler.run({ mspId: name[0]!, id: name }, bytes, () => void started.push(name))
+      for (let i = 0; i < count; i++)
+        scheduler.run({ mspId: name[0]!.replace('?', ''), id: name }, bytes, () => void started.push(name))
     },
     pass(busy: number, idle = 0): void {
       time.now += busy + idle
@@ -56,6 +57,15 @@ describe('FairScheduler', () => {
     expect([count('A1'), count(other)]).toEqual([IDENTITY_QUOTA, 20])
     pass(1)
     expect(count('A1')).toBe(2 * IDENTITY_QUOTA)
+  })
+
+  it('does not make a small anonymous request wait for the rounds that large ones have used up', () => {
+    const { send, pass, count } = setUp()
+    for (let i = 0; i < 10; i++) send(`?large${i}`, 1, 8 << 20)
+    pass(0)
+    send('?small')
+    pass(0)
+    expect([count('?large'), count('?small')]).toEqual([1, 1])
   })
 
   it('makes a caller sit out the rounds that a large request has used up', () => {

@@ -30,9 +30,9 @@ export class ServerSession implements StreamReceiver, SessionState {
   private readonly calls = new Map<number, RecordCall>()
   /**
    * The records that wait to be sent, oldest first, by their call. That keeps its slot and memory until then, as an ordinary call does until
-   * its stream closes.
+   * its stream closes. The refusal of an unknown method has no call.
    */
-  private readonly outbox = new Map<RecordCall, OutgoingRecord>()
+  private readonly outbox = new Map<RecordCall | symbol, OutgoingRecord>()
   private isFlushing = false
   /** The number of records since the session last waited for its turn. */
   private unpaced = 0
@@ -78,7 +78,7 @@ export class ServerSession implements StreamReceiver, SessionState {
   }
 
   /** Queues a record. Those that are queued in one turn of the event loop share a message. */
-  enqueue(call: RecordCall, record: OutgoingRecord): void {
+  enqueue(call: RecordCall | symbol, record: OutgoingRecord): void {
     this.outbox.set(call, record)
     if (this.isFlushing) return
     this.isFlushing = true
@@ -99,7 +99,11 @@ export class ServerSession implements StreamReceiver, SessionState {
   }
 
   private start(id: number, call: SessionCall, followUp?: SessionCall): void {
-    const method = Object.hasOwn(this.methods, call.path) ? this.methods[call.path]! : unimplemented(call.path)
+    const method = Object.hasOwn(this.methods, call.path) ? this.methods[call.path] : undefined
+    if (method === undefined) {
+      this.enqueue(Symbol(), failure(id, unknownMethod(call.path)))
+      return
+    }
     const started = new RecordCall(this, id, call, method, followUp)
     this.calls.set(id, started)
     started.start(method, call)
@@ -137,7 +141,7 @@ export class ServerSession implements StreamReceiver, SessionState {
   /** Sends the oldest records. The rest of a large response goes to the end of the queue. Returns false under back-pressure. */
   private sendBatch(): boolean {
     const { outbox } = this
-    const taken: [RecordCall, OutgoingRecord][] = []
+    const taken: [RecordCall | symbol, OutgoingRecord][] = []
     let bytes = 0
     for (const entry of outbox) {
       const { response = EMPTY, details = EMPTY, exactError = EMPTY } = entry[1]
@@ -153,7 +157,7 @@ export class ServerSession implements StreamReceiver, SessionState {
     })
     const hasRoom = this.stream.send(ResponseBatch.encode({ records }))
     for (const [i, [call]] of taken.entries()) {
-      if (records[i]!.hasMore || this.calls.get(call.id) !== call) continue
+      if (records[i]!.hasMore || typeof call === 'symbol' || this.calls.get(call.id) !== call) continue
       this.close(call, false)
       if (call.followUp !== undefined) this.start(call.id, call.followUp)
     }
@@ -217,10 +221,6 @@ const EMPTY = new Uint8Array(0)
 /** A decoded request is a view of its batch, and would keep all of that in memory for as long as the call waits. */
 function copyOf(call: SessionCall): SessionCall {
   return { ...call, request: Buffer.from(call.request) }
-}
-
-function unimplemented(path: string): UnaryMethod {
-  return { kind: 'unary', handle: () => Promise.reject(unknownMethod(path)) }
 }
 
 function failure(id: number, { status, message, details, exactError }: FinalStatus): OutgoingRecord {

@@ -6,6 +6,7 @@ import net, { type AddressInfo, type Socket } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { setTimeout } from 'node:timers/promises'
 import tls, { type SecureContextOptions, type TLSSocket } from 'node:tls'
+import { overload } from '@heddle/api/internal/transport/overload'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { element, sequence } from '../../test/support/crypto/der.fixture.ts'
 import {
@@ -328,4 +329,17 @@ describe('a screened client', () => {
       code: 'ECONNREFUSED',
     })
   })
+})
+
+it('rations the handshakes of clients with costly certificates while the event loop is late, and no others', async () => {
+  using _clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
+  const costly = credentials(leaf, ...times(8, () => root.certificate))
+  const accept = async (theirs: SecureContextOptions) => (await PAIRINGS.screenedAcceptor!(theirs)).screened
+  await accept(costly)
+  overload.update({ memory: 0, delay: 1 }, 0)
+  cleanups.push(() => overload.update({ memory: 0, delay: 0 }, 0))
+  await accept(costly)
+  await expect(accept(costly)).rejects.toMatchObject({ code: 'IDENTITY_OVERLOADED' })
+  await accept(credentials(leaf, root.certificate))
+  await (await PAIRINGS.connectScreened!(costly)).screened
 })

@@ -1,0 +1,56 @@
+import { overload } from '@heddle/api/internal/transport/overload'
+import { silentLogger } from '@heddle/api/utilities'
+import { createNetwork, MemoryMetrics } from '@heddle/sdk'
+import { afterEach, expect, it, vi } from 'vitest'
+import { monitorOverload } from './overload-monitor.ts'
+
+afterEach(() => {
+  vi.useRealTimers()
+  vi.restoreAllMocks()
+  vi.unstubAllEnvs()
+})
+
+/** Returns a function that lets time pass in turns of the event loop, and returns the pressure from delay. */
+function fakeLoop(): (turns: number, turnMs: number, run?: () => void) => number {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+  let now = performance.now()
+  vi.spyOn(performance, 'now').mockImplementation(() => now)
+  return (turns, turnMs, run = () => void vi.advanceTimersToNextTimer()) => {
+    for (let i = 0; i < turns; i++) {
+      now += turnMs
+      run()
+    }
+    return overload.pressure.delay
+  }
+}
+
+it('ignores one long pause, rises with lasting delay, and recovers', () => {
+  const pass = fakeLoop()
+  using _ = monitorOverload(silentLogger, new MemoryMetrics())
+  expect([pass(1, 60_000), pass(100, 60)]).toEqual([0, 0])
+  expect(pass(5, 200)).toBeCloseTo(0.5)
+  expect([pass(100, 200), pass(201, 50)]).toEqual([2, 0])
+})
+
+it('notices delay while a flood keeps its timer from running', () => {
+  const pass = fakeLoop()
+  using _ = monitorOverload(silentLogger, new MemoryMetrics())
+  expect(pass(3_000, 1, () => overload.monitor!.poll())).toBe(2)
+})
+
+it('reports and logs a process that is too large for its limit, until it is stopped', () => {
+  vi.stubEnv('HEDDLE_MEMORY_LIMIT', '8MiB')
+  const [metrics, warn] = [new MemoryMetrics(), vi.fn()]
+  {
+    using _ = monitorOverload({ ...silentLogger, warn }, metrics)
+    expect(metrics.value('heddle_overload_pressure', { resource: 'memory' })).toBe(2)
+    expect(warn).toHaveBeenCalledOnce()
+  }
+  expect(overload.memberFraction).toBe(1)
+})
+
+it("does not measure an application's process", async () => {
+  vi.stubEnv('HEDDLE_MEMORY_LIMIT', '8MiB')
+  await using _ = await createNetwork({ organizations: ['Org1'] })
+  expect([overload.monitor, overload.anonymousFraction]).toEqual([undefined, 1])
+})
