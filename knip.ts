@@ -32,6 +32,7 @@ export default {
         'scripts/image/main.ts',
         'test/system/{histories,support/killing}/chaincode.ts',
         'test/system/fabric/chaincode-server.ts',
+        'test/system/flood/main.ts',
         'test/system/kubernetes/load-process.ts',
         'test/types.ts',
       ],

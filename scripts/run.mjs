@@ -99,8 +99,9 @@ const tasks = {
   },
   bench: { about: 'run a benchmark: npm run bench -- NAME [--json]', steps: bench },
   fuzz: {
-    about: 'feed the decoders a million mutated inputs, or search for expensive ones: npm run fuzz -- cost',
+    about: 'feed the decoders a million mutated inputs, search for expensive ones, or flood nodes: npm run fuzz -- [cost | flood]',
     steps() {
+      if (args[0] === 'flood') return [['test/system/flood/main.ts', args.slice(1)]]
       if (args[0] !== 'cost') return [['packages/sdk/test/fuzz/main.ts', args]]
       const hooks = pathToFileURL(join(root, 'packages/sdk/test/support/use-built-sources.ts'))
       return [['packages/sdk/test/fuzz/cost/main.ts', args.slice(1), { nodeArgs: ['--expose-gc', `--import=${hooks}`] }]]

@@ -26,7 +26,7 @@ export class NodeProcesses {
   readonly peers: readonly string[]
   protected readonly config: string
   protected readonly children = new Map<string, Child>()
-  private readonly operationsPorts = new Map<string, number>()
+  protected readonly operationsPorts = new Map<string, number>()
   private readonly node: string
 
   /** `node` is the Node program that runs the nodes and the commands. */
