@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import type { Writable } from 'node:stream'
-import { connect as connectTls } from 'node:tls'
+import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls'
 import { type Member, memberOf } from '../../../bench/gateway/transaction-bytes.ts'
 
 export const KIB = 1024
@@ -80,10 +80,15 @@ export interface Credentials {
 }
 
 /** A certificate with its key. Only clients may write, so a node also has a `client` that signs its proposals and transactions. */
-export type Key = Credentials & Member & { readonly client: Member }
+export type Key = Credentials & Member & { readonly client: Member; readonly tls: SecureContext }
 export type KeyPems = readonly [own: Credentials, client: Credentials]
 
-export const keyOf = ([own, client]: KeyPems): Key => ({ ...own, ...memberOf(own), client: memberOf(client) })
+export const keyOf = ([own, client]: KeyPems): Key => ({
+  ...own,
+  ...memberOf(own),
+  client: memberOf(client),
+  tls: createSecureContext({ cert: own.certificate, key: own.privateKey }),
+})
 
 /** Where one connection goes, who makes it, and how it behaves. */
 export interface Approach {
@@ -143,7 +148,7 @@ export function closeOf(stream: NodeJS.EventEmitter): Promise<string> {
 export async function dial({ listener, port, key }: Approach): Promise<Socket> {
   const { alpn } = LISTENERS[listener]
   const address = { host: '127.0.0.1', port }
-  const tls = { cert: key.certificate, key: key.privateKey, rejectUnauthorized: false }
+  const tls = { secureContext: key.tls, rejectUnauthorized: false }
   const socket = alpn === undefined ? connect(address) : connectTls({ ...address, ...tls, ALPNProtocols: [alpn] })
   socket.setNoDelay().on('error', () => {})
   await once(socket, alpn === undefined ? 'connect' : 'secureConnect')

@@ -20,15 +20,10 @@ const [orders] = (await once(process, 'message')) as [Orders]
 const { shape } = orders
 const attack = attacksOn(orders.listener, orders.attack)[0]!
 const keys = orders.credentials.map(keyOf)
-const replayed = new Map<Key, Uint8Array>()
+const requestOf = (key: Key): Uint8Array =>
+  shape.content === 'garbage' ? Buffer.alloc(shape.bytes) : attack.request(key, shape.bytes)
+const replayed = new Map(shape.content === 'fresh' ? [] : keys.map((key) => [key, requestOf(key)]))
 let openCalls = 0
-
-function requestOf(key: Key): Uint8Array {
-  if (shape.content === 'fresh') return attack.request(key, shape.bytes)
-  if (!replayed.has(key))
-    replayed.set(key, shape.content === 'garbage' ? Buffer.alloc(shape.bytes) : attack.request(key, shape.bytes))
-  return replayed.get(key)!
-}
 
 function count(outcome: string): void {
   traffic.outcomes[outcome] = (traffic.outcomes[outcome] ?? 0) + 1
@@ -36,7 +31,7 @@ function count(outcome: string): void {
 
 async function keepCalling(connection: Connection, key: Key, closing: AbortSignal): Promise<void> {
   do {
-    const { outcome, cancel } = await connection.send(requestOf(key))
+    const { outcome, cancel } = await connection.send(replayed.get(key) ?? requestOf(key))
     traffic.requests++
     openCalls++
     const answered = outcome.then(count).then(() => openCalls--)
@@ -70,5 +65,5 @@ traffic.bytes = 0
 setInterval(() => process.send!(traffic), REPORT_INTERVAL_MS)
 for (let i = 0; i < shape.connections; i++) {
   void keepConnected(keys[i % keys.length]!)
-  if (i % 64 === 63) await nextTurn()
+  if (i % 256 === 255) await nextTurn()
 }

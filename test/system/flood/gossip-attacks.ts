@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { Block, sha256 } from '@heddle/api/model'
 import { field, signLow } from '../../../bench/gateway/transaction-bytes.ts'
 import { PULL_PROTOCOL } from '../../../packages/gossip/src/anti-entropy/pull-protocol.ts'
@@ -32,6 +32,7 @@ type Stream = Awaited<ReturnType<Libp2pLink['connection']['newStream']>>
 const TOPIC = `heddle/1/${CHANNEL}`
 const TOPIC_PROTOCOL = `/heddle/${Buffer.from(sha256(Buffer.from(TOPIC))).toString('hex', 0, 16)}/meshsub/1.2.0`
 const HEARTBEAT = LinkMessage.encode({ state: { channels: [{ channel: CHANNEL, height: 1 }] } })
+const DRAIN_POLL_MS = 20
 const HEARTBEAT_INTERVAL_MS = 1000
 /** A peer has room for 300 connections, and each needs a libp2p node of its own here. */
 const MAX_CONNECTIONS = 300
@@ -52,8 +53,9 @@ async function write(stream: Stream, bytes: Uint8Array, shape: Shape): Promise<v
   for (const piece of piecesOf(bytes, shape, 64 * KIB)) {
     stream.send(piece)
     traffic.bytes += piece.length
-    do await nextTurn()
-    while (stream.writeBufferLength > 0 && stream.status === 'open')
+    await nextTurn()
+    // libp2p's `onDrain` waits only the first time.
+    while (stream.writeBufferLength > 0 && stream.status === 'open') await sleep(DRAIN_POLL_MS)
   }
 }
 
@@ -65,13 +67,15 @@ function bindingOf({ mspId, creator, key }: Key, peer: string) {
 interface Neighbor {
   readonly shape: Shape
   readonly control: Stream
+  /** The internals of yamux. `maConn` is the encrypted connection. */
+  readonly muxer: { createStream(): Promise<Stream>; readonly maConn: Stream }
   /** Opens a stream. Without a protocol, the peer waits for its negotiation. */
   open(protocol?: string): Promise<Stream>
 }
 
-/** Connects with a new libp2p key. If `joins` is set, it also presents its certificate and joins the channel. */
-function neighbor(begin: (neighbor: Neighbor) => Promise<Connection['send']>, joins = true): Attack['connect'] {
-  return async ({ port, key, shape }: Approach) => {
+/** Connects with a new libp2p key. It then presents its certificate and joins the channel, unless it is an outsider that `hides`. */
+function neighbor(begin: (neighbor: Neighbor) => Promise<Connection['send']>, hides = false): Attack['connect'] {
+  return async ({ port, role, key, shape }: Approach) => {
     // Loading libp2p takes a second, which the other attacks need not wait for.
     const { Libp2pNetwork } = await import('../../../packages/gossip/src/libp2p/libp2p-network.ts')
     const network = await Libp2pNetwork.start({
@@ -90,17 +94,17 @@ function neighbor(begin: (neighbor: Neighbor) => Promise<Connection['send']>, jo
       await network.serve(TOPIC_PROTOCOL, 4, () => {})
       const link = (await network.dial(`/ip4/127.0.0.1/tcp/${port}`, AbortSignal.timeout(30_000))) as Libp2pLink
       const closed = new Promise<void>((resolve) => link.onClose(resolve))
-      const { muxer } = link.connection as unknown as { muxer: { createStream(): Promise<Stream> } }
+      const { muxer } = link.connection as unknown as Pick<Neighbor, 'muxer'>
       const open = (protocol?: string) => (protocol === undefined ? muxer.createStream() : link.connection.newStream(protocol))
       const control = await open(LINK_PROTOCOL)
-      if (joins) {
+      if (!hides || role !== 'outsider') {
         const answer = answerOf(control)
         await write(control, prefixed(LinkMessage.encode({ hello: await bindingOf(key, network.self) })), POLITE)
         if ((await answer) === CLOSED) return { closed, close, send: async () => ({ outcome: answer, cancel() {} }) }
         await write(control, prefixed(HEARTBEAT), POLITE)
         heartbeats = setInterval(() => write(control, prefixed(HEARTBEAT), POLITE).catch(close), HEARTBEAT_INTERVAL_MS)
       }
-      return { closed, close, send: await begin({ shape, control, open }) }
+      return { closed, close, send: await begin({ shape, control, muxer, open }) }
     } catch (error) {
       close()
       throw error
@@ -131,10 +135,24 @@ function messages(stream: Stream, shape: Shape): Connection['send'] {
   }
 }
 
+/** Writes to the encrypted connection itself, starting with some bytes. */
+const belowStreams =
+  (first: Uint8Array) =>
+  async ({ muxer: { maConn }, shape }: Neighbor) => {
+    // Otherwise yamux would close the connection, at the answer to a ping that it has not sent.
+    maConn.pause()
+    maConn.send(first)
+    return messages(maConn, shape)
+  }
+
+/** Headers of yamux: version, type, flags, stream and length. */
+const PING = Buffer.from('00 02 0001 00000000 00000000'.replaceAll(' ', ''), 'hex')
+const ENDLESS_DATA = Buffer.from('00 00 0000 00000001 ffffffff'.replaceAll(' ', ''), 'hex')
+
 /** Returns a gossipsub RPC that publishes a message. A field without its tag is a message with a length prefix. */
 const publish = (message: Uint8Array): Buffer => field(1, field(2, field(2, message), field(4, Buffer.from(TOPIC)))).subarray(1)
 
-/** The number is usually ahead of the chain, so the peer cannot tell yet that the block is forged. */
+/** The number is far ahead of the chain, so the peer cannot tell yet that the block is forged. */
 function earlyBlock(_: Key, bytes: number): Buffer {
   const header = { number: 2 ** 20, previousHash: randomBytes(32), dataHash: randomBytes(32) }
   return publish(TopicMessage.encode({ block: Block.of(header, [padding(bytes)], []).encode() }))
@@ -165,7 +183,21 @@ const topic = {
 }
 
 export const GOSSIP_ATTACKS: readonly Attack[] = [
-  { name: 'negotiate', ...gossip, connect: neighbor(streams(), false), request: proposals, serves: ROLES, isMultiplexed: true },
+  { name: 'negotiate', ...gossip, connect: neighbor(streams(), true), request: proposals, serves: ROLES, isMultiplexed: true },
+  {
+    name: 'pings',
+    ...topic,
+    connect: neighbor(belowStreams(PING), true),
+    request: (_, bytes) => Buffer.alloc(PING.length * Math.ceil(bytes / PING.length), PING),
+    serves: ROLES,
+  },
+  {
+    name: 'endless-frame',
+    ...topic,
+    connect: neighbor(belowStreams(ENDLESS_DATA), true),
+    request: (_, bytes) => padding(bytes),
+    serves: ROLES,
+  },
   { name: 'pull', ...gossip, connect: neighbor(streams(PULL_PROTOCOL)), request: pull, isMultiplexed: true },
   { name: 'blocks', ...topic, request: earlyBlock },
   { name: 'unknown-messages', ...topic, request: (_, bytes) => publish(field(15, randomBytes(8), padding(bytes))) },

@@ -18,7 +18,7 @@ export const ATTACKS: readonly Attack[] = [
 const MAX_CONNECTIONS = 5000
 /** These two bound the attacker's own memory: the number of its callers, and the size of the different requests that they hold. */
 const MAX_CALLERS = 10_000
-const MAX_REQUESTS_BYTES = 512 * MIB
+const MAX_REQUESTS_BYTES = 256 * MIB
 
 /** One flood. */
 export interface Plan {
