@@ -62,7 +62,7 @@ async function keepConnected(key: Key): Promise<never> {
 
 await probe(attack, { ...orders, key: keys[0]! })
 traffic.bytes = 0
-setInterval(() => process.send!(traffic), REPORT_INTERVAL_MS)
+setInterval(() => traffic.requests + traffic.bytes > 0 && process.send!(traffic), REPORT_INTERVAL_MS)
 for (let i = 0; i < shape.connections; i++) {
   void keepConnected(keys[i % keys.length]!)
   if (i % 256 === 255) await nextTurn()

@@ -1,14 +1,20 @@
 import type { ChaincodeStub } from '@heddle/sdk'
 
-/** `fill BYTES` returns that many bytes, and `put BYTES` stores and emits them. Any other function does nothing. */
+/** All results are views of this, because the memory that a chaincode allocates is not the node's fault. */
+const ZEROS = Buffer.alloc(48 * 2 ** 20)
+
+/** `fill N` returns N bytes, `put N` stores and emits them, and `get N` returns the stored ones. Any other function does nothing. */
 export default {
   async invoke(stub: ChaincodeStub): Promise<Uint8Array | undefined> {
     const { fcn, params } = stub.getFunctionAndParameters()
-    if (fcn !== 'fill' && fcn !== 'put') return undefined
-    const value = Buffer.alloc(Number(params[0]), 'a')
-    if (fcn === 'fill') return value
-    await stub.putState(stub.getTxID(), value)
-    stub.setEvent('put', value)
+    const [size = ''] = params
+    if (fcn === 'get') return stub.getState(size)
+    if (fcn === 'fill') return ZEROS.subarray(0, Number(size))
+    if (fcn === 'put') {
+      const value = Buffer.alloc(Number(size), 'a')
+      await stub.putState(size, value)
+      stub.setEvent('put', value)
+    }
     return undefined
   },
 }

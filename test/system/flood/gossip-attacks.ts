@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { Block, sha256 } from '@heddle/api/model'
+import { Mutex } from '@heddle/api/utilities'
 import { field, signLow } from '../../../bench/gateway/transaction-bytes.ts'
 import { PULL_PROTOCOL } from '../../../packages/gossip/src/anti-entropy/pull-protocol.ts'
 import { createBinding } from '../../../packages/gossip/src/binding/binding.ts'
@@ -36,6 +37,10 @@ const DRAIN_POLL_MS = 20
 const HEARTBEAT_INTERVAL_MS = 1000
 /** A peer has room for 300 connections, and each needs a libp2p node of its own here. */
 const MAX_CONNECTIONS = 300
+
+/** A peer allows 32 handshakes at a time, so more concurrent dials would only evict each other. */
+const dialing = Array.from({ length: 16 }, () => new Mutex())
+let dials = 0
 
 const endOf = (stream: Stream): Promise<string> =>
   new Promise((resolve) => stream.addEventListener('close', () => resolve(CLOSED)))
@@ -75,7 +80,7 @@ interface Neighbor {
 
 /** Connects with a new libp2p key. It then presents its certificate and joins the channel, unless it is an outsider that `hides`. */
 function neighbor(begin: (neighbor: Neighbor) => Promise<Connection['send']>, hides = false): Attack['connect'] {
-  return async ({ port, role, key, shape }: Approach) => {
+  const connect = async ({ port, role, key, shape }: Approach): Promise<Connection> => {
     // Loading libp2p takes a second, which the other attacks need not wait for.
     const { Libp2pNetwork } = await import('../../../packages/gossip/src/libp2p/libp2p-network.ts')
     const network = await Libp2pNetwork.start({
@@ -110,6 +115,7 @@ function neighbor(begin: (neighbor: Neighbor) => Promise<Connection['send']>, hi
       throw error
     }
   }
+  return (approach) => dialing[dials++ % dialing.length]!.run(() => connect(approach))
 }
 
 /** Opens a stream for each request. */

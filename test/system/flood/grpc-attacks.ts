@@ -24,7 +24,7 @@ import {
   write,
   writePieces,
 } from './attack.ts'
-import { envelope, fillProposal, MAX_ENVELOPE_BYTES, MAX_RESPONSE_BYTES, paddedProposal } from './requests.ts'
+import { envelope, fillProposal, MAX_ENVELOPE_BYTES, MAX_RESPONSE_BYTES, paddedProposal, readProposal } from './requests.ts'
 
 const PREFIX_BYTES = 5
 const MAX_MESSAGE_BYTES = 99 * MIB
@@ -197,6 +197,7 @@ const deliver = { request: seekAll, maxBytes: 60 * KIB }
 export const GRPC_ATTACKS: readonly Attack[] = [
   { name: 'evaluate', ...evaluate, ...calls(EVALUATE) },
   { name: 'endorse', ...evaluate, ...calls('/gateway.Gateway/Endorse') },
+  { name: 'reads', ...peer, ...calls(EVALUATE), request: toGateway(readProposal), maxBytes: 1 },
   { name: 'responses', ...fill, ...calls(EVALUATE) },
   {
     name: 'propose',

@@ -94,7 +94,7 @@ async function fuzz(options: ReturnType<typeof readOptions>) {
     process.stderr.write(`fuzz: seed ${plan.seed}: ${argumentsOf(plan)}\n`)
     const result = await runFlood(network, plan, { minMs: 1000 * options.duration, maxMs: 1000 * maxSeconds })
     process.stderr.write(describe(result))
-    if (result.traffic?.connections) listeners.add(plan.listener)
+    if (result.traffic) listeners.add(plan.listener)
     peakMiB = Math.max(peakMiB, ...Object.values(result.peaksMiB))
     slowestCommitMs = Math.max(slowestCommitMs, result.slowestCommitMs)
     const replay = `npm run fuzz -- flood --runs 1 ${argumentsOf(plan)}${mutant ? ` --mutant ${mutant.name}` : ''}`

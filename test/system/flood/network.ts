@@ -8,6 +8,7 @@ import type { Mutant } from '@heddle/testkit/simulator'
 import { mutantProcess } from '../../../packages/testkit/sim/mutations.ts'
 import { Child, type NodeOptions } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
+import { HALT_TIMEOUT_MS } from '../support/halt.ts'
 import { createNetworkFolder, NodeProcesses } from '../support/node-processes.ts'
 import {
   CA,
@@ -25,6 +26,7 @@ import {
 } from './attack.ts'
 import type { Orders } from './attacker.ts'
 import type { Plan } from './plan.ts'
+import { STORED_BYTES } from './requests.ts'
 
 /** The memory that each node is told that it may use. */
 export const MEMORY_LIMIT_MIB = 1024
@@ -96,7 +98,7 @@ export class FloodNetwork extends NodeProcesses {
     await attacker.request(
       { ...plan, port: this.ports[plan.listener], credentials } satisfies Orders,
       undefined,
-      Number.POSITIVE_INFINITY,
+      2 * HALT_TIMEOUT_MS,
     )
     return attacker
   }
@@ -178,6 +180,6 @@ export class FloodNetwork extends NodeProcesses {
       outsider: impostor.organization('Mallory').authority,
     }
     // Those who ask for blocks and events get large ones.
-    for (const bytes of [MIB / 2, 4 * MIB]) await eventually('a large value is committed', () => this.commit(bytes))
+    for (const bytes of [MIB / 2, STORED_BYTES]) await eventually('a large value is committed', () => this.commit(bytes))
   }
 }

@@ -6,6 +6,9 @@ import { CHAINCODE, CHANNEL, type Key, MIB, padding } from './attack.ts'
 export const MAX_ENVELOPE_BYTES = 9.9 * MIB
 export const MAX_RESPONSE_BYTES = 47 * MIB
 
+/** The size of the largest value in the ledger. */
+export const STORED_BYTES = 4 * MIB
+
 function propose(key: Key, name: string, argument: Uint8Array): SignedProposal {
   return proposalMaker(CHANNEL, CHAINCODE, key.client)(Buffer.from(name), argument)
 }
@@ -15,6 +18,9 @@ export const paddedProposal = (key: Key, bytes: number): SignedProposal => propo
 
 /** Returns a small proposal whose response has this size. */
 export const fillProposal = (key: Key, bytes: number): SignedProposal => propose(key, 'fill', Buffer.from(`${bytes}`))
+
+/** Returns a small proposal that reads a large value and returns it. */
+export const readProposal = (key: Key): SignedProposal => propose(key, 'get', Buffer.from(`${STORED_BYTES}`))
 
 /** Returns a transaction that orderers accept. Peers find it invalid, because its endorsement is empty. */
 export function envelope(key: Key, bytes: number): { readonly txId: string; readonly bytes: Buffer } {

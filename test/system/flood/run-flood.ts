@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { eventually, HALT_TIMEOUT_MS, Halt } from '../support/halt.ts'
+import { eventually, Halt } from '../support/halt.ts'
 import type { traffic } from './attack.ts'
 import { type FloodNetwork, MEMORY_LIMIT_MIB } from './network.ts'
 import type { Plan } from './plan.ts'
@@ -70,9 +70,7 @@ export async function runFlood(network: FloodNetwork, plan: Plan, { minMs, maxMs
       await pause()
       await checkService('during the flood')
       if (!attacker.isRunning) throw new Error(attacker.describeExit())
-      if (!result.traffic?.connections && performance.now() > start + HALT_TIMEOUT_MS)
-        throw new Error('the flood has made no connection')
-    } while (!isOver() || !result.traffic?.connections)
+    } while (!isOver() || !result.traffic)
     await attacker.kill()
     await checkService('after the flood')
     checkProcesses()

@@ -42,6 +42,7 @@ function singleUse(socket: Socket, { shape }: Approach, send: (request: Uint8Arr
 async function handshake(approach: Approach): Promise<Connection> {
   const socket = await dial(approach)
   return singleUse(socket, approach, async (request) => {
+    await write(socket, padding(1))
     if (approach.shape.content === 'garbage') await writePieces(socket, request, approach.shape)
     return SERVED
   })
