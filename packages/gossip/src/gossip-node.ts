@@ -96,7 +96,7 @@ export class GossipNode implements ChannelNode {
       logger: this.logger,
       channels: this.channels,
       own: () => this.hello.signed,
-      learn: (signed) => void this.learn([signed]),
+      learn: (signed) => this.learn([signed]),
       mspId: host.mspId,
       sessions: this.sessions,
       // Blocks cross organizations only if one peer pulls for the whole channel.
@@ -351,7 +351,7 @@ export class GossipNode implements ChannelNode {
       for (const channel of this.channels.values())
         if (session.authenticated?.channels.has(channel.name)) await channel.onClaim(session.peer, claim)
     }
-    if (peers !== undefined) void this.learn(peers.peers.slice(0, PEER_EXCHANGE_SIZE))
+    if (peers !== undefined) await this.learn(peers.peers.slice(0, PEER_EXCHANGE_SIZE))
   }
 
   /** Learns addresses from signed bindings. The signatures keep a neighbor from making this peer dial arbitrary addresses. */

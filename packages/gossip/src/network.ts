@@ -1,4 +1,5 @@
 /** The peer-to-peer network abstraction. `libp2p/` implements it, and the simulator has a model of it. */
+import type { Tenant } from '@heddle/api/utilities'
 
 /** An encrypted connection to another peer. */
 export interface Link {
@@ -12,6 +13,8 @@ export interface Link {
   readonly isOpen: boolean
   /** The total number of bytes received. */
   readonly received: number
+  /** The member to which the connection's memory and work are charged. It is set once the remote peer has authenticated. */
+  owner?: Tenant
   open(protocol: string, signal: AbortSignal): Promise<FrameStream>
   close(): void
   onClose(listener: () => void): void

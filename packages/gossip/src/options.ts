@@ -1,3 +1,4 @@
+import { scaledToMemory } from '@heddle/api/utilities'
 import { GossipError } from './errors.ts'
 import { MAX_INLINE_BLOCK_BYTES, PULL_WINDOW_BYTES, STATE_UPDATE_DELAY_MS } from './limits/limits.ts'
 
@@ -124,6 +125,7 @@ export function resolveOptions(options: GossipOptions, node: string, peers?: rea
       perSecond: limits.handshakesPerSecond ?? 1_000_000,
       handshakeTimeout: 5_000,
       streams: 64,
+      bufferedBytes: scaledToMemory(384 * MIB),
     },
     chain: {
       blocks: limits.pendingBlocks ?? 64,

@@ -1,5 +1,6 @@
 import { GossipError } from '../errors.ts'
 import type { FrameStream } from '../network.ts'
+import { takeMessage } from './connection-budget.ts'
 
 /** The size of the big-endian length prefix of each frame. */
 const PREFIX_BYTES = 4
@@ -56,6 +57,7 @@ export class Frames implements FrameStream {
         const all = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks, buffered)
         chunks = buffered === PREFIX_BYTES + length ? [] : [all.subarray(PREFIX_BYTES + length)]
         buffered -= PREFIX_BYTES + length
+        await takeMessage(this.stream, PREFIX_BYTES + length)
         yield all.subarray(PREFIX_BYTES, PREFIX_BYTES + length)
       }
       chunks = compact(chunks, buffered)

@@ -1,7 +1,9 @@
 import { type GossipSub, gossipsub, type TopicValidatorResult } from '@chainsafe/libp2p-gossipsub'
 import { sha256 } from '@heddle/api/model'
 import type { Link, Topic, TopicHandlers } from '../network.ts'
+import { takeMessage } from './connection-budget.ts'
 import type { Connection, Libp2pLink } from './libp2p-link.ts'
+import type { ByteList } from './muxer.ts'
 
 export type GossipComponents = Parameters<ReturnType<typeof gossipsub>>[0]
 type Registrar = GossipComponents['registrar']
@@ -44,10 +46,15 @@ const SMALL_MESSAGE_BYTES = 8 * 1024
 /** The allowance for gossipsub's envelope around the message data. */
 const ENVELOPE_BYTES = 1024
 
+/** The size of the varint that precedes the largest RPC. */
+const MAX_PREFIX_BYTES = 4
+
 /** Members of the gossipsub class that its public interface omits. */
 interface Inner {
   readonly opts: { idontwantMinDataSize: number }
   readonly streamsOutbound: ReadonlyMap<string, { readonly rawStream: { readonly writeStatus: string } }>
+  readonly streamsInbound: ReadonlyMap<string, { readonly rawStream: Stream }>
+  pipePeerReadStream(peer: Connection['remotePeer'], rpcs: AsyncIterable<ByteList>): Promise<void>
   getMeshPeers(topic: string): string[]
   start(): Promise<void>
   stop(): Promise<void>
@@ -118,6 +125,9 @@ export class GatedTopic implements Topic {
       },
       scoreThresholds: { gossipThreshold: -10, publishThreshold: -20, graylistThreshold: -40 },
     })(this.facade()) as GossipSub & Inner
+    const read = this.gossip.pipePeerReadStream.bind(this.gossip)
+    this.gossip.pipePeerReadStream = (peer, rpcs) =>
+      read(peer, inTurns(this.gossip.streamsInbound.get(`${peer}`)!.rawStream, rpcs))
   }
 
   async start(): Promise<void> {
@@ -260,6 +270,17 @@ export class GatedTopic implements Topic {
         return withProtocol(stream, stream.protocol.slice(prefix.length))
       },
     } as unknown as Connection
+  }
+}
+
+/** Reports each RPC to the connection's budget. */
+async function* inTurns(stream: Stream, rpcs: AsyncIterable<ByteList>): AsyncGenerator<ByteList> {
+  for await (const rpc of rpcs) {
+    const turn = takeMessage(stream, MAX_PREFIX_BYTES + rpc.byteLength)
+    await turn
+    // The budget no longer counts a stream that has ended, so its backlog must not go on waiting.
+    if (turn !== undefined && stream.status !== 'open') return
+    yield rpc
   }
 }
 

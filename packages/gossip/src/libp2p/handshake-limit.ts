@@ -1,5 +1,6 @@
 import { EvictingPool } from '@heddle/api/utilities'
 import type { Libp2pOptions } from 'libp2p'
+import { limitNegotiation } from './connection-budget.ts'
 
 /**
  * Bounds the inbound encryption handshakes by ending the oldest of the address that has the most. libp2p's own limit refuses
@@ -13,11 +14,13 @@ export function limitHandshakes(limit: number): NonNullable<Libp2pOptions['conne
       const host = connection.remoteAddr.getComponents()[0]?.value ?? ''
       const lease = pool.hold({ mspId: host, id: '' }, 1, () => connection.abort(new Error('too many handshakes')))
       leases.set(connection, lease)
+      limitNegotiation(connection, () => leases.has(connection))
       connection.addEventListener('close', () => lease.release(), { once: true })
       return false
     },
     denyInboundUpgradedConnection(_, connection) {
       leases.get(connection)?.release()
+      leases.delete(connection)
       return false
     },
   }

@@ -1,7 +1,7 @@
+import type { Tenant } from '@heddle/api/utilities'
 import type { Libp2p } from 'libp2p'
 import type { FrameStream, Link } from '../network.ts'
 import { Frames } from './frames.ts'
-import { countBytes } from './muxer.ts'
 
 export type Connection = ReturnType<Libp2p['getConnections']>[number]
 
@@ -9,12 +9,10 @@ export type Connection = ReturnType<Libp2p['getConnections']>[number]
 export class Libp2pLink implements Link {
   readonly connection: Connection
   received = 0
+  owner: Tenant = { mspId: '', id: '' }
 
   constructor(connection: Connection) {
     this.connection = connection
-    countBytes(connection, (bytes) => {
-      this.received += bytes
-    })
   }
 
   get id(): string {

@@ -10,6 +10,7 @@ import { createLibp2p, type Libp2p } from 'libp2p'
 import type { ConnectionLimits } from '../limits/limits.ts'
 import type { FrameStream, GossipNetwork, Link, Topic, TopicHandlers } from '../network.ts'
 import { checkAddresses, listenFailed } from './addresses.ts'
+import { ConnectionBudget } from './connection-budget.ts'
 import { Frames } from './frames.ts'
 import { GatedTopic, type GossipComponents, type MeshOptions } from './gated-topic.ts'
 import { limitHandshakes } from './handshake-limit.ts'
@@ -40,11 +41,13 @@ export class Libp2pNetwork implements GossipNetwork {
   private readonly mesh: MeshOptions
   /** The number of streams that any peer may open on a connection. */
   private readonly streams: number
+  private readonly budget: ConnectionBudget
   private readonly links = new WeakMap<Connection, Libp2pLink>()
   private readonly topics = new Set<GatedTopic>()
 
-  private constructor(libp2p: Libp2p, components: GossipComponents, mesh: MeshOptions, streams: number) {
-    this.streams = streams
+  private constructor(libp2p: Libp2p, components: GossipComponents, mesh: MeshOptions, limits: ConnectionLimits) {
+    this.streams = limits.streams
+    this.budget = new ConnectionBudget(limits.bufferedBytes)
     this.libp2p = libp2p
     this.components = components
     this.mesh = mesh
@@ -90,7 +93,7 @@ export class Libp2pNetwork implements GossipNetwork {
     }).catch((cause) => {
       throw listenFailed(listen, cause)
     })
-    return new Libp2pNetwork(libp2p, components!, mesh, connections.streams)
+    return new Libp2pNetwork(libp2p, components!, mesh, connections)
   }
 
   addresses(): readonly string[] {
@@ -138,6 +141,7 @@ export class Libp2pNetwork implements GossipNetwork {
     if (link === undefined) {
       link = new Libp2pLink(connection)
       this.links.set(connection, link)
+      this.budget.add(link)
       const { peer } = link
       limitStreams(connection, this.streams, () => [...this.topics].filter((topic) => topic.expects(peer)).length)
     }

@@ -12,7 +12,21 @@ export interface ConnectionLimits {
   readonly handshakeTimeout: number
   /** The number of streams per connection, in addition to those for the topics in which the remote peer is expected. */
   readonly streams: number
+  /** The total size of the incomplete, unread and unsent data of all connections. */
+  readonly bufferedBytes: number
 }
+
+// Connections
+
+/** The data that all connections together may handle in one turn of the event loop, and what a frame or message adds to its size. */
+export const TURN_WORK_BYTES = 1024 * 1024
+export const FRAME_WORK_BYTES = 4 * 1024
+/** The memory that a piece of buffered data takes beyond its size. */
+export const PIECE_BYTES = 512
+/** Smaller pieces are copied, because each could keep a whole noise record of 64 KiB alive. */
+export const COPY_BELOW_BYTES = 32 * 1024
+/** The replies that a connection or stream gets until its protocol is agreed. An honest one needs fewer than half as many. */
+export const MAX_NEGOTIATION_WRITES = 16
 
 // Messages
 

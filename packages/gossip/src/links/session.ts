@@ -194,6 +194,7 @@ export class Session {
       this.authenticated = authenticated
       if (isFirst) {
         this.deadline.cancel()
+        this.link.owner = { mspId: authenticated.mspId, id: authenticated.id }
         if (!this.link.outbound) this.send({ hello: this.deps.hello() })
         this.deps.onAuthenticated(this)
         this.settle(!this.closed)

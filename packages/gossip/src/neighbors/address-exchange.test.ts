@@ -37,7 +37,7 @@ function setUp(remoteNames: readonly string[], answer: (to: string) => string, o
       ],
     ]),
     own: () => signed('own'),
-    learn: (signed) => void learned.push(read(signed)),
+    learn: async (signed) => void learned.push(read(signed)),
     mspId: 'Org1',
     sessions,
     targetNeighbors: { own: 2, others },

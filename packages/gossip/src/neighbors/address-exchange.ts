@@ -23,7 +23,7 @@ export interface AddressExchangeDeps {
   /** Returns this peer's signed binding, which includes its addresses. */
   readonly own: () => Signed
   /** Called with another peer's signed binding. */
-  readonly learn: (signed: Signed) => void
+  readonly learn: (signed: Signed) => Promise<void>
   readonly mspId: string
   /** The authenticated sessions, by peer ID. */
   readonly sessions: ReadonlyMap<string, Pick<Session, 'authenticated'>>
@@ -57,7 +57,7 @@ export class AddressExchange {
     if (channels.get(channel)?.host.remotePeers === undefined) return
     this.served.add(channel)
     environment.transport.onRequest(SERVICE, channel, async (_from, message) => {
-      learn(Signed.decode(message))
+      await learn(Signed.decode(message))
       return Signed.encode(own())
     })
     this.next = Number.NEGATIVE_INFINITY
@@ -106,7 +106,7 @@ export class AddressExchange {
     const { transport, clock } = environment
     const { signal, done } = deadline(clock, ADDRESS_REQUEST_TIMEOUT_MS, this.ended.signal)
     try {
-      learn(Signed.decode(await transport.request({ to, service: SERVICE, channel }, Signed.encode(own()), signal)))
+      await learn(Signed.decode(await transport.request({ to, service: SERVICE, channel }, Signed.encode(own()), signal)))
     } catch (err) {
       logger.debug({ err, peer: to }, "failed to get a peer's gossip addresses")
     } finally {
