@@ -36,6 +36,7 @@ const HOSTILE_PEER = 'peer0.mallory'
 /** Raft orderers, a peer and a CA, which have every kind of listener between them. All limits are the defaults. */
 export class FloodNetwork extends NodeProcesses {
   ports = {} as Record<Listener, number>
+  readonly transportPorts = new Map<string, number>()
   private mutant: Mutant | undefined
   private gateway: Gateway | undefined
   private readonly attackers: Child[] = []
@@ -91,15 +92,11 @@ export class FloodNetwork extends NodeProcesses {
   }
 
   /** Starts a flood, which lasts until the returned process is killed. Rejects if the attack does not reach its target. */
-  async flood(plan: Plan): Promise<Child> {
+  async flood(plan: Plan, port = this.ports[plan.listener]): Promise<Child> {
     const attacker = Child.node('the attacker', new URL('./attacker.ts', import.meta.url), [], { ipc: 'json' })
     this.attackers.push(attacker)
     const credentials = Array.from({ length: plan.shape.identities }, (_, i) => this.issue(plan.role, i))
-    await attacker.request(
-      { ...plan, port: this.ports[plan.listener], credentials } satisfies Orders,
-      undefined,
-      2 * HALT_TIMEOUT_MS,
-    )
+    await attacker.request({ ...plan, port, credentials } satisfies Orders, undefined, 2 * HALT_TIMEOUT_MS)
     return attacker
   }
 
@@ -136,6 +133,7 @@ export class FloodNetwork extends NodeProcesses {
     const at = (listener: Listener): string => `127.0.0.1:${ports[listener]}`
     nodes[PEER]!.address = at('peer-transport')
     nodes[ORDERER]!.address = at('orderer-transport')
+    for (const [name, { address }] of Object.entries(nodes)) this.transportPorts.set(name, Number(address.split(':')[1]))
     const tokens = [
       {
         identity: { msp: './data/organizations/peerOrganizations/victim/users/Stolen@victim/msp' },
