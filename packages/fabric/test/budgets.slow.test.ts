@@ -11,7 +11,7 @@ import {
 import { type FabricServices, serveFabric } from '@heddle/fabric'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { signedEnvelope } from '@heddle/sdk/host'
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 
 const PROPOSE = '/protos.Endorser/ProcessProposal'
 const ENDORSEMENTS = 4
@@ -195,4 +195,32 @@ it('refuses results beyond the share of a client that asks for many large ones a
   const refused = outcomes.filter((outcome) => outcome.status === 'rejected')
   expect(refused).toHaveLength(4)
   expect(refused[0]!.reason.data.details).toMatchObject([{ code: 'ENDORSER_OVERLOADED' }])
+})
+
+it('fails a proposal whose read is beyond its share of the memory, even if the chaincode catches the error', async () => {
+  const allRead = Promise.withResolvers<void>()
+  let reads = 0
+  const large = defineChaincode({
+    put: (stub) => stub.putState('key', new Uint8Array(7 << 20)),
+    async exists(stub) {
+      const value = await stub.getState('key').catch(() => undefined)
+      if (++reads === 6) allRead.resolve()
+      await allRead.promise
+      return `${value !== undefined}`
+    },
+  })
+  // This leaves 32 MiB.
+  vi.stubEnv('HEDDLE_MEMORY_LIMIT', '512MiB')
+  await using own = await createNetwork({ organizations: ['Org1'], chaincodes: { large: { chaincode: large } } }).finally(
+    vi.unstubAllEnvs,
+  )
+  const contract = own.gateway('Org1').contract('large')
+  await contract.submit('put')
+  const exists = () =>
+    contract.evaluate('exists').then(
+      (result) => Buffer.from(result).toString(),
+      (error) => error.data.details[0].code,
+    )
+  const outcomes = await Promise.all(Array.from({ length: 6 }, exists))
+  expect(outcomes.sort()).toEqual([...Array(2).fill('ENDORSER_OVERLOADED'), ...Array(4).fill('true')])
 })

@@ -20,7 +20,7 @@ export interface SimulationLimits {
   readonly maxCalls: number
 }
 
-/** The total size of the proposals in flight, and of the results that no server has taken yet. Each is copied a few times on its way. */
+/** The total size of the proposals in flight, their reads, and the results that no server has taken yet. Each is copied a few times on its way. */
 export const MAX_PENDING_ENDORSEMENT_BYTES = 256 * 1024 * 1024
 /** A smaller one is not counted. The limit on concurrent proposals bounds their total. */
 export const MIN_COUNTED_ENDORSEMENT_BYTES = 64 * 1024

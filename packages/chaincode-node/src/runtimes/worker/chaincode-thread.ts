@@ -1,6 +1,6 @@
 import process from 'node:process'
 import type { Readable } from 'node:stream'
-import { setTimeout } from 'node:timers'
+import { setImmediate, setTimeout } from 'node:timers'
 import { Worker } from 'node:worker_threads'
 import type { ChaincodeResponse, Invocation, LedgerAccess } from '@heddle/api/chaincode-runtime'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
@@ -191,6 +191,7 @@ export class ChaincodeThread {
       this.pings.clear()
     } else if (message[0] === 'operations') this.operate(message[1], message[2])
     else if (message[0] === 'done') this.finish(message[1], message[2], message[3], message[4])
+    else if (message[0] === 'sync') setImmediate(() => this.post(['synced']))
     else if (message[0] === 'batch') for (const each of message[1]) this.dispatch(each)
   }
 

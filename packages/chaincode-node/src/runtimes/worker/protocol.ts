@@ -9,6 +9,7 @@ export type ToWorker =
   | readonly ['invoke', id: number, invocation: PackedInvocation]
   | readonly ['answers', id: number, answers: readonly LedgerReply[]]
   | readonly ['ping']
+  | readonly ['synced']
 
 export type FromWorker =
   | readonly ['ready']
@@ -22,6 +23,8 @@ export type FromWorker =
       error: PlainError | undefined,
     ]
   | readonly ['pong']
+  // Asks for `synced`, once the host has dealt with all earlier messages.
+  | readonly ['sync']
   | readonly ['batch', messages: readonly FromWorker[]]
 
 /**

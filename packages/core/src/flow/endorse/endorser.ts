@@ -6,7 +6,6 @@ import { EndorserError } from '@heddle/api/internal/endorsement/errors'
 import {
   MAX_CONCURRENT_BULK_READS,
   MAX_PENDING_ENDORSEMENT_BYTES,
-  MIN_COUNTED_ENDORSEMENT_BYTES,
   PROPOSAL_TIME_WINDOW_MS,
   type SimulationLimits,
   simulationLimits,
@@ -25,6 +24,7 @@ import type { EndorserChannel, EndorserChannelConfig } from './endorser-channel.
 import { EndorserMetrics } from './endorser-metrics.ts'
 import { checkKeyPolicies } from './key-policy-check.ts'
 import { checkCreator, checkTimestamp, type ParsedProposal, parseProposal } from './proposal.ts'
+import { ProposalMemory } from './proposal-memory.ts'
 import { checkCost, respond } from './proposal-response.ts'
 import { ReadBudget } from './read-budget.ts'
 import { RunningDefinitions } from './running-definitions.ts'
@@ -167,7 +167,7 @@ export class Endorser {
     let slot: Lease | undefined
     let turn: SimulationTurn | undefined
     let bulkRead: Lease | undefined
-    let memory: Lease | undefined
+    let memory: ProposalMemory | undefined
     try {
       const parsed = proposal instanceof Uint8Array ? parseProposal(proposal) : proposal
       channel = this.channelOf(parsed)
@@ -182,8 +182,8 @@ export class Endorser {
       checkTimestamp(parsed, this.clock.now(), this.options.timeWindow ?? PROPOSAL_TIME_WINDOW_MS)
       slot = this.slots.take(creator)
       if (slot === undefined) throw overloaded(this.slots.limit, 'concurrent proposals (limits.concurrentEndorsements)')
-      // A proposal can outlast the call that brought it, and so the budget of the server.
-      memory = this.holdMemory(creator, parsed.proposalBytes.length)
+      memory = new ProposalMemory(this.memory, creator)
+      memory.hold(parsed.proposalBytes.length)
       const system = this.host.systemChaincodes.get(parsed.chaincode)
       if (channel !== undefined) {
         if (await channel.hasTransaction(parsed.txId)) throw duplicate(parsed)
@@ -193,10 +193,9 @@ export class Endorser {
         const coming = this.simulations.enter(creator)
         turn = coming instanceof Promise || this.stopped ? await this.waitFor(coming) : coming
       } else if (system.isBulkRead?.(parsed.args) === true) bulkRead = await this.waitFor(this.bulkReads.acquire(creator))
-      const answer = await this.answer(parsed, channel, creator, options, turn)
+      const answer = await this.answer(parsed, channel, creator, options, turn, memory)
       turn?.release()
-      memory?.release()
-      memory = this.holdMemory(creator, answer.payload.length + answer.response!.payload.length)
+      memory.hold(answer.payload.length + answer.response!.payload.length)
       const name = channel?.name ?? ''
       if (answer.payload.length === 0 || answer.response!.status >= 400) {
         this.metrics.responded(name, parsed.chaincode, answer.response!.status >= 400 ? 'refused' : 'evaluated', started)
@@ -208,13 +207,14 @@ export class Endorser {
       this.metrics.responded(name, parsed.chaincode, 'endorsed', started)
       return answer
     } catch (cause) {
-      const error = channel?.mapError?.(cause) ?? cause
+      const error = memory?.refusal ?? channel?.mapError?.(cause) ?? cause
       this.metrics.failed(channel?.name ?? '', error)
       throw error
     } finally {
       slot?.release()
       turn?.release()
-      if (bulkRead !== undefined || memory !== undefined) this.releaseLater(bulkRead, memory)
+      const lease = memory?.close()
+      if (bulkRead !== undefined || lease !== undefined) this.releaseLater(bulkRead, lease)
       this.active--
       if (this.active === 0) this.idle?.resolve()
     }
@@ -247,14 +247,6 @@ export class Endorser {
     throw new EndorserError('ENDORSER_OVERLOADED', message, { limit: this.timeLimit })
   }
 
-  /** @throws EndorserError ENDORSER_OVERLOADED */
-  private holdMemory(creator: Identity, bytes: number): Lease | undefined {
-    if (bytes < MIN_COUNTED_ENDORSEMENT_BYTES) return undefined
-    const lease = this.memory.take(creator, bytes)
-    if (lease === undefined) throw overloaded(this.memory.limit, 'bytes of pending proposals and results')
-    return lease
-  }
-
   /** Releases after this turn of the event loop, by when the server has charged the response or dropped it. */
   private releaseLater(...leases: (Lease | undefined)[]): void {
     const release = (): void => {
@@ -271,12 +263,15 @@ export class Endorser {
     creator: Identity,
     { evaluate = false, interest = false, height = 0 }: EndorseOptions,
     turn: SimulationTurn | undefined,
+    memory: ProposalMemory,
   ): Promise<ProposalResponse> {
     const simulates = this.host.systemChaincodes.get(proposal.chaincode)?.simulates ?? true
     const simulator = channel === undefined || !simulates ? undefined : await this.host.simulator(channel)
+    if (simulator !== undefined) simulator.budget.memory = memory
     const unsigned = evaluate || channel === undefined
     try {
       const outcome = await this.simulate(proposal, { channel, simulator, creator, isEvaluated: evaluate })
+      if (memory.refusal !== undefined) throw memory.refusal
       const results = simulator?.results()
       const refusal = results && !unsigned ? channel?.refusalOf?.(results.bytes) : undefined
       if (refusal !== undefined) throw new EndorserError('ENDORSER_REFUSED_FOR_FABRIC', refusal)

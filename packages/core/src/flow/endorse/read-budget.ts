@@ -10,6 +10,7 @@ import {
 } from '@heddle/api/internal/endorsement/limits'
 import type { Awaitable } from '@heddle/api/utilities'
 import { Mutex } from '@heddle/api/utilities'
+import type { ProposalMemory } from './proposal-memory.ts'
 import { RichQueries } from './rich-queries.ts'
 
 /** What a read returns for one key. */
@@ -23,6 +24,8 @@ type Fetch<T> = (size: number, offset: number) => Awaitable<readonly T[]>
  * loop. The methods throw ChaincodeError CHAINCODE_READS_TOO_LARGE.
  */
 export class ReadBudget {
+  /** Counts the result of each read against the memory of the whole peer, and may throw ENDORSER_OVERLOADED. */
+  memory: ProposalMemory | undefined
   private readonly limits: SimulationLimits
   private readonly yieldToEventLoop: () => Promise<void>
   private bytes = 0
@@ -47,7 +50,10 @@ export class ReadBudget {
     return this.schedule<T>(read, this.chargeEntry, false)
   }
 
-  private readonly chargeEntry = (entry: Entry): void => this.charge(sizeOf(entry))
+  private readonly chargeEntry = (entry: Entry): void => {
+    this.charge(sizeOf(entry))
+    this.memory?.hold(sizeOf(entry))
+  }
 
   /**
    * Reads `count` entries, or all that remain, as the result of one call. It reads in chunks, because the size of a value is
@@ -66,6 +72,7 @@ export class ReadBudget {
       bytes += added
       if (bytes > this.limits.maxResponseBytes)
         throw tooLarge('one call of the ledger', 'responseBytes', this.limits.maxResponseBytes)
+      this.memory?.hold(bytes)
       entries.push(...chunk)
       size = Math.min(Math.ceil(READ_CHUNK_BYTES / Math.max(1, ...sizes)), MAX_READ_CHUNK_ENTRIES)
     }

@@ -1,0 +1,37 @@
+import { EndorserError } from '@heddle/api/internal/endorsement/errors'
+import { MIN_COUNTED_ENDORSEMENT_BYTES } from '@heddle/api/internal/endorsement/limits'
+import type { FairPool, Lease, Tenant } from '@heddle/api/utilities'
+
+/**
+ * The part of an endorser's memory that one proposal holds: the size of the proposal, of its largest read or of its result, whichever is
+ * most. The budget of a server cannot cover these, because a small request can cause large reads, and a proposal can outlast its call.
+ */
+export class ProposalMemory {
+  /** Set once the caller has used its share. The proposal must then fail, even if its chaincode has caught the error. */
+  refusal: EndorserError | undefined
+  private lease: Lease | undefined
+  private isClosed = false
+
+  constructor(
+    private readonly pool: FairPool,
+    private readonly caller: Tenant,
+  ) {}
+
+  /** @throws EndorserError ENDORSER_OVERLOADED */
+  hold(bytes: number): void {
+    if (bytes < MIN_COUNTED_ENDORSEMENT_BYTES || bytes <= (this.lease?.weight ?? 0) || this.isClosed) return
+    this.lease?.release()
+    this.lease = this.pool.take(this.caller, bytes)
+    if (this.lease !== undefined) return
+    const { limit } = this.pool
+    const message = `the caller has used its share of the peer's ${limit} bytes for proposals, reads and results; retry later`
+    this.refusal = new EndorserError('ENDORSER_OVERLOADED', message, { limit })
+    throw this.refusal
+  }
+
+  /** Returns the lease, which the caller must release. A read that the chaincode did not await may still end, and is not counted. */
+  close(): Lease | undefined {
+    this.isClosed = true
+    return this.lease
+  }
+}
