@@ -29,7 +29,9 @@ it.each([
 ])('frees the evicted and the canceled requests of %s while their turn never comes', async (path, code) => {
   const run = requestScheduler.run.bind(requestScheduler)
   // The spy keeps its arguments, as a queue would.
-  using turns = vi.spyOn(requestScheduler, 'run').mockImplementation((tenant) => run(tenant, 0, () => {}))
+  using turns = vi
+    .spyOn(requestScheduler, 'run')
+    .mockImplementation((tenant, bytes, start) => run(tenant, 0, bytes > 0 ? () => {} : start))
   const server = await GrpcServer.listen({
     host: '127.0.0.1',
     port: 0,
@@ -49,7 +51,7 @@ it.each([
     const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' })
     stream.on('response', (headers) => refusals.push({ code: Number(headers['grpc-status']), details: headers['grpc-message'] }))
     streams.push(stream.on('error', () => {}).end(REQUEST))
-    await expect.poll(() => turns.mock.calls.length, WAIT).toBe(streams.length)
+    await expect.poll(() => turns.mock.calls.filter(([, bytes]) => bytes > 0).length, WAIT).toBe(streams.length)
   }
   await expect.poll(() => refusals.length, WAIT).toBe(12)
   expect(stepError('submit', refusals[0], 'peer')).toMatchObject({

@@ -50,6 +50,7 @@ export class Dialer {
   private failure: TransportError | undefined
   private notBefore = 0
   private since = 0
+  private unansweredAttempts = 0
   private stopped = false
   /** Whether the remote node has connected to this one since the current attempt started. */
   private wasSeen = false
@@ -159,6 +160,7 @@ export class Dialer {
         if (link.closeReason !== undefined) return this.dropQueued()
         this.currentLink = link
         this.isUnresponsive = false
+        this.unansweredAttempts = 0
         this.since = this.deps.clock.monotonic()
         const early = this.queued
         this.queued = []
@@ -225,7 +227,9 @@ export class Dialer {
         servername: serverNameOf(address.host),
         checkServerIdentity: () => undefined,
       })
-      const timer = clock.setTimer(limits.handshakeTimeout, () => {
+      // A flooded node takes long to get to a connection that its system has accepted, and each new attempt starts at the end of that queue.
+      const timer = clock.setTimer(limits.handshakeTimeout * 2 ** (this.unansweredAttempts % 3), () => {
+        this.unansweredAttempts = this.socket?.connecting === false ? this.unansweredAttempts + 1 : 0
         this.isUnresponsive = true
         reject(unreachable('the connection timed out'))
         socket.destroy()

@@ -14,6 +14,8 @@ export interface BudgetCaller {
 
 /** The part of a {@link RequestBudget} that one call holds. Each method that adds bytes may evict the call before it returns. */
 export interface Reservation {
+  /** Whether any of the call's messages has had its turn. */
+  readonly hasStarted: boolean
   /** Whether the call has been evicted or released. The other methods then do nothing. */
   readonly isReleased: boolean
   /** Sets the bytes that the call holds itself, such as an incomplete message. It must drop them when it is evicted. */
@@ -105,6 +107,7 @@ interface Message {
 }
 
 class CallReservation implements Reservation {
+  hasStarted = false
   isReleased = false
   private messages: InFlightSet<Message> | undefined
   /** The turn of the oldest message. The scheduler refers only to this reservation, and never to a message. */
@@ -163,6 +166,7 @@ class CallReservation implements Reservation {
   private startNext(): void {
     const oldest = this.messages!.oldest!
     const { bytes, start } = oldest.entry
+    this.hasStarted = true
     this.messages!.delete(oldest)
     this.waitingBytes -= bytes
     this.runningBytes += bytes

@@ -23,6 +23,8 @@ export interface CallContext {
   /** Returns undefined for a method without its own concurrency limit. */
   readonly limiterOf: (method: Method) => CallLimiter | undefined
   readonly connection: LimitedConnection
+  /** Called for all data that a stream of the connection receives, even if it is discarded. */
+  readonly onData: () => void
   readonly memory: RequestBudget
   /** Returns the reservation of a call that has ended, but whose status the client has not taken. Its eviction closes the connection. */
   readonly reserveForStatus: () => Reservation
@@ -135,8 +137,13 @@ export abstract class ServerCall implements Call {
     if (this.ended) return
     this.finish()
     if (!this.isDisconnected) {
-      this.sendStatus(error === undefined ? OK : this.statusOf(error))
+      const status = error === undefined ? OK : this.statusOf(error)
+      // Every call waits for a turn, even one that fails at once. Otherwise its client could repeat it as fast as the server reads.
+      // A stopping server has no time for that.
+      const isPaid = this.memory.hasStarted || status.status === Status.UNAVAILABLE
       this.memory = this.context.reserveForStatus()
+      if (isPaid) this.sendStatus(status)
+      else this.memory.inTurn(0, () => this.isDisconnected || this.sendStatus(status))
       this.memory.resize(this.unsentBytes)
     }
     if (error !== undefined) this.cancellation.cancel(error)
@@ -181,7 +188,7 @@ export abstract class ServerCall implements Call {
     clearTimeout(this.deadline)
     if (this.expires !== undefined) this.arm(Math.max(0, this.timeLeft))
     if (this.activate()) this.memory.inTurn(request.length, () => this.handle(method, request))
-    else this.refuseInTurn()
+    else this.end(this.overLimit())
   }
 
   /** The size of the buffers that the call has, or that the client can still make it fill, apart from complete messages. */
@@ -214,11 +221,6 @@ export abstract class ServerCall implements Call {
     this.ended = true
     clearTimeout(this.deadline)
     this.memory.release()
-  }
-
-  /** A client that retries at once would otherwise get the event loop without waiting. This closure must not see the request. */
-  private refuseInTurn(): void {
-    this.inTurn(0, () => this.end(this.overLimit()))
   }
 
   private setCaller(client: Tenant): void {

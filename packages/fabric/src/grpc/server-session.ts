@@ -2,15 +2,20 @@ import { randomBytes } from 'node:crypto'
 import { decoded, type Input, requestDecodeLimits } from '@heddle/api/model'
 import { MAX_TIMER_MS } from '@heddle/api/utilities'
 import { checkMessageSize } from './frame-reader.ts'
-import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_FOLLOW_UP_BYTES, MAX_RECORD_BYTES, MIN_COUNTED_BYTES } from './limits.ts'
+import {
+  BYTES_PER_OPENING,
+  MAX_BATCH_BYTES,
+  MAX_BATCH_RECORDS,
+  MAX_FOLLOW_UP_BYTES,
+  MAX_RECORD_BYTES,
+  MIN_COUNTED_BYTES,
+} from './limits.ts'
 import type { SessionMethod, SessionState, StreamCall, StreamReceiver, UnaryMethod } from './method.ts'
 import { type CallContext, type FinalStatus, ServerCall } from './server-call.ts'
 import { RequestBatch, type RequestRecord, ResponseBatch, type ResponseRecord, type SessionCall } from './session-protocol.ts'
 import { GrpcStatus, MAX_MESSAGE_LENGTH, Status, unknownMethod } from './status.ts'
 
 const NONCE_BYTES = 32
-/** The scheduler charges a record like this many bytes, a quarter of a request, whether or not it starts a call. */
-const BYTES_PER_RECORD = 8 * 1024
 const BATCH_LIMITS = { ...requestDecodeLimits, maxElements: MAX_BATCH_RECORDS }
 
 /** The stream that carries a session. */
@@ -120,7 +125,7 @@ export class ServerSession implements StreamReceiver, SessionState {
       this.isPaused = false
       stream.resume()
     }
-    stream.inTurn(0, resume, this.unpaced * BYTES_PER_RECORD)
+    stream.inTurn(0, resume, this.unpaced * BYTES_PER_OPENING)
   }
 
   private async flush(): Promise<void> {

@@ -9,6 +9,7 @@ import { Cancellation } from '@heddle/sdk/host'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { ClientSession } from '../client/client-session.ts'
 import { TlsFolder } from '../tls/tls-folder.ts'
+import { frame } from './frame-reader.ts'
 import type { ServerLimits } from './limits.ts'
 import type { Call, Methods, StreamCall, UnaryMethod } from './method.ts'
 import { GrpcServer } from './server.ts'
@@ -486,6 +487,35 @@ describe('clients that violate the protocol', () => {
     expect(new Set(statuses)).toEqual(new Set(['8']))
     const request = Buffer.alloc(900_000, 7)
     expect((await unary(client(), '/test.Echo/Unary', request)).equals(request)).toBe(true)
+    session.destroy()
+  })
+
+  it('completes the uploads of anonymous connections whose windows shrink and grow again', async () => {
+    const handle: UnaryMethod['handle'] = async (request, call) => {
+      call.identify({ mspId: 'Org1MSP', id: 'member' })
+      return request.subarray(0, 1)
+    }
+    await listen({ '/test.Echo/Unary': { kind: 'unary', handle } })
+    const upload = async (i: number): Promise<void> => {
+      const session = connect(`http://127.0.0.1:${server!.port}`)
+      for (const size of [1 + ((i * 99_991) % 700_000), 1_500_000]) {
+        const stream = session.request({ ':method': 'POST', ':path': '/test.Echo/Unary', ...grpcType })
+        expect(Buffer.concat(await stream.end(frame(blob(size))).toArray())).toHaveLength(6)
+      }
+      session.destroy()
+    }
+    await Promise.all(Array.from({ length: 70 }, (_, i) => upload(i)))
+  })
+
+  it('grants a connection more streams only as it uses them', async () => {
+    await listen(echo, { streamsPerConnection: 450 })
+    const session = connect(`http://127.0.0.1:${server!.port}`).on('error', () => {})
+    const granted: unknown[] = []
+    session.on('remoteSettings', (settings) => granted.push(settings.maxConcurrentStreams))
+    for (let i = 0; i < 500; i++)
+      session.request({ ':method': 'POST', ':path': '/test.Echo/Both', ...grpcType }).on('error', () => {})
+    await expect.poll(() => server!.load.calls, { timeout: 30_000 }).toBe(450)
+    expect(granted).toEqual([100, 300, 450])
     session.destroy()
   })
 

@@ -26,10 +26,11 @@ import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
 import { type Caller, CallLimiter } from './call-limiter.ts'
 import { peekClientHello } from './client-hello.ts'
+import { ConnectionWindows, grantStreams } from './flow-control.ts'
 import { Http2Call, resetAfterLinger } from './http2-call.ts'
 import {
-  CONNECTION_WINDOW_BYTES,
   DEFAULT_LIMITS,
+  INITIAL_STREAMS,
   MAX_HEADER_BYTES,
   MAX_UNREAD_STATUS_BYTES,
   RESET_BURST,
@@ -72,6 +73,7 @@ export class GrpcServer {
   /** Includes the connections that are still in the handshake. */
   private readonly sockets = new Set<Socket>()
   private readonly connections: ConnectionLimit
+  private readonly windows = new ConnectionWindows()
   private readonly limiter = new Map<Method, CallLimiter>()
   private readonly memory: RequestBudget
   private readonly unreadStatuses: RequestBudget
@@ -96,7 +98,7 @@ export class GrpcServer {
     const settings = {
       settings: {
         initialWindowSize: STREAM_WINDOW_BYTES,
-        maxConcurrentStreams: this.limits.streamsPerConnection,
+        maxConcurrentStreams: Math.min(INITIAL_STREAMS, this.limits.streamsPerConnection),
         maxHeaderListSize: MAX_HEADER_BYTES,
         enablePush: false,
       },
@@ -244,12 +246,13 @@ export class GrpcServer {
       memory: this.memory,
       unreadResponses: this.unreadResponses,
       connection,
+      onData: this.windows.add(session, caller),
       reserveForStatus: () => this.unreadStatuses.reserve(caller, () => connection.close()),
       clientCertificate: () => certificateOf(session),
       countRefusal: this.countRefusal,
       onInternalError: (path, error) => this.logger.error({ err: error, path }, 'call failed with an unexpected error'),
     })
-    session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
+    grantStreams(session, this.sessions.get(session)!)
     session.setTimeout(this.limits.idle, () => session.close())
     session.on('error', () => {})
     session.on('close', () => this.sessions.delete(session))
@@ -263,6 +266,8 @@ export class GrpcServer {
       stream.on('error', () => {})
       return
     }
+    // A flood of headers has no data that would make the process measure itself.
+    context.connection.received(0)
     const rejection = this.rejection(headers, method, context.caller)
     if (rejection !== undefined || method === undefined) {
       this.refuse(stream, rejection ?? UNKNOWN_METHOD, context)
@@ -275,7 +280,7 @@ export class GrpcServer {
   private refuse(stream: ServerHttp2Stream, { status, message }: Rejection, context: CallContext): void {
     stream.on('error', () => {})
     // Discard the rest of the request.
-    stream.resume()
+    stream.on('data', context.onData)
     const respond = (): void => {
       if (stream.closed || stream.destroyed) return
       const trailers = {
