@@ -126,6 +126,8 @@ describe('principals', () => {
 
   it('validates an identity principal only once, regardless of the identity being checked', () => {
     const validated = vi.spyOn(X509Msp.prototype, 'certificateIn')
+    const enrollment = enroll(ca)
+    const identity = membership.identity(serialized(enrollment))
     const carol = of(IDENTITY, serialized(enrollment))
     const others = [enroll(ca), enroll(ca)].map((other) => membership.identity(serialized(other)))
     expect([...others, identity, ...others].map((who) => satisfied(carol, who))).toEqual([false, false, true, false, false])

@@ -11,7 +11,7 @@ import { CheckQueue } from './check-queue.ts'
 import type { IdentityCheck } from './identity-check.ts'
 import { badConfig } from './msp-authorities.ts'
 import type { MspCache } from './msp-cache.ts'
-import { compilePrincipal, type PrincipalCheck } from './principals.ts'
+import { CompiledPrincipal } from './principals.ts'
 import { X509Identity } from './x509-identity.ts'
 import type { X509Msp } from './x509-msp.ts'
 
@@ -26,6 +26,8 @@ type Rejection = Pick<IdentityError, 'code' | 'message' | 'data'>
 
 /** The size of the largest identity that is remembered as cheap to check. */
 const MAX_SCREENED_BYTES = 4096
+/** A smaller principal, such as a role, takes less time to compile than to add to a WeakMap. */
+const MIN_REMEMBERED_PRINCIPAL_BYTES = 64
 
 /** The MSPs of one channel config. Validation results, including failures, are cached by the identity's bytes. */
 export class X509Membership implements Membership {
@@ -36,7 +38,7 @@ export class X509Membership implements Membership {
   /** The identities that `screen` has found cheap. An orderer screens the same endorsers again and again, and never validates them. */
   private readonly cheap: BytesCache<true>
   private readonly queue = new CheckQueue()
-  private readonly checks = new WeakMap<Principal, PrincipalCheck>()
+  private readonly principals = new WeakMap<Principal, CompiledPrincipal>()
 
   /** Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
   constructor(configs: readonly Uint8Array[], known: MspCache, cacheSize: number, rules: MembershipRules = {}) {
@@ -134,12 +136,10 @@ export class X509Membership implements Membership {
     if (!(identity instanceof X509Identity)) return false
     const msp = this.msps.get(identity.mspId)
     if (msp === undefined) return false
-    let check = this.checks.get(principal)
-    if (check === undefined) {
-      check = compilePrincipal(principal)
-      this.checks.set(principal, check)
-    }
-    return check(identity, msp)
+    if (principal.principal.length < MIN_REMEMBERED_PRINCIPAL_BYTES)
+      return new CompiledPrincipal(principal).isSatisfiedBy(identity, msp)
+    if (!this.principals.has(principal)) this.principals.set(principal, new CompiledPrincipal(principal))
+    return this.principals.get(principal)!.isSatisfiedBy(identity, msp)
   }
 }
 

@@ -1,7 +1,7 @@
 import type { CryptoProvider, MembershipRules, PublicKey } from '@heddle/api/identity'
 import { IdentityError } from '@heddle/api/identity'
 import { pemBlock } from '@heddle/api/internal/model/pem'
-import { FabricMSPConfig, MSPRoleType } from '@heddle/api/model'
+import { FabricMSPConfig, MSPRoleType, sha256Hex } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
 import { ed25519Crypto } from '../crypto/ed25519-crypto.ts'
 import { type Certificate, parseCertificate, type SubjectPublicKey } from './certificate.ts'
@@ -29,6 +29,8 @@ export class X509Msp {
   private readonly admins: readonly Certificate[]
 
   private readonly rules: MembershipRules
+  /** The results of `isCertificate`, by the hash of the DER. */
+  private readonly variants = new WeakMap<Certificate, Map<string, boolean>>()
 
   /** Parses an encoded msp.FabricMSPConfig. Throws IdentityError (IDENTITY_BAD_MSP_CONFIG). */
   constructor(configBytes: Uint8Array, importKey: KeyImporter, signatures: IssuerSignatures, rules: MembershipRules) {
@@ -116,6 +118,14 @@ export class X509Msp {
       `MSP ${this.mspId}: ${describe(certificate)} has an Ed25519 key, which requires the channel capability V3_0; add that to the channel's config, or enroll again with a P-256 key`,
       { mspId: this.mspId, subject: certificate.subject.commonName, serialNumber: certificate.serialNumber },
     )
+  }
+
+  /** Whether a PEM certificate with this DER is valid, and is a member's certificate in low-S form. Policies may repeat it any number of times. */
+  isCertificate(pem: Uint8Array, der: Uint8Array, member: Certificate): boolean {
+    const known = this.variants.get(member) ?? this.variants.set(member, new Map()).get(member)!
+    const hash = sha256Hex(der)
+    if (!known.has(hash)) known.set(hash, sameBytes(this.certificateIn(pem) ?? new Uint8Array(0), member.raw))
+    return known.get(hash)!
   }
 
   /** Returns the DER of a PEM certificate in low-S form, or undefined if it has no valid chain in this MSP. */

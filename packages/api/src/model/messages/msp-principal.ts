@@ -1,6 +1,8 @@
 // Messages of msp/msp_principal.proto.
+
 import { bytes, embed, enumeration, repeated, string } from '../protobuf/field.ts'
 import { type Infer, message } from '../protobuf/message.ts'
+import type { Reader } from '../protobuf/reader.ts'
 
 export const MSPPrincipalClassification = { ROLE: 0, ORGANIZATION_UNIT: 1, IDENTITY: 2, ANONYMITY: 3, COMBINED: 4 } as const
 
@@ -9,6 +11,23 @@ export const MSPPrincipal = message('common.MSPPrincipal', {
   principal: bytes(2),
 })
 export type MSPPrincipal = Infer<typeof MSPPrincipal>
+
+/** Reads an embedded MSPPrincipal, and returns its classification and the position of its content. It is several times as fast as decoding. */
+export function locatePrincipal(reader: Reader): { kind: number; start: number; end: number } {
+  const found = { kind: 0, start: 0, end: 0 }
+  const outer = reader.enter()
+  while (reader.pos < reader.end) {
+    const tag = reader.tag()
+    if (tag === 0x08) found.kind = reader.varint32() | 0
+    else if (tag === 0x12) {
+      found.end = reader.lengthEnd()
+      found.start = reader.pos
+      reader.pos = found.end
+    } else reader.skip(tag)
+  }
+  reader.leave(outer)
+  return found
+}
 
 export const OrganizationUnit = message('common.OrganizationUnit', {
   mspIdentifier: string(1),

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import { MAX_PROTOBUF_GROUP_DEPTH } from '../protocol-limits.ts'
 import { DecodeError } from './errors.ts'
 import { type DecodeLimits, defaultDecodeLimits } from './limits.ts'
@@ -33,10 +34,10 @@ const recentStrings = new Array<string>(256).fill('')
 const MAX_RECENT_CHARS = 48
 
 /** Decodes `bytes[start, end)` as UTF-8. It rejects invalid input, as Go does for proto3 strings. */
-export function readUtf8(bytes: Uint8Array, start: number, end: number): string {
+export function readUtf8(bytes: Uint8Array, start: number, end: number, reader?: Reader): string {
   let hash = 0
   for (let i = start; i < end; i++) {
-    if (bytes[i]! > 0x7f) return readNonAscii(bytes, start, end)
+    if (bytes[i]! > 0x7f) return readNonAscii(bytes.subarray(start, end), start, reader)
     hash = (31 * hash + bytes[i]!) & 0xff
   }
   if (end - start > MAX_RECENT_CHARS) return latin1Slice.call(bytes, start, end)
@@ -47,12 +48,11 @@ export function readUtf8(bytes: Uint8Array, start: number, end: number): string 
   return recentStrings[hash]!
 }
 
-function readNonAscii(bytes: Uint8Array, start: number, end: number): string {
-  try {
-    return utf8.decode(bytes.subarray(start, end))
-  } catch (cause) {
-    throw new DecodeError('DECODE_BAD_UTF8', 'text is not valid UTF-8', { offset: start }, { cause })
-  }
+function readNonAscii(text: Uint8Array, offset: number, reader: Reader | undefined): string {
+  if (isUtf8(text)) return utf8.decode(text)
+  if (reader?.isQuiet !== true) throw new DecodeError('DECODE_BAD_UTF8', 'text is not valid UTF-8', { offset })
+  reader.hasFailed = true
+  return ''
 }
 
 /**
@@ -65,6 +65,12 @@ export class Reader {
   /** End of the message being read; callers narrow it for embedded messages. */
   end: number
   readonly maxDepth: number
+  /**
+   * If set, malformed bytes set `hasFailed` instead of throwing, and what is read from then on is meaningless. An error takes as long as
+   * reading several kilobytes, which matters where the work continues after each of many malformed messages.
+   */
+  isQuiet = false
+  hasFailed = false
   /** The remaining budget for elements of repeated fields. */
   private elements: number
   private readonly maxElements: number
@@ -117,8 +123,7 @@ export class Reader {
     }
     const tag = this.varintNumber()
     const number = Math.floor(tag / 8)
-    if (number < 1 || number > MAX_FIELD_NUMBER)
-      throw new DecodeError('DECODE_BAD_TAG', `field number ${number}`, { offset: this.pos })
+    if (number < 1 || number > MAX_FIELD_NUMBER) return this.fail('DECODE_BAD_TAG', `field number ${number}`)
     return tag
   }
 
@@ -133,7 +138,7 @@ export class Reader {
     }
     let low = 0
     for (let shift = 0; shift < 70; shift += 7) {
-      if (pos >= this.end) throw this.truncated()
+      if (pos >= this.end) return this.truncated()
       const byte = bytes[pos++]!
       // Shift counts of 32 or more wrap around in JavaScript, so the higher bits are dropped explicitly.
       if (shift < 32) low |= (byte & 0x7f) << shift
@@ -143,7 +148,7 @@ export class Reader {
         return low >>> 0
       }
     }
-    throw new DecodeError('DECODE_BAD_VARINT', 'varint exceeds 64 bits', { offset: this.pos })
+    return this.fail('DECODE_BAD_VARINT', 'varint exceeds 64 bits')
   }
 
   /** Reads a varint as a number. Values above 2^53 lose precision but stay above it, so they still exceed any limit. */
@@ -195,8 +200,9 @@ export class Reader {
       length = first
     } else length = this.varintNumber()
     const end = this.pos + length
-    if (end > this.end) throw this.truncated()
-    return end
+    if (end <= this.end) return end
+    this.truncated()
+    return this.pos
   }
 
   /** Reads a length-prefixed byte string as a view of the input. */
@@ -209,7 +215,7 @@ export class Reader {
 
   string(): string {
     const end = this.lengthEnd()
-    const value = readUtf8(this.bytes, this.pos, end)
+    const value = readUtf8(this.bytes, this.pos, end, this)
     this.pos = end
     return value
   }
@@ -233,7 +239,7 @@ export class Reader {
         this.advance(4)
         return
       default:
-        throw new DecodeError('DECODE_BAD_TAG', `wire type ${tag & 7}`, { offset: this.pos })
+        this.fail('DECODE_BAD_TAG', `wire type ${tag & 7}`)
     }
   }
 
@@ -243,24 +249,30 @@ export class Reader {
       const tag = this.varintNumber()
       const inner = Math.floor(tag / 8)
       // Inside a group, Go accepts any field number up to 2^31 - 1.
-      if (inner < 1 || inner > 0x7fffffff) throw new DecodeError('DECODE_BAD_TAG', `field number ${inner}`, { offset: this.pos })
+      if (inner < 1 || inner > 0x7fffffff) return void this.fail('DECODE_BAD_TAG', `field number ${inner}`)
       const wire = tag % 8
       if (wire === WIRE_START_GROUP) {
-        if (open.length >= MAX_PROTOBUF_GROUP_DEPTH)
-          throw new DecodeError('DECODE_TOO_DEEP', 'groups nested too deep', { offset: this.pos })
+        if (open.length >= MAX_PROTOBUF_GROUP_DEPTH) return void this.fail('DECODE_TOO_DEEP', 'groups nested too deep')
         open.push(inner)
       } else if (wire === WIRE_END_GROUP) {
-        if (open.pop() !== inner) throw new DecodeError('DECODE_BAD_TAG', 'group ends with another number', { offset: this.pos })
+        if (open.pop() !== inner) return void this.fail('DECODE_BAD_TAG', 'group ends with another number')
       } else this.skip(wire)
     }
   }
 
   private advance(count: number): void {
-    if (this.pos + count > this.end) throw this.truncated()
-    this.pos += count
+    if (this.pos + count > this.end) this.truncated()
+    else this.pos += count
   }
 
-  private truncated(): DecodeError {
-    return new DecodeError('DECODE_TRUNCATED', 'the bytes end inside a field', { offset: this.pos })
+  private truncated(): 0 {
+    return this.fail('DECODE_TRUNCATED', 'the bytes end inside a field')
+  }
+
+  private fail(code: DecodeError['code'], message: string): 0 {
+    if (!this.isQuiet) throw new DecodeError(code, message, { offset: this.pos })
+    this.hasFailed = true
+    this.pos = this.end
+    return 0
   }
 }

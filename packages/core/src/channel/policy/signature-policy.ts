@@ -1,10 +1,11 @@
 import type { Identity } from '@heddle/api'
 import type { Membership } from '@heddle/api/identity'
 import { PolicyError } from '@heddle/api/internal/channel/errors'
-import { MAX_POLICY_CHECKS, MAX_POLICY_PRINCIPALS, MAX_POLICY_RULES } from '@heddle/api/internal/model/protocol-limits'
+import { MAX_POLICY_CHECKS } from '@heddle/api/internal/model/protocol-limits'
 import type { MSPPrincipal } from '@heddle/api/model'
-import { type SignaturePolicy, SignaturePolicyEnvelope } from '@heddle/api/model'
+import { SignaturePolicyEnvelope } from '@heddle/api/model'
 import { DistinctPolicy, type Policy, type PolicyShape } from './policy.ts'
+import { PolicyProgram, SIGNED_BY } from './policy-program.ts'
 
 /** The identities that rules have consumed so far. A failed gate releases the ones that it consumed. */
 interface Consumption {
@@ -15,125 +16,86 @@ interface Consumption {
   readonly trail: number[]
 }
 
-interface Node {
-  satisfied(identities: readonly Identity[], consumption: Consumption): boolean
-}
+/** A policy caches matches of up to this many times its own size, which is about 400 identities for a policy of roles. */
+const MAX_VERDICTS_PER_BYTE = 16
+/** A smaller principal is decoded again for each rule, because keeping millions of them costs more in garbage collection. */
+const MIN_KEPT_PRINCIPAL_BYTES = 64
 
-/** Caches whether an identity satisfies each of the policy's principals: 0 unknown, 1 yes, 2 no. */
-class Principals {
-  private readonly list: readonly MSPPrincipal[]
-  private readonly membership: Membership
-  private readonly verdicts = new WeakMap<Identity, Uint8Array>()
+class CompiledSignaturePolicy extends DistinctPolicy {
+  private readonly program: PolicyProgram
+  private readonly principals = new Map<number, MSPPrincipal>()
+  /** Whether an identity satisfies each of the principals: 0 unknown, 1 yes, 2 no. */
+  private verdicts = new WeakMap<Identity, Uint8Array>()
+  private verdictCount = 0
 
-  constructor(list: readonly MSPPrincipal[], membership: Membership) {
-    this.list = list
-    this.membership = membership
+  constructor(
+    private readonly bytes: Uint8Array,
+    private readonly membership: Membership,
+    private knownShape?: PolicyShape,
+  ) {
+    super()
+    this.program = new PolicyProgram(bytes)
   }
 
-  get count(): number {
-    return this.list.length
+  get shape(): PolicyShape {
+    this.knownShape ??= { kind: 'signature', envelope: SignaturePolicyEnvelope.decode(this.bytes) }
+    return this.knownShape
   }
 
-  /** @param known the identity's cached matches */
-  matches(index: number, identity: Identity, known: Uint8Array): boolean {
-    if (known[index] === 0) known[index] = this.membership.satisfies(identity, this.list[index]!) ? 1 : 2
-    return known[index] === 1
+  satisfied(all: readonly Identity[]): boolean {
+    const maxIdentities = Math.floor(MAX_POLICY_CHECKS / this.program.ends.length)
+    const identities = all.length <= maxIdentities ? all : all.slice(0, maxIdentities)
+    const verdicts = identities.map((identity) => this.verdictsOf(identity))
+    return this.holds(0, identities, { verdicts, used: new Uint8Array(identities.length), trail: [] })
   }
 
-  verdictsOf(identity: Identity): Uint8Array {
-    const known = this.verdicts.get(identity)
-    if (known !== undefined) return known
-    const fresh = new Uint8Array(this.list.length)
-    this.verdicts.set(identity, fresh)
-    return fresh
+  /**
+   * An inner gate evaluates every rule, even after the threshold is met, because a satisfied rule consumes identities that enclosing gates then
+   * cannot use. Fabric does the same (common/cauthdsl); stopping early would change which transactions are valid.
+   */
+  private holds(rule: number, identities: readonly Identity[], consumption: Consumption): boolean {
+    const { ends, operands } = this.program
+    if (ends[rule] === SIGNED_BY) return this.consume(operands[rule]!, identities, consumption)
+    const { used, trail } = consumption
+    let satisfied = 0
+    for (let child = rule + 1; child < ends[rule]!; child = ends[child] === SIGNED_BY ? child + 1 : ends[child]!) {
+      if (rule === 0 && satisfied >= operands[0]!) break
+      const mark = trail.length
+      if (this.holds(child, identities, consumption)) satisfied++
+      else while (trail.length > mark) used[trail.pop()!] = 0
+    }
+    return satisfied >= operands[rule]!
   }
-}
 
-class SignedBy implements Node {
-  private readonly principals: Principals
-  private readonly index: number
-
-  constructor(principals: Principals, index: number) {
-    this.principals = principals
-    this.index = index
-  }
-
-  satisfied(identities: readonly Identity[], { verdicts, used, trail }: Consumption): boolean {
+  /** Consumes the first unused identity that satisfies a principal, and returns whether there is one. */
+  private consume(index: number, identities: readonly Identity[], { verdicts, used, trail }: Consumption): boolean {
+    let principal: MSPPrincipal | undefined
     for (let i = 0; i < identities.length; i++) {
-      if (used[i] === 1 || !this.principals.matches(this.index, identities[i]!, verdicts[i]!)) continue
+      if (used[i] === 1) continue
+      if (verdicts[i]![index] === 0) {
+        principal ??= this.principals.get(index) ?? this.program.principal(index)
+        if (principal.principal.length >= MIN_KEPT_PRINCIPAL_BYTES) this.principals.set(index, principal)
+        verdicts[i]![index] = this.membership.satisfies(identities[i]!, principal) ? 1 : 2
+      }
+      if (verdicts[i]![index] === 2) continue
       used[i] = 1
       trail.push(i)
       return true
     }
     return false
   }
-}
 
-/**
- * Evaluates every rule, even after the threshold is met, because a satisfied rule consumes identities that enclosing gates then
- * cannot use. Fabric does the same (common/cauthdsl); stopping early would change which transactions are valid.
- */
-class OutOf implements Node {
-  private readonly threshold: number
-  private readonly rules: readonly Node[]
-
-  constructor(threshold: number, rules: readonly Node[]) {
-    this.threshold = threshold
-    this.rules = rules
-  }
-
-  satisfied(identities: readonly Identity[], consumption: Consumption): boolean {
-    const { used, trail } = consumption
-    let satisfied = 0
-    for (const rule of this.rules) {
-      const mark = trail.length
-      if (rule.satisfied(identities, consumption)) satisfied++
-      else while (trail.length > mark) used[trail.pop()!] = 0
+  private verdictsOf(identity: Identity): Uint8Array {
+    const known = this.verdicts.get(identity)
+    if (known !== undefined) return known
+    const fresh = new Uint8Array(this.program.principals.length)
+    this.verdictCount += fresh.length
+    if (this.verdictCount > MAX_VERDICTS_PER_BYTE * this.bytes.length) {
+      this.verdicts = new WeakMap()
+      this.verdictCount = fresh.length
     }
-    return satisfied >= this.threshold
-  }
-}
-
-function compile(rule: SignaturePolicy | undefined, principals: Principals, count: { rules: number }): Node {
-  if (++count.rules > MAX_POLICY_RULES) throw tooComplex(`rules, at most ${MAX_POLICY_RULES}`)
-  if (rule?.nOutOf !== undefined) {
-    return new OutOf(
-      rule.nOutOf.n,
-      rule.nOutOf.rules.map((each) => compile(each, principals, count)),
-    )
-  }
-  const index = rule?.signedBy
-  if (index === undefined) throw new PolicyError('POLICY_MALFORMED', 'a rule of the policy is empty')
-  if (index < 0 || index >= principals.count) {
-    throw new PolicyError('POLICY_MALFORMED', `the policy refers to identity ${index} and lists ${principals.count}`, { index })
-  }
-  return new SignedBy(principals, index)
-}
-
-function tooComplex(what: string): PolicyError {
-  return new PolicyError('POLICY_TOO_COMPLEX', `a signature policy has too many ${what}`)
-}
-
-class CompiledSignaturePolicy extends DistinctPolicy {
-  readonly shape: PolicyShape
-  private readonly principals: Principals
-  private readonly root: Node
-  private readonly maxIdentities: number
-
-  constructor(envelope: SignaturePolicyEnvelope, membership: Membership) {
-    super()
-    this.shape = { kind: 'signature', envelope }
-    if (envelope.identities.length > MAX_POLICY_PRINCIPALS) throw tooComplex(`identities, at most ${MAX_POLICY_PRINCIPALS}`)
-    this.principals = new Principals(envelope.identities, membership)
-    const count = { rules: 0 }
-    this.root = compile(envelope.rule, this.principals, count)
-    this.maxIdentities = Math.floor(MAX_POLICY_CHECKS / count.rules)
-  }
-
-  satisfied(all: readonly Identity[]): boolean {
-    const identities = all.length <= this.maxIdentities ? all : all.slice(0, this.maxIdentities)
-    const verdicts = identities.map((identity) => this.principals.verdictsOf(identity))
-    return this.root.satisfied(identities, { verdicts, used: new Uint8Array(identities.length), trail: [] })
+    this.verdicts.set(identity, fresh)
+    return fresh
   }
 }
 
@@ -151,7 +113,12 @@ export function compileSignaturePolicy(envelope: SignaturePolicyEnvelope, member
 
 /** Like {@link compileSignaturePolicy}, for use as a sub-policy. */
 export function compileDistinctSignaturePolicy(envelope: SignaturePolicyEnvelope, membership: Membership): DistinctPolicy {
-  return new CompiledSignaturePolicy(envelope, membership)
+  return new CompiledSignaturePolicy(SignaturePolicyEnvelope.encode(envelope), membership, { kind: 'signature', envelope })
+}
+
+/** Like {@link compileSignaturePolicy}, for a serialized policy. It keeps a copy of the bytes. */
+export function compileSerializedPolicy(bytes: Uint8Array, membership: Membership): Policy {
+  return new CompiledSignaturePolicy(new Uint8Array(bytes), membership)
 }
 
 /** Decodes a signature policy. Throws PolicyError POLICY_MALFORMED. */

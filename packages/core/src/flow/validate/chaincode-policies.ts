@@ -2,17 +2,17 @@ import type { Identity } from '@heddle/api'
 import { isVerdict } from '@heddle/api/internal/model/errors'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import type { SignaturePolicyEnvelope } from '@heddle/api/model'
-import { ApplicationPolicy, compareUtf8, implicitCollectionOwner } from '@heddle/api/model'
+import { ApplicationPolicy, compareUtf8, implicitCollectionOwner, sha256Hex } from '@heddle/api/model'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { compileApplicationPolicy } from '../../channel/policy/application-policy.ts'
 import { type Policy, RejectPolicy } from '../../channel/policy/policy.ts'
 import { anyOrganization, outOf, signaturePolicy, signedBy } from '../../channel/policy/policy-expression.ts'
-import { compileSignaturePolicy, decodeSignaturePolicy } from '../../channel/policy/signature-policy.ts'
+import { compileSerializedPolicy, compileSignaturePolicy } from '../../channel/policy/signature-policy.ts'
 import type { LedgerDefinition } from '../lifecycle/definitions.ts'
 import { limitBehind } from './errors.ts'
 
 const LIFECYCLE_ENDORSEMENT = '/Channel/Application/LifecycleEndorsement'
-/** The capacity of the cache of compiled key-level policies. A compiled policy takes about 30 times its serialized size. */
+/** The capacity of the cache of compiled key-level policies. A compiled policy takes up to 30 times its serialized size. */
 const MAX_CACHED_KEY_POLICIES = 1_000
 const MAX_CACHED_KEY_POLICY_BYTES = 2_000_000
 
@@ -73,16 +73,17 @@ export class EndorsementPolicies {
   /**
    * Compiles a key-level policy from a serialized SignaturePolicyEnvelope. Malformed bytes give a policy that always
    * rejects.
+   *
+   * @param key the hash of the bytes. They cannot be the key themselves, because V8 hashes a long string by its length alone
    */
-  ofKey(bytes: Uint8Array): Policy {
-    const key = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
+  ofKey(bytes: Uint8Array, key = sha256Hex(bytes)): Policy {
     let policy = this.byKeyPolicy.get(key)
     if (policy === undefined) {
-      policy = this.orReject(() => compileSignaturePolicy(decodeSignaturePolicy(bytes), this.config.membership))
-      this.keyPolicyBytes += key.length
+      policy = this.orReject(() => compileSerializedPolicy(bytes, this.config.membership))
+      this.keyPolicyBytes += bytes.length
       if (this.byKeyPolicy.size >= MAX_CACHED_KEY_POLICIES || this.keyPolicyBytes > MAX_CACHED_KEY_POLICY_BYTES) {
         this.byKeyPolicy.clear()
-        this.keyPolicyBytes = key.length
+        this.keyPolicyBytes = bytes.length
       }
       this.byKeyPolicy.set(key, policy)
     }

@@ -3,7 +3,7 @@ import { hashedNamespace } from '@heddle/api/internal/model/namespace'
 import { MAX_KEY_POLICY_EVALUATION_BYTES, MAX_PRELOADED_WRITES } from '@heddle/api/internal/model/protocol-limits'
 import type { Steps } from '@heddle/api/internal/model/steps'
 import type { NsRwSet, TxRwSet } from '@heddle/api/model'
-import { KVMetadataWrite } from '@heddle/api/model'
+import { KVMetadataWrite, sha256Hex } from '@heddle/api/model'
 import type { Namespace } from '@heddle/api/state-db'
 import type { Policy } from '../../channel/policy/policy.ts'
 import { type BlockState, keyOfHash } from './block-state.ts'
@@ -12,7 +12,7 @@ import { type LimitListener, policyLimit } from './reached-limits.ts'
 
 /** Name of the metadata entry that holds a key's endorsement policy. */
 export const VALIDATION_PARAMETER = 'VALIDATION_PARAMETER'
-const POLICY_BYTES_PER_STEP = 16
+const POLICY_BYTES_PER_STEP = 32
 
 /**
  * The keys whose policy was changed by an earlier transaction of the block. A write to such a key fails for the rest of
@@ -138,9 +138,9 @@ class PolicyEvaluator {
   private byPolicy: Map<Policy, boolean> | undefined
   /** The results by a key's metadata object; undefined if the metadata holds no policy. */
   private byMetadata: Map<Uint8Array, boolean | undefined> | undefined
-  private byBytes: Map<string, boolean> | undefined
+  private byHash: Map<string, boolean> | undefined
   private remainingBytes = MAX_KEY_POLICY_EVALUATION_BYTES
-  private reportedBytes = MAX_KEY_POLICY_EVALUATION_BYTES
+  private unreportedBytes = 0
 
   constructor(
     endorsers: readonly Identity[],
@@ -152,13 +152,13 @@ class PolicyEvaluator {
   }
 
   get hasEvaluated(): boolean {
-    return this.first !== undefined || this.byBytes !== undefined
+    return this.first !== undefined || this.byHash !== undefined
   }
 
-  /** Returns the work for one key, and for the key-level policies that were evaluated since the last call. */
+  /** Returns the work for one key, and for the metadata and key-level policies that were evaluated since the last call. */
   takeSteps(): number {
-    const bytes = this.reportedBytes - this.remainingBytes
-    this.reportedBytes = this.remainingBytes
+    const bytes = this.unreportedBytes
+    this.unreportedBytes = 0
     return 1 + bytes / POLICY_BYTES_PER_STEP
   }
 
@@ -182,6 +182,7 @@ class PolicyEvaluator {
     if (metadata === undefined) return undefined
     this.byMetadata ??= new Map()
     if (this.byMetadata.has(metadata)) return this.byMetadata.get(metadata)
+    this.unreportedBytes += metadata.length
     const own = keyPolicy(metadata)
     const result = own && this.satisfiesSerialized(own)
     this.byMetadata.set(metadata, result)
@@ -194,14 +195,15 @@ class PolicyEvaluator {
   }
 
   private satisfiesSerialized(bytes: Uint8Array): boolean {
-    const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
-    this.byBytes ??= new Map()
-    let result = this.byBytes.get(text)
+    const hash = sha256Hex(bytes)
+    this.byHash ??= new Map()
+    let result = this.byHash.get(hash)
     if (result === undefined) {
       this.remainingBytes -= bytes.length * this.endorsers.length
+      this.unreportedBytes += bytes.length * this.endorsers.length
       if (this.remainingBytes < 0) this.onLimit?.('MAX_KEY_POLICY_EVALUATION_BYTES')
-      result = this.remainingBytes >= 0 && this.evaluate(this.policies.ofKey(bytes))
-      this.byBytes.set(text, result)
+      result = this.remainingBytes >= 0 && this.evaluate(this.policies.ofKey(bytes, hash))
+      this.byHash.set(hash, result)
     }
     return result
   }
