@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { summarizedRange } from '../../../core/test/support/cost.ts'
 import { peer1, transaction } from '../../../core/test/support/validate/test-ledger.fixture.ts'
 import { EnvelopeView } from './envelope-view.ts'
 import { ChannelHeader, Envelope, HeaderType, Payload } from './messages/common.ts'
@@ -9,7 +10,15 @@ import { TxReadWriteSet } from './messages/rwset.ts'
 import { decoded } from './protobuf/errors.ts'
 import { decodeTxRwSet } from './rwset-view.ts'
 import { MAX_SIGNATURE_BYTES } from './signature-size.ts'
-import { BlockCost, type Cost, costExcess, MAX_BLOCK_COST, MAX_TRANSACTION_COST, payloadCost } from './transaction-cost.ts'
+import {
+  agreedCost,
+  BlockCost,
+  type Cost,
+  costExcess,
+  MAX_BLOCK_COST,
+  MAX_TRANSACTION_COST,
+  payloadCost,
+} from './transaction-cost.ts'
 
 const MIB = 1024 * 1024
 const costOf = async (envelope: Promise<Uint8Array>): Promise<Cost> => new EnvelopeView(await envelope).cost
@@ -21,6 +30,10 @@ const writes = (count: number, bytes: number) => {
   const value = new Uint8Array(bytes)
   return { cc: { kv: { writes: Array.from({ length: count }, (_, i) => ({ key: `key${i}`, value })) } } }
 }
+const ranges = (count: number, range: (i: number) => object) => ({
+  cc: { ranges: Array.from({ length: count }, (_, i) => range(i)) },
+})
+const policyOf = (bytes: number) => ({ metadata: { key: `raw:${'p'.repeat(bytes)}` } })
 const endorsedBy = (count: number) => ({ endorsers: Array(count).fill(peer1), endorsement: () => new Uint8Array(72) })
 function blockCost(costs: readonly Cost[]): number {
   const block = new BlockCost()
@@ -42,6 +55,11 @@ describe('honest work fits', () => {
     ['the largest value with 20 endorsements', writes(1, 8 * MIB), 20, channel()],
     ['a bulk import of 100,000 small values', writes(100_000, 8), 3, channel()],
     ['a bulk import that fills the transaction', writes(75_000, 100), 3, channel()],
+    ['two ranges of 100,000 keys', ranges(2, () => summarizedRange(2, 39)), 3, channel()],
+    ['1,000 separate ranges of 100 keys', ranges(1_000, (i) => summarizedRange(1, 2, `${i}/`, `${i}0`)), 3, channel()],
+    ['4,000 short ranges', ranges(4_000, (i) => ({ startKey: `${i}`, rawReads: { kvReads: [{}] } })), 3, channel()],
+    ['a policy with a role of each of 1,000 organizations, which all sign', { cc: policyOf(40_000) }, 1_000, channel(1_000)],
+    ['a policy with a certificate of each of 400 organizations', { cc: policyOf(400_000) }, 3, channel(400)],
     ['an endorsement from each of 400 organizations', writes(1, 8), 400, channel(400)],
     ['the largest value of a channel with large transactions', writes(1, 97 * MIB), 3, channel(2, 99 * MIB)],
   ])('%s', async (_, plan, endorsers, config) => {
@@ -105,6 +123,14 @@ describe('a refusal names the cost, the maximum and the largest part', () => {
   it.each([
     ['keys', () => transaction(writes(200_000, 1))],
     ['keys', () => transaction(longName)],
+    ['ranges', () => transaction(ranges(1, () => summarizedRange(3)))],
+    ['ranges', () => transaction(ranges(1, () => summarizedRange(2 ** 32 - 1, 0)))],
+    ['ranges', () => transaction(ranges(9, (i) => summarizedRange(2, 1, `${i}`)))],
+    ['ranges', () => transaction(ranges(5_000, () => ({})))],
+    ['ranges', () => transaction(Object.fromEntries(Array.from({ length: 30 }, (_, i) => [`cc${i}`, { ranges: [{}] }])))],
+    ['ranges', () => transaction({ cc: { writes: { ['k'.repeat(70_000)]: 'v' } } })],
+    ['metadata', () => transaction({ cc: policyOf(200_000) })],
+    ['metadata', () => transaction({ cc: { collections: { secret: policyOf(200_000) } } })],
     ['certificates', () => transaction({}, endorsedBy(300))],
     ['bytes', () => transaction(writes(1, 9 * MIB), endorsedBy(60))],
     ['elements', () => withResults(Buffer.alloc(9 * MIB, Uint8Array.of(0x22, 0)))],
@@ -129,7 +155,22 @@ describe('a refusal names the cost, the maximum and the largest part', () => {
   })
 })
 
+it('the agreed cost is the one that release 0.4 computes', async () => {
+  const plan = { cc: { ranges: [summarizedRange(3), {}], ...policyOf(200_000), writes: { ['k'.repeat(70_000)]: 'v' } } }
+  const envelope = await transaction(plan, { nonce: 'fixed' })
+  // Measured with release 0.4. Orderers that disagree about it reject each other's batches.
+  expect(agreedCost(new EnvelopeView(envelope).cost).total).toBe(34_767)
+})
+
 describe('no encoding hides work', () => {
+  it('a summary has the price of what the decoder makes of its parts', async () => {
+    // A range with the degree in one summary, and in a second one the level, which a group then seems to lower.
+    const rwset = Buffer.from('120c2a0208322a0610042b10012c', 'hex')
+    expect((await costOf(withResults(TxReadWriteSet.encode({ nsRwset: [{ rwset }] })))).ranges).toBeGreaterThan(
+      MAX_TRANSACTION_COST,
+    )
+  })
+
   it('any bytes have a cost', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {

@@ -6,11 +6,12 @@ import { BytesCache } from './bytes-cache.ts'
 import { HeaderType } from './messages/common.ts'
 import { decoded } from './protobuf/errors.ts'
 import { MAX_MESSAGE_DEPTH } from './protocol-limits.ts'
+import { MAX_SUMMARIES, summariesCost } from './range-cost.ts'
 import { extraSignatureBytes } from './signature-size.ts'
 
 /**
- * The cost of a transaction, by cause. One unit stands for roughly a microsecond of a peer's CPU time. Work that depends on
- * the state, such as repeating a range query or evaluating a stored policy, is not included.
+ * The cost of a transaction, by cause. One unit stands for roughly a microsecond of a peer's CPU time. `ranges` and `metadata`
+ * price work that depends on the state.
  */
 export interface Cost {
   /** Hashing, copying and storing the envelope, and hashing what each signature covers. */
@@ -23,6 +24,10 @@ export interface Cost {
   readonly signatures: number
   /** Checking the signers' certificates, as if the peer had never seen them and their keys were of the slowest kind. */
   readonly certificates: number
+  /** Repeating its range queries over as many keys as they can stand for, and storing a key that would make later ones slow. */
+  readonly ranges: number
+  /** Storing large metadata for a key, which every later write to that key must load and evaluate. */
+  readonly metadata: number
   /** The sum of the above. */
   readonly total: number
   /** The identities of the first endorsers of the usual form, as views of the envelope. A block is charged once for each, however often it repeats it. */
@@ -52,6 +57,20 @@ const SIGNATURE = 100
 const LONG_SIGNATURE_BYTE = 1 / 12
 /** The built-in identity plugin refuses the certificates and CAs that would take longer. One with P-256 keys takes about 1,000. */
 const CERTIFICATE = 8_000
+/** Opening an iterator, in addition to LOOKUP. */
+const RANGE = 150
+/** For each chaincode with range queries beyond the first two. Its last query may pass over any number of deleted keys of other chaincodes. */
+const RANGED_CHAINCODE = 50_000
+const FREE_RANGED_CHAINCODES = 2
+/** For each byte by which the longest key exceeds what endorsers allow. Range queries hash stored keys, and no protocol limit counts their length. */
+const LONG_KEY_BYTE = 1_000
+const FREE_KEY_BYTES = 64 * 1024
+/**
+ * For each byte by which the largest metadata write exceeds the size of a policy with a thousand roles. The maximum cost therefore allows about
+ * 150 KiB, or a certificate of each organization of a larger channel.
+ */
+const LARGE_METADATA_BYTE = 8
+const FREE_METADATA_BYTES = 32 * 1024
 
 /** The most that the transactions of a block may add up to; see `BlockCost`. A single transaction may exceed it. */
 export const MAX_BLOCK_COST = 2_000_000
@@ -64,7 +83,17 @@ interface Shape {
   /** The cost of each occurrence, which counts toward `keys`. */
   readonly price?: number
   /** `signed` is what the signatures cover, and `name` is stored with every key. */
-  readonly is?: 'key' | 'name' | 'signed' | 'signature' | 'endorsement' | 'signature bytes'
+  readonly is?:
+    | 'key'
+    | 'name'
+    | 'signed'
+    | 'signature'
+    | 'endorsement'
+    | 'signature bytes'
+    | 'rwset'
+    | 'range'
+    | 'summary'
+    | 'metadata'
   /** By field number. */
   readonly fields?: Record<number, Shape>
 }
@@ -77,21 +106,23 @@ const SIGNATURE_BYTES: Shape = { is: 'signature bytes' }
 const KV_READ: Shape = { price: READ, fields: { 1: KEY, 2: FLAT } }
 const ENTRY: Shape = { price: METADATA_ENTRY, fields: { 1: KEY } }
 const KV_RWSET: Shape = {
+  is: 'rwset',
   fields: {
     1: KV_READ,
     2: {
       price: LOOKUP,
-      fields: { 1: KEY, 2: KEY, 4: { fields: { 1: KV_READ } }, 5: { fields: { 3: { price: METADATA_ENTRY } } } },
+      is: 'range',
+      fields: { 1: KEY, 2: KEY, 4: { fields: { 1: KV_READ } }, 5: { is: 'summary', fields: { 3: { price: METADATA_ENTRY } } } },
     },
     3: { price: WRITE, fields: { 1: KEY } },
-    4: { price: METADATA_WRITE, fields: { 1: KEY, 2: ENTRY } },
+    4: { price: METADATA_WRITE, is: 'metadata', fields: { 1: KEY, 2: ENTRY } },
   },
 }
 const HASHED_RWSET: Shape = {
   fields: {
     1: KV_READ,
     2: { price: PRIVATE_WRITE, fields: { 1: KEY } },
-    3: { price: PRIVATE_WRITE, fields: { 1: KEY, 2: ENTRY } },
+    3: { price: PRIVATE_WRITE, is: 'metadata', fields: { 1: KEY, 2: ENTRY } },
   },
 }
 const NS_RWSET: Shape = {
@@ -140,6 +171,15 @@ class Tally {
   private signatures = 0
   private longSignatureBytes = 0
   private readonly endorsers: Uint8Array[] = []
+  private longestKey = 0
+  private largestMetadata = 0
+  private ranges = 0
+  private rangedChaincodes = 0
+  /** Where the latest range query of the current chaincode is. The end is 0 before the first. */
+  private rangeStart = 0
+  private rangeEnd = 0
+  /** The range queries that have a summary, by position. */
+  private summarized: Map<number, Uint8Array> | undefined
 
   constructor(bytes: Uint8Array) {
     this.bytes = bytes
@@ -155,8 +195,14 @@ class Tally {
     const longBytes = this.longSignatureBytes + extraSignatureBytes(signatureBytes)
     const signatures = (1 + this.signatures) * SIGNATURE + Math.ceil(longBytes * LONG_SIGNATURE_BYTE)
     const certificates = (1 + this.signatures) * CERTIFICATE
-    const total = bytes + elements + keys + signatures + certificates
-    return { bytes, elements, keys, signatures, certificates, total, endorsers: this.endorsers }
+    const ranges =
+      this.ranges * RANGE +
+      (this.summarized === undefined ? 0 : summariesCost([...this.summarized.values()], this.contents)) +
+      Math.max(0, this.rangedChaincodes - FREE_RANGED_CHAINCODES) * RANGED_CHAINCODE +
+      Math.max(0, this.longestKey - FREE_KEY_BYTES) * LONG_KEY_BYTE
+    const metadata = Math.max(0, this.largestMetadata - FREE_METADATA_BYTES) * LARGE_METADATA_BYTE
+    const total = bytes + elements + keys + signatures + certificates + ranges + metadata
+    return { bytes, elements, keys, signatures, certificates, ranges, metadata, total, endorsers: this.endorsers }
   }
 
   private scan(end: number, shapes: Record<number, Shape>, depth: number): void {
@@ -187,12 +233,30 @@ class Tally {
       this.prices += price
       this.keys++
     }
+    if (is === undefined) return
+    this.countState(is, length)
     if (is === 'key') this.keyBytes += length
     else if (is === 'name') this.longestName = Math.max(this.longestName, length)
     else if (is === 'signed') this.signedBytes += length
     else if (is === 'signature bytes') this.longSignatureBytes += extraSignatureBytes(length)
     else if (is === 'signature' || is === 'endorsement') this.signatures++
     if (is === 'endorsement' && this.endorsers.length < MAX_ENDORSERS_IN_BLOCK) this.noteEndorser(this.pos + length)
+  }
+
+  private countState(is: Shape['is'], length: number): void {
+    if (is === 'key') this.longestKey = Math.max(this.longestKey, length)
+    else if (is === 'metadata') this.largestMetadata = Math.max(this.largestMetadata, length)
+    else if (is === 'rwset') this.rangeEnd = 0
+    else if (is === 'range') {
+      this.ranges++
+      if (this.rangeEnd === 0) this.rangedChaincodes++
+      this.rangeStart = this.pos
+      this.rangeEnd = this.pos + length
+    } else if (is === 'summary' && this.summarized?.has(this.rangeStart) !== true) {
+      this.summarized ??= new Map()
+      if (this.summarized.size <= MAX_SUMMARIES)
+        this.summarized.set(this.rangeStart, this.bytes.subarray(this.rangeStart, this.rangeEnd))
+    }
   }
 
   /** Notes the endorser only if a signature follows it and nothing else does. In any other form, a decoder might see another endorser. */
@@ -244,6 +308,15 @@ export function envelopeCost(envelope: {
 }
 
 /**
+ * Returns a cost at the prices of release 0.4, which has no `ranges` and `metadata`. An orderer judges by it whatever another orderer
+ * has accepted. With higher prices it would reject the batches of an older leader, or drop envelopes that older consenters wait for.
+ */
+export function agreedCost(cost: Cost): Cost {
+  const added = cost.ranges + cost.metadata
+  return added === 0 ? cost : { ...cost, ranges: 0, metadata: 0, total: cost.total - added }
+}
+
+/**
  * Adds up the cost of the transactions in a block. It differs from the sum of their totals only in `certificates`:
  * - An endorser's certificate counts once, because a peer remembers its verdict.
  * - A creator's certificate does not count. The orderer has checked it too, within its owner's share, and the batch size bounds their number.
@@ -265,7 +338,7 @@ export class BlockCost {
 
 /** The most that a transaction may cost on a channel with the default batch size and up to 80 organizations. */
 export const MAX_TRANSACTION_COST = 1_000_000
-/** No result of a simulation that is smaller comes near the maximum, so endorsers and gateways need not measure ordinary transactions. */
+/** No smaller result of a simulation comes near the maximum without range queries, so endorsers and gateways need not measure ordinary transactions. */
 export const MIN_COSTLY_BYTES = 16 * 1024
 /** A larger channel has this maximum for each organization, so that all of them can sign one transaction, also with the longest signatures. */
 const MAX_COST_PER_ORGANIZATION = 12_500
@@ -293,6 +366,8 @@ const REMEDIES: Record<Part, string> = {
   keys: 'split it into transactions that read and write fewer or shorter keys',
   signatures: 'collect fewer signatures',
   certificates: 'collect fewer signatures',
+  ranges: 'query fewer or shorter ranges, which do not overlap, and keep keys within 64 KiB',
+  metadata: 'give each key a smaller endorsement policy',
 }
 
 /** Returns why orderers refuse a transaction of this cost, or undefined if they accept it. */

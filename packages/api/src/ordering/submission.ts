@@ -1,5 +1,5 @@
 import type { EnvelopeView } from '../model/envelope-view.ts'
-import { type CostContext, costExcess } from '../model/transaction-cost.ts'
+import { type Cost, type CostContext, costExcess } from '../model/transaction-cost.ts'
 import type { Submission } from '../ports/ordering-service.ts'
 import { OrderError } from './errors.ts'
 
@@ -14,7 +14,7 @@ export function submissionOf(envelope: EnvelopeView, configSequence: number): Su
 }
 
 /** Returns the error for an envelope that costs more than the channel's maximum. */
-export function costRefusal({ cost }: EnvelopeView, config: CostContext): OrderError | undefined {
+export function costRefusal(cost: Cost, config: CostContext): OrderError | undefined {
   const excess = costExcess(cost, config)
   return excess && new OrderError('ORDER_TOO_LARGE', excess.message, excess.data)
 }
@@ -23,7 +23,7 @@ export function costRefusal({ cost }: EnvelopeView, config: CostContext): OrderE
  * Returns how much of a queue's capacity an envelope takes. Its bytes stand for memory, and its cost for the work that it is going to cause,
  * so one capacity bounds both. An ordinary transaction with two endorsements weighs about 12,500.
  */
-export function queueWeight({ bytes, cost }: EnvelopeView): number {
+export function queueWeight({ bytes, cost }: Pick<EnvelopeView, 'bytes' | 'cost'>): number {
   return Math.max(bytes.length, Math.ceil(cost.total / 2))
 }
 

@@ -1,8 +1,16 @@
+import type { OrderingService } from '@heddle/api'
+import { agreedCost } from '@heddle/api/internal/model/transaction-cost'
+import { submissionOf } from '@heddle/api/internal/ordering/submission'
 import type { OrderedLog } from '@heddle/api/internal/ports/ordered-log'
+import { EnvelopeView } from '@heddle/api/model'
+import { seededRandom } from '@heddle/api/utilities'
 import { expect, it, vi } from 'vitest'
 import { plainProvider, plainSigner } from '../../../core/test/support/channel/plain-identity.fixture.ts'
+import { summarizedRange } from '../../../core/test/support/cost.ts'
 import { HeldStore, testEnvironment, testGenesis, Wire } from '../../../core/test/support/order/ordering.fixture.ts'
+import { transaction } from '../../../core/test/support/validate/test-ledger.fixture.ts'
 import { openOrdererChannel } from '../../../sdk/src/compose/standalone.ts'
+import { MemoryLogs } from '../../../testkit/src/ordered-log-conformance/memory-log.ts'
 import { orderingFromLog } from './ordering-from-log.ts'
 
 it('does not wait for the log to start if the orderer is stopped while opening it', async () => {
@@ -29,4 +37,29 @@ it('does not wait for the log to start if the orderer is stopped while opening i
   opening.resolve(unreachable)
   await expect(starting).rejects.toMatchObject({ code: 'ORDER_UNAVAILABLE' })
   expect(calls).toEqual(['stop'])
+})
+
+it('cuts and keeps what an orderer of release 0.4 has appended, whatever it costs now', async () => {
+  const [logs, wire] = [new MemoryLogs(seededRandom('log')), new Wire()]
+  const genesis = testGenesis()
+  const start = async (name: string) => {
+    const signer = plainSigner('OrdererMSP', 'orderer', name)
+    const environment = testEnvironment(wire.node(name, signer.identity))
+    const consenter = orderingFromLog({ provider: logs.provider() })
+    const store = new HeldStore([genesis])
+    const host = await openOrdererChannel({ channel: 'trade', store, consenter, provider: plainProvider, signer, environment })
+    await host.start()
+    return { host, store, [Symbol.asyncDispose]: () => host.stop() }
+  }
+  await using writer = await start('orderer0')
+  await using reader = await start('orderer1')
+  const envelopes = await Promise.all([1, 2, 3].map(() => transaction({ cc: { ranges: [summarizedRange(4)] } })))
+  await expect(reader.host.broadcast(envelopes[0]!)).rejects.toMatchObject({ code: 'ORDER_TOO_LARGE' })
+  // The writer submits them as the ingress of release 0.4 does. Each is above the cost of a whole block at the new prices.
+  const { service } = writer.host as unknown as { service: OrderingService }
+  const views = envelopes.map((each) => new EnvelopeView(each))
+  await Promise.all(views.map((view) => service.submit({ ...submissionOf(view, 0), cost: agreedCost(view.cost) })))
+  await vi.waitFor(() => expect(reader.store.height).toBe(writer.store.height))
+  for (const { store } of [writer, reader]) expect(store.blocks.slice(1).map(({ data }) => data.length)).toEqual([3])
+  expect(reader.store.blocks[1]!.hash()).toEqual(writer.store.blocks[1]!.hash())
 })

@@ -108,7 +108,8 @@ export class BridgeRoutes {
     memberOf(config, creator, 'sender', host.environment.clock.now())
     if (!(await host.verify(creator, payload, signature)))
       throw new OrderError('ORDER_FORBIDDEN', 'the envelope signature is invalid')
-    const refusal = costRefusal(envelope, config) ?? refusalOfContents(config, envelope) ?? (await limitRefusal(envelope, config))
+    const refusal =
+      costRefusal(envelope.cost, config) ?? refusalOfContents(config, envelope) ?? (await limitRefusal(envelope, config))
     if (refusal !== undefined) throw refusal
   }
 }

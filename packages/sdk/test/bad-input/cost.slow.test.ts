@@ -2,6 +2,7 @@ import { MAX_BLOCK_COST, MAX_TRANSACTION_COST } from '@heddle/api/model'
 import { OrderingMetrics } from '@heddle/core/internal/flow/order/ordering-metrics'
 import { defineChaincode, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { summarizedRange } from '../../../core/test/support/cost.ts'
 import { peer1, transaction } from '../../../core/test/support/validate/test-ledger.fixture.ts'
 import { BOTH } from '../support/network/asset.fixture.ts'
 import { type Actor, endorserOf, expectHealthy, member, orderingOf, signedProposal, startNetwork } from './bad-input.fixture.ts'
@@ -9,6 +10,10 @@ import { type Actor, endorserOf, expectHealthy, member, orderingOf, signedPropos
 const bulk = defineChaincode({
   async write(stub, count = '') {
     for (let i = 0; i < Number(count); i++) await stub.putState(`${i}`, 'v')
+  },
+  async scan(stub, count = '') {
+    for (let i = 0; i < Number(count); i++) for await (const _ of stub.getStateByRange('', `z${i}`));
+    await stub.putState('scanned', 'v')
   },
   async read(stub, count = '') {
     for (let i = 0; i < Number(count); i++) await stub.getState(`absent${i}`)
@@ -51,6 +56,20 @@ describe.each(['solo', 'raft', 'bft'])('the cost of transactions under %s', (ord
     await expectHealthy(network)
   })
 
+  it('small transactions are refused and cut by the ranges that they can stand for', async () => {
+    const scanning = async (level: number) =>
+      orderingOf(network).broadcast(
+        await transaction(
+          { asset: { ranges: [summarizedRange(level, 50)] } },
+          { channel: 'main', chaincode: 'asset', creator: mallory, endorsers: [] },
+        ),
+      )
+    await expect(scanning(3)).rejects.toMatchObject({ code: 'ORDER_TOO_LARGE', data: { largestPart: 'ranges' } })
+    for (const { blockNumber } of await Promise.all(Array.from({ length: 12 }, () => scanning(2))))
+      expect((await orderingOf(network).block(blockNumber))!.data.length).toBeLessThan(4)
+    await expectHealthy(network)
+  })
+
   it('no block has more different endorsers than its cost allows', async () => {
     const forged = (name: string) => ({ ...peer1, identity: Buffer.from(name) })
     const envelopes = await Promise.all(
@@ -88,6 +107,15 @@ describe('an endorser', () => {
     const proposal = signedProposal(await member(network), { chaincode: 'bulk', args: ['read', '200000'] })
     expect((await endorserOf(network).processProposal(proposal)).endorsement).toBeDefined()
     await expect(contract().submit('read', '200000')).rejects.toMatchObject({ code: 'ENDORSE_REFUSED', data: REFUSAL })
+  })
+
+  it('endorses range queries, but refuses a small result whose ranges cost too much', async () => {
+    await contract().submit('write', '3000')
+    await contract().submit('scan', '8')
+    await expect(contract().submit('scan', '9')).rejects.toMatchObject({
+      code: 'ENDORSE_REFUSED',
+      data: { largestPart: 'ranges' },
+    })
   })
 
   it('endorses a bulk import, which commits', async () => {

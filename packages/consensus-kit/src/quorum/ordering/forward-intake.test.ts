@@ -2,6 +2,8 @@ import { ChannelHeader, ConfigEnvelope, Envelope, EnvelopeView, HeaderType, Payl
 import { type ChannelHost, OrderError } from '@heddle/api/ordering-service'
 import { manualClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
+import { summarizedRange } from '../../../../core/test/support/cost.ts'
+import { transaction as endorsed } from '../../../../core/test/support/validate/test-ledger.fixture.ts'
 import { CONFIG_REST_FACTOR, MAX_CONFIG_REST_MS } from '../limits.ts'
 import { EnvelopePool } from './envelope-pool.ts'
 import { ForwardIntake } from './forward-intake.ts'
@@ -102,4 +104,10 @@ it("gives this node's clients half of a batch, however many envelopes were forwa
   for (const envelope of ['a', 'b', 'c'].map((txId) => new EnvelopeView(transaction(txId))))
     void pool.submit({ envelope, size: 1, cost: envelope.cost, configSequence: 0 })
   expect(pool.nextBatch().envelopes.map(({ txId }) => txId)).toEqual(['junk0', 'a', 'junk1', 'b'])
+})
+
+it('weighs envelopes at the prices of release 0.4, whose consenters would complain about a leader that drops them', async () => {
+  const { intake } = setUp()
+  for (let i = 0; i < 20; i++)
+    expect(await intake.admit(1, await endorsed({ cc: { ranges: [summarizedRange(9)] } }), 0)).toBeUndefined()
 })

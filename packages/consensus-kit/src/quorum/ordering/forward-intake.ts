@@ -1,3 +1,4 @@
+import { agreedCost } from '@heddle/api/internal/model/transaction-cost'
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
 import { queueWeight } from '@heddle/api/internal/ordering/submission'
 import { EnvelopeView } from '@heddle/api/model'
@@ -40,9 +41,10 @@ export class ForwardIntake {
     if ((quotas.get(from) ?? 0) >= FORWARDED_WEIGHT) return 'overflow'
     // The copy lets the rest of the message be collected.
     const envelope = new EnvelopeView(new Uint8Array(bytes))
-    const charge = (weight: number): void => void quotas.set(from, (quotas.get(from) ?? 0) + weight)
-    charge(queueWeight(envelope))
-    const release = (): void => charge(-queueWeight(envelope))
+    const weight = queueWeight({ bytes, cost: agreedCost(envelope.cost) })
+    const charge = (amount: number): void => void quotas.set(from, (quotas.get(from) ?? 0) + amount)
+    charge(weight)
+    const release = (): void => charge(-weight)
     let dropped: Dropped | undefined
     try {
       dropped = await (isConfig(envelope) ? this.addInTurn(from, envelope, sequence, release) : this.add(envelope, release))

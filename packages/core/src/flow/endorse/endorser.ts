@@ -11,6 +11,7 @@ import {
   simulationLimits,
 } from '@heddle/api/internal/endorsement/limits'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
+import { MIN_COSTLY_BYTES } from '@heddle/api/internal/model/transaction-cost'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import type { ProposalResponse } from '@heddle/api/model'
 import type { Awaitable, Clock, Environment } from '@heddle/api/utilities'
@@ -280,7 +281,8 @@ export class Endorser {
       if (simulator === undefined || answer.payload.length === 0) return answer
       // Fabric's clients ask for an endorsement of their queries too, which are never ordered.
       if (results!.hasWrites && outcome.response.status < 400) {
-        checkCost(proposal, answer.payload, this.signer.identity, channel!.config)
+        if (results!.hasRanges || proposal.bytes.length + answer.payload.length >= MIN_COSTLY_BYTES)
+          checkCost(proposal, answer.payload, this.signer.identity, channel!.config)
         checkKeyPolicies(simulator.keyPolicies(), channel!.config)
       }
       answer.interest = interest && !unsigned ? await simulator.interest((name) => this.isSystem(name)) : undefined

@@ -1,6 +1,6 @@
 import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { EndorserError } from '@heddle/api/internal/endorsement/errors'
-import { type CostContext, costExcess, MIN_COSTLY_BYTES, payloadCost } from '@heddle/api/internal/model/transaction-cost'
+import { type CostContext, costExcess, payloadCost } from '@heddle/api/internal/model/transaction-cost'
 import type { ProposalResponse } from '@heddle/api/model'
 import { ChaincodeEvent, encodeProposalResponsePayload, encodeTransactionPayload } from '@heddle/api/model'
 import type { ParsedProposal } from './proposal.ts'
@@ -33,7 +33,6 @@ export function respond(
  * @throws EndorserError ENDORSER_RESULT_TOO_COSTLY
  */
 export function checkCost(proposal: ParsedProposal, payload: Uint8Array, endorser: Uint8Array, config: CostContext): void {
-  if (proposal.bytes.length + payload.length < MIN_COSTLY_BYTES) return
   const excess = costExcess(
     payloadCost(encodeTransactionPayload(proposal, payload, [{ endorser, signature: NONE }]), config.maxSignatureBytes),
     config,

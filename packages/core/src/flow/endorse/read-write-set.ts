@@ -59,6 +59,7 @@ interface NamespaceEntries {
  * they were opened.
  */
 export class ReadWriteSetBuilder {
+  hasRanges = false
   private readonly namespaces = new Map<string, NamespaceEntries>()
   private hasCollections = false
 
@@ -89,6 +90,7 @@ export class ReadWriteSetBuilder {
   /** Records a range query, unless one with the same bounds and exhaustion flag is already recorded. */
   range(namespace: string, query: RangeQueryInfo): void {
     const entries = this.entries(namespace)
+    this.hasRanges = true
     entries.ranges ??= new Map()
     const id = JSON.stringify([query.startKey, query.endKey, query.itrExhausted])
     if (!entries.ranges.has(id)) entries.ranges.set(id, query)

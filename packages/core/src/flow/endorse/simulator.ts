@@ -30,6 +30,7 @@ export interface SimulationResults {
   /** The private writes in plaintext. `bytes` has only their hashes. */
   readonly privateSets: readonly PrivateWriteSet[]
   readonly hasWrites: boolean
+  readonly hasRanges: boolean
 }
 
 export interface Page {
@@ -258,7 +259,7 @@ export class TransactionSimulator {
     if (this.failed) throw this.failure
     for (const record of this.ranges) this.set.range(record.namespace, record.done())
     this.ranges.length = 0
-    return { bytes: this.set.encode(), privateSets: this.set.privateSets(), hasWrites: this.wrote }
+    return { bytes: this.set.encode(), privateSets: this.set.privateSets(), hasWrites: this.wrote, hasRanges: this.set.hasRanges }
   }
 
   /** Returns the key-level policies that the transaction sets. */

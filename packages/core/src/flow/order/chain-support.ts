@@ -2,6 +2,7 @@ import type { IdentityProvider, OrderingService } from '@heddle/api'
 import type { BlockStore } from '@heddle/api/block-store'
 import type { Signer } from '@heddle/api/identity'
 import { DEFAULT_IN_FLIGHT_CAPACITY } from '@heddle/api/internal/ordering/limits'
+import { costRefusal } from '@heddle/api/internal/ordering/submission'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { EnvelopeView, SerializedIdentity } from '@heddle/api/model'
 import type { ChannelHost, Consenter } from '@heddle/api/ordering-service'
@@ -205,7 +206,10 @@ export class ChainSupport {
 
   /** Returns why the orderer refuses a transaction that has passed the filters. Orderers need not agree on this. */
   refusalOf(envelope: EnvelopeView): Awaitable<OrderError | undefined> {
-    return this.deps.isSharedWithFabric === true ? limitRefusal(envelope, this.chain.config) : undefined
+    const { config } = this.chain
+    return (
+      costRefusal(envelope.cost, config) ?? (this.deps.isSharedWithFabric === true ? limitRefusal(envelope, config) : undefined)
+    )
   }
 
   /** Returns the names of the channel's orderers under the current config. */

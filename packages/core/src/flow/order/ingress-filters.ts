@@ -1,5 +1,6 @@
 import type { Identity, IdentityProvider } from '@heddle/api'
 import type { PublicKey, SignatureVerifier } from '@heddle/api/identity'
+import { agreedCost } from '@heddle/api/internal/model/transaction-cost'
 import { BATCH_CEILING } from '@heddle/api/internal/ordering/block-cutter'
 import { MAX_CONFIG_SIZE_FACTOR, MAX_PENDING_SLOW_SIGNATURES } from '@heddle/api/internal/ordering/limits'
 import { costRefusal, envelopeSize } from '@heddle/api/internal/ordering/submission'
@@ -263,13 +264,13 @@ export class IngressFilters {
   }
 
   /**
-   * Checks the size and the cost of a transaction or config update.
+   * Checks the size and the agreed cost of a transaction or config update. `ChainSupport.refusalOf` checks the full cost.
    *
    * @throws OrderError ORDER_TOO_LARGE
    */
   assertAffordable(config: ChannelConfig, envelope: EnvelopeView): void {
     this.assertSize(config, envelope)
-    const refusal = costRefusal(envelope, config)
+    const refusal = costRefusal(agreedCost(envelope.cost), config)
     if (refusal !== undefined) throw refusal
   }
 

@@ -5,6 +5,7 @@ import { type Config, ConfigEnvelope, Envelope, EnvelopeView, HeaderType, Payloa
 import { describe, expect, it, vi } from 'vitest'
 import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
+import { summarizedRange } from '../../../test/support/cost.ts'
 import { BftOrderers } from '../../../test/support/order/bft.fixture.ts'
 import { envelope, HeldStore, settled, testOrderer } from '../../../test/support/order/ordering.fixture.ts'
 import { transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
@@ -54,6 +55,20 @@ describe('a proposed batch of transactions', () => {
     const batch = await Promise.all([1, 2, 3].map(() => writing(100_000)))
     await expect(verify(orderers, ...batch)).rejects.toEqual(code('ORDER_BAD_DECISION'))
     expect(await verify(orderers, ...batch.slice(1))).toHaveLength(2)
+  })
+
+  it('keeps the prices of release 0.4, as does all else that another orderer has accepted', async () => {
+    await using orderers = await BftOrderers.create()
+    const plans = [{ ranges: [summarizedRange(4)] }, { metadata: { key: `raw:${'p'.repeat(400_000)}` } }]
+    const batch = await Promise.all(plans.map((cc) => transaction({ cc })))
+    expect(await verify(orderers, ...batch)).toHaveLength(2)
+    await orderers.order([await orderers.wrapped(await update(orderers))], true)
+    for (const bytes of batch) {
+      await expect(orderers.first.host.broadcast(bytes)).rejects.toEqual(code('ORDER_TOO_LARGE'))
+      expect(await orderers.host().recheck(orderers.host().forwarded(bytes, false, 0))).toMatchObject({ configSequence: 1 })
+    }
+    await orderers.order(batch)
+    expect(await orderers.first.host.broadcast(batch[0]!)).toEqual({ blockNumber: 2, isCopy: true })
   })
 
   it('may be a single envelope above the preferred size', async () => {

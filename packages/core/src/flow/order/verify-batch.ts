@@ -1,4 +1,4 @@
-import { BlockCost } from '@heddle/api/internal/model/transaction-cost'
+import { agreedCost, BlockCost } from '@heddle/api/internal/model/transaction-cost'
 import { BATCH_CEILING } from '@heddle/api/internal/ordering/block-cutter'
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
 import { submissionOf } from '@heddle/api/internal/ordering/submission'
@@ -49,7 +49,8 @@ function assertFits({ ordering }: ChannelConfig, submissions: readonly Submissio
   if (bytes > limit) throw badBatch(`the batch has ${bytes} bytes; the limit is ${limit}`)
   const cost = new BlockCost()
   for (const each of submissions)
-    if (cost.add(each.cost) > MAX_BLOCK_COST) throw badBatch(`the batch costs more than the maximum of ${MAX_BLOCK_COST}`)
+    if (cost.add(agreedCost(each.cost)) > MAX_BLOCK_COST)
+      throw badBatch(`the batch costs more than the maximum of ${MAX_BLOCK_COST}`)
 }
 
 function badBatch(message: string): OrderError {
