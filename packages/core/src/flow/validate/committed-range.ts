@@ -1,5 +1,6 @@
-import { compareUtf8 } from '@heddle/api/model'
-import type { KeyedValue, Namespace, StateIterator } from '@heddle/api/state-db'
+import { mostSummarizedKeys } from '@heddle/api/internal/model/range-cost'
+import { compareUtf8, type RangeQueryInfo } from '@heddle/api/model'
+import type { Height, Namespace, StateIterator } from '@heddle/api/state-db'
 import type { BlockState } from './block-state.ts'
 import type { UpdateBatch } from './update-batch.ts'
 
@@ -8,6 +9,74 @@ const PAGE_ENTRIES = 100
 const PAGE_STEPS = 300
 /** A shorter run of replaced keys is read again, because that is faster than opening another iterator. */
 const MIN_SKIPPED_KEYS = 16
+/** The entries that are read ahead for a summary. It may be false, and reading ahead does not count toward the protocol limits. */
+const MAX_SUMMARY_ENTRIES_AHEAD = 1_000
+/** Twice the queries that the default maximum cost allows. */
+const MAX_QUERIES_AHEAD = 10_000
+/** The memory for the entries that are read ahead, and the size of one without its key. */
+const MAX_BYTES_AHEAD = 64 << 20
+const ENTRY_BYTES = 128
+
+/** A result of a range query. Validation needs only the length of the value. */
+export interface RangeEntry {
+  readonly key: string
+  readonly version: Height
+  /** Absent if the value was not read for the range. */
+  readonly value?: { readonly length: number } | undefined
+}
+
+/** The first entries of a `CommittedRange`, and whether they are all. */
+export interface RangeHead {
+  readonly entries: readonly RangeEntry[]
+  readonly isComplete: boolean
+}
+
+/**
+ * Reads the heads of a transaction's ranges in one ascending pass. A store may have to pass over a large value or over many deleted keys
+ * even for an empty range. If each query opened its own iterator, a transaction could make it do so thousands of times.
+ *
+ * The result is in the order of the queries, and is valid until `updates` changes.
+ */
+export async function readAhead(
+  namespace: Namespace,
+  queries: readonly RangeQueryInfo[],
+  state: BlockState,
+  updates: UpdateBatch,
+): Promise<RangeHead[]> {
+  const heads: RangeHead[] = []
+  const scan = new CommittedRange(namespace, '', '', state, updates)
+  // From `first` on, it has every entry between the start of the current query and the position of the scan.
+  const seen: RangeEntry[] = []
+  let first = 0
+  let bytes = 0
+  try {
+    for (const [index, query] of [...queries.slice(0, MAX_QUERIES_AHEAD).entries()].sort(([, a], [, b]) =>
+      compareUtf8(a.startKey, b.startKey),
+    )) {
+      const { startKey, endKey, rawReads, readsMerkleHashes: summary } = query
+      const wanted =
+        1 + (summary ? Math.min(mostSummarizedKeys(summary), MAX_SUMMARY_ENTRIES_AHEAD) : (rawReads?.kvReads.length ?? 0))
+      while (first < seen.length && compareUtf8(seen[first]!.key, startKey) < 0) first++
+      if (first === seen.length) await scan.skipTo(startKey)
+      const head = { entries: [] as RangeEntry[], isComplete: false }
+      while (!head.isComplete && head.entries.length < wanted) {
+        const at = first + head.entries.length
+        if (at === seen.length && (await scan.peek(wanted - head.entries.length))) {
+          seen.push(scan.take())
+          bytes += seen[at]!.key.length
+        }
+        bytes += ENTRY_BYTES
+        if (bytes > MAX_BYTES_AHEAD) return heads
+        head.isComplete = at === seen.length || (endKey !== '' && compareUtf8(seen[at]!.key, endKey) >= 0)
+        if (!head.isComplete) head.entries.push(seen[at]!)
+      }
+      heads[index] = head
+    }
+    return heads
+  } finally {
+    await scan.close()
+  }
+}
 
 /**
  * Iterates the committed entries of a range that the block has not replaced so far.
@@ -18,8 +87,10 @@ const MIN_SKIPPED_KEYS = 16
  */
 export class CommittedRange {
   private iterator: StateIterator | undefined
-  private page: readonly KeyedValue[] = []
+  private page: readonly RangeEntry[] = []
   private at = 0
+  /** Where the next iterator starts; undefined once the store has no more entries. */
+  private start: string | undefined
   /** From a replaced key to the last key of its run. A replaced key stays replaced for the rest of the block. */
   private readonly jumps: Map<string, string>
 
@@ -29,18 +100,24 @@ export class CommittedRange {
     private readonly end: string,
     private readonly state: BlockState,
     private readonly updates: UpdateBatch,
+    head?: RangeHead,
   ) {
-    this.iterator = state.committed.range(namespace, start, end)
+    this.page = head?.entries ?? []
+    if (head?.isComplete !== true) this.start = this.page.length === 0 ? start : `${this.page.at(-1)!.key}\u0000`
     this.jumps = state.jumpsIn(namespace)
   }
 
-  /** Returns the next entry without moving past it, or undefined at the end of the range. */
-  async peek(): Promise<KeyedValue | undefined> {
+  /**
+   * Returns the next entry without moving past it, or undefined at the end of the range.
+   *
+   * @param wanted how many entries the caller may still take
+   */
+  async peek(wanted = PAGE_ENTRIES): Promise<RangeEntry | undefined> {
     const skipped: string[] = []
     let isLong = false
     let last = ''
     for (;;) {
-      if (this.at === this.page.length) await this.fetch()
+      if (this.at === this.page.length) await this.fetch(Math.min(wanted + skipped.length, PAGE_ENTRIES))
       const entry = this.page[this.at]
       if (entry === undefined || !this.updates.has(this.namespace, entry.key)) {
         if (isLong || skipped.length >= MIN_SKIPPED_KEYS) for (const key of skipped) this.jumps.set(key, last)
@@ -51,13 +128,13 @@ export class CommittedRange {
       if (last === entry.key) this.at++
       else {
         isLong = true
-        await this.resumeAfter(last)
+        await this.skipTo(`${last}\u0000`)
       }
     }
   }
 
   /** Returns the entry that `peek` has found, and moves past it. */
-  take(): KeyedValue {
+  take(): RangeEntry {
     return this.page[this.at++]!
   }
 
@@ -67,20 +144,24 @@ export class CommittedRange {
     await iterator?.close()
   }
 
-  private async fetch(): Promise<void> {
-    if (this.iterator === undefined) return
-    await this.state.slices.spend(PAGE_STEPS)
-    this.page = await this.iterator.next(PAGE_ENTRIES)
-    this.at = 0
-    if (this.page.length === 0) await this.close()
+  /** Moves forward to the first entry that is not below a key. The key must be above all entries that were taken. */
+  async skipTo(key: string): Promise<void> {
+    while (this.at < this.page.length && compareUtf8(this.page[this.at]!.key, key) < 0) this.at++
+    if (this.at < this.page.length || this.start === undefined) return
+    await this.close()
+    this.start = key
   }
 
-  private async resumeAfter(key: string): Promise<void> {
-    await this.close()
-    this.page = []
+  private async fetch(count: number): Promise<void> {
+    if (this.start === undefined || (this.end !== '' && compareUtf8(this.start, this.end) >= 0)) return
+    await this.state.slices.spend(PAGE_STEPS)
+    this.iterator ??= this.state.committed.range(this.namespace, this.start, this.end)
+    this.page = (await this.iterator.next(count)).map(({ key, version, value }) => ({
+      key,
+      version,
+      value: { length: value.length },
+    }))
     this.at = 0
-    const start = `${key}\u0000`
-    if (this.end === '' || compareUtf8(start, this.end) < 0)
-      this.iterator = this.state.committed.range(this.namespace, start, this.end)
+    if (this.page.length === 0) this.start = undefined
   }
 }

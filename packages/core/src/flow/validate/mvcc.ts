@@ -4,6 +4,7 @@ import type { NsRwSet, TxRwSet, Version } from '@heddle/api/model'
 import { TxValidationCode } from '@heddle/api/model'
 import type { Height, Namespace } from '@heddle/api/state-db'
 import { type BlockState, isPublicNamespace, keyOfHash } from './block-state.ts'
+import { readAhead } from './committed-range.ts'
 import { findPhantom, RangeBudget } from './range-queries.ts'
 import type { UpdateBatch } from './update-batch.ts'
 import { sameVersion } from './versions.ts'
@@ -116,8 +117,10 @@ async function phantom(
   updates: UpdateBatch,
   budget: RangeBudget,
 ): Promise<ReadConflict | undefined> {
-  for (const query of kv.rangeQueriesInfo) {
-    const found = await findPhantom(namespace, query, state, updates, budget)
+  const queries = kv.rangeQueriesInfo
+  const heads = queries.length > 1 && isPublicNamespace(namespace) ? await readAhead(namespace, queries, state, updates) : []
+  for (const [index, query] of queries.entries()) {
+    const found = await findPhantom(namespace, query, state, updates, budget, heads[index])
     if (found === undefined) continue
     const { startKey, endKey, rawReads } = query
     const read = heightOf(rawReads?.kvReads.find(({ key }) => key === found.key)?.version)

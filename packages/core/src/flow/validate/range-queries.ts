@@ -11,7 +11,7 @@ import { compareUtf8 } from '@heddle/api/model'
 import type { Height, Namespace } from '@heddle/api/state-db'
 import { RangeMerkle } from '../range-query/merkle.ts'
 import { type BlockState, isPublicNamespace } from './block-state.ts'
-import { CommittedRange } from './committed-range.ts'
+import { CommittedRange, type RangeEntry, type RangeHead } from './committed-range.ts'
 import type { UpdateBatch } from './update-batch.ts'
 import { sameVersion } from './versions.ts'
 
@@ -45,15 +45,8 @@ export class RangeBudget {
   }
 }
 
-function valueCost({ value }: Entry): number {
+function valueCost({ value }: RangeEntry): number {
   return Math.floor((value?.length ?? 0) / RANGE_VALUE_BYTES_PER_KEY)
-}
-
-interface Entry {
-  readonly key: string
-  readonly version: Height
-  /** Absent if the value was not read for the range. */
-  readonly value?: Uint8Array | undefined
 }
 
 /** The first difference between the recorded result of a range query and its current result. */
@@ -64,6 +57,7 @@ export interface Phantom {
   readonly current: Height | undefined
 }
 
+const KEY_CHARS_PER_STEP = 256
 const UNNAMED: Phantom = { key: '', current: undefined }
 
 /**
@@ -73,6 +67,7 @@ const UNNAMED: Phantom = { key: '', current: undefined }
  * without a version, a degree below 2, more hashes than fit a level) counts as a difference here.
  *
  * @param budget the transaction's budget; exceeding it counts as a difference on every peer
+ * @param head what `readAhead` has found for the query
  * @returns undefined if the result equals the recorded one
  */
 export async function findPhantom(
@@ -81,9 +76,10 @@ export async function findPhantom(
   state: BlockState,
   updates: UpdateBatch,
   budget: RangeBudget,
+  head?: RangeHead,
 ): Promise<Phantom | undefined> {
   if (!budget.charge(RANGE_QUERY_COST_KEYS)) return UNNAMED
-  const range = new CurrentRange(namespace, query, state, updates, await state.slices.run(updates.liveKeys(namespace)))
+  const range = new CurrentRange(namespace, query, state, updates, await state.slices.run(updates.liveKeys(namespace)), head)
   try {
     return query.readsMerkleHashes === undefined
       ? await compareReads(query.rawReads?.kvReads ?? [], range, budget)
@@ -104,7 +100,7 @@ async function compareReads(reads: readonly KVRead[], range: CurrentRange, budge
   return more && phantomOf(more)
 }
 
-function phantomOf({ key, version }: Entry): Phantom {
+function phantomOf({ key, version }: RangeEntry): Phantom {
   return { key, current: version }
 }
 
@@ -159,7 +155,14 @@ class CurrentRange {
   private readonly end: string
 
   /** @param live the keys that the block has written so far */
-  constructor(namespace: Namespace, query: RangeQueryInfo, state: BlockState, updates: UpdateBatch, live: SortedKeys) {
+  constructor(
+    namespace: Namespace,
+    query: RangeQueryInfo,
+    state: BlockState,
+    updates: UpdateBatch,
+    live: SortedKeys,
+    head?: RangeHead,
+  ) {
     const { startKey, endKey, itrExhausted } = query
     this.namespace = namespace
     this.state = state
@@ -167,17 +170,18 @@ class CurrentRange {
     this.endKey = itrExhausted ? undefined : endKey
     this.end = endKey
     if (!isPublicNamespace(namespace) || (endKey !== '' && compareUtf8(startKey, endKey) >= 0)) return
-    this.committed = new CommittedRange(namespace, startKey, endKey, state, updates)
+    this.committed = new CommittedRange(namespace, startKey, endKey, state, updates, head)
     this.written = live.from(startKey, false)
     this.advance()
   }
 
-  async next(): Promise<Entry | undefined> {
+  async next(): Promise<RangeEntry | undefined> {
     const committed = await this.committed?.peek()
     const written = this.nextWritten
+    const pause = this.state.slices.spend(1 + Math.max(committed?.key.length ?? 0, written?.length ?? 0) / KEY_CHARS_PER_STEP)
+    if (pause !== undefined) await pause
     if (written !== undefined && (committed === undefined || compareUtf8(written, committed.key) < 0)) {
       this.advance()
-      await this.state.slices.spend(1)
       return this.updates.get(this.namespace, written)
     }
     return committed === undefined ? this.lastKey() : this.committed!.take()
@@ -192,7 +196,7 @@ class CurrentRange {
     this.nextWritten = key !== undefined && (this.end === '' || compareUtf8(key, this.end) < 0) ? key : undefined
   }
 
-  private lastKey(): Entry | undefined {
+  private lastKey(): RangeEntry | undefined {
     const key = this.endKey
     if (key === undefined) return undefined
     this.endKey = undefined
