@@ -2,7 +2,7 @@ import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { LevelStateDB } from './level-state-db.ts'
 
 const BY_SERIAL = { name: 'bySerial', fields: ['serial'] }
@@ -55,6 +55,29 @@ describe('indexes of a LevelDB state', () => {
   afterEach(async () => {
     await db.close()
     await rm(folder, { recursive: true })
+  })
+
+  it.each([true, false])('forget an intricate value, and parse it only without its notes (kept: %s)', async (hasNotes) => {
+    const intricate = (serial?: number) => ({ serial, rest: Array(200).fill({}) })
+    const rows = () => raw((level) => level.keys(ROWS).all())
+    await commit([['built', intricate(-1)]])
+    await db.setIndexes('cc', [BY_SERIAL, BY_COLOR])
+    for (const serial of [-2, -3])
+      await commit([
+        ['changed', intricate(serial)],
+        ['unlisted', intricate()],
+      ])
+    expect((await page({ selector: { serial: { $lt: 0 } } })).keys.toSorted()).toEqual(['built', 'changed'])
+    const notes = (await rows()).filter((key) => /[0-9a-f]{16}\xff/.test(key.toString('latin1')))
+    expect(notes).toHaveLength(6)
+    if (!hasNotes) await raw((level) => level.batch(notes.map((key) => ({ type: 'del', key }))))
+    using parse = vi.spyOn(JSON, 'parse')
+    await commit(['built', 'changed', 'unlisted'].map((key) => [key, undefined]))
+    expect(parse.mock.calls.filter(([text]) => text.includes('"rest"'))).toHaveLength(hasNotes ? 0 : 3)
+    expect(await rows()).toHaveLength(2 * COUNT)
+    await commit([['dropped', intricate(1)]])
+    await db.setIndexes('cc', [])
+    expect(await rows()).toEqual([])
   })
 
   it('let every page examine about as many values as it returns', async () => {

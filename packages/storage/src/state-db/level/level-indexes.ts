@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib'
 import type { Steps } from '@heddle/api/internal/model/steps'
+import { sha256 } from '@heddle/api/model'
 import type { IndexDefinition, StateWrite, VersionedValue } from '@heddle/api/state-db'
 import { Mutex } from '@heddle/api/utilities'
 import type { Snapshot } from 'classic-level'
@@ -16,6 +17,7 @@ import { decodeValue, encodeValue } from './value-codec.ts'
 /*
  * x NAMESPACE               the catalog of a namespace: its IndexRecords as JSON, encoded like a value
  * i NAMESPACE ID ENTRY KEY  a row: the length of ENTRY (u16), and a CRC-32 of the LevelDB key and that length (u32)
+ * i NAMESPACE ID 0xff KEY   a note for an intricate value: a SHA-256 of the value's hash and its ENTRY, and that ENTRY if it has one
  */
 
 interface IndexRecord {
@@ -33,6 +35,13 @@ const CATALOG_VERSION = { blockNumber: 0, txNumber: 0 }
 const ROW_VALUE_BYTES = 6
 /** Greater than the first byte of any entry. */
 const AFTER_ENTRIES = Buffer.of(0xff)
+/**
+ * A value with more JSON elements or bytes is intricate, and has a note from which a commit learns its row. Otherwise a small transaction that
+ * deletes such values would make the peer parse all of them.
+ */
+const MAX_PLAIN_ELEMENTS = 128
+const MAX_PLAIN_BYTES = 4096
+const HASH_BYTES = 32
 
 /**
  * The secondary indexes of a LevelDB state.
@@ -91,16 +100,17 @@ export class LevelIndexes {
       if (indexes === undefined || seen.has(nameKey(namespace) + key)) continue
       seen.add(nameKey(namespace) + key)
       const old = previous(namespace, key)?.value
-      const before = old && documentOf(key, old)
-      const after = value && documentOf(key, value)
-      for (const index of indexes) {
-        const [removed, added] = [index.entry(before), index.entry(after)]
+      // Parsing JSON takes about a microsecond for 50 bytes.
+      yield 5 * (1 + indexes.length) + ((old?.length ?? 0) + (value?.length ?? 0)) / 50
+      if (old !== undefined && value !== undefined && Buffer.compare(old, value) === 0) continue
+      const before = old && this.takeEntries(batch, namespace, indexes, key, old)
+      const after = value && noteEntries(batch, namespace, indexes, key, value)
+      for (const [i, index] of indexes.entries()) {
+        const [removed, added] = [before?.[i], after?.[i]]
         if (removed !== undefined && added !== undefined && Buffer.compare(removed, added) === 0) continue
         if (removed !== undefined) batch.del(rowKey(prefixOf(namespace, index.id), removed, key))
         if (added !== undefined) putRow(batch, prefixOf(namespace, index.id), added, key)
       }
-      // Parsing JSON takes about a microsecond for 50 bytes.
-      yield 5 * (1 + indexes.length) + ((old?.length ?? 0) + (value?.length ?? 0)) / 50
     }
   }
 
@@ -147,6 +157,22 @@ export class LevelIndexes {
     })
   }
 
+  /** Returns the entries of a stored value, and deletes its notes. A value from release 0.4 has none, and is parsed. */
+  private takeEntries(batch: LevelBatch, namespace: string, indexes: readonly OrderedIndex[], key: string, value: Uint8Array) {
+    if (!isIntricate(value)) return entriesOf(indexes, key, value)
+    const hash = sha256(value)
+    let parsed: (Uint8Array | undefined)[] | undefined
+    return indexes.map((index, i) => {
+      const at = rowKey(prefixOf(namespace, index.id), AFTER_ENTRIES, key)
+      const note = this.store.db.getSync<Buffer, Buffer>(at, { keyEncoding: 'buffer' })
+      batch.del(at)
+      const entry = note?.subarray(HASH_BYTES)
+      if (entry && note!.subarray(0, HASH_BYTES).equals(sha256(hash, entry))) return entry.length > 0 ? entry : undefined
+      parsed ??= entriesOf(indexes, key, value)
+      return parsed[i]
+    })
+  }
+
   private slice<T>(work: () => Promise<T>): Promise<T> {
     return this.writes.run(() => {
       if (this.isClosed) throw new LevelFailure('closed', 'the state database is closed')
@@ -169,7 +195,7 @@ export class LevelIndexes {
     let cursor: string | undefined
     for (const [stored, bytes] of page) {
       cursor = stored.slice(prefix.length)
-      const entry = index.entry(documentOf(cursor, decodeValue(namespace, cursor, bytes).value))
+      const [entry] = noteEntries(batch, namespace, [index], cursor, decodeValue(namespace, cursor, bytes).value)
       if (entry !== undefined) putRow(batch, rows, entry, cursor)
     }
     const next: IndexRecord = { ...record, state: cursor === undefined ? 'ready' : 'building', cursor }
@@ -178,7 +204,7 @@ export class LevelIndexes {
   }
 
   private async deleteRows(prefix: Buffer): Promise<void> {
-    const range = { lt: Buffer.concat([prefix, AFTER_ENTRIES]), keyEncoding: 'buffer', ...SLICE }
+    const range = { lt: Buffer.concat([prefix, AFTER_ENTRIES, AFTER_ENTRIES]), keyEncoding: 'buffer', ...SLICE }
     for (let last: Buffer | undefined = prefix; last !== undefined; ) {
       const gt: Buffer = last
       last = await this.slice(async () => {
@@ -207,6 +233,29 @@ export class LevelIndexes {
     if (indexes.length === 0) this.maintained.delete(namespace)
     else this.maintained.set(namespace, indexes)
   }
+}
+
+function entriesOf(indexes: readonly OrderedIndex[], key: string, value: Uint8Array): (Uint8Array | undefined)[] {
+  const document = documentOf(key, value)
+  return indexes.map((index) => index.entry(document))
+}
+
+/** Returns the entries of a new value, and writes its notes. */
+function noteEntries(batch: LevelBatch, namespace: string, indexes: readonly OrderedIndex[], key: string, value: Uint8Array) {
+  const entries = entriesOf(indexes, key, value)
+  if (!isIntricate(value)) return entries
+  const hash = sha256(value)
+  for (const [i, entry = new Uint8Array(0)] of entries.entries())
+    batch.put(rowKey(prefixOf(namespace, indexes[i]!.id), AFTER_ENTRIES, key), Buffer.concat([sha256(hash, entry), entry]))
+  return entries
+}
+
+/** It counts commas and opening brackets as elements, also those in strings. */
+function isIntricate(value: Uint8Array): boolean {
+  if (value.length > MAX_PLAIN_BYTES) return true
+  let elements = 0
+  for (let i = 0; i < value.length; i++) if (value[i] === 0x2c || value[i] === 0x5b || value[i] === 0x7b) elements++
+  return elements > MAX_PLAIN_ELEMENTS
 }
 
 function dropping(record: IndexRecord): IndexRecord {
