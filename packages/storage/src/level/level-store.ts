@@ -31,6 +31,8 @@ export interface LevelStoreOptions {
   readonly cacheBytes: number
   /** The size of a write buffer. Up to two are in memory. */
   readonly writeBufferBytes: number
+  /** Whether new tables are compressed. Default: true. */
+  readonly compression?: boolean
   /** Whether table checksums are verified before the store is opened. Default: true. */
   readonly checkTables?: boolean
   /** How many bytes of tables are verified even if they were intact within the last day. Default: none. */
@@ -85,6 +87,7 @@ export class LevelStore {
       valueEncoding: 'buffer',
       cacheSize: options.cacheBytes,
       writeBufferSize: options.writeBufferBytes,
+      compression: options.compression ?? true,
       // Open tables keep their indexes and filters in memory, so use few, large tables.
       maxOpenFiles: 128,
       maxFileSize: 8 << 20,

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { UpdateBatch } from '../validate/update-batch.ts'
 import { commitHash, commitHashMetadata, commitHashOf, updateBytes } from './commit-hash.ts'
 
-const encoded = (updates: UpdateBatch): Uint8Array => finish(updateBytes(updates))
+const encoded = (updates: UpdateBatch): Uint8Array => new Uint8Array(Buffer.concat(finish(updateBytes(updates))))
 const at = (blockNumber: number, txNumber: number) => ({ blockNumber, txNumber })
 const text = utf8Bytes
 
@@ -20,7 +20,10 @@ function batch(
 /** Encodes a protobuf field as tag, length and content. */
 const field = (tag: number, content: Uint8Array | string): Uint8Array => {
   const bytes = typeof content === 'string' ? text(content) : content
-  return Buffer.concat([Uint8Array.of(tag, bytes.length), bytes])
+  return Buffer.concat([
+    Uint8Array.of(tag, ...(bytes.length < 0x80 ? [bytes.length] : [bytes.length | 0x80, bytes.length >> 7])),
+    bytes,
+  ])
 }
 const entry = (...fields: Uint8Array[]): Uint8Array => field(0x0a, Buffer.concat(fields))
 const version = (...bytes: number[]): Uint8Array => field(0x32, Uint8Array.of(...bytes))
@@ -40,6 +43,16 @@ describe('updateBytes', () => {
   it('writes the namespace with the first collection when there are no public writes', () => {
     const expected = entry(field(0x0a, 'a'), field(0x12, 'col'), field(0x1a, 'k'), field(0x2a, 'h'), version(1, 1, 0))
     expect(Buffer.from(encoded(batch(['a\u0000col', '6b', 'h', 1, 0])))).toEqual(expected)
+  })
+
+  it('encodes large values like small ones, without copying them', () => {
+    const values = [2000, 1, 1024, 1025, 9000].map((length, i) => `${i}`.repeat(length))
+    const updates = batch(...values.map((value, i): Parameters<typeof batch>[0] => ['a', `${i}`, value, 1, 0]))
+    const expected = values.map((value, i) =>
+      entry(i === 0 ? field(0x0a, 'a') : text(''), field(0x1a, `${i}`), field(0x2a, value), version(1, 1, 0)),
+    )
+    expect(Buffer.from(encoded(updates))).toEqual(Buffer.concat(expected))
+    expect(finish(updateBytes(updates))).toContain(updates.get('a', '4')!.value)
   })
 
   it('marks deletions and omits their value', () => {

@@ -1,15 +1,21 @@
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { inSlices } from '@heddle/api/internal/concurrency/work-slices'
 import { Writer } from '@heddle/api/internal/model/protobuf/writer'
+import { sha256OfList } from '@heddle/api/internal/model/sha256'
 import type { Steps } from '@heddle/api/internal/model/steps'
 import type { Block } from '@heddle/api/model'
-import { BlockMetadataIndex, Metadata, sha256, varint } from '@heddle/api/model'
+import { BlockMetadataIndex, Metadata, varint } from '@heddle/api/model'
 import type { Height, StateWrite } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'
 import { CONFIG_NAMESPACE } from '../validate/config-state.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
 
 const NONE = new Uint8Array(0)
+/** A larger value is hashed where it is. Metadata writes of a few bytes can add 512 MiB of stored values to a block's updates. */
+const MAX_COPIED_BYTES = 1024
+
+/** A value that is left out of the writer, and the number of written bytes that follow it. */
+type Gap = readonly [value: Uint8Array, following: number]
 
 /**
  * Computes the commit hash of a block. Two peers have the same hash if they computed the same flags and updates for
@@ -23,7 +29,7 @@ const NONE = new Uint8Array(0)
  * @param previous empty for block 1
  */
 export function commitHash(flags: Uint8Array, updates: UpdateBatch, previous: Uint8Array): Awaitable<Uint8Array> {
-  return andThen(inSlices(updateBytes(updates)), (bytes) => sha256(varint(flags.length), flags, bytes, previous))
+  return andThen(inSlices(updateBytes(updates)), (parts) => sha256OfList([varint(flags.length), flags, ...parts, previous]))
 }
 
 /** Encodes a commit hash for a block's COMMIT_HASH metadata. */
@@ -44,11 +50,12 @@ export function commitHashIn(block: Block): Uint8Array {
 /**
  * Encodes the updates of a block deterministically, in byte order of namespace, collection and key, as a list of {
  * namespace 1, collection 2, key 3, is_delete 4, value 5, version 6 }. Each namespace and collection appears only in
- * its first entry. Key metadata and the channel configuration are excluded.
+ * its first entry. Key metadata and the channel configuration are excluded. The result is the concatenation of the returned parts.
  *
  * Fabric: core/ledger/kvledger/txmgmt/txmgr/update_batch_bytes.go.
  */
-export function* updateBytes(updates: UpdateBatch): Steps<Uint8Array> {
+export function* updateBytes(updates: UpdateBatch): Steps<Uint8Array[]> {
+  const gaps: Gap[] = []
   const writer = new Writer()
   const namespaces = updates.namespaces().filter((namespace) => namespace !== CONFIG_NAMESPACE)
   // The writer writes backwards.
@@ -60,11 +67,16 @@ export function* updateBytes(updates: UpdateBatch): Steps<Uint8Array> {
     for (let k = keys.length - 1; k >= 0; k--) {
       const first = k === 0
       const name = first && isFirst ? chaincode : ''
-      writeEntry(writer, updates.get(namespace, keys[k]!)!, name, first ? collection : '', collection !== undefined)
+      writeEntry(writer, gaps, updates.get(namespace, keys[k]!)!, name, first ? collection : '', collection !== undefined)
       yield 1
     }
   }
-  return writer.finish()
+  const parts = [writer.finish()]
+  for (const [value, following] of gaps.reverse()) {
+    const rest = parts.pop()!
+    parts.push(rest.subarray(0, -following), value, rest.subarray(-following))
+  }
+  return parts
 }
 
 /** Splits a state namespace into chaincode and collection. */
@@ -75,16 +87,21 @@ function splitNamespace(namespace: string): [chaincode: string, collection: stri
 
 function writeEntry(
   writer: Writer,
+  gaps: Gap[],
   write: StateWrite,
   namespace: string,
   collection: string | undefined,
   isHashed: boolean,
 ): void {
-  const before = writer.written
+  let before = writer.written
   writeVersion(writer, write.version, 0x32)
   if (write.value === undefined) {
     writer.varint32(1)
     writer.varint32(0x20)
+  } else if (write.value.length > MAX_COPIED_BYTES) {
+    gaps.push([write.value, writer.written])
+    writer.close(writer.written - write.value.length, 0x2a)
+    before -= write.value.length
   } else writer.bytesField(write.value, 0x2a)
   if (write.key !== '') {
     if (isHashed) writer.byteString(Buffer.from(write.key, 'hex'))

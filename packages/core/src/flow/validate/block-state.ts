@@ -24,6 +24,7 @@ export function isPublicNamespace(namespace: string): boolean {
 /** The number of keys read in one call. Their values are in memory at the same time. */
 const READ_BATCH_KEYS = 128
 const LOAD_STEPS = 2
+const LOADED_BYTES_PER_STEP = 512
 const NONE: ReadonlySet<string> = new Set()
 
 /**
@@ -139,12 +140,15 @@ export class BlockState {
       for (let from = 0; from < keys.length; ) {
         const batch = keys.slice(from, from + READ_BATCH_KEYS)
         const values = await this.reader.getMany(namespace, batch, STATE_PAGE_BYTES)
+        let bytes = 0
         for (let i = 0; i < values.length; i++) {
           const value = values[i]
-          if (value !== undefined) entries.set(batch[i]!, select(value, namespace, batch[i]!))
+          if (value === undefined) continue
+          entries.set(batch[i]!, select(value, namespace, batch[i]!))
+          bytes += value.value.length + (value.metadata?.length ?? 0)
         }
         from += values.length
-        await this.slices.spend(LOAD_STEPS * values.length)
+        await this.slices.spend(LOAD_STEPS * values.length + bytes / LOADED_BYTES_PER_STEP)
       }
     }
   }

@@ -31,6 +31,7 @@ import { decodeSavePoint, decodeValue, encodeSavePoint, encodeValue, SAVE_POINT_
 const MAX_CACHED_WRITES = 20_000
 /** The work of adding one key to a batch, in steps. */
 const PUT_STEPS = 3
+const PUT_BYTES_PER_STEP = 512
 
 /** The options of the built-in plugin `level`. */
 export interface LevelStateOptions {
@@ -56,9 +57,19 @@ export interface LevelStateOptions {
 const RECHECKED_TABLE_BYTES = 32 << 20
 /** From this many keys on, reading in the thread pool costs the main thread less than reading synchronously. */
 const MIN_ASYNC_READ_KEYS = 64
+/**
+ * A read in the thread pool cannot end at a size, so it takes only this many keys if values may be large. ALL_SMALL_KEY is present from the
+ * first commit until a value with its metadata exceeds MAX_SMALL_BYTES. A state from release 0.4 lacks it.
+ */
+const MAX_ASYNC_LARGE_KEYS = 16
+const MAX_SMALL_BYTES = 1 << 20
+const ALL_SMALL_KEY = 'a'
+
+const sizeOf = (entry?: Pick<StateWrite, 'value' | 'metadata'>): number =>
+  (entry?.value?.length ?? 0) + (entry?.metadata?.length ?? 0)
 
 /**
- * World state in LevelDB. Keys: `p` for the save point, `s` NAMESPACE KEY for values, and those of {@link LevelIndexes}.
+ * World state in LevelDB. Keys: ALL_SMALL_KEY, `p` for the save point, `s` NAMESPACE KEY for values, and those of {@link LevelIndexes}.
  *
  * Reads are synchronous, because getSync is about ten times cheaper than a trip through the thread pool. While a batch
  * is being written, readers see the previous state through a snapshot. They see the entire batch once `commit`
@@ -73,6 +84,7 @@ export class LevelStateDB implements StateDB {
   private readonly writes = new Mutex()
   private store: LevelStore | undefined
   private indexes: LevelIndexes | undefined
+  private isAllSmall = false
   private saved: Height | undefined
   /** The number of batches committed since the database was opened. */
   private batch = 0
@@ -96,11 +108,14 @@ export class LevelStateDB implements StateDB {
         retiredFormat: '1',
         cacheBytes: this.options.blockCacheBytes,
         writeBufferBytes: this.options.writeBufferBytes,
+        // A large value shares its block with the small ones before it. Each read of those, and each seek, would decompress all of it.
+        compression: false,
         checkTables: this.options.checkTables,
         recheckedBytes: RECHECKED_TABLE_BYTES,
       })
       const savePoint = this.store.get(SAVE_POINT_KEY)
       this.saved = savePoint && decodeSavePoint(savePoint)
+      this.isAllSmall = savePoint === undefined || this.store.get(ALL_SMALL_KEY) !== undefined
       this.indexes = new LevelIndexes(this.store, this.writes)
       await this.indexes.open()
     } catch (error) {
@@ -135,6 +150,7 @@ export class LevelStateDB implements StateDB {
   getMany(
     namespace: string,
     keys: readonly string[],
+    maxBytes = Number.POSITIVE_INFINITY,
   ): readonly (VersionedValue | undefined)[] | Promise<readonly (VersionedValue | undefined)[]> {
     const values = new Array<VersionedValue | undefined>(keys.length)
     let missing: number[] | undefined
@@ -146,9 +162,15 @@ export class LevelStateDB implements StateDB {
     }
     if (missing === undefined) return values
     if (missing.length < MIN_ASYNC_READ_KEYS) {
-      for (const i of missing) values[i] = this.get(namespace, keys[i]!)
+      let bytes = 0
+      for (const i of missing) {
+        if (bytes > maxBytes) return values.slice(0, i)
+        values[i] = this.get(namespace, keys[i]!)
+        bytes += sizeOf(values[i])
+      }
       return values
     }
+    if (Number.isFinite(maxBytes) && !this.isAllSmall) values.length = missing.splice(MAX_ASYNC_LARGE_KEYS)[0]!
     const shared = this.snapshots.acquire()
     return this.loadMany(namespace, keys, missing, values, shared).finally(() => this.snapshots.release(shared))
   }
@@ -232,8 +254,9 @@ export class LevelStateDB implements StateDB {
       })
       this.batch++
       this.saved = savePoint
-      // The cache must change together with the save point, and updating it for this many keys would block the event loop.
-      const isCached = writes.length <= MAX_CACHED_WRITES
+      // The cache must change together with the save point, and updating it for this much would block the event loop.
+      const isCached =
+        writes.length <= MAX_CACHED_WRITES && writes.reduce((sum, each) => sum + sizeOf(each), 0) <= this.options.cacheBytes
       if (!isCached) this.cache.clear()
       for (let i = 0; isCached && i < writes.length; i++) {
         const { namespace, key, value, metadata, version } = writes[i]!
@@ -275,13 +298,18 @@ export class LevelStateDB implements StateDB {
   }
 
   private *fill(batch: LevelBatch, writes: readonly StateWrite[]): Steps<LevelBatch> {
+    if (this.saved === undefined) batch.put(ALL_SMALL_KEY, '1')
     yield* this.indexes!.update(batch, writes, (namespace, key) => this.get(namespace, key))
     for (let i = 0; i < writes.length; i++) {
       const write = writes[i]!
       const key = this.prefix(write.namespace) + write.key
       if (write.value === undefined) batch.del(key)
       else batch.put(key, encodeValue(write.namespace, write.key, write.value, write.metadata, write.version))
-      yield PUT_STEPS
+      if (sizeOf(write) > MAX_SMALL_BYTES) {
+        this.isAllSmall = false
+        batch.del(ALL_SMALL_KEY)
+      }
+      yield PUT_STEPS + sizeOf(write) / PUT_BYTES_PER_STEP
     }
     return batch
   }
@@ -294,7 +322,7 @@ export class LevelStateDB implements StateDB {
       for (let bytes = 0; values.length < keys.length && bytes < maxBytes; ) {
         const found = this.load(namespace, keys[values.length]!, shared)
         values.push(found)
-        bytes += (found?.value.length ?? 0) + (found?.metadata?.length ?? 0)
+        bytes += sizeOf(found)
       }
       return values
     }
