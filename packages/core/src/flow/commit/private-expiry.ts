@@ -84,7 +84,8 @@ export class PrivateExpiry {
   }
 
   private async expire(block: number, updates: UpdateBatch, version: Height, writes: StateWrite[]): Promise<void> {
-    const due = await this.scheduled('', hex(block + 1), Number.POSITIVE_INFINITY)
+    // From the start, the store would pass over all the entries that it has deleted but not yet compacted.
+    const due = await this.scheduled(hex(this.next!), hex(block + 1), Number.POSITIVE_INFINITY)
     const slices = new WorkSlices()
     for (const { entry, written, namespace, key } of due) {
       await slices.spend(10)
