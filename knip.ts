@@ -58,7 +58,10 @@ export default {
     'packages/core': internal,
     'packages/identity-x509': { ...internal, entry: ['src/signature-pool/worker.ts'] },
     'packages/sdk': {
-      entry: ['test/fuzz/{main,cost/main,cost/dense-blocks}.ts', 'test/support/network/{slow-start,wait-for-block}.fixture.ts'],
+      entry: [
+        'test/fuzz/{main,cost/main,cost/dense-blocks,stored-state/main}.ts',
+        'test/support/network/{slow-start,wait-for-block}.fixture.ts',
+      ],
     },
     'packages/storage': { ...internal, entry: ['src/entries/*.ts'] },
 
