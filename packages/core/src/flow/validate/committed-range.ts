@@ -9,13 +9,12 @@ const PAGE_ENTRIES = 100
 const PAGE_STEPS = 300
 /** A shorter run of replaced keys is read again, because that is faster than opening another iterator. */
 const MIN_SKIPPED_KEYS = 16
-/** The entries that are read ahead for a summary. It may be false, and reading ahead does not count toward the protocol limits. */
+/** What is read ahead for a summary. It may be false, and reading ahead does not count toward the protocol limits. */
 const MAX_SUMMARY_ENTRIES_AHEAD = 1_000
-/** Twice the queries that the default maximum cost allows. */
+const SUMMARY_CHARS_PER_ENTRY = 128
+/** What is read ahead for a transaction. Both are more than the default maximum cost allows. */
 const MAX_QUERIES_AHEAD = 10_000
-/** The memory for the entries that are read ahead, and the size of one without its key. */
-const MAX_BYTES_AHEAD = 64 << 20
-const ENTRY_BYTES = 128
+const MAX_ENTRIES_AHEAD = 300_000
 
 /** A result of a range query. Validation needs only the length of the value. */
 export interface RangeEntry {
@@ -46,31 +45,30 @@ export async function readAhead(
   const heads: RangeHead[] = []
   const scan = new CommittedRange(namespace, '', '', state, updates)
   // From `first` on, it has every entry between the start of the current query and the position of the scan.
-  const seen: RangeEntry[] = []
+  const seen: (RangeEntry | undefined)[] = []
   let first = 0
-  let bytes = 0
+  let left = MAX_ENTRIES_AHEAD
+  const sorted = [...queries.slice(0, MAX_QUERIES_AHEAD).entries()].sort(([, a], [, b]) => compareUtf8(a.startKey, b.startKey))
   try {
-    for (const [index, query] of [...queries.slice(0, MAX_QUERIES_AHEAD).entries()].sort(([, a], [, b]) =>
-      compareUtf8(a.startKey, b.startKey),
-    )) {
-      const { startKey, endKey, rawReads, readsMerkleHashes: summary } = query
-      const wanted =
-        1 + (summary ? Math.min(mostSummarizedKeys(summary), MAX_SUMMARY_ENTRIES_AHEAD) : (rawReads?.kvReads.length ?? 0))
-      while (first < seen.length && compareUtf8(seen[first]!.key, startKey) < 0) first++
+    for (const [index, { startKey, endKey, rawReads, readsMerkleHashes: summary }] of sorted) {
+      // A head has no more keys and characters than its query claims, so a false query cannot use up the memory of the others.
+      const reads = rawReads?.kvReads ?? []
+      const count = summary ? Math.min(mostSummarizedKeys(summary), MAX_SUMMARY_ENTRIES_AHEAD) : reads.length
+      left -= count
+      if (left < 0) break
+      let chars = summary ? count * SUMMARY_CHARS_PER_ENTRY : reads.reduce((sum, { key }) => sum + key.length, 0)
+      while (first < seen.length && compareUtf8(seen[first]!.key, startKey) < 0) seen[first++] = undefined
       if (first === seen.length) await scan.skipTo(startKey)
       const head = { entries: [] as RangeEntry[], isComplete: false }
-      while (!head.isComplete && head.entries.length < wanted) {
-        const at = first + head.entries.length
-        if (at === seen.length && (await scan.peek(wanted - head.entries.length))) {
-          seen.push(scan.take())
-          bytes += seen[at]!.key.length
-        }
-        bytes += ENTRY_BYTES
-        if (bytes > MAX_BYTES_AHEAD) return heads
-        head.isComplete = at === seen.length || (endKey !== '' && compareUtf8(seen[at]!.key, endKey) >= 0)
-        if (!head.isComplete) head.entries.push(seen[at]!)
-      }
       heads[index] = head
+      for (let i = 0; ; i++) {
+        if (first + i === seen.length && (await scan.peek(1 + count - i))) seen.push(scan.take())
+        const entry = seen[first + i]
+        head.isComplete = entry === undefined || (endKey !== '' && compareUtf8(entry.key, endKey) >= 0)
+        chars -= entry?.key.length ?? 0
+        if (head.isComplete || i === count || chars < 0) break
+        head.entries.push(entry!)
+      }
     }
     return heads
   } finally {
