@@ -131,6 +131,7 @@ describe('a refusal names the cost, the maximum and the largest part', () => {
     ['ranges', () => transaction({ cc: { writes: { ['k'.repeat(70_000)]: 'v' } } })],
     ['metadata', () => transaction({ cc: policyOf(200_000) })],
     ['metadata', () => transaction({ cc: { collections: { secret: policyOf(200_000) } } })],
+    ['metadata', () => transaction({ cc: { kv: { metadataWrites: [{ entries: Array(21).fill({}) }] } } })],
     ['certificates', () => transaction({}, endorsedBy(300))],
     ['bytes', () => transaction(writes(1, 9 * MIB), endorsedBy(60))],
     ['elements', () => withResults(Buffer.alloc(9 * MIB, Uint8Array.of(0x22, 0)))],

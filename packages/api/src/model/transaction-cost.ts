@@ -71,6 +71,8 @@ const FREE_KEY_BYTES = 64 * 1024
  */
 const LARGE_METADATA_BYTE = 8
 const FREE_METADATA_BYTES = 32 * 1024
+/** Each entry after the first adds this to the size, so that a key gets at most 20. Every later write decodes them all, and Fabric's shims set one. */
+const FURTHER_ENTRY_BYTES = 8 * 1024
 
 /** The most that the transactions of a block may add up to; see `BlockCost`. A single transaction may exceed it. */
 export const MAX_BLOCK_COST = 2_000_000
@@ -94,6 +96,7 @@ interface Shape {
     | 'range'
     | 'summary'
     | 'metadata'
+    | 'entry'
   /** By field number. */
   readonly fields?: Record<number, Shape>
 }
@@ -104,7 +107,7 @@ const KEY: Shape = { is: 'key' }
 const NAME: Shape = { is: 'name' }
 const SIGNATURE_BYTES: Shape = { is: 'signature bytes' }
 const KV_READ: Shape = { price: READ, fields: { 1: KEY, 2: FLAT } }
-const ENTRY: Shape = { price: METADATA_ENTRY, fields: { 1: KEY } }
+const ENTRY: Shape = { price: METADATA_ENTRY, is: 'entry', fields: { 1: KEY } }
 const KV_RWSET: Shape = {
   is: 'rwset',
   fields: {
@@ -172,6 +175,7 @@ class Tally {
   private longSignatureBytes = 0
   private readonly endorsers: Uint8Array[] = []
   private longestKey = 0
+  private metadataBytes = 0
   private largestMetadata = 0
   private ranges = 0
   private rangedChaincodes = 0
@@ -245,8 +249,11 @@ class Tally {
 
   private countState(is: Shape['is'], length: number): void {
     if (is === 'key') this.longestKey = Math.max(this.longestKey, length)
-    else if (is === 'metadata') this.largestMetadata = Math.max(this.largestMetadata, length)
-    else if (is === 'rwset') this.rangeEnd = 0
+    else if (is === 'metadata') this.metadataBytes = length - FURTHER_ENTRY_BYTES
+    else if (is === 'entry') {
+      this.metadataBytes += FURTHER_ENTRY_BYTES
+      this.largestMetadata = Math.max(this.largestMetadata, this.metadataBytes)
+    } else if (is === 'rwset') this.rangeEnd = 0
     else if (is === 'range') {
       this.ranges++
       if (this.rangeEnd === 0) this.rangedChaincodes++
@@ -367,7 +374,7 @@ const REMEDIES: Record<Part, string> = {
   signatures: 'collect fewer signatures',
   certificates: 'collect fewer signatures',
   ranges: 'query fewer or shorter ranges, which do not overlap, and keep keys within 64 KiB',
-  metadata: 'give each key a smaller endorsement policy',
+  metadata: 'give each key a smaller endorsement policy, and fewer metadata entries',
 }
 
 /** Returns why orderers refuse a transaction of this cost, or undefined if they accept it. */

@@ -1,5 +1,6 @@
 import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
-import { MSPPrincipalClassification, MSPRoleType, SignaturePolicyEnvelope, utf8Bytes } from '@heddle/api/model'
+import { costExcess } from '@heddle/api/internal/model/transaction-cost'
+import { EnvelopeView, MSPPrincipalClassification, MSPRoleType, SignaturePolicyEnvelope, utf8Bytes } from '@heddle/api/model'
 import { describe, expect, it, vi } from 'vitest'
 import { plainChannel, plainDefinition } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
@@ -312,4 +313,22 @@ describe("a node's own signatures", () => {
     expect(own.recognize(utf8Bytes('mess'), utf8Bytes('agf'), utf8Bytes('signature'))).toBe(false)
     expect(own.recognize(utf8Bytes('mess'), utf8Bytes('age'), utf8Bytes('signature'))).toBe(true)
   })
+})
+
+it('a stored policy that orderers now refuse still decides who may write its key', async () => {
+  const ledger = new TestLedger()
+  const principal = Buffer.alloc(2_000, Uint8Array.of(0x0a, 0))
+  const identities = [
+    ...Array(500).fill({ principalClassification: MSPPrincipalClassification.COMBINED, principal }),
+    rolePrincipal('Org2MSP', MSPRoleType.PEER),
+  ]
+  const value = SignaturePolicyEnvelope.encode({
+    rule: { nOutOf: { n: 1, rules: identities.map((_, signedBy) => ({ signedBy })) } },
+    identities,
+  })
+  const metadataWrites = [{ key: 'k', entries: [{ name: 'VALIDATION_PARAMETER', value }] }]
+  const storing = by({ cc: { kv: { writes: [{ key: 'k', value: principal }], metadataWrites } } }, peer1, peer2)
+  expect(costExcess(new EnvelopeView(await storing).cost, ledger.config)?.data.largestPart).toBe('metadata')
+  expect(await one(ledger, storing)).toBe('VALID')
+  expect(await ledger.codes(by(put, peer1), by(put), by(put, peer2))).toEqual([FAILURE, FAILURE, 'VALID'])
 })

@@ -56,7 +56,7 @@ const policies =
         value: Buffer.concat([policy, model.SignaturePolicyEnvelope.encode({ version: 20_000 + i })]),
       },
     ]
-    const count = Math.floor(scale * Math.min(120_000, (199 * MB) / (policy.length + 4)))
+    const count = Math.floor(scale * Math.min(100_000, (199 * MB) / (policy.length + 4)))
     await fill(member, count, policy.length, (indexes) => ({
       writes: indexes.map((i) => ({ key: keyOf(i), value })),
       metadataWrites: indexes.map((i) => ({ key: keyOf(i), entries: entries(i) })),
@@ -81,20 +81,20 @@ const role = (i: number) => rolePrincipal(`Org${i}MSP`, model.MSPRoleType.PEER)
 
 /** Each attack stores its state, and returns the transaction to measure. A `scale` below 1 makes it smaller. */
 export const ATTACKS: Record<string, (member: Member, scale: number) => Promise<Results>> = {
-  'bulk import, for comparison': async (_, scale) => ({ writes: times(120_000 * scale, (i) => ({ key: keyOf(i), value })) }),
+  'bulk import, for comparison': async (_, scale) => ({ writes: times(100_000 * scale, (i) => ({ key: keyOf(i), value })) }),
   'policies: 200 MB of roles': policies(2_000, role),
-  'policies: 120,000 small ones': policies(70, role),
+  'policies: 100,000 small ones': policies(70, role),
   'policies: 200 MB of empty principals': policies(9_000, () => ({})),
   'policies: 200 MB of malformed principals': policies(5_000, () => ({ principal: value })),
   'policies: 200 MB of combined principals': policies(30, () => ({ principalClassification: 4, principal: combined })),
   'policies: 200 MB of certificates': policies(60, (_, { identity }) => ({ principalClassification: 2, principal: identity })),
-  'metadata: 60,000 keys with 100 entries': async (member, scale) => {
-    const entries = times(100, () => ({}))
-    await fill(member, 60_000 * scale, 2_000, (indexes) => ({
+  'metadata: 100,000 keys with 18 entries': async (member, scale) => {
+    const entries = times(18, () => ({}))
+    await fill(member, 100_000 * scale, 4_000, (indexes) => ({
       writes: indexes.map((i) => ({ key: keyOf(i), value })),
       metadataWrites: indexes.map((i) => ({ key: keyOf(i), entries })),
     }))
-    return { writes: times(60_000 * scale, (i) => ({ key: keyOf(i), value })) }
+    return { writes: times(100_000 * scale, (i) => ({ key: keyOf(i), value })) }
   },
   'ranges: 240,000 keys, the most that the cost allows': async (member, scale) => {
     await fillWith(member, 240_000 * scale, value)
@@ -138,10 +138,10 @@ export const ATTACKS: Record<string, (member: Member, scale: number) => Promise<
     await fillWith(member, 100 * scale, document, { chaincode: 'indexed' })
     return { chaincode: 'indexed', writes: times(100, (i) => ({ key: keyOf(i), isDelete: true })) }
   },
-  'indexes: deletion of 120,000 dense documents of 1 KB': async (member, scale) => {
-    const document = Buffer.from(JSON.stringify({ owner: 'a', rest: times(330, () => ({})) }))
-    await fillWith(member, 120_000 * scale, document, { chaincode: 'indexed' })
-    return { chaincode: 'indexed', writes: times(120_000 * scale, (i) => ({ key: keyOf(i), isDelete: true })) }
+  'indexes: deletion of 100,000 small documents': async (member, scale) => {
+    const document = Buffer.from(JSON.stringify({ owner: 'a', rest: times(60, () => ({})) }))
+    await fillWith(member, 100_000 * scale, document, { chaincode: 'indexed' })
+    return { chaincode: 'indexed', writes: times(100_000 * scale, (i) => ({ key: keyOf(i), isDelete: true })) }
   },
   'definitions: a write to each of 500 collections': async () => ({
     collections: Object.fromEntries(times(500, (i) => [`c${i}`, { hashedWrites: [{ keyHash: hashOf(0) }] }])),
