@@ -1,3 +1,4 @@
+import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
 import { implicitCollectionOwner } from '@heddle/api/model'
 import type { Height, Namespace, StateReader, StateWrite } from '@heddle/api/state-db'
@@ -87,12 +88,18 @@ export class PrivateExpiry {
     // From the start, the store would pass over all the entries that it has deleted but not yet compacted.
     const due = await this.scheduled(hex(this.next!), hex(block + 1), Number.POSITIVE_INFINITY)
     const slices = new WorkSlices()
-    for (const { entry, written, namespace, key } of due) {
-      await slices.spend(10)
-      writes.push({ namespace: EXPIRY_NAMESPACE, key: entry, value: undefined, metadata: undefined, version })
-      const current = await this.state.get(namespace, key)
-      if (current?.version.blockNumber !== written || updates.has(namespace, key)) continue
-      writes.push({ namespace, key, value: undefined, metadata: undefined, version })
+    for (let from = 0; from < due.length; from += PAGE_ENTRIES) {
+      const page = due.slice(from, from + PAGE_ENTRIES)
+      await slices.spend(10 * page.length)
+      // A store on a server combines concurrent reads into one request.
+      const current = await Promise.all(
+        page.map(async ({ namespace, key }) => andThen(this.state.get(namespace, key), (found) => found?.version)),
+      )
+      for (const [i, { entry, written, namespace, key }] of page.entries()) {
+        writes.push({ namespace: EXPIRY_NAMESPACE, key: entry, value: undefined, metadata: undefined, version })
+        if (current[i]?.blockNumber !== written || updates.has(namespace, key)) continue
+        writes.push({ namespace, key, value: undefined, metadata: undefined, version })
+      }
     }
     const [following] = await this.scheduled(hex(block + 1), '', 1)
     const added = writes.flatMap(({ key, value }) => (value === SCHEDULED ? parse(key).expires : []))
