@@ -77,6 +77,10 @@ describe('an identity', () => {
     const identity = membership.identity(serialized({ certificate: turned }))
     expect(identity.id).toBe(membership.identity(serialized({ certificate })).id)
     expect(identity.bytes).toEqual(serialized({ certificate: turned }))
+    const forms = [certificate, turned].map((each) => serialized({ certificate: each }))
+    for (const signer of forms)
+      for (const principal of forms)
+        expect(membership.satisfies(membership.identity(signer), { principalClassification: 2, principal })).toBe(true)
   })
 
   it('of an MSP outside the channel is rejected', () => {

@@ -138,8 +138,8 @@ export const ATTACKS: Record<string, (member: Member, scale: number) => Promise<
     await fillWith(member, 100 * scale, document, { chaincode: 'indexed' })
     return { chaincode: 'indexed', writes: times(100, (i) => ({ key: keyOf(i), isDelete: true })) }
   },
-  'indexes: deletion of 100,000 small documents': async (member, scale) => {
-    const document = Buffer.from(JSON.stringify({ owner: 'a', rest: times(60, () => ({})) }))
+  'indexes: deletion of 100,000 dense documents of 1 KB': async (member, scale) => {
+    const document = Buffer.from(JSON.stringify({ owner: 'a', rest: times(330, () => ({})) }))
     await fillWith(member, 100_000 * scale, document, { chaincode: 'indexed' })
     return { chaincode: 'indexed', writes: times(100_000 * scale, (i) => ({ key: keyOf(i), isDelete: true })) }
   },
