@@ -147,8 +147,9 @@ it.each<[keyof typeof limits, (size: number) => Uint8Array]>([
   ['MAX_MESSAGE_ELEMENTS', (size) => withRule(join(gateOf(signedBy, size - 1), signedBy))],
   ['MAX_PROTOBUF_GROUP_DEPTH', (size) => only(join(hex('0803'), field(2, repeat(hex('2b'), size), repeat(hex('2c'), size))))],
 ])('applies %s as release 0.4 does', (name, policy) => {
-  expect(compared(policy(limits[name]), members.slice(0, 1))).toBe('true')
-  expect(compared(policy(limits[name] + 1), members.slice(0, 1))).not.toBe('true')
+  const { [name]: limit } = limits
+  expect(compared(policy(limit), members.slice(0, 1))).toBe('true')
+  expect(compared(policy(limit + 1), members.slice(0, 1))).not.toBe('true')
 })
 
 it('builds no tree, and validates a certificate once however many policies name it', () => {
