@@ -1,4 +1,3 @@
-import { isUtf8 } from 'node:buffer'
 import { MAX_PROTOBUF_GROUP_DEPTH } from '../protocol-limits.ts'
 import { DecodeError } from './errors.ts'
 import { type DecodeLimits, defaultDecodeLimits } from './limits.ts'
@@ -17,6 +16,7 @@ const WIRE_FIXED32 = 5
 const MAX_FIELD_NUMBER = 2 ** 29 - 1
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const lenientUtf8 = new TextDecoder('utf-8', { ignoreBOM: true })
 /** Decodes bytes as Latin-1 without allocating a view. */
 export const latin1Slice = (Buffer.prototype as unknown as { latin1Slice(this: Uint8Array, start: number, end: number): string })
   .latin1Slice
@@ -48,11 +48,18 @@ export function readUtf8(bytes: Uint8Array, start: number, end: number, reader?:
   return recentStrings[hash]!
 }
 
-function readNonAscii(text: Uint8Array, offset: number, reader: Reader | undefined): string {
-  if (isUtf8(text)) return utf8.decode(text)
-  if (reader?.isQuiet !== true) throw new DecodeError('DECODE_BAD_UTF8', 'text is not valid UTF-8', { offset })
-  reader.hasFailed = true
-  return ''
+function readNonAscii(bytes: Uint8Array, offset: number, reader: Reader | undefined): string {
+  if (reader?.isQuiet === true) {
+    const text = lenientUtf8.decode(bytes)
+    // Malformed bytes become U+FFFD, which valid text may have too.
+    reader.hasFailed ||= text.includes('\ufffd') && !Buffer.from(text).equals(bytes)
+    return text
+  }
+  try {
+    return utf8.decode(bytes)
+  } catch (cause) {
+    throw new DecodeError('DECODE_BAD_UTF8', 'text is not valid UTF-8', { offset }, { cause })
+  }
 }
 
 /**

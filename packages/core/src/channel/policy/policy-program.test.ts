@@ -12,7 +12,7 @@ import { compileSerializedPolicy, compileSignaturePolicy, decodeSignaturePolicy 
 
 const RUNS = 1_500
 const ca = rootAuthority('ca.policies')
-const MSP_IDS = ['A', 'É']
+const MSP_IDS = ['A', '\ufffd']
 const membership = membershipOf(...MSP_IDS.map((mspId) => ({ mspId, roots: [ca.certificate] })))
 const { msps } = membership as unknown as { msps: Map<string, X509Msp> }
 const enrollments = [enroll(ca, 'peer'), enroll(ca, 'admin')]
@@ -94,7 +94,7 @@ const message = (...fields: Bytes[]): Bytes =>
 const text = (number: number, ...choices: string[]): Bytes =>
   fc.constantFrom(...choices.map((each) => field(number, Buffer.from(each))))
 
-const mspId = text(1, 'A', 'A', ...MSP_IDS, '')
+const mspId = mostly(text(1, 'A', 'A', ...MSP_IDS, ''), oneOfHex('0a01ff', '0a04efbbbf41'))
 const der = pemBlock(enrollments[0]!.certificate).bytes
 const certificate = fc.oneof(
   text(2, ...enrollments.flatMap((each) => [each.certificate, `text\n${each.certificate}`, each.certificate.slice(0, -9)])),
