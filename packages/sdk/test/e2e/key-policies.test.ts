@@ -66,7 +66,7 @@ describe('a new key-level policy', () => {
     ['a bad certificate', signedBy(identity(SerializedIdentity.encode({ mspid: 'Org1MSP' }))), 'can never be satisfied'],
     [
       'many rules for a principal with too many parts',
-      signedBy(combined(...Array(20_000).fill(member('Org1MSP'))), 19_000),
+      signedBy(combined(...Array(5_000).fill(member('Org1MSP'))), 15_000),
       'never',
     ],
   ])('is refused with %s', async (_what, bytes, reason) => {
@@ -87,12 +87,19 @@ describe('a new key-level policy', () => {
   it('counts toward a limit only once for all keys that get it', async () => {
     const large = (name: string) =>
       base64(
-        SignaturePolicyEnvelope.encode({ identities: [member('Org1MSP'), member(name.repeat(300_000))], rule: { signedBy: 0 } }),
+        SignaturePolicyEnvelope.encode({ identities: [member('Org1MSP'), member(name.repeat(120_000))], rule: { signedBy: 0 } }),
       )
-    await contract().submit('assign', 'same', large('a'), large('a'))
-    expect(await messageOf(contract().submit('assign', 'large', large('a'), large('b')))).toContain(
-      '"large1" of lots is too large',
+    await contract().submit('assign', 'same', ...'aaaaa'.split('').map(large))
+    expect(await messageOf(contract().submit('assign', 'large', ...'abcde'.split('').map(large)))).toContain(
+      '"large4" of lots is too large',
     )
+  })
+
+  it('is refused if it would make later writes to its key too expensive', async () => {
+    await expect(contract().submit('assign', 'huge', signedBy(member('m'.repeat(200_000))))).rejects.toMatchObject({
+      data: { largestPart: 'metadata' },
+      message: expect.stringContaining('give each key a smaller endorsement policy'),
+    })
   })
 
   it('is refused for a private key, without its name', async () => {
