@@ -99,7 +99,8 @@ const tasks = {
   },
   bench: { about: 'run a benchmark: npm run bench -- NAME [--json]', steps: bench },
   fuzz: {
-    about: 'feed the decoders a million mutated inputs, search for expensive ones, or flood nodes: npm run fuzz -- [cost | flood]',
+    about:
+      'feed the decoders a million mutated inputs, search for expensive ones, or flood nodes: npm run fuzz -- [cost | flood]',
     steps() {
       if (args[0] === 'flood') return [['test/system/flood/main.ts', args.slice(1)]]
       if (args[0] !== 'cost') return [['packages/sdk/test/fuzz/main.ts', args]]

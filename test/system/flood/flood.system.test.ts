@@ -91,18 +91,8 @@ describe('the flood fuzzer', { timeout: 0 }, () => {
   if (isFull)
     for (const { name, flood } of MUTANTS)
       it(`finds a violation with the mutant ${name}`, async () => {
-        const { violations } = await fuzz(
-          '--mutant',
-          name,
-          '--listener',
-          flood.listener,
-          '--attack',
-          flood.attack,
-          '--seed',
-          '0',
-          '--runs',
-          '200',
-        )
+        const target = ['--listener', flood.listener, '--attack', flood.attack]
+        const { violations } = await fuzz('--mutant', name, ...target, '--seed', '0', '--runs', '200')
         expect(violations).toMatchObject([{ checker: 'memory' }])
       })
 })

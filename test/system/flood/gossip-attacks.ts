@@ -95,8 +95,9 @@ function neighbor(begin: (neighbor: Neighbor) => Promise<Connection['send']>, hi
       network.stop().catch(() => {})
     }
     try {
-      // The peer drops a neighbor to which it cannot open the topic's stream.
-      await network.serve(TOPIC_PROTOCOL, 4, () => {})
+      // The peer opens this stream when it admits a neighbor to the topic.
+      const admitted = Promise.withResolvers<void>()
+      await network.serve(TOPIC_PROTOCOL, 4, () => admitted.resolve())
       const link = (await network.dial(`/ip4/127.0.0.1/tcp/${port}`, AbortSignal.timeout(30_000))) as Libp2pLink
       const closed = new Promise<void>((resolve) => link.onClose(resolve))
       const { muxer } = link.connection as unknown as Pick<Neighbor, 'muxer'>
@@ -108,6 +109,7 @@ function neighbor(begin: (neighbor: Neighbor) => Promise<Connection['send']>, hi
         if ((await answer) === CLOSED) return { closed, close, send: async () => ({ outcome: answer, cancel() {} }) }
         await write(control, prefixed(HEARTBEAT), POLITE)
         heartbeats = setInterval(() => write(control, prefixed(HEARTBEAT), POLITE).catch(close), HEARTBEAT_INTERVAL_MS)
+        await Promise.race([admitted.promise, closed])
       }
       return { closed, close, send: await begin({ shape, control, muxer, open }) }
     } catch (error) {
