@@ -103,7 +103,7 @@ export interface Approach {
 export const SERVED = 'served'
 export const CLOSED = 'closed'
 
-export interface Call {
+interface Call {
   /** Resolves at the start of the answer, and never rejects. */
   readonly outcome: Promise<string>
   cancel(): void

@@ -3,8 +3,10 @@
 import { setImmediate } from 'node:timers'
 import { EvictingPool, FairQueue, type Tenant } from '@heddle/api/utilities'
 import { COPY_BELOW_BYTES, FRAME_WORK_BYTES, MAX_NEGOTIATION_WRITES, PIECE_BYTES, TURN_WORK_BYTES } from '../limits/limits.ts'
-import type { Libp2pLink } from './libp2p-link.ts'
+import type { Link } from '../network.ts'
 import { type ByteList, type Layer, muxerOf } from './muxer.ts'
+
+type CountedLink = Required<Link> & { readonly connection: Parameters<typeof muxerOf>[0]; received: number }
 
 /** What a stream has received and its reader has not yet taken as a whole message. */
 interface Unread {
@@ -52,7 +54,7 @@ export class ConnectionBudget {
     this.pool = new EvictingPool(limitBytes, 'oldest')
   }
 
-  add(link: Libp2pLink): void {
+  add(link: CountedLink): void {
     const muxer = muxerOf(link.connection)!
     const encrypted = muxer.maConn
     const raw = encrypted.stream
@@ -91,7 +93,7 @@ export class ConnectionBudget {
     return this.workBytes > TURN_WORK_BYTES
   }
 
-  private addStream(stream: Layer, link: Libp2pLink): Layer {
+  private addStream(stream: Layer, link: CountedLink): Layer {
     const unread: Unread = { bytes: 0, pieces: 0, turn: () => this.turnOf(link.owner) }
     unreadOf.set(stream, unread)
     this.charge(MAX_NEGOTIATION_WRITES * FRAME_WORK_BYTES)
