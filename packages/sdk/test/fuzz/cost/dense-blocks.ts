@@ -7,7 +7,8 @@ import { verifyFolder } from '@heddle/sdk'
 import { rebuildState } from '@heddle/sdk/host'
 import { LedgerInspector } from '../../../src/inspect/ledger-inspector.ts'
 import { openOfflineLedger } from '../../../src/inspect/offline-ledger.ts'
-import { CHANNEL, PEER, Target } from './target.ts'
+import { CHANNEL, ordinaryInputs } from './ordinary.ts'
+import { PEER, Target } from './target.ts'
 import { descendants, type Node } from './tree.ts'
 
 type Edit = (root: Node) => void
@@ -29,15 +30,14 @@ const CASES: Record<string, readonly [ordinary: number, ...Edit[]]> = {
   'empty private writes': [PRIVATE, empty('hashedWrites', 990_000), distinct('collectionHashedRwset', 2)],
   'empty actions': [PUBLIC, empty('Transaction.actions', 990_000)],
   'empty arguments': [PUBLIC, set('ChaincodeInput.args', { count: 4_000_000, text: '' })],
-  'distinct keys': [PUBLIC, distinct('KVRWSet.writes', 150_000)],
+  'distinct keys': [PUBLIC, set('KVWrite.value', { text: 'value' }), distinct('KVRWSet.writes', 150_000)],
 }
 
 const folder = mkdtempSync(join(tmpdir(), 'heddle-dense-'))
 try {
   const target = await Target.start(folder)
   const { network } = target
-  const ordinary = (await target.ordinaryInputs()).filter(({ kind }) => kind === 'transaction')
-  await network.peer('peer0.mallory').stop()
+  const ordinary = (await ordinaryInputs(network)).singles.filter(({ kind }) => kind === 'transaction')
   const refusals = new Set<string>()
   const codes: Record<string, string> = {}
   for (const [name, [index, ...edits]] of Object.entries(CASES)) {

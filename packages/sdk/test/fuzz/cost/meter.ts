@@ -1,4 +1,5 @@
 import { generateKeyPairSync, sign, verify } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { GCProfiler, getHeapStatistics } from 'node:v8'
 
 /** What a piece of work has used. */
@@ -39,6 +40,14 @@ export async function metered<T>(work: () => Promise<T>): Promise<Usage & { read
     return { result, cpuMs: used, heapMiB: Math.max(0, peak - heapBefore) / 2 ** 20, stallMs }
   } finally {
     clearInterval(timer)
+  }
+}
+
+/** Waits, for at most a few seconds, until background work such as a compaction has ended, which the next measurement would include. */
+export async function idle(): Promise<void> {
+  for (let left = 300, before = 0; left > 0 && cpuMs() - before > 2; left--) {
+    before = cpuMs()
+    await sleep(10)
   }
 }
 

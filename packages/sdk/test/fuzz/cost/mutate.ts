@@ -9,12 +9,12 @@ const MAX_BYTES = 11 * 2 ** 20
 export const SMALL_BYTES = 2 ** 17
 /** Making certificates and signatures takes the search much longer than checking them takes a peer. */
 const MAX_SIGNED = 600
-const MAX_NODES = 250
+const MAX_NODES = 300
 
 type Mutation = (root: Node, random: Seeded, donor: Node) => void
 
 /** Returns a number up to `limit` whose logarithm is uniform. */
-const magnitude = (random: Seeded, limit: number): number => Math.ceil(limit ** (random.below(1001) / 1000))
+export const magnitude = (random: Seeded, limit: number): number => Math.ceil(limit ** (random.below(1001) / 1000))
 
 /** Returns the nodes that are elements of a list or a map. */
 export const lists = (root: Node): ReturnType<typeof descendants> =>

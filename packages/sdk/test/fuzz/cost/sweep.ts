@@ -3,7 +3,7 @@
 import type { Seeded } from '../seeded.ts'
 import { KEY_KINDS } from './certificates.ts'
 import { fit, lists, SMALL_BYTES } from './mutate.ts'
-import type { Input } from './target.ts'
+import type { Single } from './ordinary.ts'
 import { descendants, measure, type Node } from './tree.ts'
 
 const PARTS = ['request', 'group', 'envelope'] as const
@@ -15,10 +15,10 @@ interface Growth {
   readonly isEmpty: boolean
 }
 
-const treeOf = ({ request, update }: Input, part: Growth['part']): Node | undefined =>
+const treeOf = ({ request, update }: Single, part: Growth['part']): Node | undefined =>
   part === 'request' ? request : update?.[part]
 
-function growthsOf(input: Input): Growth[] {
+function growthsOf(input: Single): Growth[] {
   return PARTS.flatMap((part) => {
     const tree = treeOf(input, part)
     const names = new Set(tree === undefined ? [] : lists(tree).map(({ node }) => node.name))
@@ -26,7 +26,7 @@ function growthsOf(input: Input): Growth[] {
   })
 }
 
-function grown(ordinary: Input, growths: readonly Growth[], random: Seeded): Input {
+function grown(ordinary: Single, growths: readonly Growth[], random: Seeded): Single {
   const input = structuredClone(ordinary)
   // An inner list comes later in the tree. It grows first, so that every element of the outer list has it.
   for (const { part, name, isEmpty } of growths.toReversed()) {
@@ -48,8 +48,8 @@ function grown(ordinary: Input, growths: readonly Growth[], random: Seeded): Inp
 }
 
 /** Yields the ordinary inputs with one list grown, and then with two, each group in random order. */
-export function* sweep(ordinary: readonly Input[], random: Seeded): Generator<Input, undefined> {
-  const plans = new Map<string, { readonly input: Input; readonly growths: readonly Growth[]; readonly rank: number }>()
+export function* sweep(ordinary: readonly Single[], random: Seeded): Generator<Single, undefined> {
+  const plans = new Map<string, { readonly input: Single; readonly growths: readonly Growth[]; readonly rank: number }>()
   for (const input of ordinary) {
     const all = growthsOf(input)
     for (const [i, first] of all.entries())

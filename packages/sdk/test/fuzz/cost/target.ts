@@ -5,47 +5,18 @@ import { submissionOf } from '@heddle/api/internal/ordering/submission'
 import * as model from '@heddle/api/model'
 import type { Endorser } from '@heddle/core'
 import type { OrderingHost } from '@heddle/core/internal/flow/order/ordering-host'
-import { createNetwork, defineChaincode, HeddleError, type Network } from '@heddle/sdk'
+import { RangeMerkle } from '@heddle/core/internal/flow/range-query/merkle'
+import type { PeerChannel } from '@heddle/core/internal/node/peer/peer-channel'
+import type { PeerExchange } from '@heddle/core/internal/node/peer/private-data/peer-exchange'
+import { createNetwork, HeddleError, type Network } from '@heddle/sdk'
 import { computeConfigUpdate } from '@heddle/sdk/host'
 import { componentsOf } from '../../support/network-components.ts'
 import { Mint } from './certificates.ts'
 import { Signing } from './member.ts'
-import { type Node, parse } from './tree.ts'
+import { ASSETS, CHANNEL, type Single } from './ordinary.ts'
+import { descendants, find, type Node, parse } from './tree.ts'
 
-/** What the member does: it may first change its own part of the channel config, and then it sends a request. */
-export interface Input {
-  readonly kind: 'transaction' | 'proposal'
-  readonly request: Node
-  readonly update?: { readonly group: Node; readonly envelope: Node }
-}
-
-export const CHANNEL = 'main'
 export const PEER = 'peer0.victim'
-const ANY_MEMBER = "OR('VictimMSP.member', 'MalloryMSP.member')"
-const KEY_POLICY = model.SignaturePolicyEnvelope.encode({
-  rule: { nOutOf: { n: 1, rules: [{ signedBy: 0 }] } },
-  identities: [{ principal: model.MSPRole.encode({ mspIdentifier: 'MalloryMSP' }) }],
-})
-
-const chaincode = defineChaincode({
-  async put(stub) {
-    await stub.getState('absent')
-    await stub.putState('key', 'value')
-    stub.setEvent('changed', Buffer.from('key'))
-  },
-  async protect(stub) {
-    await stub.putState('protected', 'value')
-    await stub.setStateValidationParameter('protected', KEY_POLICY)
-  },
-  async list(stub) {
-    for await (const { key } of stub.getStateByRange('r', 's')) await stub.getState(key)
-    await stub.putState('listed', 'value')
-  },
-  async hide(stub) {
-    await stub.getPrivateData('shared', 'absent')
-    await stub.putPrivateData('shared', 'key', 'value')
-  },
-})
 
 const codeOf = (error: unknown): string => {
   if (error instanceof HeddleError) return error.code
@@ -67,51 +38,43 @@ export class Target {
 
   /** Starts a network. It creates the data folder, or continues with it. */
   static async start(folder: string): Promise<Target> {
-    const collections = [{ name: 'shared', policy: ANY_MEMBER, requiredPeerCount: 0, blockToLive: 1_000_000 }]
     const network = await createNetwork({
       organizations: ['Victim', 'Mallory'],
-      chaincodes: { assets: { chaincode, endorsement: ANY_MEMBER, collections } },
+      chaincodes: { assets: ASSETS },
       storage: { folder },
       log: { level: 'silent' },
     })
     await network.peer('peer0.mallory').stop()
     const mallory = network.organization('Mallory')
     const users = ['admin', 'client', 'peer0.mallory'].map((name) => mallory.identity(name))
+    // A definition needs a majority, so the member also gets the signatures of the other organization where a seed has them.
+    users.push(...['admin', PEER].map((name) => network.organization('Victim').identity(name)))
     const keys = new Map(users.map(({ certificate, privateKey }) => [certificate, privateKey!]))
     return new Target(network, new Mint(mallory.authority.record().privateKey), keys)
   }
 
-  /** Lets the member use the network in ordinary ways, and returns what it has sent. */
-  async ordinaryInputs(): Promise<Input[]> {
-    const { network } = this
-    await network.peer('peer0.mallory').start()
-    const contract = network.gateway('Mallory').contract('assets')
-    const inputs: Input[] = []
-    for (const name of ['put', 'protect', 'list', 'hide']) {
-      const proposal = contract.newProposal(name, {
-        arguments: ['argument'],
-        transient: { secret: 'value' },
-        endorsingOrganizations: ['MalloryMSP'],
-      })
-      const { proposalBytes } = model.ProposedTransaction.decode(proposal.getBytes()).proposal!
-      const { blockNumber } = await (await (await proposal.endorse()).submit()).getStatus()
-      const { payload } = (await network.channel(CHANNEL).block(Number(blockNumber)))!.envelope(0)
-      const inProposal = (field: string) =>
-        ({ 'protos.Proposal.header': model.Header, 'protos.Proposal.payload': model.ChaincodeProposalPayload })[field]
-      inputs.push({
-        kind: 'transaction',
-        request: parse(model.Payload, payload, (field) => (field === 'common.Payload.data' ? model.Transaction : undefined)),
-      })
-      if (name === 'put' || name === 'hide')
-        inputs.push({ kind: 'proposal', request: parse(model.Proposal, proposalBytes, inProposal) })
-    }
-    inputs.push({ ...inputs[0]!, update: this.ordinaryUpdate() })
-    await network.channel(CHANNEL).synchronize()
-    return inputs
+  /** Signs a step of a sequence as an endorser would: its ranges have their current results, and the peer gets its private data. */
+  async simulate(step: Node, round: number): Promise<Uint8Array> {
+    const request = structuredClone(step)
+    for (const { node } of descendants(request)) if (node.name.endsWith('.rangeQueriesInfo')) await this.runQuery(node)
+    const signing = this.signing()
+    const envelope = signing.step(request, round)
+    const { exchange } = this.channel.privateData as unknown as { exchange: PeerExchange }
+    const offers = signing.writeSets.map(async ({ rwset, ...id }) =>
+      exchange.keep({ ...id, creator: 'MalloryMSP' }, rwset, undefined, 'MalloryMSP'),
+    )
+    await Promise.all(offers.map((offer) => offer.catch(codeOf)))
+    return envelope
+  }
+
+  /** Empties the caches of the peer and of its stores. Those of the operating system and of the identity plugin remain. */
+  async restartPeer(): Promise<void> {
+    await this.network.peer(PEER).stop()
+    await this.network.peer(PEER).start()
   }
 
   /** Returns the envelope of an update that gives the member's group this content, or undefined if there is no such update. */
-  updateOf({ group, envelope }: NonNullable<Input['update']>): Uint8Array | undefined {
+  updateOf({ group, envelope }: NonNullable<Single['update']>): Uint8Array | undefined {
     const current = this.host.config.config
     const edited = model.Config.decode(model.Config.encode(current))
     try {
@@ -153,6 +116,29 @@ export class Target {
     return componentsOf(this.network).nodes.orderers.get('orderer0.orderer')!.host(CHANNEL)!
   }
 
+  private get channel(): PeerChannel {
+    return componentsOf(this.network).nodes.peers.get(PEER)!.channel(CHANNEL)!
+  }
+
+  /** Adds the results to a range query. A summary that a mutation has put there stays, unless it has only a degree. */
+  private async runQuery(query: Node): Promise<void> {
+    if (query.fields === undefined || find(query, '.maxLevel') !== undefined) return
+    const degree = find(query, '.maxDegree')?.number
+    const merkle = new RangeMerkle(degree === undefined ? undefined : Math.max(2, degree))
+    const range = this.channel.ledger.state.range(
+      'assets',
+      find(query, '.startKey')?.text ?? '',
+      find(query, '.endKey')?.text ?? '',
+    )
+    for (let page = await range.next(1_000); page.length > 0; page = await range.next(1_000))
+      for (const { key, version } of page)
+        merkle.add({ key, version: { blockNum: version.blockNumber, txNum: version.txNumber } })
+    await range.close()
+    const { rawReads, readsMerkleHashes } = merkle.done()
+    const results = model.RangeQueryInfo.encode({ rawReads: rawReads && { kvReads: rawReads }, readsMerkleHashes })
+    query.fields.push(...parse(model.RangeQueryInfo, results).fields!)
+  }
+
   private async committed(number: number): Promise<string> {
     await this.network.peer(PEER).reach(CHANNEL, number + 1)
     const block = (await this.network.channel(CHANNEL).block(number))!
@@ -160,7 +146,8 @@ export class Target {
     return model.validationCodeName(block.metadataAt(model.BlockMetadataIndex.TRANSACTIONS_FILTER)[0]!)
   }
 
-  private ordinaryUpdate(): NonNullable<Input['update']> {
+  /** Returns the update that gives the member's group its current content. */
+  ordinaryUpdate(): NonNullable<Single['update']> {
     const group = this.host.config.config.channelGroup!.groups.get('Application')!.groups.get('Mallory')!
     const { identity: creator } = this.network.organization('Mallory').identity('admin')
     const signatureHeader = model.SignatureHeader.encode({ creator, nonce: Uint8Array.of(1) })

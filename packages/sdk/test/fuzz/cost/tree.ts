@@ -23,6 +23,8 @@ export interface Node {
   padding?: number
   number?: number
   certificate?: CertificatePlan
+  /** Whether the content is private, so that the message has only its hash. */
+  isHashed?: boolean
 }
 
 type Declaration = Pick<MessageType<unknown>, 'name' | 'fields'>
@@ -53,6 +55,7 @@ const NESTED: Readonly<Record<string, Declaration>> = {
   'rwset.CollectionHashedReadWriteSet.hashedRwset': model.HashedRWSet,
   'kvrwset.KVMetadataEntry.value': model.SignaturePolicyEnvelope,
   'common.ConfigSignature.signatureHeader': model.SignatureHeader,
+  'lifecycle.ChaincodeValidationInfo.validationParameter': model.ApplicationPolicy,
   'msp.MSPConfig.config': model.FabricMSPConfig,
 }
 
@@ -117,6 +120,17 @@ function parseFields(type: string, bytes: Uint8Array, resolve: Resolver, keys: r
   return nodes
 }
 
+/** JSON is a list of fragments, so that repeating one grows an array or an object. The field number 0 stands for no framing. */
+const FRAGMENTS = { ...model.ChaincodeInput.fields.args!, number: 0 }
+
+export const isFragment = ({ tag }: Node): boolean => tag >>> 3 === 0
+
+/** Returns what replaces the `text` of a node that holds JSON. */
+export function jsonContent(json: string): object {
+  const fields = json.split(/(?<=[[,]|:")/).map((text) => ({ ...emptyNode('JSON.fragments', FRAGMENTS), text }))
+  return { text: undefined, type: declare({ name: 'JSON', fields: { fragments: FRAGMENTS } }), fields }
+}
+
 /** Returns every node below the root, with its parent. */
 export function descendants(root: Node): { readonly node: Node; readonly parent: Node }[] {
   return (root.fields ?? []).flatMap((node) => [{ node, parent: root }, ...descendants(node)])
@@ -139,12 +153,16 @@ export function measure(node: Node, isDistinct = false): { readonly bytes: numbe
 
 /** Describes how a tree differs from an ordinary message. */
 export function describe(root: Node): string[] {
-  return descendants(root).flatMap(({ node: { name, count, isDistinct, padding, certificate } }) => {
+  return descendants(root).flatMap(({ node }) => {
+    const { name, count, isDistinct, padding, certificate } = node
     const traits = [
       count > 1 && `${count} times${isDistinct ? ', distinct' : ''}`,
+      count > 1 && node.fields?.length === 0 && 'empty',
       padding && `${padding} more bytes`,
       certificate && certificate.key !== 'original' && `${certificate.isForged ? 'forged ' : ''}${certificate.key}`,
     ].filter(Boolean)
-    return traits.length === 0 ? [] : `${name.split('.').slice(-2).join('.')}: ${traits.join(', ')}`
+    return traits.length === 0
+      ? []
+      : `${isFragment(node) ? `JSON ${node.text}` : name.split('.').slice(-2).join('.')}: ${traits.join(', ')}`
   })
 }
