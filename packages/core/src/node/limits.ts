@@ -75,7 +75,7 @@ export const MAX_FORMER_ADDRESSES = 2
 /** A peer halts a channel after this many deaths in a row at one block. The first is only presumed to be at that block. */
 export const MAX_DEATHS_AT_BLOCK = 3
 
-/** How often a block that is committed alone checks whether it is waiting for a backend that is down. */
+/** How often the attempt of a block checks whether it is waiting for a backend that is down. */
 export const ATTEMPT_OUTAGE_CHECK_MS = 500
 
 /** A node with less free space counts as having a full disk, and does not start or resume. It is room for a few ordinary blocks. */

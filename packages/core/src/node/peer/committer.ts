@@ -51,7 +51,7 @@ export interface CommitterOptions extends CommitSettings {
   readonly joinBlock?: Block | undefined
   /** The ledger's block with the number of `joinBlock`, if it has one. */
   readonly storedAtJoin?: Block | undefined
-  /** Says which blocks must be committed alone, after a death of the process. */
+  /** Says which blocks must be committed one at a time, after a death of the process. */
   readonly attempts?: BlockAttempts | undefined
   /** Lets the other nodes of this process run. Absent if none of them ever waits for a disk. */
   readonly yieldToEventLoop?: () => Promise<void>

@@ -11,10 +11,22 @@ export const AttemptTurnsToken = coreToken<AttemptTurns>('AttemptTurns')
 
 /** What the channels of all peers in a process share, because a block of any of them kills them all. */
 export class AttemptTurns {
-  /** Held for each attempt. */
-  readonly mutex = new Mutex()
   /** The channels with a block at which the process has died, and which has neither been committed nor halted its channel. */
   readonly suspects = new Set<BlockAttempts>()
+  private readonly entrance = new Mutex()
+  private readonly running = new Set<Promise<void>>()
+
+  /** Acquires a readers-writer lock, in the order of the calls. Returns the function that releases it. */
+  acquire(isExclusive: boolean): Promise<() => void> {
+    return new Promise((acquired) => {
+      void this.entrance.run(async () => {
+        if (isExclusive) await Promise.all(this.running)
+        const turn = new Promise<void>((release) => acquired(release)).then((): void => void this.running.delete(turn))
+        this.running.add(turn)
+        if (isExclusive) await turn
+      })
+    })
+  }
 }
 
 export interface BlockAttemptsDeps {
@@ -33,9 +45,10 @@ export interface BlockAttemptsDeps {
  * Finds out whether a block of one channel kills the process, as by exhausting its memory.
  *
  * A dying process cannot record anything, and ordinary commits record nothing beforehand. After a death, the channel therefore makes
- * an attempt of each block that it may have been working on: it waits until no other attempt runs in the process, records the death
- * in advance, and takes the record back when it has survived. While any such record awaits its next attempt, every block of every
- * channel is an attempt, so that the process commits nothing else when it dies for the last time.
+ * an attempt of each block that it may have been working on: it records the death in advance, and takes the record back when it has
+ * survived. Attempts of different channels run side by side, so a death counts against all of their blocks. Only the last attempt of a
+ * block, whose record would halt the channel, runs alone. While any record awaits its next attempt, every block of every channel is an
+ * attempt, so that the process commits nothing else when it dies for the last time.
  */
 export class BlockAttempts {
   private readonly deps: BlockAttemptsDeps
@@ -43,7 +56,7 @@ export class BlockAttempts {
   private record: DeathRecord | undefined
   /** The blocks below this one may have caused the unexplained death. */
   private suspectedBelow: number
-  /** The attempt that holds the turn. */
+  /** The attempt that holds a turn. */
   private current: { readonly block: number; readonly timer: Timer; readonly release: () => void } | undefined
 
   /** @param record what the channel's file says at this start */
@@ -113,15 +126,13 @@ export class BlockAttempts {
   }
 
   private async begin(block: number): Promise<void> {
-    const release = await new Promise<() => void>((acquired) => {
-      void this.deps.turns.mutex.run(() => new Promise<void>((released) => acquired(released)))
-    })
     const earlier = this.record?.block === block ? this.record.deaths : Number(block < this.suspectedBelow)
-    this.watch(block, release)
-    await this.write({ block, deaths: earlier + 1 })
+    const record = { block, deaths: earlier + 1 }
+    this.watch(block, await this.deps.turns.acquire(isFatal(record)))
+    await this.write(record)
   }
 
-  /** Ends the attempt early if it waits for a backend that is down, which would stop every channel and may get the process killed. */
+  /** Ends the attempt early if it waits for a backend that is down, which could stop every channel and may get the process killed. */
   private watch(block: number, release: () => void): void {
     const { clock, logger } = this.deps.environment
     const check = (): void => {

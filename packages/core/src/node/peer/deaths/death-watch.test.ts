@@ -75,6 +75,40 @@ describe('deaths at a block', () => {
     expect(b.isNeeded(1_001)).toBe(false)
   })
 
+  it('let other channels commit beside a slow block after the first', async () => {
+    const start = await peer()
+    await start()
+    const { a, b } = await start()
+    await dieAt(a, HEIGHT)
+    expect(await b.run(HEIGHT, async () => 'committed')).toBe('committed')
+  })
+
+  it.each(['before', 'after'])(
+    'spare a block that was in progress at the second, if it comes %s the fatal one',
+    async (order) => {
+      const start = await peer()
+      await start()
+      const second = await start()
+      await Promise.all([dieAt(second.a, HEIGHT), dieAt(second.b, HEIGHT)])
+      const third = await start()
+      if (order === 'before') void third.b.run(HEIGHT, turn)
+      await dieAt(third.a, HEIGHT)
+      if (order === 'after') void third.b.run(HEIGHT, never)
+      await turn()
+      const { a, b } = await start()
+      expect([a.fatalBlock, b.fatalBlock]).toEqual([HEIGHT, undefined])
+    },
+  )
+
+  it('begin no last attempt while a block of another channel is in progress', async () => {
+    const start = await diedTwiceAt(HEIGHT)
+    const { a, b } = await start()
+    await dieAt(b, HEIGHT)
+    void a.run(HEIGHT, never)
+    await turn()
+    expect((await start()).a.fatalBlock).toBeUndefined()
+  })
+
   it('never add up across blocks', async () => {
     const start = await diedTwiceAt(HEIGHT)
     for (let block = HEIGHT + 1; block < HEIGHT + 6; block++) {
