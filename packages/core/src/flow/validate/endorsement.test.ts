@@ -282,6 +282,17 @@ describe('key-level policies', () => {
   })
 })
 
+it('lets other work run between the signatures of a large block', async () => {
+  const events: (number | string)[] = []
+  const verifyAll: typeof plainProvider.verifyAll = (items) => {
+    if (events.push(items.length) === 1) setImmediate(() => events.push('other work'))
+    return plainProvider.verifyAll(items)
+  }
+  const ledger = new TestLedger({ provider: { ...plainProvider, verifyAll } })
+  const codes = await ledger.codes(...Array.from({ length: 700 }, () => transaction(put)))
+  expect([events, new Set(codes)]).toEqual([[2_048, 'other work', 52], new Set(['VALID'])])
+})
+
 describe("a node's own signatures", () => {
   it('are not verified again, unlike those of other nodes', async () => {
     const own = new OwnSignatures()

@@ -36,6 +36,11 @@ const NO_ENDORSEMENTS: readonly number[] = Object.freeze([])
  * results, so a few megabytes of transaction can require verifying many gigabytes.
  */
 const MAX_JOINED_BYTES = 64 * 1024 * 1024
+/**
+ * The signatures in one call of the verifier, about 0.2 s of work. All channels share its queue, and on a machine with one core the call
+ * blocks the event loop. A block of 500 transactions with three endorsements each still needs only one call.
+ */
+const MAX_BATCH_SIGNATURES = 2_048
 
 /** Estimates the work of looking up the signers of a block. Only the first lookup of each can miss the identity plugin's cache. */
 export class SeenSigners {
@@ -71,7 +76,7 @@ class Item {
 }
 
 /**
- * Collects all signatures of a block and verifies them in one call. Verification depends on the channel
+ * Collects all signatures of a block and verifies them together. Verification depends on the channel
  * configuration only through the signature format, so it may run before the previous block is committed.
  */
 export class SignatureChecks {
@@ -126,9 +131,10 @@ export class SignatureChecks {
     return key === undefined ? NO_KEY : this.items.push(new Item(key, first, second, signature)) - 1
   }
 
-  /** Verifies in one call if the signed messages fit in memory together, and otherwise in batches. */
+  /** Verifies in one call if the signatures fit into one batch, and otherwise in batches. */
   private verifyAll(verifier: SignatureVerifier): Awaitable<readonly boolean[]> {
-    return this.joined <= MAX_JOINED_BYTES ? verifier.verifyAll(this.items) : this.verifyInBatches(verifier)
+    const fits = this.joined <= MAX_JOINED_BYTES && this.items.length <= MAX_BATCH_SIGNATURES
+    return fits ? verifier.verifyAll(this.items) : this.verifyInBatches(verifier)
   }
 
   private async verifyInBatches(verifier: SignatureVerifier): Promise<readonly boolean[]> {
@@ -136,7 +142,7 @@ export class SignatureChecks {
     let verdicts: readonly boolean[] = []
     for (let from = 0; from < items.length; ) {
       const batch: Item[] = []
-      for (let bytes = 0; from < items.length && bytes <= MAX_JOINED_BYTES; from++) {
+      for (let bytes = 0; from < items.length && bytes <= MAX_JOINED_BYTES && batch.length < MAX_BATCH_SIGNATURES; from++) {
         const item = items[from]!
         if (item.second !== undefined) bytes += item.first.length + item.second.length
         batch.push(item)
