@@ -1,6 +1,7 @@
 import type { IdentityProvider } from '@heddle/api'
 import type { Membership } from '@heddle/api/identity'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
+import { awaitAll } from '@heddle/api/internal/concurrency/await-all'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Block } from '@heddle/api/model'
 import { Mutex } from '@heddle/api/utilities'
@@ -100,10 +101,10 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
   }
 
   /** Opens the ledger of a known channel and serves it. Concurrent calls share one attempt, since two would write the same ledger. */
-  join(channel: string): Promise<void> {
+  join(channel: string, onReplay?: () => void): Promise<void> {
     const inFlight = this.opening.get(channel)
     if (inFlight !== undefined) return inFlight
-    const opened = this.openChannel(channel).finally(() => {
+    const opened = this.openChannel(channel, onReplay).finally(() => {
       if (this.opening.get(channel) === opened) this.opening.delete(channel)
     })
     this.opening.set(channel, opened)
@@ -127,7 +128,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
   }
 
   protected async run(scope: Scope): Promise<void> {
-    const { channels, organizations } = this.deps
+    const { organizations } = this.deps
     this.opening.clear()
     const localMembership = cachedMembership(organizations.get(this.organization)!, () => scope.get(Tokens.IdentityProvider))
     this.administration = {
@@ -160,8 +161,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     this.current = node
     for (const genesis of await new JoinedChannels(scope.get(Tokens.Disk)).list())
       await this.chaincodes.loadForChannel(this.record(scope, genesis), scope.get(Context.Config).chaincodes, loader)
-    for (const channel of await this.snapshotJoins.joined(scope)) await this.openWithoutGenesis(scope, channel)
-    for (const channel of channels.values()) if (channel.peers.has(this.name)) await this.join(channel.name)
+    await this.openChannels(scope)
     // Chaincodes may have been installed during this start. Their installation reports any error.
     for (const chaincode of this.chaincodes.list) await loader.load(chaincode).catch(() => {})
     node.serve()
@@ -180,7 +180,25 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     this.preloader?.stop()
   }
 
-  private async openChannel(channel: string): Promise<void> {
+  /** Opens the channels in order, but goes on to the next as soon as one has blocks to replay, because any of those may be slow. */
+  private async openChannels(scope: Scope): Promise<void> {
+    const opened: Promise<void>[] = []
+    const begin = (open: (onReplay: () => void) => Promise<void>): Promise<void> => {
+      const replaying = Promise.withResolvers<void>()
+      opened.push(open(replaying.resolve))
+      return Promise.race([opened.at(-1), replaying.promise])
+    }
+    try {
+      const bySnapshot = await this.snapshotJoins.joined(scope)
+      for (const name of bySnapshot) await begin((onReplay) => this.openWithoutGenesis(scope, name, onReplay))
+      for (const { name, peers } of this.deps.channels.values())
+        if (peers.has(this.name) && !bySnapshot.includes(name)) await begin((onReplay) => this.join(name, onReplay))
+    } finally {
+      await awaitAll(opened)
+    }
+  }
+
+  private async openChannel(channel: string, onReplay?: () => void): Promise<void> {
     const { scope: parent, current } = this
     const record = this.deps.channels.get(channel)
     if (parent === undefined || current === undefined || record === undefined || current.channel(channel) !== undefined) return
@@ -199,6 +217,7 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
       },
       onReplay: (done, height) => {
         this.activity = `replaying channel ${channel}: ${done} of ${height} blocks`
+        onReplay?.()
       },
     })
     try {
@@ -243,13 +262,13 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     })
   }
 
-  private async openWithoutGenesis(scope: Scope, channel: string): Promise<void> {
+  private async openWithoutGenesis(scope: Scope, channel: string, onReplay?: () => void): Promise<void> {
     const config = scope.get(Context.Config)
     const isKnown = this.deps.channels.has(channel)
     const record = this.recordOf(scope, channel)
     try {
       await this.chaincodes.loadForChannel(channel, config.chaincodes, scope.get(ChaincodeLoaderToken))
-      await this.join(channel)
+      await this.join(channel, onReplay)
     } catch (error) {
       record.peers.delete(this.name)
       if (!isKnown && record.peers.size === 0 && record.genesis === undefined) this.deps.channels.delete(channel)

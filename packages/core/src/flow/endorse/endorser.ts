@@ -181,7 +181,9 @@ export class Endorser {
       if (verdicts[0] !== true) throw badSignature(creator, this.identityProvider, channel?.config)
       checkCreator(parsed, creator)
       checkTimestamp(parsed, this.clock.now(), this.options.timeWindow ?? PROPOSAL_TIME_WINDOW_MS)
-      slot = this.slots.take(creator)
+      // A caller has a share for each channel, because its proposals on one channel may all be waiting for a slow commit.
+      const caller = { mspId: creator.mspId, id: `${channel?.name} ${creator.id}` }
+      slot = this.slots.take(caller)
       if (slot === undefined) throw overloaded(this.slots.limit, 'concurrent proposals (limits.concurrentEndorsements)')
       memory = new ProposalMemory(this.memory, creator)
       memory.hold(parsed.proposalBytes.length)
@@ -191,7 +193,7 @@ export class Endorser {
         if (system === undefined) checkAccess('peer/Propose', channel.config, creator)
       }
       if (system === undefined) {
-        const coming = this.simulations.enter(creator)
+        const coming = this.simulations.enter(caller)
         turn = coming instanceof Promise || this.stopped ? await this.waitFor(coming) : coming
       } else if (system.isBulkRead?.(parsed.args) === true) bulkRead = await this.waitFor(this.bulkReads.acquire(creator))
       const answer = await this.answer(parsed, channel, creator, options, turn, memory)
