@@ -14,6 +14,8 @@ export const BOUND = {
   unitsOfUpdate: 500_000,
   /** A proposal, or a transaction that bypasses the orderer's filters, is held to this many units for each byte if that is less. */
   unitsPerByte: 4,
+  /** Orderers never see private data, so no cost includes it. */
+  unitsPerPrivateByte: 1 / 16,
 } as const
 
 /** One request and what it has used. */

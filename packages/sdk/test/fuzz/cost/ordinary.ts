@@ -33,14 +33,15 @@ const KEY = 'key'
 const VALUE = JSON.stringify({ owner: 'alice', size: 5, parts: [1, 2], color: 'blue' })
 
 const role = (mspIdentifier: string, role = 0) => ({ principal: model.MSPRole.encode({ mspIdentifier, role }) })
-/** The member's peers may write the key, and so may its owner. */
+/** The key's owner, the member, or a peer of the other organization may write the key. */
 const KEY_POLICY = model.SignaturePolicyEnvelope.encode({
-  rule: { nOutOf: { n: 1, rules: [{ signedBy: 0 }, { signedBy: 1 }] } },
+  rule: { nOutOf: { n: 1, rules: [{ signedBy: 0 }, { signedBy: 1 }, { signedBy: 2 }] } },
   identities: [
     role('OwnerMSP'),
+    role('MalloryMSP'),
     {
       principalClassification: model.MSPPrincipalClassification.COMBINED,
-      principal: model.CombinedPrincipal.encode({ principals: [role('MalloryMSP'), role('MalloryMSP', model.MSPRoleType.PEER)] }),
+      principal: model.CombinedPrincipal.encode({ principals: [role('VictimMSP'), role('VictimMSP', model.MSPRoleType.PEER)] }),
     },
   ],
 })

@@ -128,15 +128,16 @@ export class Runner {
     const findings: Finding[] = []
     let [credit, committed] = [0, 0]
     const send = async (index: number, round: number, prepaidUnits = credit): Promise<Finding> => {
-      const request = await target.simulate(steps[index]!.request, round)
+      const { envelope: request, privateBytes } = await target.simulate(steps[index]!.request, round)
       if (caches === 'cold') await target.restartPeer()
       await idle()
       const shape = steps.slice(0, index + 1).map(describeStep)
       const finding = await measured('transaction', request, shape, () => target.broadcast(request))
-      findings.push({ ...finding, step: { index, name: steps[index]!.name, caches, prepaidUnits } })
+      const units = finding.units + Math.ceil(privateBytes * BOUND.unitsPerPrivateByte)
+      findings.push({ ...finding, units, step: { index, name: steps[index]!.name, caches, prepaidUnits } })
       if (finding.isAccepted) {
         const used = Math.max(0, finding.cpuMs / this.speed - BOUND.cpuMs.fixed) / BOUND.cpuMs.perUnit
-        credit = Math.max(0, Math.round(credit + finding.units - used))
+        credit = Math.max(0, Math.round(credit + units - used))
         committed++
       }
       return findings.at(-1)!

@@ -54,7 +54,7 @@ export class Target {
   }
 
   /** Signs a step of a sequence as an endorser would: its ranges have their current results, and the peer gets its private data. */
-  async simulate(step: Node, round: number): Promise<Uint8Array> {
+  async simulate(step: Node, round: number): Promise<{ envelope: Uint8Array; privateBytes: number }> {
     const request = structuredClone(step)
     for (const { node } of descendants(request)) if (node.name.endsWith('.rangeQueriesInfo')) await this.runQuery(node)
     const signing = this.signing()
@@ -64,7 +64,7 @@ export class Target {
       exchange.keep({ ...id, creator: 'MalloryMSP' }, rwset, undefined, 'MalloryMSP'),
     )
     await Promise.all(offers.map((offer) => offer.catch(codeOf)))
-    return envelope
+    return { envelope, privateBytes: signing.writeSets.reduce((sum, { rwset }) => sum + rwset.length, 0) }
   }
 
   /** Empties the caches of the peer and of its stores. Those of the operating system and of the identity plugin remain. */
