@@ -14,8 +14,14 @@ export const BOUND = {
   unitsOfUpdate: 500_000,
   /** A proposal, or a transaction that bypasses the orderer's filters, is held to this many units for each byte if that is less. */
   unitsPerByte: 4,
-  /** Orderers never see private data, so no cost includes it. */
-  unitsPerPrivateByte: 1 / 16,
+  /** What a step of a sequence gets for work that no price can include, because orderers see neither the state nor private data. */
+  step: {
+    /** For each unit of its `keys`: the index row, the small key-level policy and the private value that a key may have. */
+    unitsPerKeyUnit: 4,
+    unitsPerPrivateByte: 1 / 16,
+    /** For each byte that earlier steps have stored, about 55 ms for each MiB. A step may pass over the state once, with a small constant. */
+    unitsPerStoredByte: 1 / 96,
+  },
 } as const
 
 /** One request and what it has used. */

@@ -30,12 +30,13 @@ export type Input = Single | Sequence
 export const CHANNEL = 'main'
 const ANY_MEMBER = "OR('VictimMSP.member', 'MalloryMSP.member')"
 const KEY = 'key'
-const VALUE = JSON.stringify({ owner: 'alice', size: 5, parts: [1, 2], color: 'blue' })
+export const OWNER = 'alice'
+const VALUE = JSON.stringify({ owner: OWNER, size: 5, parts: [1, 2], color: 'blue' })
 
 const role = (mspIdentifier: string, role = 0) => ({ principal: model.MSPRole.encode({ mspIdentifier, role }) })
 /** The key's owner, the member, or a peer of the other organization may write the key. */
 const KEY_POLICY = model.SignaturePolicyEnvelope.encode({
-  rule: { nOutOf: { n: 1, rules: [{ signedBy: 0 }, { signedBy: 1 }, { signedBy: 2 }] } },
+  rule: { nOutOf: { n: 1, rules: [{ signedBy: 0 }, { nOutOf: { n: 1, rules: [{ signedBy: 2 }, { signedBy: 1 }] } }] } },
   identities: [
     role('OwnerMSP'),
     role('MalloryMSP'),
@@ -84,11 +85,11 @@ export const ASSETS = {
     { ...collection, name: 'brief', blockToLive: 1 },
     { ...collection, name: 'shared', blockToLive: 1_000_000, endorsementPolicy: { signaturePolicy: ANY_MEMBER } },
   ],
-  indexes: [
-    { name: 'byOwner', fields: ['owner', 'parts'] },
-    { name: 'hiddenByOwner', fields: ['owner', 'parts'], collection: 'shared' },
-  ],
 }
+export const INDEXES = [
+  { name: 'byOwner', fields: ['owner', 'parts'] },
+  { name: 'hiddenByOwner', fields: ['owner', 'parts'], collection: 'shared' },
+]
 
 /** The lives of a key, and of the chaincode's definition. */
 const STORIES = [

@@ -7,7 +7,7 @@ import { BOUND, excess, type Finding, isViolation, unitsOf } from './bound.ts'
 import { TooLargeToBuild } from './member.ts'
 import { idle, metered, slowdown } from './meter.ts'
 import { scale } from './mutate.ts'
-import { type Input, ordinaryInputs, type Sequence, type Single, type Step } from './ordinary.ts'
+import { INDEXES, type Input, ordinaryInputs, type Sequence, type Single, type Step } from './ordinary.ts'
 import { Target } from './target.ts'
 import { describe } from './tree.ts'
 
@@ -62,13 +62,17 @@ export class Runner {
     this.speed = slowdown()
   }
 
-  /** Returns a finding for each request that was sent. The steps of a sequence are made smaller, in place, until they are accepted. */
-  async execute(input: Input): Promise<Finding[]> {
+  /**
+   * Returns a finding for each request that was sent. The steps of a sequence are made smaller, in place, until they are accepted.
+   *
+   * @param deadline the time of `performance.now` at which a sequence is cut short
+   */
+  async execute(input: Input, deadline = Number.POSITIVE_INFINITY): Promise<Finding[]> {
     try {
       if (input.kind !== 'sequence') return await this.single(input)
-      const warm = await this.sequence(input, 'warm')
+      const warm = await this.sequence(input, 'warm', deadline)
       const isSettled = warm.at(-1)!.step!.index === 0 || isViolation(warm.at(-1)!, this.speed)
-      return isSettled ? warm : [...warm, ...(await this.sequence(input, 'cold'))]
+      return isSettled ? warm : [...warm, ...(await this.sequence(input, 'cold', deadline))]
     } catch (error) {
       if (!(error instanceof TooLargeToBuild)) throw error
       // The input's config update may already be committed.
@@ -84,12 +88,12 @@ export class Runner {
     this.target = undefined
   }
 
-  private async open(): Promise<Target> {
+  private async open(indexes?: typeof INDEXES): Promise<Target> {
     if (this.target !== undefined) return this.target
     const copy = join(this.folder, 'copy')
     rmSync(copy, { recursive: true, force: true })
     cpSync(join(this.folder, 'pristine'), copy, { recursive: true })
-    this.target = await Target.start(copy)
+    this.target = await Target.start(copy, indexes)
     return this.target
   }
 
@@ -122,22 +126,27 @@ export class Runner {
    * therefore use what the earlier ones have left of their bounds. Such work is done only once, so a step that needs this credit is sent
    * again until it needs none. It is a violation if the credit runs out, or if it has outlasted one block for each earlier transaction.
    */
-  private async sequence({ steps }: Sequence, caches: 'warm' | 'cold'): Promise<Finding[]> {
+  private async sequence({ steps }: Sequence, caches: 'warm' | 'cold', deadline: number): Promise<Finding[]> {
     await this.discard()
-    const target = await this.open()
+    const target = await this.open(INDEXES)
     const findings: Finding[] = []
     let [credit, committed] = [0, 0]
+    /** The bytes that each step has stored. */
+    const stored = steps.map(() => 0)
     const send = async (index: number, round: number, prepaidUnits = credit): Promise<Finding> => {
       const { envelope: request, privateBytes } = await target.simulate(steps[index]!.request, round)
       if (caches === 'cold') await target.restartPeer()
       await idle()
       const shape = steps.slice(0, index + 1).map(describeStep)
       const finding = await measured('transaction', request, shape, () => target.broadcast(request))
-      const units = finding.units + Math.ceil(privateBytes * BOUND.unitsPerPrivateByte)
+      const { unitsPerKeyUnit, unitsPerPrivateByte, unitsPerStoredByte } = BOUND.step
+      const paid = finding.units + new EnvelopeView(request).cost.keys * unitsPerKeyUnit + privateBytes * unitsPerPrivateByte
+      const units = Math.ceil(stored.slice(0, index).reduce((sum, bytes) => sum + bytes * unitsPerStoredByte, paid))
+      if (finding.outcome === 'VALID') stored[index] = (round + 1) * (request.length + privateBytes)
       findings.push({ ...finding, units, step: { index, name: steps[index]!.name, caches, prepaidUnits } })
       if (finding.isAccepted) {
         const used = Math.max(0, finding.cpuMs / this.speed - BOUND.cpuMs.fixed) / BOUND.cpuMs.perUnit
-        credit = Math.max(0, Math.round(credit + units - used))
+        credit = Math.max(0, Math.round(credit + paid - used))
         committed++
       }
       return findings.at(-1)!
@@ -146,7 +155,7 @@ export class Runner {
       // The first step must store something. The others cause work whatever their verdict is.
       const hasFailed = ({ outcome, isAccepted }: Finding): boolean => (index === 0 ? outcome !== 'VALID' : !isAccepted)
       let last = await send(index, 0)
-      const goesOn = (): boolean => !isViolation(last, this.speed)
+      const goesOn = (): boolean => !isViolation(last, this.speed) && performance.now() < deadline
       const shrink = (): boolean => scale(request, () => (last.isAccepted ? 0.1 : 0.5))
       for (let i = 0; i < MAX_SHRINKS && goesOn() && hasFailed(last) && shrink(); i++) last = await send(index, 0)
       for (let round = 1; round < rounds && goesOn() && !hasFailed(last); round++) last = await send(index, round)

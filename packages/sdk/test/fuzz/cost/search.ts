@@ -16,7 +16,7 @@ export interface Report {
   /** How many of the inputs were sequences whose later steps met stored state, with warm and with cold caches. */
   readonly sequences: number
   readonly violations: readonly (Finding & { readonly input: Input })[]
-  /** The accepted transaction that used the most CPU time, when it was measured again. */
+  /** The accepted transaction that used the most CPU time. A single one is measured again. */
   readonly worst: Finding
   /** The largest share of its bound that any kept input used, by kind of request or step. A step may exceed 1 with prepaid work. */
   readonly shareOfBound: Readonly<Record<string, number>>
@@ -41,9 +41,6 @@ const MIN_TELLING_BYTES = 60_000
 /** An estimate must beat the record by this factor, because measurements are noisy. */
 const RECORD_MARGIN = 1.2
 
-/** A sequence is tried with more state while a later step uses this share of its bound, and more than such a step has before. */
-const PROMISING_SHARE = 0.3
-
 const nameOf = ({ kind, step }: Finding): string => (step === undefined ? kind : `${step.name} with ${step.caches} caches`)
 
 export class Search {
@@ -52,8 +49,8 @@ export class Search {
   private readonly best = new Map<string, { readonly score: number; readonly input: Input; readonly finding: Finding }>()
   private readonly violations: Report['violations'][number][] = []
   private readonly runner = new Runner()
-  /** The largest share of its bound that a later step has used, by its name and that of the first step. */
-  private readonly stepRecords = new Map<string, number>()
+  /** For each later step of each story, the sequence in which it has used the most CPU time. `larger` is still to be tried. */
+  private readonly slowestSteps = new Map<string, { readonly cpuMs: number; larger: Sequence | undefined }>()
   /** The most of each resource that an input would use at full size, by extrapolation. */
   private readonly records = { cpuMs: 0, heapMiB: 0 }
   private sequences = 0
@@ -72,16 +69,16 @@ export class Search {
       for (const input of singles) await this.consider(input)
       this.end = performance.now() + 1000 * seconds
       const [sweptSingles, sweptSequences] = [sweep(singles, this.random), sweepSequences(sequences, this.random)]
-      const single = () => this.explore(this.next(singles))
-      const sequence = () => this.exploreSequence(mutateSequence(...this.parents(sequences), this.random))
-      const sweepSingle = (input = sweptSingles.next().value) => (input ? this.exploreAccepted(input) : single())
-      const sweepSequence = (input = sweptSequences.next().value) => (input ? this.exploreSequence(input) : sequence())
-      // The stages share the time by their weights.
+      const single = (planned?: Single) => (planned ? this.exploreAccepted(planned) : this.explore(this.next(singles)))
+      const sequence = (planned?: Sequence) =>
+        this.exploreSequence(planned ?? mutateSequence(...this.parents(sequences), this.random))
+      // The stages share the time by their weights. One that has nothing planned makes random mutations. Enlarging is slow, and starts late.
       const stages = [
-        { kind: 'sequences', weight: 3, run: sweepSequence, spent: 0 },
-        { kind: 'singles', weight: 2, run: sweepSingle, spent: 0 },
+        { kind: 'sequences', weight: 4, run: () => sequence(sweptSequences.next().value), spent: 0 },
+        { kind: 'singles', weight: 2, run: () => single(sweptSingles.next().value), spent: 0 },
         { kind: 'singles', weight: 1, run: single, spent: 0 },
         { kind: 'sequences', weight: 1, run: sequence, spent: 0 },
+        { kind: 'sequences', weight: 2, run: () => sequence(this.takeLarger()), spent: 30_000 },
       ].filter(({ kind }) => kind === (only ?? kind))
       for (let logAt = 0; !this.isOver; ) {
         const started = performance.now()
@@ -167,26 +164,28 @@ export class Search {
     return findings
   }
 
-  /** Tries a sequence, and again with more state for as long as that brings one of its later steps nearer to the bound. */
   private async exploreSequence(sequence: Sequence): Promise<void> {
     const findings = await this.consider(sequence)
     if (findings.some(({ step }) => step!.caches === 'cold' && step!.index > 0)) this.sequences++
-    if (this.isOver || findings.some((finding) => isViolation(finding, this.speed))) return
-    let promising = 0
-    for (const finding of findings) {
-      const { index, name } = finding.step!
-      const [niche, used] = [`${sequence.steps[0]!.name} ${index} ${name}`, share(finding, 'cpuMs', this.speed)]
-      if (index === 0 || used < Math.max(PROMISING_SHARE, RECORD_MARGIN * (this.stepRecords.get(niche) ?? 0))) continue
-      this.stepRecords.set(niche, used)
-      promising = Math.max(promising, index)
+    if (findings.some((finding) => isViolation(finding, this.speed))) return
+    for (const { step, cpuMs } of findings) {
+      const niche = `${sequence.steps[0]!.name} ${step!.name}`
+      if (step!.index === 0 || cpuMs < RECORD_MARGIN * (this.slowestSteps.get(niche)?.cpuMs ?? 0)) continue
+      this.slowestSteps.set(niche, { cpuMs, larger: enlarged({ ...sequence, steps: sequence.steps.slice(0, step!.index + 1) }) })
     }
-    const larger = promising > 0 ? enlarged({ ...sequence, steps: sequence.steps.slice(0, promising + 1) }) : undefined
-    if (larger !== undefined) await this.exploreSequence(larger)
+  }
+
+  /** Returns the sequence with the slowest step that has not been tried with more state, and gives it more. */
+  private takeLarger(): Sequence | undefined {
+    const [slowest] = [...this.slowestSteps.values()].filter(({ larger }) => larger).sort((a, b) => b.cpuMs - a.cpuMs)
+    const larger = slowest?.larger
+    if (slowest !== undefined) slowest.larger = undefined
+    return larger
   }
 
   private async consider(input: Input): Promise<Finding[]> {
     this.inputs++
-    const findings = await this.runner.execute(input)
+    const findings = await this.runner.execute(input, this.end)
     const suspect = findings.find((finding) => isViolation(finding, this.speed))
     // A suspect is not kept. Noise would keep better inputs out, and the offspring of a violation would only repeat it.
     if (suspect === undefined) for (const finding of findings) this.keep(input, finding)
@@ -210,11 +209,12 @@ export class Search {
 
   private async confirm(input: Input, { kind, step }: Finding): Promise<void> {
     let finding: Finding | undefined
+    let { speed } = this
     for (let i = 0; i < CONFIRMATIONS; i++) {
       await this.runner.reset()
       const findings = await this.runner.execute(input)
-      // The machine may have become slower during a long input.
-      const speed = Math.max(this.speed, slowdown())
+      // The speed of a shared machine changes within seconds, so the slowest sample counts.
+      speed = Math.max(speed, this.speed, slowdown())
       finding = findings.find((each) => each.kind === kind && each.step?.index === step?.index && isViolation(each, speed))
       if (finding === undefined) return
     }
@@ -229,7 +229,8 @@ export class Search {
       .filter(({ finding }) => isAccepted(finding))
       .reduce((a, b) => (b.finding.cpuMs > a.finding.cpuMs ? b : a))
     await this.runner.reset()
-    const measured = [...(await this.runner.execute(slowest.input)), ...this.violations].filter(isAccepted)
+    const again = slowest.input.kind === 'sequence' ? [slowest.finding] : await this.runner.execute(slowest.input)
+    const measured = [...again, ...this.violations].filter(isAccepted)
     const shareOfBound: Record<string, number> = {}
     for (const { finding } of kept)
       shareOfBound[nameOf(finding)] = Math.max(shareOfBound[nameOf(finding)] ?? 0, excess(finding, this.speed))

@@ -7,7 +7,9 @@ import { descendants, find, isFragment, measure, type Node } from './tree.ts'
 
 /** About what a new sequence stores. The search enlarges the most promising ones. */
 const SMALL_STATE = { bytes: 6 * 2 ** 20, keys: 4_000, collections: 200 }
-const MAX_STATE = { bytes: 256 * 2 ** 20, keys: 400_000, rounds: 64 }
+/** The time of one pass over stored bytes has no bound of its own, and SECURITY.md gives its worst cases. The search looks for anything steeper. */
+const MAX_STATE = { bytes: 32 * 2 ** 20, keys: 300_000 }
+const MAX_ROUNDS = 64
 const MAX_STEPS = 8
 
 const nodesOf = (root: Node): Node[] => descendants(root).map(({ node }) => node)
@@ -40,8 +42,7 @@ export function enlarged(sequence: Sequence): Sequence | undefined {
   const width = sharedLists(sequence)[0]![0]?.count
   if (width === undefined) return undefined
   const total = 4 * rounds
-  if (total > MAX_STATE.rounds || total * width > MAX_STATE.keys || total * measure(request).bytes > MAX_STATE.bytes)
-    return undefined
+  if (total > MAX_ROUNDS || total * width > MAX_STATE.keys || total * measure(request).bytes > MAX_STATE.bytes) return undefined
   // A definition replaces the one before it.
   return name === 'define' ? widen(structuredClone(sequence), 4 * width, 1) : widen(structuredClone(sequence), width, total)
 }
@@ -51,7 +52,8 @@ type Growth = (sequence: Sequence, random: Seeded) => void
 
 /** Returns a growth for each list and each string that the first step stores, and for the range queries of the others. */
 function growthsOf(original: Sequence): Growth[] {
-  const growths = new Map<string, Growth>()
+  const growths = new Map<string, Growth[]>()
+  const add = (id: string, growth: Growth): void => void growths.set(id, [...(growths.get(id) ?? []), growth])
   const shared = sharedLists(original).flat()
   for (const [step, { request }] of original.steps.entries()) {
     const results = resultsOf(request)
@@ -64,7 +66,7 @@ function growthsOf(original: Sequence): Growth[] {
       const id = `${step} ${part.name} ${isFragment(part) ? part.text : ''}`
       // The other changes to JSON make it malformed, which the random mutations try.
       if (part.text !== undefined && (!isFragment(part) || /^\w+"/.test(part.text)))
-        growths.set(`${id} padded`, (sequence, random) => {
+        add(`${id} padded`, (sequence, random) => {
           const padding = random.pick([2 ** 11, 2 ** 15, 2 ** 20])
           // A key or a name must stay the same in all steps.
           const isName = /(key|keyHash|name)$/.test(part.name)
@@ -73,14 +75,15 @@ function growthsOf(original: Sequence): Growth[] {
         })
       if (!elements.includes(part) || shared.includes(part) || (isFragment(part) && !/\d,$/.test(part.text!))) continue
       for (const form of part.fields === undefined ? ['equal'] : ['equal', 'distinct', 'empty'])
-        growths.set(`${id} ${form}`, (sequence, random) => {
+        add(`${id} ${form}`, (sequence, random) => {
           const { node, parent } = locate(sequence)
-          const tail = { ...structuredClone(node), count: random.pick([100, 1_000, 8_000]), isDistinct: form === 'distinct' }
+          const tail = { ...structuredClone(node), count: random.pick([200, 1_000, 8_000]), isDistinct: form === 'distinct' }
           parent.fields!.splice(parent.fields!.indexOf(node) + 1, 0, form === 'empty' ? { ...tail, fields: [] } : tail)
         })
     }
   }
-  return [...growths.values()]
+  // A field may occur several times, and one of its occurrences grows.
+  return [...growths.values()].map((same) => (sequence, random) => random.pick(same)(sequence, random))
 }
 
 /** Yields each ordinary sequence widened, and then with each of its parts grown. The sequences take turns. */

@@ -13,8 +13,8 @@ import { computeConfigUpdate } from '@heddle/sdk/host'
 import { componentsOf } from '../../support/network-components.ts'
 import { Mint } from './certificates.ts'
 import { Signing } from './member.ts'
-import { ASSETS, CHANNEL, type Single } from './ordinary.ts'
-import { descendants, find, type Node, parse } from './tree.ts'
+import { ASSETS, CHANNEL, type INDEXES, OWNER, type Single } from './ordinary.ts'
+import { descendants, find, isFragment, type Node, parse } from './tree.ts'
 
 export const PEER = 'peer0.victim'
 
@@ -37,10 +37,10 @@ export class Target {
   }
 
   /** Starts a network. It creates the data folder, or continues with it. */
-  static async start(folder: string): Promise<Target> {
+  static async start(folder: string, indexes: typeof INDEXES = []): Promise<Target> {
     const network = await createNetwork({
       organizations: ['Victim', 'Mallory'],
-      chaincodes: { assets: ASSETS },
+      chaincodes: { assets: { ...ASSETS, indexes } },
       storage: { folder },
       log: { level: 'silent' },
     })
@@ -56,7 +56,11 @@ export class Target {
   /** Signs a step of a sequence as an endorser would: its ranges have their current results, and the peer gets its private data. */
   async simulate(step: Node, round: number): Promise<{ envelope: Uint8Array; privateBytes: number }> {
     const request = structuredClone(step)
-    for (const { node } of descendants(request)) if (node.name.endsWith('.rangeQueriesInfo')) await this.runQuery(node)
+    for (const { node } of descendants(request)) {
+      if (node.name.endsWith('.rangeQueriesInfo')) await this.runQuery(node)
+      // A write that changes nothing would spare the indexes.
+      if (isFragment(node)) node.text = node.text!.replace(OWNER, `${OWNER}${this.channel.committed}`)
+    }
     const signing = this.signing()
     const envelope = signing.step(request, round)
     const { exchange } = this.channel.privateData as unknown as { exchange: PeerExchange }
