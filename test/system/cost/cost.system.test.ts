@@ -1,6 +1,6 @@
 // `npm run fuzz -- cost` runs the search for any length of time.
 import { describe, expect, it } from 'vitest'
-import { MUTANTS } from '../../../packages/sdk/test/fuzz/cost/mutants.ts'
+import { MUTANTS, STATE_MUTANTS } from '../../../packages/sdk/test/fuzz/cost/mutants.ts'
 import type { Report } from '../../../packages/sdk/test/fuzz/cost/search.ts'
 import { checkMutant, mutantProcess } from '../../../packages/testkit/sim/mutations.ts'
 import { Child } from '../../../packages/testkit/src/child.ts'
@@ -18,8 +18,8 @@ async function run<T>(file: string, args: string[], options: string[], mutant?: 
   return JSON.parse(line)
 }
 
-const search = (seconds: number, mutant?: (typeof MUTANTS)[number]): Promise<Report> =>
-  run('main.ts', ['--seconds', String(seconds), '--first', '--json'], ['--expose-gc'], mutant)
+const search = (seconds: number, mutant?: (typeof MUTANTS)[number], ...args: string[]): Promise<Report> =>
+  run('main.ts', ['--seconds', String(seconds), '--first', '--json', ...args], ['--expose-gc'], mutant)
 
 describe('the work of a request is bounded by its cost', { timeout: 0 }, () => {
   it('a heap of 256 MiB commits and reads blocks that have bypassed ingress', async () => {
@@ -34,14 +34,22 @@ describe('the work of a request is bounded by its cost', { timeout: 0 }, () => {
   })
 
   it('the search finds no request that uses more', async () => {
-    const { inputs, violations } = await search(isFull ? 600 : 30)
+    const { inputs, sequences, violations } = await search(isFull ? 600 : 50)
     expect(violations.map(({ input, ...finding }) => finding)).toEqual([])
     expect(inputs).toBeGreaterThan(10)
+    expect(sequences).toBeGreaterThan(0)
   })
 
   it('each mutant still applies to the code', () => {
-    for (const mutant of MUTANTS) checkMutant(mutant)
+    for (const mutant of [...MUTANTS, ...STATE_MUTANTS]) checkMutant(mutant)
   })
+
+  // The short form has a seed with which the sweep meets the fault early.
+  for (const mutant of STATE_MUTANTS.filter(({ steps }) => isFull || steps[0] === 'protect'))
+    it(`the search finds a sequence if ${mutant.name}`, async () => {
+      const { violations } = await search(1_800, mutant, '--only', mutant.steps[0]!, ...(isFull ? [] : ['--seed', '1']))
+      expect(violations.map(({ step }) => step?.name)).toEqual([mutant.steps[1]])
+    })
 
   if (isFull)
     for (const mutant of MUTANTS)

@@ -1,6 +1,7 @@
 /** `npm run fuzz -- cost` searches for requests that use more CPU time or memory than their cost allows, and exits with 1 if it finds one. */
 import { parseArgs } from 'node:util'
 import { BOUND, type Finding } from './bound.ts'
+import { BEGINNINGS } from './ordinary.ts'
 import { Search } from './search.ts'
 
 const USAGE = `usage: npm run fuzz -- cost [options]
@@ -11,7 +12,7 @@ more than ${BOUND.maxCpuMs} ms. It also sends sequences of transactions, in whic
 
   --seconds N  how long to search (60)
   --seed N     the seed of the mutations (random). Runs still differ, because measurements guide the search
-  --only KIND  try only "singles" or only "sequences"
+  --only NAME  try only the sequences that begin with one of: ${BEGINNINGS.join(', ')}
   --first      end at the first violation
   --json       print the report as JSON
 `
@@ -30,9 +31,8 @@ function readOptions() {
   const [seconds, seed] = [Number(values.seconds ?? 60), Number(values.seed ?? Math.floor(Math.random() * 2 ** 32))]
   if (![seconds, seed].every((each) => Number.isSafeInteger(each) && each >= 0))
     throw new Error('--seconds and --seed must be whole numbers')
-  const only = (['singles', 'sequences'] as const).find((kind) => kind === values.only)
-  if (only !== values.only) throw new Error('--only must be singles or sequences')
-  return { ...values, seconds, seed, only }
+  if (values.only !== undefined && !BEGINNINGS.includes(values.only)) throw new Error(`no sequence begins with ${values.only}`)
+  return { ...values, seconds, seed }
 }
 
 let options: ReturnType<typeof readOptions>

@@ -21,3 +21,36 @@ export const MUTANTS = [
     replace: 'for (const item of items) total -= amountOf(item) + 100',
   },
 ]
+
+/** These faults show only in a sequence. `steps` names the transaction that stores the state, and the one that then uses too much. */
+export const STATE_MUTANTS = [
+  {
+    name: 'a definition is decoded again for each collection',
+    steps: ['define', 'hide'],
+    file: `${core}/flow/lifecycle/definitions.ts`,
+    find: 'if (field === undefined) return decode()',
+    replace: 'return decode()',
+  },
+  {
+    name: 'a stored key-level policy is decoded into objects',
+    steps: ['protect', 'put'],
+    file: `${core}/channel/policy/signature-policy.ts`,
+    find: 'new CompiledSignaturePolicy(new Uint8Array(bytes), membership)',
+    replace:
+      "new CompiledSignaturePolicy(new Uint8Array(bytes), membership, { kind: 'signature', envelope: decodeSignaturePolicy(bytes) })",
+  },
+  {
+    name: 'the keys behind a range summary cost nothing',
+    steps: ['put', 'list'],
+    file: 'packages/api/src/model/range-cost.ts',
+    find: 'return keys * (isOverlapping ? LONGEST_KEY : KEY)',
+    replace: 'return 0',
+  },
+  {
+    name: 'each range query passes over the deleted keys again',
+    steps: ['put', 'list'],
+    file: `${core}/flow/validate/mvcc.ts`,
+    find: 'queries.length > 1 && isPublicNamespace(namespace)',
+    replace: 'false',
+  },
+]

@@ -100,6 +100,7 @@ const STORIES = [
   ['lend', 'wait', 'wait'],
   ['define', 'hide', 'put'],
 ]
+export const BEGINNINGS = STORIES.map(([first]) => first)
 
 const inTransaction: Resolver = (field, siblings, keys) => {
   const key = siblings[0]?.text ?? keys.at(-1) ?? ''

@@ -28,8 +28,8 @@ export interface SearchOptions {
   readonly seed: number
   /** Whether to end at the first violation. */
   readonly stopsEarly: boolean
-  /** Limits the search to one kind of input. */
-  readonly only?: 'singles' | 'sequences' | undefined
+  /** Limits the search to the sequences that begin with this transaction. */
+  readonly only?: string | undefined
   readonly progress: (line: string) => void
 }
 
@@ -63,12 +63,14 @@ export class Search {
   }
 
   async run(): Promise<Report> {
-    const { seconds, only, progress } = this.options
+    const { seconds, seed, only, progress } = this.options
     try {
-      const { singles, sequences } = await this.runner.start()
+      const { singles, sequences: all } = await this.runner.start()
+      const sequences = all.filter(({ steps }) => only === undefined || steps[0]!.name === only)
       for (const input of singles) await this.consider(input)
       this.end = performance.now() + 1000 * seconds
-      const [sweptSingles, sweptSequences] = [sweep(singles, this.random), sweepSequences(sequences, this.random)]
+      // With a generator of its own, the sweep of sequences has the same order on every machine.
+      const [sweptSingles, sweptSequences] = [sweep(singles, this.random), sweepSequences(sequences, new Seeded(seed))]
       const single = (planned?: Single) => (planned ? this.exploreAccepted(planned) : this.explore(this.next(singles)))
       const sequence = (planned?: Sequence) =>
         this.exploreSequence(planned ?? mutateSequence(...this.parents(sequences), this.random))
@@ -79,7 +81,7 @@ export class Search {
         { kind: 'singles', weight: 1, run: single, spent: 0 },
         { kind: 'sequences', weight: 1, run: sequence, spent: 0 },
         { kind: 'sequences', weight: 2, run: () => sequence(this.takeLarger()), spent: 30_000 },
-      ].filter(({ kind }) => kind === (only ?? kind))
+      ].filter(({ kind }) => only === undefined || kind === 'sequences')
       for (let logAt = 0; !this.isOver; ) {
         const started = performance.now()
         const stage = stages.reduce((a, b) => (b.spent < a.spent ? b : a))
