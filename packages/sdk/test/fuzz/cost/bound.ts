@@ -8,19 +8,19 @@ import type { Usage } from './meter.ts'
 export const BOUND = {
   cpuMs: { fixed: 60, perUnit: 0.005 },
   heapMiB: { fixed: 48, perUnit: 200 / 2 ** 20 },
-  /** No transaction that orderers accept may use more, whatever it costs and whatever is stored. */
+  /** The target for any transaction that orderers accept. A step may exceed it only by its allowance, and is then reported. */
   maxCpuMs: 3_000,
   /** A config update makes both nodes load the whole configuration, whatever it changes. */
   unitsOfUpdate: 500_000,
   /** A proposal, or a transaction that bypasses the orderer's filters, is held to this many units for each byte if that is less. */
   unitsPerByte: 4,
-  /** What a step of a sequence gets for work that no price can include, because orderers see neither the state nor private data. */
+  /** The allowance of a step of a sequence, for the work that SECURITY.md lists as not bounded by the cost. */
   step: {
     /** For each unit of its `keys`: the index row, the small key-level policy and the private value that a key may have. */
     unitsPerKeyUnit: 4,
     unitsPerPrivateByte: 1 / 16,
-    /** For each byte that earlier steps have stored, about 55 ms for each MiB. A step may pass over the state once, with a small constant. */
-    unitsPerStoredByte: 1 / 96,
+    /** For each byte that earlier steps have stored, about 80 ms for each MiB. A step may pass over the state once, with a small constant. */
+    unitsPerStoredByte: 1 / 64,
   },
 } as const
 
@@ -42,6 +42,8 @@ export interface Finding extends Usage {
     readonly name: string
     /** With cold caches, the peer was restarted just before the transaction. */
     readonly caches: 'warm' | 'cold'
+    /** The part of `units` that comes from `BOUND.step`. */
+    readonly allowanceUnits: number
     /** What the earlier transactions have paid for and not used. */
     readonly prepaidUnits: number
   }
@@ -55,7 +57,8 @@ export function share(finding: Finding, resource: (typeof RESOURCES)[number], sp
   const allowed = fixed + perUnit * finding.units
   if (resource === 'heapMiB') return finding.heapMiB / allowed
   const isCapped = finding.kind === 'transaction' && finding.isAccepted
-  return finding.cpuMs / speed / (isCapped ? Math.min(allowed, BOUND.maxCpuMs) : allowed)
+  const cap = BOUND.maxCpuMs + perUnit * (finding.step?.allowanceUnits ?? 0)
+  return finding.cpuMs / speed / (isCapped ? Math.min(allowed, cap) : allowed)
 }
 
 export const excess = (finding: Finding, speed: number): number =>

@@ -50,6 +50,7 @@ else {
   const lines = [
     `${report.inputs} inputs in ${seconds} s (seed ${seed}), ${report.violations.length} violations`,
     ...report.violations.map((each) => `violation: ${line(each)}`),
+    ...report.aboveTarget.map((each) => `above the target, within its allowance: ${line(each)}`),
     `costliest accepted ${line(report.worst)}`,
   ]
   process.stdout.write(`${options.json ? JSON.stringify({ ...report, bound: BOUND, seconds, seed }) : lines.join('\n')}\n`)

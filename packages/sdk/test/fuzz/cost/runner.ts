@@ -74,7 +74,10 @@ export class Runner {
       const isSettled = warm.at(-1)!.step!.index === 0 || isViolation(warm.at(-1)!, this.speed)
       return isSettled ? warm : [...warm, ...(await this.sequence(input, 'cold', deadline))]
     } catch (error) {
-      if (!(error instanceof TooLargeToBuild)) throw error
+      if (!(error instanceof TooLargeToBuild)) {
+        const shape = input.kind === 'sequence' ? input.steps.map(describeStep) : describe(input.request)
+        throw new Error(`the network failed at this input: ${shape.join(' / ')}`, { cause: error })
+      }
       // The input's config update may already be committed.
       await this.discard()
       return []
@@ -143,7 +146,11 @@ export class Runner {
       const paid = finding.units + new EnvelopeView(request).cost.keys * unitsPerKeyUnit + privateBytes * unitsPerPrivateByte
       const units = Math.ceil(stored.slice(0, index).reduce((sum, bytes) => sum + bytes * unitsPerStoredByte, paid))
       if (finding.outcome === 'VALID') stored[index] = (round + 1) * (request.length + privateBytes)
-      findings.push({ ...finding, units, step: { index, name: steps[index]!.name, caches, prepaidUnits } })
+      findings.push({
+        ...finding,
+        units,
+        step: { index, name: steps[index]!.name, caches, allowanceUnits: units - finding.units, prepaidUnits },
+      })
       if (finding.isAccepted) {
         const used = Math.max(0, finding.cpuMs / this.speed - BOUND.cpuMs.fixed) / BOUND.cpuMs.perUnit
         credit = Math.max(0, Math.round(credit + paid - used))

@@ -2,7 +2,7 @@
 // 2018). As in PerfFuzz, an input is kept if it is the best at anything: here, at one resource for one way in which requests end.
 import { MAX_TRANSACTION_COST } from '@heddle/api/model'
 import { Seeded } from '../seeded.ts'
-import { excess, type Finding, isViolation, RESOURCES, share } from './bound.ts'
+import { BOUND, excess, type Finding, isViolation, RESOURCES, share } from './bound.ts'
 import { slowdown } from './meter.ts'
 import { fit, headroom, mutate, scale } from './mutate.ts'
 import type { Input, Sequence, Single } from './ordinary.ts'
@@ -16,6 +16,8 @@ export interface Report {
   /** How many of the inputs were sequences whose later steps met stored state, with warm and with cold caches. */
   readonly sequences: number
   readonly violations: readonly (Finding & { readonly input: Input })[]
+  /** The slowest step of each kind that stayed within its allowance, but used more than `BOUND.maxCpuMs`. They were measured only once. */
+  readonly aboveTarget: readonly Finding[]
   /** The accepted transaction that used the most CPU time. A single one is measured again. */
   readonly worst: Finding
   /** The largest share of its bound that any kept input used, by kind of request or step. A step may exceed 1 with prepaid work. */
@@ -236,11 +238,15 @@ export class Search {
     const shareOfBound: Record<string, number> = {}
     for (const { finding } of kept)
       shareOfBound[nameOf(finding)] = Math.max(shareOfBound[nameOf(finding)] ?? 0, excess(finding, this.speed))
+    const aboveTarget = [...this.best].flatMap(([niche, { score, finding }]) =>
+      finding.step && niche.endsWith(' time') && score > BOUND.maxCpuMs ? [finding] : [],
+    )
     const worst = measured.sort((a, b) => b.cpuMs - a.cpuMs)[0] ?? slowest.finding
     return {
       inputs: this.inputs,
       sequences: this.sequences,
       violations: this.violations,
+      aboveTarget,
       worst,
       shareOfBound,
       slowdown: this.speed,

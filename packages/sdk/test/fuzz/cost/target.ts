@@ -145,6 +145,7 @@ export class Target {
 
   private async committed(number: number): Promise<string> {
     await this.network.peer(PEER).reach(CHANNEL, number + 1)
+    if (!this.channel.running) throw this.channel.committer.failure
     const block = (await this.network.channel(CHANNEL).block(number))!
     this.stored += block.data[0]!.length
     return model.validationCodeName(block.metadataAt(model.BlockMetadataIndex.TRANSACTIONS_FILTER)[0]!)
