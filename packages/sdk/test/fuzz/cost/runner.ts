@@ -74,7 +74,9 @@ export class Runner {
       const isSettled = warm.at(-1)!.step!.index === 0 || isViolation(warm.at(-1)!, this.speed)
       return isSettled ? warm : [...warm, ...(await this.sequence(input, 'cold', deadline))]
     } catch (error) {
-      if (!(error instanceof TooLargeToBuild)) {
+      // As in Fabric, a majority that defines an unknown validation plugin halts the channel. Any other halt is a fault.
+      const isAgreedHalt = (error as { cause?: { code?: string } }).cause?.code === 'VALIDATION_PLUGIN_UNKNOWN'
+      if (!(error instanceof TooLargeToBuild || isAgreedHalt)) {
         const shape = input.kind === 'sequence' ? input.steps.map(describeStep) : describe(input.request)
         throw new Error(`the network failed at this input: ${shape.join(' / ')}`, { cause: error })
       }
