@@ -1,6 +1,7 @@
 // `npm run fuzz -- cost` runs the search for any length of time.
 import { describe, expect, it } from 'vitest'
 import { MUTANTS, STATE_MUTANTS } from '../../../packages/sdk/test/fuzz/cost/mutants.ts'
+import { BEGINNINGS } from '../../../packages/sdk/test/fuzz/cost/ordinary.ts'
 import type { Report } from '../../../packages/sdk/test/fuzz/cost/search.ts'
 import { checkMutant, mutantProcess } from '../../../packages/testkit/sim/mutations.ts'
 import { Child } from '../../../packages/testkit/src/child.ts'
@@ -34,10 +35,10 @@ describe('the work of a request is bounded by its cost', { timeout: 0 }, () => {
   })
 
   it('the search finds no request that uses more', async () => {
-    const { inputs, sequences, violations } = await search(isFull ? 600 : 50)
+    const { inputs, sequences, violations } = await search(isFull ? 600 : 40)
     expect(violations.map(({ input, ...finding }) => finding)).toEqual([])
-    expect(inputs).toBeGreaterThan(10)
-    expect(sequences).toBeGreaterThan(0)
+    expect(inputs).toBeGreaterThan(20)
+    expect(sequences).toBeGreaterThanOrEqual(BEGINNINGS.length)
   })
 
   it('each mutant still applies to the code', () => {

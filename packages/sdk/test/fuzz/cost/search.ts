@@ -43,6 +43,10 @@ const MIN_TELLING_BYTES = 60_000
 /** An estimate must beat the record by this factor, because measurements are noisy. */
 const RECORD_MARGIN = 1.2
 
+/** The search begins with small requests, which quickly show the ways in which requests can end, and give the slower stages parents. */
+const QUICK_INPUTS = 200
+const QUICK_BYTES = 2 ** 14
+
 const nameOf = ({ kind, step }: Finding): string => (step === undefined ? kind : `${step.name} with ${step.caches} caches`)
 
 export class Search {
@@ -56,7 +60,7 @@ export class Search {
   /** The most of each resource that an input would use at full size, by extrapolation. */
   private readonly records = { cpuMs: 0, heapMiB: 0 }
   private sequences = 0
-  private end = 0
+  private end = Number.POSITIVE_INFINITY
   private inputs = 0
 
   constructor(options: SearchOptions) {
@@ -70,7 +74,12 @@ export class Search {
       const { singles, sequences: all } = await this.runner.start()
       const sequences = all.filter(({ steps }) => only === undefined || steps[0]!.name === only)
       for (const input of singles) await this.consider(input)
+      for (const input of sequences) await this.exploreSequence(input)
       this.end = performance.now() + 1000 * seconds
+      for (let i = 0; i < QUICK_INPUTS && only === undefined && !this.isOver; i++) {
+        const { kind, request } = this.next(singles)
+        await this.consider({ kind, request: fit(structuredClone(request), QUICK_BYTES) })
+      }
       // With a generator of its own, the sweep of sequences has the same order on every machine.
       const [sweptSingles, sweptSequences] = [sweep(singles, this.random), sweepSequences(sequences, new Seeded(seed))]
       const single = (planned?: Single) => (planned ? this.exploreAccepted(planned) : this.explore(this.next(singles)))
