@@ -9,12 +9,17 @@ import { idle, metered, slowdown } from './meter.ts'
 import { scale } from './mutate.ts'
 import { INDEXES, type Input, ordinaryInputs, type Sequence, type Single, type Step } from './ordinary.ts'
 import { Target } from './target.ts'
-import { describe } from './tree.ts'
+import { describe, type Node } from './tree.ts'
 
 /** The network is replaced when its ledger has this size. */
 const MAX_STORED_BYTES = 300 * 2 ** 20
 /** How often a step is made smaller before the member gives up on it. */
 const MAX_SHRINKS = 8
+/** More than the price of a private write to a collection of its own. */
+const MAX_UNITS_PER_WRITE = 128
+
+const writesIn = ({ name, count, fields = [] }: Node): number =>
+  count * (/writes$/i.test(name) ? 1 : fields.reduce((sum, each) => sum + writesIn(each), 0))
 
 async function measured(
   kind: Finding['kind'],
@@ -145,7 +150,9 @@ export class Runner {
       const shape = steps.slice(0, index + 1).map(describeStep)
       const finding = await measured('transaction', request, shape, () => target.broadcast(request))
       const { unitsPerKeyUnit, unitsPerPrivateByte, unitsPerStoredByte } = BOUND.step
-      const paid = finding.units + new EnvelopeView(request).cost.keys * unitsPerKeyUnit + privateBytes * unitsPerPrivateByte
+      // Reads and range queries count toward `keys` too, but need no upkeep.
+      const keyUnits = Math.min(new EnvelopeView(request).cost.keys, writesIn(steps[index]!.request) * MAX_UNITS_PER_WRITE)
+      const paid = finding.units + keyUnits * unitsPerKeyUnit + privateBytes * unitsPerPrivateByte
       const units = Math.ceil(stored.slice(0, index).reduce((sum, bytes) => sum + bytes * unitsPerStoredByte, paid))
       if (finding.outcome === 'VALID') stored[index] = (round + 1) * (request.length + privateBytes)
       findings.push({
