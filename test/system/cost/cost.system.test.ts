@@ -55,6 +55,6 @@ describe('the work of a request is bounded by its cost', { timeout: 0 }, () => {
   if (isFull)
     for (const mutant of MUTANTS)
       it(`the search finds a violation if ${mutant.name}`, async () => {
-        expect((await search(1_800, mutant)).violations).not.toEqual([])
+        expect((await search(1_800, mutant, '--only', 'singles')).violations).not.toEqual([])
       })
 })

@@ -12,7 +12,7 @@ more than ${BOUND.maxCpuMs} ms. It also sends sequences of transactions, in whic
 
   --seconds N  how long to search (60)
   --seed N     the seed of the mutations (random). Runs still differ, because measurements guide the search
-  --only NAME  try only the sequences that begin with one of: ${BEGINNINGS.join(', ')}
+  --only NAME  try only "singles", or the sequences that begin with one of: ${BEGINNINGS.join(', ')}
   --first      end at the first violation
   --json       print the report as JSON
 `
@@ -31,7 +31,8 @@ function readOptions() {
   const [seconds, seed] = [Number(values.seconds ?? 60), Number(values.seed ?? Math.floor(Math.random() * 2 ** 32))]
   if (![seconds, seed].every((each) => Number.isSafeInteger(each) && each >= 0))
     throw new Error('--seconds and --seed must be whole numbers')
-  if (values.only !== undefined && !BEGINNINGS.includes(values.only)) throw new Error(`no sequence begins with ${values.only}`)
+  if (values.only !== undefined && !['singles', ...BEGINNINGS].includes(values.only))
+    throw new Error(`no sequence begins with ${values.only}`)
   return { ...values, seconds, seed }
 }
 

@@ -30,7 +30,7 @@ export interface SearchOptions {
   readonly seed: number
   /** Whether to end at the first violation. */
   readonly stopsEarly: boolean
-  /** Limits the search to the sequences that begin with this transaction. */
+  /** Limits the search to `singles`, or to the sequences that begin with this transaction. */
   readonly only?: string | undefined
   readonly progress: (line: string) => void
 }
@@ -92,7 +92,7 @@ export class Search {
         { kind: 'singles', weight: 1, run: single, spent: 0 },
         { kind: 'sequences', weight: 1, run: sequence, spent: 0 },
         { kind: 'sequences', weight: 2, run: () => sequence(this.takeLarger()), spent: 30_000 },
-      ].filter(({ kind }) => only === undefined || kind === 'sequences')
+      ].filter(({ kind }) => only === undefined || kind === (only === 'singles' ? only : 'sequences'))
       for (let logAt = 0; !this.isOver; ) {
         const started = performance.now()
         const stage = stages.reduce((a, b) => (b.spent < a.spent ? b : a))
