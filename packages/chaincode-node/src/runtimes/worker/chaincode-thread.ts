@@ -11,7 +11,7 @@ import { compact, type LedgerOperation, type LedgerReply, plainError, restoredEr
 import { forEachLine } from './console-lines.ts'
 import { HARD_LIMIT_FACTOR, MemoryMonitor } from './memory-monitor.ts'
 import { packInvocation } from './packed-invocation.ts'
-import { batching, EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
+import { IS_BLOCKED, batching, EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
 
 /** The timeout for loading a module, equal to Fabric's for an invocation. A module may have an endless loop at its top level. */
 const LOAD_TIMEOUT_MS = 30_000
@@ -49,7 +49,7 @@ export class ChaincodeThread {
   private readonly pings = new Set<() => void>()
   private readonly post = batching<ToWorker>((messages) => this.postBatch(messages))
   private count = 0
-  private readonly progress = new Int32Array(new SharedArrayBuffer(8))
+  private readonly progress = new Int32Array(new SharedArrayBuffer(12))
   /** The number of abandoned invocations, which may still hold memory in the thread. */
   private abandoned = 0
   private exitReason: ChaincodeError | undefined
@@ -191,8 +191,13 @@ export class ChaincodeThread {
       this.pings.clear()
     } else if (message[0] === 'operations') this.operate(message[1], message[2])
     else if (message[0] === 'done') this.finish(message[1], message[2], message[3], message[4])
-    else if (message[0] === 'sync') setImmediate(() => this.post(['synced']))
+    else if (message[0] === 'blocked') setImmediate(() => this.unblock())
     else if (message[0] === 'batch') for (const each of message[1]) this.dispatch(each)
+  }
+
+  private unblock(): void {
+    Atomics.store(this.progress, IS_BLOCKED, 0)
+    Atomics.notify(this.progress, IS_BLOCKED)
   }
 
   private finish(

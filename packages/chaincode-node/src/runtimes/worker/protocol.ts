@@ -9,7 +9,6 @@ export type ToWorker =
   | readonly ['invoke', id: number, invocation: PackedInvocation]
   | readonly ['answers', id: number, answers: readonly LedgerReply[]]
   | readonly ['ping']
-  | readonly ['synced']
 
 export type FromWorker =
   | readonly ['ready']
@@ -23,30 +22,35 @@ export type FromWorker =
       error: PlainError | undefined,
     ]
   | readonly ['pong']
-  // Asks for `synced`, once the host has dealt with all earlier messages.
-  | readonly ['sync']
+  // The thread is blocked until the host has dealt with all earlier messages, and clears IS_BLOCKED.
+  | readonly ['blocked']
   | readonly ['batch', messages: readonly FromWorker[]]
+
+type Batcher<T> = ((message: T) => void) & { flush(): void }
 
 /**
  * Returns a function that collects messages and passes them to `send` together, in a microtask. A message between threads
  * costs far more than its content, and under load invocations proceed in groups.
+ *
+ * @param ready returns a promise for the moment at which to send, if that is later
  */
-export function batching<T>(send: (messages: readonly T[]) => void): (message: T) => void {
+export function batching<T>(send: (messages: readonly T[]) => void, ready = () => Promise.resolve()): Batcher<T> {
   let queued: T[] = []
   const flush = (): void => {
     const messages = queued
     queued = []
-    send(messages)
+    if (messages.length > 0) send(messages)
   }
-  return (message) => {
-    if (queued.push(message) === 1) void Promise.resolve().then(flush)
-  }
+  const add = (message: T): void => void (queued.push(message) === 1 && ready().then(flush))
+  return Object.assign(add, { flush })
 }
 
 /** The index in `progress` of the last invocation that the thread started. */
 export const LAST_STARTED = 0
 /** The index in `progress` of the invocation that called `process.exit`: -1 if other code did, and 0 if none did. */
 export const EXITED_BY = 1
+/** The index in `progress` that is 1 while the thread waits for the host. */
+export const IS_BLOCKED = 2
 
 /** The data with which a worker is started. */
 export interface WorkerSetup {

@@ -1,14 +1,13 @@
 import { parentPort, workerData } from 'node:worker_threads'
-import type { ChaincodeResponse, Invocation } from '@heddle/api/chaincode-runtime'
-import { Mutex } from '@heddle/api/internal/concurrency/mutex'
+import type { Invocation } from '@heddle/api/chaincode-runtime'
 import type { LoadedChaincode } from '../../shim/chaincode.ts'
-import { compact, type LedgerOperation, plainError } from '../../shim/ledger-messages.ts'
+import { compact, plainError } from '../../shim/ledger-messages.ts'
 import { loadChaincode } from '../../shim/load-module.ts'
 import { RemoteLedger } from '../../shim/remote-ledger.ts'
 import { runInvocation } from '../../shim/run-invocation.ts'
 import { StrayErrors } from '../../shim/stray-errors.ts'
 import { unpackInvocation } from './packed-invocation.ts'
-import { batching, EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
+import { IS_BLOCKED, batching, EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
 
 /** A response of this size is posted alone. */
 const LARGE_RESPONSE_BYTES = 1024 * 1024
@@ -16,10 +15,9 @@ const LARGE_RESPONSE_BYTES = 1024 * 1024
 const setup = workerData as WorkerSetup
 const port = parentPort!
 const post = (message: FromWorker): void => port.postMessage(message)
-const postInBatch = batching(postBatch)
+let receiving = Promise.resolve()
+const postInBatch = batching(postBatch, () => receiving)
 const running = new Map<number, RemoteLedger>()
-const largeResponses = new Mutex()
-let onSynced: (() => void) | undefined
 const strays = new StrayErrors(setup.name)
 
 process.on('exit', () => Atomics.store(setup.progress, EXITED_BY, strays.current ?? -1))
@@ -34,14 +32,23 @@ function postBatch(messages: readonly Extract<FromWorker, readonly ['operations'
   }
 }
 
-/** Posts one large response at a time, so that the host can refuse a caller's excess before all of it has been copied. */
-function postLarge(id: number, operations: readonly LedgerOperation[], response: ChaincodeResponse): Promise<void> {
-  return largeResponses.run(async () => {
-    const payload = new Uint8Array(response.payload)
-    port.postMessage(['done', id, operations, { ...response, payload }, undefined] satisfies FromWorker, [payload.buffer])
-    post(['sync'])
-    await new Promise<void>((resolve) => (onSynced = resolve))
-  })
+/** Hands a large response over and waits for the host, which can then refuse a caller's excess before more of it is produced. */
+function postLarge(message: FromWorker, payload: Uint8Array): void {
+  postInBatch.flush()
+  port.postMessage(message, [payload.buffer as ArrayBuffer])
+  Atomics.store(setup.progress, IS_BLOCKED, 1)
+  post(['blocked'])
+  Atomics.wait(setup.progress, IS_BLOCKED, 1)
+}
+
+async function receive(chaincode: LoadedChaincode, messages: readonly ToWorker[]): Promise<void> {
+  for (const message of messages) {
+    if (message[0] === 'invoke') void run(chaincode, message[1], unpackInvocation(message[2]))
+    else if (message[0] === 'answers') running.get(message[1])?.receive(message[2])
+    else post(['pong'])
+    // Each invocation goes as far as it can before the next. In lockstep, all of them would hold their responses at the same time.
+    if (messages.length > 1) await new Promise((resolve) => process.nextTick(resolve))
+  }
 }
 
 async function run(chaincode: LoadedChaincode, id: number, invocation: Invocation): Promise<void> {
@@ -50,8 +57,9 @@ async function run(chaincode: LoadedChaincode, id: number, invocation: Invocatio
   Atomics.store(setup.progress, LAST_STARTED, id)
   try {
     const { status, message, payload } = await strays.run(id, () => runInvocation(chaincode, invocation, ledger, setup.mspId))
-    if (payload.length >= LARGE_RESPONSE_BYTES) await postLarge(id, ledger.finish(), { status, message, payload })
-    else postInBatch(['done', id, ledger.finish(), { status, message, payload: compact(payload) }, undefined])
+    const done = ['done', id, ledger.finish(), { status, message, payload: compact(payload) }, undefined] as const
+    if (payload.length < LARGE_RESPONSE_BYTES) postInBatch(done)
+    else postLarge(done, done[3].payload)
   } catch (error) {
     postInBatch(['done', id, [], undefined, plainError(error)])
   }
@@ -62,12 +70,7 @@ try {
   const source = setup.export === undefined ? {} : { export: setup.export }
   const chaincode = await loadChaincode(setup.name, { kind: 'module', url: setup.url, ...source })
   port.on('message', (messages: readonly ToWorker[]) => {
-    for (const message of messages) {
-      if (message[0] === 'invoke') void run(chaincode, message[1], unpackInvocation(message[2]))
-      else if (message[0] === 'answers') running.get(message[1])?.receive(message[2])
-      else if (message[0] === 'synced') onSynced?.()
-      else post(['pong'])
-    }
+    receiving = receive(chaincode, messages)
   })
   strays.catchExceptions()
   post(['ready'])
