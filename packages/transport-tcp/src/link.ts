@@ -3,11 +3,11 @@ import {
   type Admission,
   type Admitted,
   type Handlers,
-  type QueuedTurn,
+ 
   requestScheduler,
   TransportError,
 } from '@heddle/api/transport'
-import { type Clock, messageOf, microtask, type Timer } from '@heddle/api/utilities'
+import { type QueuedTurn, type Clock, messageOf, microtask, type Timer } from '@heddle/api/utilities'
 import { type CallerBudgets, tenantOf } from './caller-budgets.ts'
 import { FailureDetector } from './failure-detector.ts'
 import { encodeFrame, type Frame, FrameError, type FrameReader, FrameType, type Hello, MAX_FRAME_BYTES } from './frame.ts'

@@ -1,5 +1,5 @@
 import { totalmem } from 'node:os'
-import { ConfigError } from '../config/errors.ts'
+import { ConfigError } from './errors.ts'
 
 /** The memory for which the full default budgets are sized. */
 const FULL_BUDGETS_BYTES = 4 * 2 ** 30

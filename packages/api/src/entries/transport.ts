@@ -9,7 +9,7 @@ export type { Admission, Admitted, Claim, Credentials } from '../ports/admission
 export { definePlugin, type PluginContext, type PluginFactory } from '../ports/plugin.ts'
 export type { RemoteNode, Route, Transport } from '../ports/transport.ts'
 export type { RemoteTransport, TransportOptions, TransportProvider } from '../ports/transport-provider.ts'
-export { type EventLoop, type FairScheduler, type QueuedTurn, requestScheduler } from '../transport/fair-scheduler.ts'
+export { type EventLoop, type FairScheduler, requestScheduler } from '../transport/fair-scheduler.ts'
 export { Handlers, type MessageHandler, type RequestHandler, type StreamHandler, serviceKey } from '../transport/handlers.ts'
 export { type HubOptions, type InProcessHub, inProcessHub } from '../transport/in-process-transport.ts'
 export { TransportError } from '../transport/transport-errors.ts'

@@ -9,7 +9,7 @@ export interface Pressure {
 }
 
 /** Something that holds resources for callers, and can take them back. */
-export interface Sheddable {
+interface Sheddable {
   /**
    * Ends the calls or connections that the current pressure leaves no room for.
    *

@@ -1,7 +1,7 @@
 import { openSync, readSync } from 'node:fs'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { memoryLimit } from '@heddle/api/internal/environment/memory-limit'
+import { memoryLimit } from '@heddle/api/internal/config/memory-limit'
 import { type OverloadMonitor, overload } from '@heddle/api/internal/transport/overload'
 import { countRefusal } from '@heddle/api/transport'
 import type { Logger, Metrics } from '@heddle/api/utilities'
