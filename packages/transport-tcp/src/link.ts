@@ -1,13 +1,6 @@
 import type { TLSSocket } from 'node:tls'
-import {
-  type Admission,
-  type Admitted,
-  type Handlers,
- 
-  requestScheduler,
-  TransportError,
-} from '@heddle/api/transport'
-import { type QueuedTurn, type Clock, messageOf, microtask, type Timer } from '@heddle/api/utilities'
+import { type Admission, type Admitted, type Handlers, requestScheduler, TransportError } from '@heddle/api/transport'
+import { type Clock, messageOf, microtask, type QueuedTurn, type Timer } from '@heddle/api/utilities'
 import { type CallerBudgets, tenantOf } from './caller-budgets.ts'
 import { FailureDetector } from './failure-detector.ts'
 import { encodeFrame, type Frame, FrameError, type FrameReader, FrameType, type Hello, MAX_FRAME_BYTES } from './frame.ts'

@@ -44,7 +44,9 @@ describe('a network with three Raft consenters', { timeout: 0 }, () => {
       expect((await runFlood(await open(), mutant.flood, { minMs: 3000, maxMs: 20_000 })).violation).toBeUndefined()
     })
 
-  it('takes back a restarted consenter and revokes a key while an outsider floods it from the same address', { tags: 'extended' }, async () => {
+  it('takes back a restarted consenter and revokes a key while an outsider floods it from the same address', {
+    tags: 'extended',
+  }, async () => {
     const network = await open()
     const [, restarted = '', stopped = ''] = network.orderers
     await using stolen = await network.connectAs('stolen')

@@ -1,9 +1,9 @@
 // Node reads and parses all that an HTTP/2 connection has sent before it turns to anything else, and accepts only one new connection in each
 // turn of the event loop. HTTP/2's own flow control therefore has to keep a flood from making those turns long.
 
-import { type QueuedTurn } from '@heddle/api/utilities'
 import type { ServerHttp2Session } from 'node:http2'
 import { requestScheduler } from '@heddle/api/transport'
+import { type QueuedTurn } from '@heddle/api/utilities'
 import { type Caller, isIdentified } from './call-limiter.ts'
 import {
   ANONYMOUS_WINDOWS_BYTES,

@@ -11,7 +11,7 @@ import { compact, type LedgerOperation, type LedgerReply, plainError, restoredEr
 import { forEachLine } from './console-lines.ts'
 import { HARD_LIMIT_FACTOR, MemoryMonitor } from './memory-monitor.ts'
 import { packInvocation } from './packed-invocation.ts'
-import { IS_BLOCKED, batching, EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
+import { batching, EXITED_BY, type FromWorker, IS_BLOCKED, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
 
 /** The timeout for loading a module, equal to Fabric's for an invocation. A module may have an endless loop at its top level. */
 const LOAD_TIMEOUT_MS = 30_000

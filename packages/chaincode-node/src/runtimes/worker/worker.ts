@@ -7,7 +7,7 @@ import { RemoteLedger } from '../../shim/remote-ledger.ts'
 import { runInvocation } from '../../shim/run-invocation.ts'
 import { StrayErrors } from '../../shim/stray-errors.ts'
 import { unpackInvocation } from './packed-invocation.ts'
-import { IS_BLOCKED, batching, EXITED_BY, type FromWorker, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
+import { batching, EXITED_BY, type FromWorker, IS_BLOCKED, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
 
 /** A response of this size is posted alone. */
 const LARGE_RESPONSE_BYTES = 1024 * 1024
