@@ -95,8 +95,9 @@ class CallPool {
   private isOverLimit(): boolean {
     const { leases } = this
     leases.limit = this.limit * (this.isAnonymous ? overload.anonymousFraction : overload.memberFraction)
-    // While the event loop is late, no organization may borrow what the others leave unused.
-    return leases.used > leases.limit || (overload.pressure.delay > 1 && !this.isAnonymous && leases.hasBorrower)
+    if (leases.used > leases.limit) return true
+    // While the event loop is late, no organization may borrow much of what the others leave unused.
+    return overload.pressure.delay > 1 && !this.isAnonymous && leases.used > leases.limit / 2 && leases.hasBorrower
   }
 }
 

@@ -1,7 +1,7 @@
 // libp2p acknowledges data as soon as it arrives, handles all of it at once, and queues replies without limit. It has no options
 // against that, so this file works on its internals.
 import { setImmediate } from 'node:timers'
-import { EvictingPool, FairQueue, type Tenant } from '@heddle/api/utilities'
+import { FairQueue, RequestBudget, type Tenant } from '@heddle/api/utilities'
 import { COPY_BELOW_BYTES, FRAME_WORK_BYTES, MAX_NEGOTIATION_WRITES, PIECE_BYTES, TURN_WORK_BYTES } from '../limits/limits.ts'
 import type { Link } from '../network.ts'
 import { type ByteList, type Layer, muxerOf } from './muxer.ts'
@@ -43,7 +43,7 @@ export function limitNegotiation(layer: Pick<Layer, 'send' | 'abort'>, isNegotia
  * should handle, the sockets are paused and organizations take turns.
  */
 export class ConnectionBudget {
-  private readonly pool: EvictingPool
+  private readonly memory: RequestBudget
   private readonly waiting = new FairQueue<() => void>()
   /** The functions that measure the connections that were active in this turn. */
   private readonly active = new Set<() => void>()
@@ -51,21 +51,22 @@ export class ConnectionBudget {
   private workBytes = 0
 
   constructor(limitBytes: number) {
-    this.pool = new EvictingPool(limitBytes, 'oldest')
+    this.memory = new RequestBudget(limitBytes)
   }
 
   add(link: CountedLink): void {
     const muxer = muxerOf(link.connection)!
     const encrypted = muxer.maConn
     const raw = encrypted.stream
-    let lease: { release(): void } | undefined
+    const caller = { tenant: link.owner }
+    const reservation = this.memory.reserve(caller, () => link.close())
     const measure = (): void => {
-      lease?.release()
+      caller.tenant = link.owner
       const buffered = [raw, encrypted, ...muxer.streams].reduce((sum, layer) => sum + heldBy(layer), 0)
       const incomplete = sizeOf(encrypted.decoder.buffer) + sizeOf(muxer.decoder.buffer)
-      if (link.isOpen) lease = this.pool.hold(link.owner, buffered + incomplete, () => link.close())
+      if (link.isOpen) reservation.resize(buffered + incomplete)
     }
-    link.onClose(() => lease?.release())
+    link.onClose(() => reservation.release())
 
     const onData = raw.onData.bind(raw)
     raw.onData = (data) => {
