@@ -12,6 +12,10 @@ export class EvictingPool {
     this.tie = tie
   }
 
+  get limit(): number {
+    return this.pool.limit
+  }
+
   /** @param onEvicted called once if the lease is taken away, possibly before this method returns */
   hold(tenant: Tenant, weight: number, onEvicted: () => void): Lease<unknown> {
     const lease = this.pool.add(tenant, weight, onEvicted)

@@ -24,9 +24,15 @@ function accept(limit: ConnectionLimit, given: { remoteAddress?: string; bytesRe
 
 it('keeps a handshake in progress while its address opens any number of silent sockets', () => {
   const limit = new ConnectionLimit(8)
-  const answered = accept(limit, { bytesWritten: 1_000 })
+  const answered = Object.assign(accept(limit), { bytesWritten: 1_000 })
   const silent = Array.from({ length: 100 }, () => accept(limit))
   expect([answered, ...silent].filter(({ destroyed }) => !destroyed)).toEqual([answered, ...silent.slice(-7)])
+})
+
+it('closes only the oldest when a large limit is full of answered connections', () => {
+  const limit = new ConnectionLimit(8_192)
+  const sockets = Array.from({ length: 8_193 }, () => Object.assign(accept(limit), { bytesWritten: 1_000 }))
+  expect(sockets.flatMap(({ destroyed }, i) => (destroyed ? i : []))).toEqual([0])
 })
 
 describe('under pressure', () => {

@@ -55,6 +55,7 @@ export class ConnectionLimit {
       const connection = connections.open.get(keyOf(request.socket))
       if (connection === undefined || ++connection.requests > MAX_PIPELINED_REQUESTS) return void request.socket.destroy()
       response.once('close', () => connection.requests--)
+      connection.received(request.rawHeaders.reduce((sum, { length }) => sum + length, request.url!.length))
       const handle = (): void => {
         for (const handler of handlers) if (!request.socket.destroyed) handler.call(server, request, response)
       }
@@ -71,7 +72,9 @@ export class ConnectionLimit {
     this.open.set(key, connection)
     socket.once('close', () => connection.release())
     overload.watch(this)
-    connection.countAsAnonymous('silent')
+    // An eviction may follow, and a socket has no event for its first write.
+    if (this.open.size > this.pools.anonymous.limit) for (const each of this.open.values()) each.updateStage()
+    connection.updateStage()
     return connection
   }
 
@@ -86,6 +89,7 @@ export class ConnectionLimit {
     const decay = 0.5 ** (elapsedMs / OVERHEAD_HALF_LIFE_MS)
     for (const connection of this.open.values())
       if (connection.hasMuchOverhead(decay) && pressure > (connection.isIdentified ? 1 : 0)) connection.close()
+      else connection.updateStage()
     const shrunk = (limit: number, fraction: number): number => Math.max(limit * fraction, Math.min(limit, MIN_CONNECTIONS))
     this.pools.anonymous.setLimit(shrunk(this.limit, overload.anonymousFraction))
     this.pools.members.setLimit(shrunk(this.memberLimit, overload.memberFraction))
@@ -101,6 +105,7 @@ class Connection implements LimitedConnection {
   /** The unanswered requests of HTTP/1. */
   requests = 0
   private lease: Lease<unknown> | undefined
+  private stage: 'silent' | 'answered' | undefined
   private isReleased = false
   private overheadBytes = 0
   private measuredBytes = 0
@@ -115,11 +120,13 @@ class Connection implements LimitedConnection {
    * Sockets can be opened much faster than handshakes complete. The connections of an address that the server has answered therefore
    * have a share of their own, from which silent ones cannot evict them.
    */
-  countAsAnonymous(stage: 'silent' | 'answered'): void {
-    const onEvicted = () =>
-      stage === 'silent' && this.socket.bytesWritten > 0 ? this.countAsAnonymous('answered') : this.close()
-    const lease = this.pools.anonymous.hold({ mspId: this.socket.remoteAddress ?? '', id: stage }, 1, onEvicted)
-    if (lease.weight > 0) this.lease = lease
+  updateStage(): void {
+    if (this.stage === 'answered' || this.isIdentified || this.isReleased) return
+    const stage = this.socket.bytesWritten > 0 ? 'answered' : 'silent'
+    if (stage === this.stage) return
+    this.stage = stage
+    this.lease?.release()
+    this.lease = this.pools.anonymous.hold({ mspId: this.socket.remoteAddress ?? '', id: stage }, 1, () => this.close())
   }
 
   identify(owner: Tenant): void {

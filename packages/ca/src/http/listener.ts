@@ -52,6 +52,7 @@ export class Listener {
   private readonly handshakes = new Map<string, Socket>()
   /** Requests in flight, shared between addresses and then between connections. */
   private readonly requests: FairPool
+  private readonly connections: ConnectionLimit
   private readonly memory = new RequestBudget(scaledToMemory(MAX_PENDING_BYTES))
 
   private constructor(deps: ListenerDeps, tls: ListenerTls) {
@@ -80,7 +81,7 @@ export class Listener {
         response.destroy()
       })
     })
-    ConnectionLimit.of(server, limits.connections)
+    this.connections = ConnectionLimit.of(server, limits.connections)
     server.on('tlsClientError', (error) => logger.debug({ err: error }, 'a TLS handshake failed'))
   }
 
@@ -145,6 +146,7 @@ export class Listener {
     socket.once('close', drop)
     reservation.resize(headBytes)
     readBody(request, this.deps.limits.bodyBytes, (bytes) => reservation.resize(headBytes + bytes)).then((body) => {
+      this.connections.find(socket)?.received(body.length)
       reservation.resize(0)
       reservation.inTurn(headBytes + body.length, () => {
         socket.off('close', drop)

@@ -64,7 +64,7 @@ export const MAX_BATCH_RECORDS = 256
 export const MAX_FOLLOW_UP_BYTES = 1024
 
 /**
- * The streams that a new connection may have, which is what HTTP/2 clients assume until they are told. A connection that uses half of its
+ * The streams that a new connection may have, which is the least that RFC 9113 recommends. A connection that uses half of its
  * streams gets more, in steps and in its caller's turn. Otherwise each new connection could start thousands of calls at once.
  */
 export const INITIAL_STREAMS = 100

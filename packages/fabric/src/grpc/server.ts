@@ -24,7 +24,7 @@ import { createScreenedServer } from '@heddle/identity-x509/tls'
 import { type BridgeHost, countRefusal } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
-import { type Caller, CallLimiter } from './call-limiter.ts'
+import { type Caller, CallLimiter, isIdentified } from './call-limiter.ts'
 import { peekClientHello } from './client-hello.ts'
 import { ConnectionWindows, grantStreams } from './flow-control.ts'
 import { Http2Call, resetAfterLinger } from './http2-call.ts'
@@ -102,6 +102,8 @@ export class GrpcServer {
         maxHeaderListSize: MAX_HEADER_BYTES,
         enablePush: false,
       },
+      // A client may open all its streams before it has read the settings. Those beyond the limit are refused, and gRPC retries them.
+      maxSessionInvalidFrames: DEFAULT_LIMITS.streamsPerConnection,
       maxSessionMemory: SESSION_MEMORY_MB,
       streamResetBurst: RESET_BURST,
       streamResetRate: RESETS_PER_SECOND,
@@ -266,8 +268,10 @@ export class GrpcServer {
       stream.on('error', () => {})
       return
     }
-    // A flood of headers has no data that would make the process measure itself.
-    context.connection.received(0)
+    // Compression lets a client repeat large headers for a few bytes, so an outsider's headers do not excuse any of its traffic.
+    let headerBytes = 0
+    if (isIdentified(context.caller)) for (const name in headers) headerBytes += headers[name]!.length
+    context.connection.received(headerBytes)
     const rejection = this.rejection(headers, method, context.caller)
     if (rejection !== undefined || method === undefined) {
       this.refuse(stream, rejection ?? UNKNOWN_METHOD, context)
