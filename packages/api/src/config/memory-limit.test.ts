@@ -23,7 +23,7 @@ it.each([
 
 it.each([
   ['1GiB', 200],
-  ['512MiB', 100],
+  ['0.5GiB', 100],
   ['64MiB', 100],
 ])('scales a budget of 800 in %s to %d', (variable, expected) => {
   vi.stubEnv('HEDDLE_MEMORY_LIMIT', variable)

@@ -17,8 +17,8 @@ export function memoryLimit(): number {
   const system = Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY)
   const given = process.env.HEDDLE_MEMORY_LIMIT
   if (!given) return system
-  const [, amount, unit] = /^([1-9]\d*(?:\.\d+)?) ?([MG])iB?$/.exec(given) ?? []
-  if (amount === undefined) {
+  const [, amount, unit] = /^(\d+(?:\.\d+)?) ?([MG])iB?$/.exec(given) ?? []
+  if (!(Number(amount) > 0)) {
     const problem = { path: 'HEDDLE_MEMORY_LIMIT', message: `expected a size such as 768MiB or 2GiB, but found '${given}'` }
     throw new ConfigError('CONFIG_INVALID', `${problem.path}: ${problem.message}`, { problems: [problem] })
   }

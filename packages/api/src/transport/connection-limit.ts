@@ -4,7 +4,7 @@ import { EvictingPool } from '../concurrency/evicting-pool.ts'
 import type { Lease } from '../concurrency/fair-pool.ts'
 import type { Tenant } from '../concurrency/fair-queue.ts'
 import { FRAMING_BYTES, MAX_OVERHEAD_BYTES, MAX_PIPELINED_REQUESTS, MIN_CONNECTIONS, OVERHEAD_HALF_LIFE_MS } from './limits.ts'
-import { overload } from './overload.ts'
+import { fractionAt, overload } from './overload.ts'
 
 /** A connection that a {@link ConnectionLimit} counts. */
 export interface LimitedConnection {
@@ -91,8 +91,8 @@ export class ConnectionLimit {
       if (connection.hasMuchOverhead(decay) && pressure > (connection.isIdentified ? 1 : 0)) connection.close()
       else connection.updateStage()
     const shrunk = (limit: number, fraction: number): number => Math.max(limit * fraction, Math.min(limit, MIN_CONNECTIONS))
-    this.pools.anonymous.setLimit(shrunk(this.limit, overload.anonymousFraction))
-    this.pools.members.setLimit(shrunk(this.memberLimit, overload.memberFraction))
+    this.pools.anonymous.setLimit(shrunk(this.limit, fractionAt(pressure)))
+    this.pools.members.setLimit(shrunk(this.memberLimit, fractionAt(overload.pressure.memory - 1)))
     return this.open.size > 0
   }
 }

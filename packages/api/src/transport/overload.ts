@@ -29,7 +29,8 @@ export interface OverloadMonitor {
 /** The fraction of a limit that is left at the highest pressure. It is not 0, so that modest callers are always served. */
 const MIN_FRACTION = 1 / 8
 
-const fractionAt = (pressure: number): number => MIN_FRACTION ** Math.min(1, Math.max(0, pressure))
+/** Returns the fraction of a limit that is left, which falls as the pressure goes from 0 to 1. */
+export const fractionAt = (pressure: number): number => MIN_FRACTION ** Math.min(1, Math.max(0, pressure))
 
 /**
  * Passes the measured pressure on to the budgets and connection limits of all servers, which shrink with it. The model is Envoy's
@@ -39,10 +40,6 @@ class OverloadManager {
   /** Undefined in an application's process, whose size and delays say nothing about the callers of a node. There is then no pressure. */
   monitor: OverloadMonitor | undefined
   pressure: Pressure = { memory: 0, delay: 0 }
-  /** The fraction of each limit that anonymous callers may use now. */
-  anonymousFraction = 1
-  /** The same for members. Delay does not reduce it, because the node's own commits cause delay too. */
-  memberFraction = 1
   private readonly watched = new Set<Sheddable>()
 
   /** Includes something in the shedding, until it reports that it holds nothing. */
@@ -53,8 +50,6 @@ class OverloadManager {
   /** Takes a new measurement, and sheds accordingly. */
   update(pressure: Pressure, elapsedMs: number): void {
     this.pressure = pressure
-    this.anonymousFraction = fractionAt(Math.max(pressure.memory, pressure.delay))
-    this.memberFraction = fractionAt(pressure.memory - 1)
     for (const each of this.watched) if (!each.shed(elapsedMs)) this.watched.delete(each)
   }
 }

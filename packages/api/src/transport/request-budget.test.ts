@@ -26,8 +26,8 @@ function setUp(units: number) {
     return reservation
   }
   /** Resolves once the work has started. */
-  const run = async (name: string, size: number) => {
-    const [started, work, reservation] = [Promise.withResolvers<void>(), Promise.withResolvers<void>(), open(name)]
+  const run = async (name: string, size: number, caller = { tenant: tenantOf(name) }) => {
+    const [started, work, reservation] = [Promise.withResolvers<void>(), Promise.withResolvers<void>(), open(name, caller)]
     const start = () => {
       started.resolve()
       return work.promise
@@ -85,6 +85,23 @@ describe('RequestBudget', () => {
     expect(hold('A1', 10).isReleased).toBe(false)
   })
 
+  it('evicts a call that has started but only waits', async () => {
+    const { evicted, hold, run } = setUp(10)
+    for (const size of [8, 2]) (await run('A1', size)).reservation.markWaiting()
+    hold('A2', 5)
+    expect(evicted).toEqual(['A1'])
+  })
+
+  it('ends a running call whose anonymous caller turns out to be above its share', async () => {
+    const { evicted, run } = setUp(10)
+    await run('A1', 8)
+    const caller = { tenant: tenantOf('?1') }
+    const { reservation } = await run('?1', 8, caller)
+    caller.tenant = tenantOf('A1')
+    reservation.resize(0)
+    expect(evicted).toEqual(['?1'])
+  })
+
   it('stays within its limit, and has all of it again when the calls have ended', () => {
     const step = fc.tuple(fc.constantFrom('A1', 'A2', 'B1', 'C1'), fc.integer({ min: 1, max: 30 }))
     fc.assert(
@@ -129,9 +146,10 @@ describe('under pressure', () => {
     hold('A1', 20)
     hold('A2', 20)
     hold('B1', 40).resize(0)
+    hold('?1', 40)
     expect(evicted).toEqual([])
     hold('A2', 1)
-    hold('?1', 20)
+    hold('?2', 1)
     expect(evicted).toEqual(['A2', '?1'])
   })
 })

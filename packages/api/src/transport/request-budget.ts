@@ -3,7 +3,7 @@ import type { Tenant } from '../concurrency/fair-queue.ts'
 import { InFlightSet } from '../concurrency/in-flight.ts'
 import { type QueuedTurn, requestScheduler } from './fair-scheduler.ts'
 import { CALL_BYTES, LEASES_PER_SEARCH, MESSAGE_BYTES } from './limits.ts'
-import { overload } from './overload.ts'
+import { fractionAt, overload } from './overload.ts'
 
 /** The sender of a call. Its tenant may change while the call is open. */
 export interface BudgetCaller {
@@ -29,6 +29,8 @@ export interface Reservation {
    * @param workBytes the size of the data that the turn is charged for. Default: `bytes`.
    */
   inTurn(bytes: number, start: () => unknown, workBytes?: number): void
+  /** Declares that the call's work only waits, and stops when the call ends. The call can then be evicted although it has started. */
+  markWaiting(): void
   /** Ends the call, and drops the messages that wait. */
   release(): void
 }
@@ -94,10 +96,11 @@ class CallPool {
 
   private isOverLimit(): boolean {
     const { leases } = this
-    leases.limit = this.limit * (this.isAnonymous ? overload.anonymousFraction : overload.memberFraction)
+    const { memory, delay } = overload.pressure
+    leases.limit = this.limit * fractionAt(this.isAnonymous ? memory : memory - 1)
     if (leases.used > leases.limit) return true
-    // While the event loop is late, no organization may borrow much of what the others leave unused.
-    return overload.pressure.delay > 1 && !this.isAnonymous && leases.used > leases.limit / 2 && leases.hasBorrower
+    // Delay closes only the upper half, because the node's own commits cause delay too, and a member's first request is anonymous.
+    return leases.used > this.limit / 2 && (this.isAnonymous ? delay > 0 : delay > 1 && leases.hasBorrower)
   }
 }
 
@@ -113,6 +116,7 @@ class CallReservation implements Reservation {
   private messages: InFlightSet<Message> | undefined
   /** The turn of the oldest message. The scheduler refers only to this reservation, and never to a message. */
   private turn: QueuedTurn | undefined
+  private isWaiting = false
   private heldBytes = 0
   private waitingBytes = 0
   private runningBytes = 0
@@ -128,7 +132,15 @@ class CallReservation implements Reservation {
 
   /** Ending a call that only runs would free nothing, and would leave its caller unsure of the outcome. */
   get isEvictable(): boolean {
-    return !this.isReleased && (this.runningBytes === 0 || this.heldBytes + this.waitingBytes > 0)
+    return !this.isReleased && (!this.isWorking || this.heldBytes + this.waitingBytes > 0)
+  }
+
+  private get isWorking(): boolean {
+    return this.runningBytes > 0 && !this.isWaiting
+  }
+
+  markWaiting(): void {
+    this.isWaiting = true
   }
 
   resize(bytes: number): void {
@@ -154,7 +166,7 @@ class CallReservation implements Reservation {
   }
 
   evict(): void {
-    if (!this.isEvictable) return
+    if (this.isReleased) return
     this.release()
     this.onEvicted()
   }
@@ -184,7 +196,7 @@ class CallReservation implements Reservation {
 
   private account(): void {
     const { lease } = this
-    if (this.isReleased && this.runningBytes === 0) return void lease?.release()
+    if (this.isReleased && !this.isWorking) return void lease?.release()
     const { tenant, origin = tenant } = this.caller
     const pool = tenant.mspId === '' ? this.pools.anonymous : this.pools.members
     const owner = tenant.mspId === '' ? origin : tenant
@@ -196,6 +208,7 @@ class CallReservation implements Reservation {
       this.lease = pool.leases.add(owner, weight, this)
       this.tenant = tenant
     }
+    // This also ends a running call whose caller turns out to be above its share. Otherwise new connections could fill the budget without end.
     if (hasGrown && !pool.makeRoom(owner)) this.evict()
   }
 }

@@ -43,7 +43,7 @@ export interface Call {
   /**
    * Charges this call, and later calls on its connection, to a client whose signature has been verified.
    *
-   * @throws GrpcStatus if that client has used its share of the method's active calls
+   * @throws GrpcStatus if that client has used its share of the method's active calls or of the memory, or if a unary call has ended
    */
   identify(client: Tenant): void
   /**

@@ -154,10 +154,12 @@ export abstract class ServerCall implements Call {
 
   identify(client: Tenant): void {
     this.setCaller(client)
+    if (this.isHandling && this.ended) throw canceledError()
     if (this.isHandling && !this.activate()) throw this.overLimit()
   }
 
   markWaiting(client: Tenant): void {
+    this.memory.markWaiting()
     this.setCaller(client)
     if (this.ended) return
     this.slot?.release()

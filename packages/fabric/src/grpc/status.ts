@@ -45,7 +45,7 @@ export class GrpcStatus extends Error {
   }
 }
 
-/** How the status of an evicted unary call begins. Its handler has not run, so the client can safely retry. */
+/** How the status of an evicted unary call begins. Such a call has had no effect, so the client can safely retry. */
 export const SHED = 'SERVICE_OVERLOADED: the server has dropped the request, so retry later'
 
 export function unknownMethod(path: string): GrpcStatus {

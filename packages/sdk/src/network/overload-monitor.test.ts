@@ -46,11 +46,11 @@ it('reports and logs a process that is too large for its limit, until it is stop
     expect(metrics.value('heddle_overload_pressure', { resource: 'memory' })).toBe(2)
     expect(warn).toHaveBeenCalledOnce()
   }
-  expect(overload.memberFraction).toBe(1)
+  expect(overload.pressure.memory).toBe(0)
 })
 
 it("does not measure an application's process", async () => {
   vi.stubEnv('HEDDLE_MEMORY_LIMIT', '8MiB')
   await using _ = await createNetwork({ organizations: ['Org1'] })
-  expect([overload.monitor, overload.anonymousFraction]).toEqual([undefined, 1])
+  expect([overload.monitor, overload.pressure.memory]).toEqual([undefined, 0])
 })
