@@ -2,13 +2,14 @@
 
 import { type QueryReadsMerkleSummary, RangeQueryInfo } from './messages/kv-rwset.ts'
 import { decoded } from './protobuf/errors.ts'
+import { defaultDecodeLimits } from './protobuf/limits.ts'
 import { MAX_TRANSACTION_RANGE_KEYS, RANGE_MERKLE_DEGREE } from './protocol-limits.ts'
 
 /** Reading and hashing a key. Two queries with the most results that a chaincode can get fit into one transaction. */
 const KEY = 4
-/** Hashing a key of 64 KiB. Overlapping ranges multiply the work that a few long keys cause, so their keys all have this price. */
-const LONGEST_KEY = 100
-/** The number of summarized ranges that may contain the same key at the ordinary price. */
+/** Reading and hashing a key of 64 KiB. Overlapping ranges multiply the work that a few long or many deleted keys cause. */
+const LONGEST_KEY = 500
+/** The number of summarized ranges that may contain the same key at the ordinary price. The keys of further ones have the price of the longest. */
 const MAX_OVERLAP = 8
 /**
  * The cost is computed for unauthenticated envelopes, so one with more summaries, or with more strings and messages, has the highest price without
@@ -16,6 +17,7 @@ const MAX_OVERLAP = 8
  */
 export const MAX_SUMMARIES = 5_000
 const MAX_CONTENTS = 600_000
+const SUMMARY_LIMITS = { ...defaultDecodeLimits, maxElements: RANGE_MERKLE_DEGREE + 1 }
 const HIGHEST_PRICE = MAX_TRANSACTION_RANGE_KEYS * LONGEST_KEY
 
 /**
@@ -27,27 +29,26 @@ export function mostSummarizedKeys({ maxDegree, maxLevel, maxLevelHashes }: Quer
 }
 
 /**
- * Returns the price of the serialized RangeQueryInfos that have a summary. A malformed one has the highest price.
+ * Returns the price of the serialized RangeQueryInfos that have a summary. One that no endorser would produce has the highest price,
+ * because a tree of a low degree needs many hashes, and one of a high degree holds many keys in memory.
  *
  * @param contents the number of strings and messages in their transaction
  */
 export function summariesCost(queries: readonly Uint8Array[], contents: number): number {
   if (queries.length > MAX_SUMMARIES || contents > MAX_CONTENTS) return HIGHEST_PRICE
-  const starts: Buffer[] = []
-  const ends: Buffer[] = []
-  let keys = 0
+  const ranges: { readonly start: Buffer; readonly end: Buffer; readonly keys: number }[] = []
+  let price = 0
   for (const bytes of queries) {
-    const query = decoded(() => RangeQueryInfo.decode(bytes))
-    if (query?.readsMerkleHashes === undefined) return HIGHEST_PRICE
-    // A tree of a low degree needs a hash for every few keys.
-    keys += mostSummarizedKeys(query.readsMerkleHashes) * (query.readsMerkleHashes.maxDegree < RANGE_MERKLE_DEGREE ? 2 : 1)
+    const query = decoded(() => RangeQueryInfo.decode(bytes, SUMMARY_LIMITS))
+    if (query?.readsMerkleHashes?.maxDegree !== RANGE_MERKLE_DEGREE) return HIGHEST_PRICE
+    const keys = mostSummarizedKeys(query.readsMerkleHashes)
+    price += keys * KEY
     // An empty end is the end of the namespace, and no UTF-8 text has the byte 0xff.
     const [start, end] = [Buffer.from(query.startKey), query.endKey === '' ? Buffer.of(0xff) : Buffer.from(query.endKey)]
-    if (start.compare(end) >= 0) continue
-    starts.push(start)
-    ends.push(end)
+    if (start.compare(end) < 0) ranges.push({ start, end, keys })
   }
-  for (const bounds of [starts, ends]) bounds.sort(Buffer.compare)
-  const isOverlapping = starts.slice(MAX_OVERLAP).some((start, i) => start.compare(ends[i]!) < 0)
-  return keys * (isOverlapping ? LONGEST_KEY : KEY)
+  const ends = ranges.map(({ end }) => end).sort(Buffer.compare)
+  ranges.sort((a, b) => a.start.compare(b.start))
+  const overlapping = ranges.slice(MAX_OVERLAP).filter(({ start }, i) => start.compare(ends[i]!) < 0)
+  return overlapping.reduce((sum, { keys }) => sum + keys * (LONGEST_KEY - KEY), price)
 }

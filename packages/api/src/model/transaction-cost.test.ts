@@ -60,6 +60,13 @@ describe('honest work fits', () => {
     ['4,000 short ranges', ranges(4_000, (i) => ({ startKey: `${i}`, rawReads: { kvReads: [{}] } })), 3, channel()],
     ['a policy with a role of each of 1,000 organizations, which all sign', { cc: policyOf(40_000) }, 1_000, channel(1_000)],
     ['a policy with a certificate of each of 400 organizations', { cc: policyOf(400_000) }, 3, channel(400)],
+    ['a policy with a certificate of each of 100 organizations, which all sign', { cc: policyOf(90_000) }, 100, channel(100)],
+    [
+      'nine short ranges over the same keys, and a long one',
+      ranges(10, (i) => (i < 9 ? summarizedRange(1, 2, 'a', 'b') : summarizedRange(2, 4, 'c'))),
+      3,
+      channel(),
+    ],
     ['an endorsement from each of 400 organizations', writes(1, 8), 400, channel(400)],
     ['the largest value of a channel with large transactions', writes(1, 97 * MIB), 3, channel(2, 99 * MIB)],
   ])('%s', async (_, plan, endorsers, config) => {
@@ -126,6 +133,13 @@ describe('a refusal names the cost, the maximum and the largest part', () => {
     ['ranges', () => transaction(ranges(1, () => summarizedRange(3)))],
     ['ranges', () => transaction(ranges(1, () => summarizedRange(2 ** 32 - 1, 0)))],
     ['ranges', () => transaction(ranges(9, (i) => summarizedRange(2, 1, `${i}`)))],
+    ['ranges', () => transaction(ranges(1, () => ({ readsMerkleHashes: { maxDegree: 1_999, maxLevel: 1 } })))],
+    ['ranges', () => transaction(ranges(30, () => summarizedRange(1)))],
+    [
+      'ranges',
+      () =>
+        transaction({ cc: { writes: Object.fromEntries(Array.from({ length: 40 }, (_, i) => [`${i}`.padStart(16_400), 'v'])) } }),
+    ],
     ['ranges', () => transaction(ranges(5_000, () => ({})))],
     ['ranges', () => transaction(Object.fromEntries(Array.from({ length: 30 }, (_, i) => [`cc${i}`, { ranges: [{}] }])))],
     ['ranges', () => transaction({ cc: { writes: { ['k'.repeat(70_000)]: 'v' } } })],

@@ -65,6 +65,11 @@ const FREE_RANGED_CHAINCODES = 2
 /** For each byte by which the longest key exceeds what endorsers allow. Range queries hash stored keys, and no protocol limit counts their length. */
 const LONG_KEY_BYTE = 1_000
 const FREE_KEY_BYTES = 64 * 1024
+/** V8 hashes a longer string by its length alone, so a Map of such keys compares each with all the others. */
+export const MAX_HASHED_CHARS = 16_383
+/** For each key or name that can become such a string, in hexadecimal or joined with another. A block then has fewer than 70. */
+const UNHASHED_KEY = 30_000
+const MAX_HASHED_KEY_BYTES = 8_000
 /**
  * For each byte by which the largest metadata write exceeds the size of a policy with a thousand roles. The maximum cost therefore allows about
  * 150 KiB, or a certificate of each organization of a larger channel.
@@ -175,6 +180,7 @@ class Tally {
   private longSignatureBytes = 0
   private readonly endorsers: Uint8Array[] = []
   private longestKey = 0
+  private unhashedKeys = 0
   private metadataBytes = 0
   private largestMetadata = 0
   private ranges = 0
@@ -201,6 +207,7 @@ class Tally {
     const certificates = (1 + this.signatures) * CERTIFICATE
     const ranges =
       this.ranges * RANGE +
+      this.unhashedKeys * UNHASHED_KEY +
       (this.summarized === undefined ? 0 : summariesCost([...this.summarized.values()], this.contents)) +
       Math.max(0, this.rangedChaincodes - FREE_RANGED_CHAINCODES) * RANGED_CHAINCODE +
       Math.max(0, this.longestKey - FREE_KEY_BYTES) * LONG_KEY_BYTE
@@ -248,6 +255,7 @@ class Tally {
   }
 
   private countState(is: Shape['is'], length: number): void {
+    if (length > MAX_HASHED_KEY_BYTES && (is === 'key' || is === 'name')) this.unhashedKeys++
     if (is === 'key') this.longestKey = Math.max(this.longestKey, length)
     else if (is === 'metadata') this.metadataBytes = length - FURTHER_ENTRY_BYTES
     else if (is === 'entry') {
@@ -373,7 +381,7 @@ const REMEDIES: Record<Part, string> = {
   keys: 'split it into transactions that read and write fewer or shorter keys',
   signatures: 'collect fewer signatures',
   certificates: 'collect fewer signatures',
-  ranges: 'query fewer or shorter ranges, which do not overlap, and keep keys within 64 KiB',
+  ranges: 'query fewer or shorter ranges, which do not overlap, and use few keys above 8,000 bytes and none above 64 KiB',
   metadata: 'give each key a smaller endorsement policy, and fewer metadata entries',
 }
 
@@ -381,9 +389,10 @@ const REMEDIES: Record<Part, string> = {
 export function costExcess(cost: Cost, { membership, ordering }: CostContext): CostExcess | undefined {
   if (cost.total <= MAX_TRANSACTION_COST) return undefined
   const extraSize = Math.max(0, (ordering?.batchSize.absoluteMaxBytes ?? 0) / DEFAULT_ABSOLUTE_MAX_BYTES - 1)
+  const base = Math.max(MAX_TRANSACTION_COST, membership.mspIds.length * MAX_COST_PER_ORGANIZATION)
+  // The price of metadata stands for later work. It has room of its own, so that all who must sign can also replace a large policy.
   const maximum =
-    Math.max(MAX_TRANSACTION_COST, membership.mspIds.length * MAX_COST_PER_ORGANIZATION) +
-    Math.min(cost.bytes, Math.floor(extraSize * MAX_TRANSACTION_COST))
+    base + Math.min(cost.bytes, Math.floor(extraSize * MAX_TRANSACTION_COST)) + (cost.metadata <= base ? cost.metadata : 0)
   if (cost.total <= maximum) return undefined
   const largestPart = (Object.keys(REMEDIES) as Part[]).reduce((a, b) => (cost[b] > cost[a] ? b : a))
   return {

@@ -1,6 +1,5 @@
-import { agreedCost } from '@heddle/api/internal/model/transaction-cost'
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
-import { queueWeight } from '@heddle/api/internal/ordering/submission'
+import { forwardedWeight } from '@heddle/api/internal/ordering/submission'
 import { EnvelopeView } from '@heddle/api/model'
 import { type ChannelHost, OrderError } from '@heddle/api/ordering-service'
 import { type Clock, KeyedMutex, sleep } from '@heddle/api/utilities'
@@ -41,7 +40,7 @@ export class ForwardIntake {
     if ((quotas.get(from) ?? 0) >= FORWARDED_WEIGHT) return 'overflow'
     // The copy lets the rest of the message be collected.
     const envelope = new EnvelopeView(new Uint8Array(bytes))
-    const weight = queueWeight({ bytes, cost: agreedCost(envelope.cost) })
+    const weight = forwardedWeight(envelope)
     const charge = (amount: number): void => void quotas.set(from, (quotas.get(from) ?? 0) + amount)
     charge(weight)
     const release = (): void => charge(-weight)

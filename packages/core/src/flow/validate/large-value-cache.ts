@@ -1,3 +1,4 @@
+import { MAX_HASHED_CHARS } from '@heddle/api/internal/model/transaction-cost'
 import type { Height, Namespace, VersionedValue } from '@heddle/api/state-db'
 import type { UpdateBatch } from './update-batch.ts'
 
@@ -47,6 +48,7 @@ export class LargeValueCache {
   /** Caches a key that was read from the committed state, if its value is large. */
   add(namespace: Namespace, key: string, { value }: VersionedValue, known: KeyInfo): void {
     if (value.length < LARGE_VALUE_BYTES || (known.metadata?.length ?? 0) > MAX_CACHED_METADATA_BYTES) return
+    if (key.length > MAX_HASHED_CHARS) return
     if (this.keys >= MAX_CACHED_KEYS || this.characters >= MAX_CACHED_KEY_CHARS) {
       this.known.clear()
       this.keys = 0

@@ -43,7 +43,7 @@ export const STATE_MUTANTS = [
     name: 'the keys behind a range summary cost nothing',
     steps: ['put', 'list'],
     file: 'packages/api/src/model/range-cost.ts',
-    find: 'return keys * (isOverlapping ? LONGEST_KEY : KEY)',
+    find: 'return overlapping.reduce((sum, { keys }) => sum + keys * (LONGEST_KEY - KEY), price)',
     replace: 'return 0',
   },
   {

@@ -1,3 +1,4 @@
+import { MAX_HASHED_CHARS } from '@heddle/api/internal/model/transaction-cost'
 import type { VersionedValue } from '@heddle/api/state-db'
 import { ValuePool } from '../memory/value-pool.ts'
 
@@ -40,6 +41,7 @@ export class ValueCache {
 
   /** Stores a copy of the value, because the argument may be a view of a larger buffer. */
   store(namespace: string, key: string, value: VersionedValue | undefined, since: number): void {
+    if (Math.max(namespace.length, key.length) > MAX_HASHED_CHARS) return
     this.insert(namespace, key, value && this.copy(value), since)
   }
 
