@@ -22,6 +22,7 @@ import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
 import { notRunning } from '@heddle/core/internal/node/errors'
 import { JoinedChannels } from '@heddle/core/internal/node/joined-channels'
 import type { ChaincodePreloader } from '@heddle/core/internal/node/peer/chaincode/chaincode-preloader'
+import { AttemptTurnsToken } from '@heddle/core/internal/node/peer/deaths/block-attempts'
 import { DeathWatchToken } from '@heddle/core/internal/node/peer/deaths/death-watch'
 import { type PeerAdministration, PeerAdministrationToken } from '@heddle/core/internal/node/peer/endorser-options'
 import { LedgerOriginToken } from '@heddle/core/internal/node/peer/open-ledger'
@@ -182,10 +183,12 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
 
   /** Opens the channels in order, but goes on to the next as soon as one has blocks to replay, because any of those may be slow. */
   private async openChannels(scope: Scope): Promise<void> {
+    const { suspects } = scope.get(AttemptTurnsToken)
     const opened: Promise<void>[] = []
     const begin = (open: (onReplay: () => void) => Promise<void>): Promise<void> => {
       const replaying = Promise.withResolvers<void>()
-      opened.push(open(replaying.resolve))
+      // A death while the next channel opens must not count against a suspected block of this one.
+      opened.push(open(() => suspects.size === 0 && replaying.resolve()))
       return Promise.race([opened.at(-1), replaying.promise])
     }
     try {
