@@ -14,7 +14,7 @@ const MAX_FLOOD_SECONDS = 120
 const USAGE = `usage: npm run fuzz -- flood [options]
 
 Starts a peer, an orderer and a CA as processes, and floods one listener after another. It is a violation if a node uses more than
-${MEMORY_LIMIT_MIB} MiB, exits or stays unready, if an honest client cannot commit, or if an attack does not reach its target. Needs Linux.
+its memory, exits or stays unready, if an honest client cannot commit, or if an attack does not reach its target. Needs Linux.
 
   --seconds N      start no flood after this time (60, or no limit with --runs)
   --runs N         end after this many floods
@@ -25,6 +25,7 @@ ${MEMORY_LIMIT_MIB} MiB, exits or stays unready, if an honest client cannot comm
   --shape JSON     fix some of ${Object.keys(POLITE).join(', ')}
                    The manners are ${MANNERS.join(', ')}
   --duration N     the least seconds of a flood (4). While memory grows it goes on, up to a tenth of --seconds or ${MAX_FLOOD_SECONDS}
+  --memory N       the MiB that each node may use (${MEMORY_LIMIT_MIB}). From 4096 on, the nodes have their full default limits
   --mutant NAME    disable a defense of the nodes: ${MUTANTS.map(({ name }) => name).join(', ')}
   --first          end at the first violation
   --keep           keep the folders and logs of the nodes in .cache
@@ -43,7 +44,7 @@ ${(Object.keys(LISTENERS) as Listener[])
 
 function readOptions() {
   const [text, flag] = [{ type: 'string' }, { type: 'boolean' }] as const
-  const numbers = { seconds: text, runs: text, seed: text, duration: text }
+  const numbers = { seconds: text, runs: text, seed: text, duration: text, memory: text }
   const names = { listener: text, attack: text, role: text, shape: text, mutant: text }
   const { values } = parseArgs({ options: { ...numbers, ...names, first: flag, keep: flag, json: flag, help: flag } })
   const number = (name: keyof typeof numbers, otherwise: number): number => {
@@ -56,6 +57,7 @@ function readOptions() {
     runs: number('runs', Number.POSITIVE_INFINITY),
     seed: number('seed', randomInt(2 ** 30)),
     duration: number('duration', 4),
+    memory: number('memory', MEMORY_LIMIT_MIB),
     role: ROLES.find((role) => role === values.role),
     shape: JSON.parse(values.shape ?? '{}'),
     mutant: MUTANTS.find(({ name }) => name === values.mutant),
@@ -89,7 +91,7 @@ async function fuzz(options: ReturnType<typeof readOptions>) {
   let [runs, peakMiB, slowestCommitMs] = [0, 0, 0]
   let network: FloodNetwork | undefined
   do {
-    network ??= await FloodNetwork.open(1, mutant)
+    network ??= await FloodNetwork.open(1, mutant, options.memory)
     const plan = planOf(seed + runs++, options)
     process.stderr.write(`fuzz: seed ${plan.seed}: ${argumentsOf(plan)}\n`)
     const result = await runFlood(network, plan, { minMs: 1000 * options.duration, maxMs: 1000 * maxSeconds })
@@ -97,7 +99,7 @@ async function fuzz(options: ReturnType<typeof readOptions>) {
     if (result.traffic) listeners.add(plan.listener)
     peakMiB = Math.max(peakMiB, ...Object.values(result.peaksMiB))
     slowestCommitMs = Math.max(slowestCommitMs, result.slowestCommitMs)
-    const replay = `npm run fuzz -- flood --runs 1 ${argumentsOf(plan)}${mutant ? ` --mutant ${mutant.name}` : ''}`
+    const replay = `npm run fuzz -- flood --runs 1 --memory ${options.memory} ${argumentsOf(plan)}${mutant ? ` --mutant ${mutant.name}` : ''}`
     if (result.violation) violations.push({ ...result.violation, replay })
     if (result.violation || runs % RUNS_PER_NETWORK === 0) {
       await network.close(keep)

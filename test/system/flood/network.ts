@@ -37,16 +37,18 @@ const HOSTILE_PEER = 'peer0.mallory'
 export class FloodNetwork extends NodeProcesses {
   ports = {} as Record<Listener, number>
   readonly transportPorts = new Map<string, number>()
+  memoryMiB = MEMORY_LIMIT_MIB
   private mutant: Mutant | undefined
   private gateway: Gateway | undefined
   private readonly attackers: Child[] = []
   /** Mallory's CA, and one that has only its name. */
   private authorities!: Record<'member' | 'outsider', ReturnType<Network['organization']>['authority']>
 
-  static async open(orderers: number, mutant?: Mutant): Promise<FloodNetwork> {
+  static async open(orderers: number, mutant?: Mutant, memoryMiB = MEMORY_LIMIT_MIB): Promise<FloodNetwork> {
     const names = Array.from({ length: orderers }, (_, i) => `orderer${i}.orderer`)
     const network = new FloodNetwork(await createNetworkFolder('flood'), names, [PEER, HOSTILE_PEER])
     network.mutant = mutant
+    network.memoryMiB = memoryMiB
     await network.writeConfig()
     await network.deploy()
     return network
@@ -121,7 +123,7 @@ export class FloodNetwork extends NodeProcesses {
 
   protected override optionsOf(): NodeOptions {
     const { execArgv, env } = mutantProcess(this.mutant)
-    return { ...(this.mutant && { execArgv }), env: { ...env, HEDDLE_MEMORY_LIMIT: `${MEMORY_LIMIT_MIB}MiB` } }
+    return { ...(this.mutant && { execArgv }), env: { ...env, HEDDLE_MEMORY_LIMIT: `${this.memoryMiB}MiB` } }
   }
 
   private async writeConfig(): Promise<void> {

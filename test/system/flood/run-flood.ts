@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { eventually, Halt } from '../support/halt.ts'
 import type { traffic } from './attack.ts'
-import { type FloodNetwork, MEMORY_LIMIT_MIB } from './network.ts'
+import type { FloodNetwork } from './network.ts'
 import type { Plan } from './plan.ts'
 
 const SAMPLE_INTERVAL_MS = 250
@@ -34,7 +34,7 @@ export async function runFlood(network: FloodNetwork, plan: Plan, { minMs, maxMs
   function checkProcesses(): void {
     for (const [node, peak] of network.takePeaks()) {
       result.peaksMiB[node] = Math.max(peak, result.peaksMiB[node] ?? 0)
-      if (peak > MEMORY_LIMIT_MIB) throw new Halt('memory', `${node} has used ${peak} MiB`)
+      if (peak > network.memoryMiB) throw new Halt('memory', `${node} has used ${peak} MiB`)
     }
     for (const node of network.processes) if (!node.isRunning) throw new Halt('crash', node.describeExit())
     const totalMiB = Object.values(result.peaksMiB).reduce((sum, peak) => sum + peak)
