@@ -162,8 +162,8 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'sessions: a follow-up may be large',
     file: session,
-    find: 'followUp.path.length > MAX_FOLLOW_UP_BYTES',
-    replace: 'followUp.path.length < 0',
+    find: '(followUp?.path.length ?? 0) > MAX_FOLLOW_UP_BYTES',
+    replace: '(followUp?.path.length ?? 0) < 0',
     isExposedBy: after('malformedSessions'),
   },
   {

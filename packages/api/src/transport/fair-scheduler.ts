@@ -21,14 +21,10 @@ export interface EventLoop {
   idleTime(): number
 }
 
-interface Task {
-  readonly tenant: Tenant
-  readonly cost: number
-  readonly start: () => void
-}
-
 /** A turn that has been requested. It refers to the function that it starts. */
-export type QueuedTurn = InFlightHandle<Task>
+export type QueuedTurn = InFlightHandle<{ readonly tenant: Tenant; readonly cost: number; readonly start: () => void }>
+
+type Task = QueuedTurn['entry']
 
 /** A new member's first request is anonymous and usually small, and must not wait for the rounds that large ones use up. */
 const LARGE_ANONYMOUS = '\0large'
