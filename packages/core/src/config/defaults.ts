@@ -140,7 +140,8 @@ export const DEFAULTS = {
   },
   'limits.transientStoreBytes': {
     value: 128 * 1024 * 1024,
-    reason: 'Room for 2,500 concurrent endorsements with 50 KB of private data each. It is used only while they are in flight.',
+    reason:
+      'Room for 2,500 concurrent endorsements with 50 KB of private data each. It is used only while they are in flight. With less than 4 GiB of memory, the default shrinks in proportion.',
   },
 } as const satisfies Record<string, Default>
 

@@ -5,6 +5,7 @@ import { Retrier, RetrierToken } from '@heddle/api/internal/concurrency/retrier'
 import type { HistoryStore } from '@heddle/api/internal/ports/history'
 import type { Block } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
+import { scaledToMemory } from '@heddle/api/utilities'
 import { Tokens } from '@heddle/core'
 import { Context } from '@heddle/core/internal/compose/context'
 import { ORDERER_CHANNEL_PROVIDERS } from '@heddle/core/internal/compose/orderer'
@@ -61,7 +62,7 @@ export async function openPeerChannel(ports: PeerChannelPorts): Promise<PeerChan
     .set(PrivateDataOptionsToken, {
       peers: ports.peers ?? (() => []),
       timeoutMs: DEFAULTS['limits.privateDataTimeout'].value,
-      transientStoreBytes: DEFAULTS['limits.transientStoreBytes'].value,
+      transientStoreBytes: scaledToMemory(DEFAULTS['limits.transientStoreBytes'].value),
     })
     .set(ChaincodeRegistryToken, new ChaincodeRegistry())
   await scope.open([...PEER_CHANNEL_PROVIDERS, ...PEER_CHANNEL_DEFAULTS, ...LEDGER_SUPPORT])

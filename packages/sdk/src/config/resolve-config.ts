@@ -2,6 +2,7 @@ import { isAbsolute, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Plugin, PluginKind } from '@heddle/api'
 import { ConfigError } from '@heddle/api/internal/config/errors'
+import { scaledToMemory } from '@heddle/api/utilities'
 import { checkShape, type Problem, pathText, pluginObject } from '@heddle/core/internal/config/check-shape'
 import { readCollectionsFile } from '@heddle/core/internal/config/collections'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
@@ -153,7 +154,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       readBytes: definition.limits?.readBytes ?? DEFAULTS['limits.readBytes'].value,
       pendingBlocks: definition.limits?.pendingBlocks ?? DEFAULTS['limits.pendingBlocks'].value,
       privateDataTimeout: definition.limits?.privateDataTimeout ?? DEFAULTS['limits.privateDataTimeout'].value,
-      transientStoreBytes: definition.limits?.transientStoreBytes ?? DEFAULTS['limits.transientStoreBytes'].value,
+      transientStoreBytes: definition.limits?.transientStoreBytes ?? scaledToMemory(DEFAULTS['limits.transientStoreBytes'].value),
       stateCacheBytes: definition.limits?.stateCacheBytes ?? DEFAULTS['limits.stateCacheBytes'].value,
       proposalTimeWindow: definition.limits?.proposalTimeWindow ?? DEFAULTS['limits.proposalTimeWindow'].value,
     },
