@@ -37,7 +37,7 @@ export class CompiledPrincipal {
     if (principal.length > MAX_MESSAGE_BYTES) return
     const reader = new Reader(principal)
     reader.isQuiet = true
-    this.isPossible = this.add(principalClassification, reader, 0) && !reader.hasFailed
+    this.isPossible = this.add(principalClassification, reader, 0) && reader.failure === undefined
   }
 
   /** @param identity one that is valid in its MSP */

@@ -52,7 +52,7 @@ function readNonAscii(bytes: Uint8Array, offset: number, reader: Reader | undefi
   if (reader?.isQuiet === true) {
     const text = lenientUtf8.decode(bytes)
     // Malformed bytes become U+FFFD, which valid text may have too.
-    reader.hasFailed ||= text.includes('\ufffd') && !Buffer.from(text).equals(bytes)
+    if (text.includes('\ufffd') && !Buffer.from(text).equals(bytes)) reader.failure ??= 'DECODE_BAD_UTF8'
     return text
   }
   try {
@@ -73,11 +73,11 @@ export class Reader {
   end: number
   readonly maxDepth: number
   /**
-   * If set, malformed bytes set `hasFailed` instead of throwing, and what is read from then on is meaningless. An error takes as long as
+   * If set, malformed bytes set `failure` instead of throwing, and what is read from then on is meaningless. An error takes as long as
    * reading several kilobytes, which matters where the work continues after each of many malformed messages.
    */
   isQuiet = false
-  hasFailed = false
+  failure: DecodeError['code'] | undefined
   /** The remaining budget for elements of repeated fields. */
   private elements: number
   private readonly maxElements: number
@@ -278,7 +278,7 @@ export class Reader {
 
   private fail(code: DecodeError['code'], message: string): 0 {
     if (!this.isQuiet) throw new DecodeError(code, message, { offset: this.pos })
-    this.hasFailed = true
+    this.failure ??= code
     this.pos = this.end
     return 0
   }

@@ -76,6 +76,10 @@ export class ImplicitMeta extends DistinctPolicy {
     }
     return remaining === 0
   }
+
+  reachedLimit(identities: number): string | undefined {
+    return this.parts.map((part) => part.reachedLimit(identities)).find(Boolean)
+  }
 }
 
 function thresholdOf(rule: ImplicitMetaRule, parts: number): number {

@@ -152,6 +152,19 @@ it.each<[keyof typeof limits, (size: number) => Uint8Array]>([
   expect(compared(policy(limit + 1), members.slice(0, 1))).not.toBe('true')
 })
 
+it.each<[string, Uint8Array, string | undefined]>([
+  ['the most parts', combined(member, 1023), undefined],
+  ['too many parts', combined(combined(member, 512), 2), 'MAX_COMBINED_PRINCIPALS'],
+  ['too many parts and a malformed end', join(hex('0804'), field(2, repeat(field(1, member), 2000), hex('0a05'))), undefined],
+  ['a long certificate', combined(join(hex('0802'), field(2, repeat(hex('00'), limits.MAX_PEM_CHARS + 1)))), 'MAX_PEM_CHARS'],
+  ['deep groups', combined(repeat(hex('2b'), limits.MAX_PROTOBUF_GROUP_DEPTH + 1)), 'MAX_MESSAGE_DEPTH'],
+])('finds the limit of a principal with %s behind a malformed one, without building a tree', (_, bytes, limit) => {
+  using decode = vi.spyOn(SignaturePolicyEnvelope, 'decode')
+  const policy = compileSerializedPolicy(join(only(combined(hex('0f'))), field(3, bytes)), membership)
+  expect(policy.reachedLimit(1)).toBe(limit)
+  expect(decode).not.toHaveBeenCalled()
+})
+
 it('builds no tree, and validates a certificate once however many policies name it', () => {
   const bytes = serialized(enroll(ca, 'peer'), 'A')
   using validated = vi.spyOn(msps.get('A')!, 'certificateIn')

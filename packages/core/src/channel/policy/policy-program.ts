@@ -1,8 +1,14 @@
 import { PolicyError } from '@heddle/api/internal/channel/errors'
 import { locatePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
 import { Reader } from '@heddle/api/internal/model/protobuf/reader'
-import { MAX_POLICY_PRINCIPALS, MAX_POLICY_RULES } from '@heddle/api/internal/model/protocol-limits'
-import { DecodeError, type MSPPrincipal } from '@heddle/api/model'
+import {
+  MAX_COMBINED_PRINCIPAL_DEPTH,
+  MAX_COMBINED_PRINCIPALS,
+  MAX_PEM_CHARS,
+  MAX_POLICY_PRINCIPALS,
+  MAX_POLICY_RULES,
+} from '@heddle/api/internal/model/protocol-limits'
+import { DecodeError, type MSPPrincipal, MSPPrincipalClassification } from '@heddle/api/model'
 
 /** In `PolicyProgram.ends`, a rule that is a principal, and one that is neither a principal nor a gate. */
 export const SIGNED_BY = 0
@@ -48,6 +54,19 @@ export class PolicyProgram {
     this.reader.pos = this.principals[index]!
     const { kind, start, end } = locatePrincipal(this.reader)
     return { principalClassification: kind, principal: this.reader.bytes.subarray(start, end) }
+  }
+
+  /** Returns the name of the first protocol limit that a principal exceeds. */
+  principalLimit(): string | undefined {
+    const reader = new Reader(this.reader.bytes)
+    reader.isQuiet = true
+    for (const position of this.principals) {
+      reader.failure = undefined
+      this.reader.pos = position
+      const limit = limitOf(locatePrincipal(this.reader), reader, 0, { count: 0 })
+      if (limit !== undefined) return limit
+    }
+    return undefined
   }
 
   private readEnvelope(): void {
@@ -102,6 +121,35 @@ export class PolicyProgram {
       throw new DecodeError('DECODE_TOO_DEEP', `messages nested deeper than ${this.reader.maxDepth}`)
     return outer
   }
+}
+
+type LocatedPrincipal = ReturnType<typeof locatePrincipal>
+
+/** The search ends at a malformed part, because nobody satisfies such a principal, with or without limits. */
+function limitOf(
+  { kind, start, end }: LocatedPrincipal,
+  reader: Reader,
+  depth: number,
+  seen: { count: number },
+): string | undefined {
+  if (depth > MAX_COMBINED_PRINCIPAL_DEPTH) return 'MAX_COMBINED_PRINCIPAL_DEPTH'
+  if (++seen.count > MAX_COMBINED_PRINCIPALS) return 'MAX_COMBINED_PRINCIPALS'
+  if (kind === MSPPrincipalClassification.IDENTITY && end - start > MAX_PEM_CHARS) return 'MAX_PEM_CHARS'
+  if (kind !== MSPPrincipalClassification.COMBINED) return undefined
+  const parts: LocatedPrincipal[] = []
+  reader.pos = start
+  reader.end = end
+  while (reader.pos < end) {
+    const tag = reader.tag()
+    if (tag !== 0x0a) reader.skip(tag)
+    else if (parts.push(locatePrincipal(reader)) > MAX_COMBINED_PRINCIPALS) parts.pop()
+  }
+  if (reader.failure !== undefined) return reader.failure === 'DECODE_TOO_DEEP' ? 'MAX_MESSAGE_DEPTH' : undefined
+  for (const part of parts) {
+    const limit = limitOf(part, reader, depth + 1, seen)
+    if (limit !== undefined || reader.failure !== undefined) return limit
+  }
+  return undefined
 }
 
 function tooComplex(what: string): PolicyError {

@@ -12,7 +12,7 @@ export type PolicyShape =
       readonly threshold: number
       readonly parts: readonly PolicyShape[]
     }
-  | { readonly kind: 'reject'; readonly reason: string; readonly limit?: string }
+  | { readonly kind: 'reject'; readonly reason: string }
 
 /** An immutable policy, compiled for one channel configuration. */
 export interface Policy {
@@ -21,6 +21,8 @@ export interface Policy {
    * and order matters because evaluation is greedy, as in Fabric.
    */
   evaluate(identities: readonly Identity[]): boolean
+  /** Returns the name of the protocol limit that an evaluation for this many identities reaches, if there is one. */
+  reachedLimit(identities: number): string | undefined
   readonly shape: PolicyShape
 }
 
@@ -60,6 +62,7 @@ export abstract class DistinctPolicy implements Policy {
 
   /** Evaluates the policy for identities that contain no duplicates. */
   abstract satisfied(identities: readonly Identity[]): boolean
+  abstract reachedLimit(identities: number): string | undefined
 }
 
 /** Returns the first occurrence of each identity, in order, or the same array if there are no duplicates. */
@@ -83,12 +86,19 @@ export class RejectPolicy extends DistinctPolicy {
   readonly shape: PolicyShape
 
   /** @param limit the protocol limit that the real policy exceeds, if that is the reason */
-  constructor(reason: string, limit?: string) {
+  constructor(
+    reason: string,
+    private readonly limit?: string,
+  ) {
     super()
-    this.shape = { kind: 'reject', reason, ...(limit && { limit }) }
+    this.shape = { kind: 'reject', reason }
   }
 
   satisfied(): boolean {
     return false
+  }
+
+  reachedLimit(): string | undefined {
+    return this.limit
   }
 }

@@ -27,6 +27,7 @@ class CompiledSignaturePolicy extends DistinctPolicy {
   /** Whether an identity satisfies each of the principals: 0 unknown, 1 yes, 2 no. */
   private verdicts = new WeakMap<Identity, Uint8Array>()
   private verdictCount = 0
+  private measured: { readonly limit: string | undefined } | undefined
 
   constructor(
     private readonly bytes: Uint8Array,
@@ -47,6 +48,12 @@ class CompiledSignaturePolicy extends DistinctPolicy {
     const identities = all.length <= maxIdentities ? all : all.slice(0, maxIdentities)
     const verdicts = identities.map((identity) => this.verdictsOf(identity))
     return this.holds(0, identities, { verdicts, used: new Uint8Array(identities.length), trail: [] })
+  }
+
+  reachedLimit(identities: number): string | undefined {
+    if (this.program.ends.length * identities > MAX_POLICY_CHECKS) return 'MAX_POLICY_CHECKS'
+    this.measured ??= { limit: this.program.principalLimit() }
+    return this.measured.limit
   }
 
   /**

@@ -8,7 +8,7 @@ import type { Namespace } from '@heddle/api/state-db'
 import type { Policy } from '../../channel/policy/policy.ts'
 import { type BlockState, keyOfHash } from './block-state.ts'
 import type { ChaincodePolicies, EndorsementPolicies } from './chaincode-policies.ts'
-import { type LimitListener, policyLimit } from './reached-limits.ts'
+import type { LimitListener } from './reached-limits.ts'
 
 /** Name of the metadata entry that holds a key's endorsement policy. */
 export const VALIDATION_PARAMETER = 'VALIDATION_PARAMETER'
@@ -190,7 +190,7 @@ class PolicyEvaluator {
   }
 
   private evaluate(policy: Policy): boolean {
-    this.onLimit?.(policyLimit(policy.shape, this.endorsers.length))
+    this.onLimit?.(policy.reachedLimit(this.endorsers.length))
     return policy.evaluate(this.endorsers)
   }
 

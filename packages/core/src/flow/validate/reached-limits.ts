@@ -5,31 +5,14 @@ import type { Membership } from '@heddle/api/identity'
 import { preverified } from '@heddle/api/internal/channel/preverify'
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { isVerdict } from '@heddle/api/internal/model/errors'
-import {
-  MAX_COMBINED_PRINCIPAL_DEPTH,
-  MAX_COMBINED_PRINCIPALS,
-  MAX_ENDORSED_BYTES,
-  MAX_ENDORSEMENTS,
-  MAX_PEM_CHARS,
-  MAX_POLICY_CHECKS,
-  MAX_RANGE_MERKLE_DEGREE,
-} from '@heddle/api/internal/model/protocol-limits'
+import { MAX_ENDORSED_BYTES, MAX_ENDORSEMENTS, MAX_RANGE_MERKLE_DEGREE } from '@heddle/api/internal/model/protocol-limits'
 import { finish } from '@heddle/api/internal/model/steps'
 import type { TxRwSet } from '@heddle/api/model'
-import {
-  CombinedPrincipal,
-  EnvelopeView,
-  KVMetadataWrite,
-  MSPPrincipal,
-  MSPPrincipalClassification,
-  SignaturePolicy,
-  SignaturePolicyEnvelope,
-} from '@heddle/api/model'
+import { EnvelopeView, KVMetadataWrite } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Awaitable } from '@heddle/api/utilities'
 import { type ChannelConfig } from '../../channel/config/channel-config.ts'
-import { type PolicyShape } from '../../channel/policy/policy.ts'
-import { compileSignaturePolicy, decodeSignaturePolicy } from '../../channel/policy/signature-policy.ts'
+import { compileSerializedPolicy } from '../../channel/policy/signature-policy.ts'
 import { limitBehind, ValidationHalted } from './errors.ts'
 import { exceededRwSetLimit } from './rwset-limits.ts'
 import { checkStructure, type TransactionStructure } from './transaction-structure.ts'
@@ -65,9 +48,7 @@ export function rwsetLimit(read: () => TxRwSet, membership: Membership): string 
   const ofMetadata = ({ entries }: Pick<KVMetadataWrite, 'entries'>) =>
     firstOf(entries, ({ name, value }) =>
       name === 'VALIDATION_PARAMETER'
-        ? orThrownLimit(() =>
-            policyLimit(compileSignaturePolicy(decodeSignaturePolicy(value), membership).shape, MAX_ENDORSEMENTS),
-          )
+        ? orThrownLimit(() => compileSerializedPolicy(value, membership).reachedLimit(MAX_ENDORSEMENTS))
         : undefined,
     )
   return orThrownLimit(() =>
@@ -97,37 +78,6 @@ export function limitRefusal(view: EnvelopeView, config: ChannelConfig): Awaitab
 
 export function limitMessage(limit: string): string {
   return `the transaction exceeds ${limit}, so Heddle's peers and Fabric's could disagree about it`
-}
-
-const measured = new WeakMap<SignaturePolicyEnvelope, { readonly rules: number; readonly limit: string | undefined }>()
-
-/** Returns the limit that the evaluation of a policy reaches for a number of endorsers. */
-export function policyLimit(shape: PolicyShape, endorsers: number): string | undefined {
-  if (shape.kind === 'reject') return shape.limit
-  if (shape.kind === 'implicit-meta') return firstOf(shape.parts, (part) => policyLimit(part, endorsers))
-  const { envelope } = shape
-  if (!measured.has(envelope)) {
-    const limit = firstOf(envelope.identities, (each) => orThrownLimit(() => principalLimit(each, 0, { count: 0 })))
-    measured.set(envelope, { rules: ruleCount(envelope.rule), limit })
-  }
-  const { rules, limit } = measured.get(envelope)!
-  return rules * endorsers > MAX_POLICY_CHECKS ? 'MAX_POLICY_CHECKS' : limit
-}
-
-function ruleCount(rule: SignaturePolicy | undefined): number {
-  return rule?.nOutOf?.rules.reduce((sum, each) => sum + ruleCount(each), 1) ?? 1
-}
-
-function principalLimit(
-  { principalClassification: kind, principal }: MSPPrincipal,
-  depth: number,
-  seen: { count: number },
-): string | undefined {
-  if (depth > MAX_COMBINED_PRINCIPAL_DEPTH) return 'MAX_COMBINED_PRINCIPAL_DEPTH'
-  if (++seen.count > MAX_COMBINED_PRINCIPALS) return 'MAX_COMBINED_PRINCIPALS'
-  if (kind === MSPPrincipalClassification.IDENTITY && principal.length > MAX_PEM_CHARS) return 'MAX_PEM_CHARS'
-  if (kind !== MSPPrincipalClassification.COMBINED) return undefined
-  return firstOf(CombinedPrincipal.decode(principal).principals, (part) => principalLimit(part, depth + 1, seen))
 }
 
 function identityLimit(serialized: Uint8Array, membership: Membership): string | undefined {

@@ -14,6 +14,7 @@ const names = (set: readonly Candidate[] | undefined) => set?.map(({ endpoint })
 /** Returns a policy that is satisfied by all members of any one of the sets. */
 const anyOf = (...sets: string[][]): Policy => ({
   evaluate: (identities) => sets.some((set) => set.every((name) => identities.some(({ id }) => id === name))),
+  reachedLimit: () => undefined,
   shape: { kind: 'reject', reason: 'not asked' },
 })
 const all = ['a', 'b', 'c', 'd'].map(candidate)
