@@ -22,7 +22,10 @@ export class LevelBatch {
   private bytes = 0
 
   constructor(db: ClassicLevel<string, Buffer>) {
-    this.native = db.batch() as unknown as NativeBatch
+    const batch = db.batch()
+    // The database would keep every batch until it closes, because the native layer does not tell it that one has been written.
+    db.detachResource(batch)
+    this.native = batch as unknown as NativeBatch
   }
 
   put(key: string | Uint8Array, value: string | Uint8Array): this {

@@ -3,9 +3,10 @@ import { createHash } from 'node:crypto'
 import { cp, mkdtemp, readdir, readFile, rm, truncate, utimes, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { garbageCollector } from '@heddle/sdk/host'
 import { ClassicLevel } from 'classic-level'
 import fc from 'fast-check'
-import { afterEach, beforeEach, describe, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LevelHistory } from '../history/level-history.ts'
 import { MemoryHistory } from '../history/memory-history.ts'
 import { LevelStateDB } from '../state-db/level/level-state-db.ts'
@@ -22,6 +23,18 @@ afterEach(() => rm(folder, { recursive: true }))
 
 const name = fc.string({ unit: fc.constantFrom('a', 'b', '\0', '\u0001', 'é', '\uFFFD', '\u{10000}'), maxLength: 5 })
 const compare = (a: string, b: string): number => Math.sign(Buffer.compare(Buffer.from(a), Buffer.from(b)))
+
+it('does not keep the batches that are too large to reuse', async () => {
+  const store = await LevelStore.open(folder, { format: '1', contents: 'test', cacheBytes: 1 << 20, writeBufferBytes: 1 << 20 })
+  const create = store.db.batch.bind(store.db)
+  const batches: WeakRef<object>[] = []
+  store.db.batch = (() => batches[batches.push(new WeakRef(create())) - 1]!.deref()) as typeof create
+  for (let i = 0; i < 4; i++) await store.write(store.batch().put('key', Buffer.alloc(2 << 20)))
+  await new Promise(setImmediate)
+  garbageCollector()!()
+  expect(batches.slice(0, 3).map((each) => each.deref() === undefined)).toEqual([true, true, true])
+  await store.close()
+})
 
 describe('keys', () => {
   it('sort by name and then by suffix, and can be split again', () => {
