@@ -1,10 +1,12 @@
 import { readFile } from 'node:fs/promises'
+import type { Server } from 'node:https'
 import { type AddressInfo, isIP } from 'node:net'
+import type { TlsOptions } from 'node:tls'
 import cors from '@fastify/cors'
 import helmet from '@fastify/helmet'
 import { ConnectionLimit, scaledToMemory } from '@heddle/api/utilities'
 import type { PeerHost } from '@heddle/sdk'
-import { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/sdk/host'
+import { createScreenedServer, formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/sdk/host'
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
 import { RestError } from './errors.ts'
 import { MAX_BODY_BYTES, MAX_CONNECTIONS, REQUEST_TIMEOUT_MS } from './limits.ts'
@@ -132,7 +134,13 @@ function checkExposure({ host = DEFAULT_HOST, address, tokens, tls, proxy = fals
 async function withTls(settings: object, tls: NonNullable<ServerOptions['tls']>, base: string | undefined): Promise<unknown> {
   try {
     const [key, cert] = await Promise.all([tls.key, tls.certificate].map((path) => readFile(pathOf(path, base))))
-    return Fastify({ ...settings, https: { key, cert } })
+    let app!: FastifyInstance<Server>
+    const create = (https: TlsOptions): Server => {
+      app = Fastify({ ...settings, https })
+      return app.server
+    }
+    createScreenedServer(create, { key, cert })
+    return app
   } catch (cause) {
     throw badOption('tls', cause)
   }

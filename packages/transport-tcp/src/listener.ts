@@ -141,9 +141,9 @@ export class Listener {
       timer.cancel()
       connected(socket, (peer) => {
         this.pending.delete(socket)
+        if (peer !== undefined) connection.identify(tenantOf(peer))
         // Consensus and delivery must go on under any pressure, and the transport bounds the connections of each node.
         if (peer === undefined || peer.isNode) return connection.release()
-        connection.identify(tenantOf(peer))
         socket.on('data', ({ length }: Buffer) => connection.received(length))
       })
     })

@@ -13,6 +13,7 @@ let nextPort = 0
 function accept(limit: ConnectionLimit, given: { remoteAddress?: string; bytesRead?: number; bytesWritten?: number } = {}) {
   const defaults = { remoteAddress: 'proxy', remotePort: nextPort++, bytesRead: 0, bytesWritten: 0, destroyed: false }
   const socket = Object.assign(new EventEmitter(), defaults, given, {
+    push: () => true,
     destroy(): void {
       socket.destroyed = true
     },
@@ -97,4 +98,15 @@ it('passes on pipelined HTTP requests one at a time, and closes a connection tha
   socket.write(request.repeat(2))
   await new Promise((resolve) => socket.on('close', resolve))
   expect(responses).toHaveLength(2)
+})
+
+it('does not let a client get around that limit with requests that are answered at once', async () => {
+  let answered = 0
+  await using server = createServer((_, response) => response.end(`${answered++}`))
+  ConnectionLimit.of(server, 10)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const socket = connect((server.address() as AddressInfo).port, '127.0.0.1').resume()
+  socket.on('error', () => {}).write('POST / HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1\r\n\r\nx'.repeat(200))
+  await new Promise((resolve) => socket.on('close', resolve))
+  expect(answered).toBeLessThanOrEqual(MAX_PIPELINED_REQUESTS)
 })

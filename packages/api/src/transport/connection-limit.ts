@@ -3,8 +3,17 @@ import type { Socket } from 'node:net'
 import { EvictingPool } from '../concurrency/evicting-pool.ts'
 import type { Lease } from '../concurrency/fair-pool.ts'
 import type { Tenant } from '../concurrency/fair-queue.ts'
-import { FRAMING_BYTES, MAX_OVERHEAD_BYTES, MAX_PIPELINED_REQUESTS, MIN_CONNECTIONS, OVERHEAD_HALF_LIFE_MS } from './limits.ts'
+import { LARGE_ANONYMOUS } from './fair-scheduler.ts'
+import {
+  FRAMING_BYTES,
+  MAX_OVERHEAD_BYTES,
+  MAX_PIPELINED_REQUESTS,
+  MIN_CONNECTIONS,
+  OVERHEAD_HALF_LIFE_MS,
+  SMALL_READ_BYTES,
+} from './limits.ts'
 import { fractionAt, overload } from './overload.ts'
+import { pacedReads } from './paced-reads.ts'
 
 /** A connection that a {@link ConnectionLimit} counts. */
 export interface LimitedConnection {
@@ -15,14 +24,14 @@ export interface LimitedConnection {
   /** Returns the size of such data that the server has not looked at yet. A server that pauses calls sets this. */
   unreadBytes?: () => number
   close(): void
-  /** Stops counting the connection. */
+  /** Stops counting the connection, so that it is never shed. If it has an owner, its reads still take turns. */
   release(): void
 }
 
 /**
  * Bounds the connections of a listener without refusing new ones, because behind a proxy an outsider has the same address as the members.
  * When there are too many unauthenticated connections, the address that has the most loses its oldest. Authenticated ones are counted
- * separately, by their owners.
+ * separately, by their owners. Connections also take turns in reading, unless Node's native code reads their TCP sockets directly.
  *
  * While the process is overloaded, both limits shrink. The listener then also closes the connections that have much overhead: bytes that
  * the socket has read but that no budget has seen, such as pings, tiny frames, TLS key updates and the bodies of refused requests.
@@ -49,7 +58,8 @@ export class ConnectionLimit {
   static of(server: Server, limit: number): ConnectionLimit {
     const connections = new ConnectionLimit(limit)
     const handlers = server.listeners('request')
-    server.on('connection', (socket) => connections.add(socket))
+    // With a listener for data, Node's HTTP parser no longer reads the socket directly.
+    server.on('connection', (socket) => connections.add(socket.on('data', () => {})))
     // Node parses all requests that it has read, and a client can pipeline thousands in one packet.
     server.removeAllListeners('request').on('request', (request: IncomingMessage, response: ServerResponse) => {
       const connection = connections.open.get(keyOf(request.socket))
@@ -71,6 +81,7 @@ export class ConnectionLimit {
     const connection = new Connection(socket, this.pools, () => this.open.get(key) === connection && this.open.delete(key))
     this.open.set(key, connection)
     socket.once('close', () => connection.release())
+    pacedReads.add(socket, (bytes) => connection.readerOf(bytes))
     overload.watch(this)
     // An eviction may follow, and a socket has no event for its first write.
     if (this.open.size > this.pools.anonymous.limit) for (const each of this.open.values()) each.updateStage()
@@ -101,7 +112,7 @@ type Pools = Readonly<Record<'anonymous' | 'members', EvictingPool>>
 
 class Connection implements LimitedConnection {
   unreadBytes?: () => number
-  isIdentified = false
+  private owner: Tenant | undefined
   /** The unanswered requests of HTTP/1. */
   requests = 0
   private lease: Lease<unknown> | undefined
@@ -115,6 +126,16 @@ class Connection implements LimitedConnection {
     private readonly pools: Pools,
     private readonly onReleased: () => void,
   ) {}
+
+  get isIdentified(): boolean {
+    return this.owner !== undefined
+  }
+
+  /** Small anonymous reads have turns of their own, so that a member's handshake does not wait for the bulk of a flood. */
+  readerOf(bytes: number): Tenant | undefined {
+    if (this.isIdentified || this.isReleased) return this.owner
+    return { mspId: bytes < SMALL_READ_BYTES ? '' : LARGE_ANONYMOUS, id: this.socket.remoteAddress ?? '' }
+  }
 
   /**
    * Sockets can be opened much faster than handshakes complete. The connections of an address that the server has answered therefore
@@ -131,13 +152,13 @@ class Connection implements LimitedConnection {
 
   identify(owner: Tenant): void {
     if (this.isIdentified || this.isReleased) return
-    this.isIdentified = true
+    this.owner = owner
     this.lease?.release()
     this.lease = this.pools.members.hold(owner, 1, () => this.close())
   }
 
   received(bytes: number): void {
-    // If the memory is nearly used up although the budgets have shrunk, their accounts are wrong, and only the socket's count is trusted.
+    // If the process still grows although the budgets have shrunk, their accounts are wrong, and only the socket's count is trusted.
     if (bytes >= FRAMING_BYTES && overload.pressure.memory < 2) this.overheadBytes -= bytes + FRAMING_BYTES
     overload.monitor?.poll()
   }

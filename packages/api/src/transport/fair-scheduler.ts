@@ -27,7 +27,7 @@ export type QueuedTurn = InFlightHandle<{ readonly tenant: Tenant; readonly cost
 type Task = QueuedTurn['entry']
 
 /** A new member's first request is anonymous and usually small, and must not wait for the rounds that large ones use up. */
-const LARGE_ANONYMOUS = '\0large'
+export const LARGE_ANONYMOUS = '\0large'
 
 /** What an organization has started in the current round. */
 interface Spending {

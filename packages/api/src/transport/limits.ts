@@ -37,6 +37,12 @@ export const LEASES_PER_SEARCH = 32
 
 // The limits of connections.
 
+/** How long the listeners read in one turn of the event loop. Node accepts one connection in each turn, so this also sets the least rate of those. */
+export const READ_TURN_MS = 5
+
+/** A step of a handshake and an ordinary first request are smaller than this. */
+export const SMALL_READ_BYTES = 8 * 1024
+
 /** No pressure takes a limit below this. At a thousand handshakes a second, a connection still has a quarter second to authenticate. */
 export const MIN_CONNECTIONS = 256
 

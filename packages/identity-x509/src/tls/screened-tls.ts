@@ -2,7 +2,6 @@ import { constants } from 'node:crypto'
 import type { Socket } from 'node:net'
 import tls, { type ConnectionOptions, type SecureContextOptions, type Server, TLSSocket, type TLSSocketOptions } from 'node:tls'
 import { ScreenedStream } from './screened-stream.ts'
-import { closeOnError } from './socket-over-stream.ts'
 
 // These functions take no ready-made secure context, because they must be able to restrict it.
 
@@ -35,6 +34,7 @@ export function screenedAcceptor(options: Omit<TLSSocketOptions, 'secureContext'
 
 /**
  * Creates a TLS, HTTPS or HTTP/2 server with the protection of {@link connectScreened}. A refusal is a `tlsClientError`.
+ * Use it even if the server asks for no certificate, because a `ConnectionLimit` cannot pace the reads of Node's own TLS servers.
  *
  * @param create creates the server from the options that it is given, for example with `https.createServer`
  */
@@ -42,9 +42,6 @@ export function createScreenedServer<Options extends tls.TlsOptions, S extends S
   create: (options: Options) => S,
   options: Options,
 ): S {
-  // A server that asks for no certificate never parses one. It still needs a handler for errors, which Node's HTTP/2 server lacks
-  // for a client without ALPN.
-  if (options.requestCert !== true) return create(options).prependListener('secureConnection', closeOnError)
   const server = create(restricted(options))
   const setSecureContext = server.setSecureContext.bind(server)
   server.setSecureContext = (renewed) => setSecureContext(restricted(renewed))
