@@ -29,6 +29,8 @@ export const INBOX_BYTES = 16 * 1024 * 1024
 
 /** The total `queueWeight` of the envelopes that one other consenter may have in this node's pool. A single envelope may exceed it. */
 export const FORWARDED_WEIGHT = 64 * 1024 * 1024
+/** For up to this long, an invalid envelope keeps its part of that weight. This bounds the rate at which a faulty consenter can cause checks. */
+export const INVALID_FORWARD_MS = 60_000
 /** After a forwarded config transaction, its sender's next one waits this many times as long as the verification took. */
 export const CONFIG_REST_FACTOR = 9
 /** The longest such wait unless the transaction was invalid. A correct sender must get its updates in well before it complains. */

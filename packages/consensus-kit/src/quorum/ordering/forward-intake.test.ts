@@ -4,7 +4,7 @@ import { manualClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { summarizedRange } from '../../../../core/test/support/cost.ts'
 import { transaction as endorsed } from '../../../../core/test/support/validate/test-ledger.fixture.ts'
-import { CONFIG_REST_FACTOR, MAX_CONFIG_REST_MS } from '../limits.ts'
+import { CONFIG_REST_FACTOR, INVALID_FORWARD_MS, MAX_CONFIG_REST_MS } from '../limits.ts'
 import { EnvelopePool } from './envelope-pool.ts'
 import { ForwardIntake } from './forward-intake.ts'
 
@@ -61,6 +61,16 @@ it("rests between a consenter's invalid config transactions, without delaying ot
   expect(host.verified).toBe(2)
   expect(await intake.admit(2, config('a'), 0)).toBeUndefined()
   expect(await intake.admit(1, transaction('tx'), 0)).toBeUndefined()
+})
+
+it('checks only so many invalid envelopes of a consenter in a period, whichever configuration it claims', async () => {
+  const { clock, intake } = setUp()
+  const invalid = Envelope.encode(envelopeOf(HeaderType.MESSAGE, Buffer.alloc(1 << 20, 'invalid')))
+  for (let i = 0; i < 64; i++) expect(await intake.admit(1, invalid, i)).toBe('invalid-envelope')
+  expect(await intake.admit(1, invalid, 0)).toBe('overflow')
+  expect(await intake.admit(2, transaction('a'), 0)).toBeUndefined()
+  clock.advance(INVALID_FORWARD_MS)
+  expect(await intake.admit(1, transaction('b'), 0)).toBeUndefined()
 })
 
 it('pools one config transaction of a consenter at a time, and keeps the next', async () => {

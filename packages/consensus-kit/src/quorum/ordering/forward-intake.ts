@@ -3,7 +3,7 @@ import { forwardedWeight } from '@heddle/api/internal/ordering/submission'
 import { EnvelopeView } from '@heddle/api/model'
 import { type ChannelHost, OrderError } from '@heddle/api/ordering-service'
 import { type Clock, KeyedMutex, sleep } from '@heddle/api/utilities'
-import { CONFIG_REST_FACTOR, FORWARDED_WEIGHT, MAX_CONFIG_REST_MS } from '../limits.ts'
+import { CONFIG_REST_FACTOR, FORWARDED_WEIGHT, INVALID_FORWARD_MS, MAX_CONFIG_REST_MS } from '../limits.ts'
 import { type EnvelopePool, isConfig } from './envelope-pool.ts'
 
 export interface ForwardIntakeDeps {
@@ -24,6 +24,9 @@ type Dropped = 'duplicate' | 'overflow' | 'invalid-envelope' | 'wrong-config'
 export class ForwardIntake {
   private readonly deps: ForwardIntakeDeps
   private readonly quotas = new Map<number, number>()
+  /** The weight of each sender's invalid envelopes in the current period. */
+  private readonly wasted = new Map<number, number>()
+  private periodEnds = 0
   private readonly configTurns = new KeyedMutex()
 
   constructor(deps: ForwardIntakeDeps) {
@@ -36,8 +39,8 @@ export class ForwardIntake {
    * @param sequence the sender's config sequence
    */
   async admit(from: number, bytes: Uint8Array, sequence: number): Promise<Dropped | undefined> {
-    const { quotas } = this
-    if ((quotas.get(from) ?? 0) >= FORWARDED_WEIGHT) return 'overflow'
+    const { quotas, wasted } = this
+    if (!this.hasRoom(from)) return 'overflow'
     // The copy lets the rest of the message be collected.
     const envelope = new EnvelopeView(new Uint8Array(bytes))
     const weight = forwardedWeight(envelope)
@@ -51,7 +54,17 @@ export class ForwardIntake {
       dropped = 'invalid-envelope'
     }
     if (dropped !== undefined) release()
+    if (dropped === 'invalid-envelope') wasted.set(from, (wasted.get(from) ?? 0) + weight)
     return dropped
+  }
+
+  private hasRoom(from: number): boolean {
+    const now = this.deps.clock.monotonic()
+    if (now >= this.periodEnds) {
+      this.wasted.clear()
+      this.periodEnds = now + INVALID_FORWARD_MS
+    }
+    return (this.quotas.get(from) ?? 0) + (this.wasted.get(from) ?? 0) < FORWARDED_WEIGHT
   }
 
   private addInTurn(from: number, envelope: EnvelopeView, sequence: number, release: () => void): Promise<Dropped | undefined> {
