@@ -35,6 +35,16 @@ describe('the young generation', () => {
     ['if NODE_OPTIONS sets it', ['node', 'start'], { env: { NODE_OPTIONS: '--max-semi-space-size=32' } }],
     ['if the parent has an IPC channel', ['node', 'start'], { ipc: 'json' }],
   ])('is left alone %s', async (_, args, options) => {
-    expect(await starts(args, options)).toHaveLength(1)
+    expect(await starts(args, { ...options, env: { ...options.env, MALLOC_MMAP_THRESHOLD_: '65536' } })).toHaveLength(1)
   })
+})
+
+it('a node on Linux gets fixed thresholds for the allocator, whatever its options for V8 are', async () => {
+  const execArgv = [
+    '--max-semi-space-size=32',
+    '--import',
+    'data:text/javascript,console.log(process.env.MALLOC_MMAP_THRESHOLD_)',
+  ]
+  const output = await Child.node('heddle', MAIN, ['node', 'start', '--help'], { execArgv }).output()
+  expect(/^262144$/m.test(output)).toBe(process.platform === 'linux')
 })

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { noMetrics, silentLogger } from '@heddle/api/utilities'
 import { type FabricServices, serveConfigured } from '@heddle/fabric'
 import { type Network, type NetworkConfig, NetworkError, prepareNetwork, startNetwork } from '@heddle/sdk'
 import { DataFolder, formatAddress, monitorOverload, openSnapshotFolder, organizationPath } from '@heddle/sdk/host'
@@ -56,6 +57,8 @@ export async function up(
   const config = await withSnapshots(loaded, only ?? [], options.snapshot ?? [])
   output.log(only === undefined ? `starting ${config.name}` : `starting ${only.join(', ')} of ${config.name}`)
   const stopped = signaled()
+  // A replay or a snapshot can make the start take long, and the transport listens meanwhile. The network's log does not exist yet.
+  using startMonitor = monitorOverload(silentLogger, noMetrics)
   const starting = startNetwork(config, only === undefined ? { allowMigration: options.migrate === true } : { only }).catch(
     (error: unknown) => explainUnknownNode(error, only),
   )
@@ -66,6 +69,7 @@ export async function up(
     process.exit(Exit.INTERRUPTED)
   }
   await using network = await starting
+  startMonitor[Symbol.dispose]()
   using _monitor = monitorOverload(network.logger, network.metricsOf(only?.join() ?? network.name))
   await using services = await serveConfigured(network, only && { limits: { drain: DRAIN_TIMEOUT_MS } })
   // The members of a consortium migrate together, through their nodes' addresses.

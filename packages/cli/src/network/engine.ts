@@ -21,6 +21,12 @@ const FLAGS = [
 /** Heaps are sized when their thread starts, so this affects only workers, which keep little alive. */
 const WORKER_SEMI_SPACE = '--max-semi-space-size=4'
 
+/**
+ * Once a large buffer has been freed, glibc by default takes buffers of up to 32 MiB from heaps that it can rarely shrink (mallopt(3)). A
+ * few large blocks then leave a peer at twice the size that it needs. With fixed thresholds, large buffers go back to the system.
+ */
+const ALLOCATOR = { MALLOC_MMAP_THRESHOLD_: `${256 * 1024}`, MALLOC_TRIM_THRESHOLD_: `${4 * 1024 * 1024}` }
+
 /** Node takes this locale as `en-US`. */
 const LOCALE = 'C.UTF-8'
 
@@ -41,21 +47,23 @@ export function setUpEngine(): void {
 
 /**
  * Gives this process the time zone and locale of Fabric's chaincode containers, because chaincode may run in it or in its threads. Node
- * reads the locale and the size of the young generation only at its start, so this may replace the process by a new one. The process ID
+ * reads the locale and the settings for memory only at its start, so this may replace the process by a new one. The process ID
  * and the standard streams stay the same.
  *
- * @param wantsSmallerHeap whether the young generation should shrink too
+ * @param wantsSmallerHeap whether the young generation should shrink too, and the allocator return what is freed
  * @returns whether the locale is right. Windows takes it from the user's settings.
  */
 export function setUpProcess(wantsSmallerHeap: boolean): boolean {
   const { execPath, execArgv, argv, env } = process
   const isLocaleRight = new Intl.Collator().resolvedOptions().locale === 'en-US'
   const flags = wantsSmallerHeap && isNode24OrLater() && !isGiven(SEMI_SPACE) ? [SEMI_SPACE] : []
-  const needsRestart = flags.length > 0 || (!isLocaleRight && env.LC_ALL !== LOCALE)
+  const tunesAllocator = wantsSmallerHeap && process.platform === 'linux' && env.MALLOC_MMAP_THRESHOLD_ === undefined
+  const needsRestart = flags.length > 0 || tunesAllocator || (!isLocaleRight && env.LC_ALL !== LOCALE)
   env.TZ = 'UTC'
   if (!isLocaleRight) env.LC_ALL = LOCALE
   // An IPC channel would not survive, and the permission model may forbid the call.
   const isPossible = process.platform !== 'win32' && process.send === undefined && process.permission === undefined
-  if (needsRestart && isPossible) process.execve?.(execPath, [execPath, ...flags, ...execArgv, ...argv.slice(1)], env)
+  if (needsRestart && isPossible)
+    process.execve?.(execPath, [execPath, ...flags, ...execArgv, ...argv.slice(1)], { ...(tunesAllocator && ALLOCATOR), ...env })
   return isLocaleRight
 }

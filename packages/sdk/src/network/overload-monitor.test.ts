@@ -49,6 +49,20 @@ it('reports and logs a process that is too large for its limit, until it is stop
   expect(overload.pressure.memory).toBe(0)
 })
 
+it('keeps the highest pressure only while the process grows', () => {
+  vi.stubEnv('HEDDLE_MEMORY_LIMIT', '8MiB')
+  const pass = fakeLoop()
+  using _ = monitorOverload(silentLogger, new MemoryMetrics())
+  for (let i = 0; i < 10 && overload.pressure.memory === 2; i++) pass(1, 6_000)
+  expect(overload.pressure.memory).toBe(1.9)
+  const grown: Buffer[] = []
+  while (grown.length < 32 && overload.pressure.memory < 2) {
+    grown.push(Buffer.alloc(64 << 20, 1))
+    pass(1, 50)
+  }
+  expect(overload.pressure.memory).toBe(2)
+})
+
 it("does not measure an application's process", async () => {
   vi.stubEnv('HEDDLE_MEMORY_LIMIT', '8MiB')
   await using _ = await createNetwork({ organizations: ['Org1'] })

@@ -11,6 +11,13 @@ const INTERVAL_MS = 50
 /** The fraction of the memory at which pressure begins, and the further fraction that raises it by 1. */
 const MEMORY_THRESHOLD = 0.6
 const MEMORY_STEP = 0.15
+/**
+ * The highest pressure closes even honest connections, to stop a growth that no budget sees. An allocator can keep freed memory for good,
+ * so that pressure lasts only for this long after the process has grown to a new peak, by at least this fraction of the limit.
+ */
+const GROWTH_MS = 5_000
+const MIN_GROWTH = 0.005
+const MAX_STEADY_PRESSURE = 1.9
 
 /** The event loop is late if a timer is this much overdue. */
 const LATE_MS = 50
@@ -55,6 +62,7 @@ class ProcessMonitor implements OverloadMonitor {
   private lateForMs = 0
   private collectedAt = Number.NEGATIVE_INFINITY
   private leastUseSinceCollection = 0
+  private peak = { use: 0, at: 0 }
   private warnedAt = Number.NEGATIVE_INFINITY
 
   constructor(
@@ -108,7 +116,9 @@ class ProcessMonitor implements OverloadMonitor {
       use = this.leastUseSinceCollection = this.memoryUse()
     }
     this.leastUseSinceCollection = Math.min(this.leastUseSinceCollection, use)
-    return clamp((use - MEMORY_THRESHOLD) / MEMORY_STEP, 2)
+    const pressure = (use - MEMORY_THRESHOLD) / MEMORY_STEP
+    if (pressure < 2 || use > this.peak.use + MIN_GROWTH) this.peak = { use, at: now }
+    return clamp(pressure, now - this.peak.at < GROWTH_MS ? 2 : MAX_STEADY_PRESSURE)
   }
 
   /** Returns the fraction that is in use of the process's memory or of V8's heap, whichever is more. Exhausting either is fatal. */
