@@ -129,7 +129,7 @@ export function resolveOptions(options: GossipOptions, node: string, peers?: rea
     },
     chain: {
       blocks: limits.pendingBlocks ?? 64,
-      bytes: limits.pendingBytes ?? 64 * MIB,
+      bytes: limits.pendingBytes ?? scaledToMemory(64 * MIB),
       unchecked: 64,
     },
     relay: {

@@ -131,7 +131,7 @@ export const DEFAULTS = {
   'limits.pendingBlocks': {
     value: 8,
     reason:
-      'Enough to overlap validation with signature checks; more only uses memory. Pending blocks are also limited to 16 MB.',
+      'Enough to overlap validation with signature checks; more only uses memory. Pending blocks are also limited to 32 MiB, or less on a peer with under 4 GiB of memory.',
   },
   'limits.privateDataTimeout': {
     value: 5000,

@@ -34,6 +34,9 @@ export const SETTLE_TIMEOUT_MS = 1_000
 /** Verified blocks to remember. It exceeds what any dissemination plugin queues, or a peer would verify blocks twice during catch-up. */
 export const MAX_VERIFIED_BLOCKS = 1024
 
+/** The total size of the blocks of a channel that wait for their commit. Each is in memory several times. A single block may be larger. */
+export const MAX_PENDING_BLOCK_BYTES = 32 * 1024 * 1024
+
 /** Transactions that clients wait for or are about to wait for. */
 export const MAX_EXPECTED_TRANSACTIONS = 200_000
 

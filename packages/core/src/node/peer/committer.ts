@@ -12,7 +12,7 @@ import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import type { Block } from '@heddle/api/model'
 import { DecodeError } from '@heddle/api/model'
 import type { Clock, Environment, Logger } from '@heddle/api/utilities'
-import { Mutex, messageOf } from '@heddle/api/utilities'
+import { Mutex, messageOf, scaledToMemory } from '@heddle/api/utilities'
 import { acceptBlock, isConfigBlock, verifyBlockAfter } from '../../channel/block/block-acceptance.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { type FabricChannelConfig } from '../../config/fabric-channel.ts'
@@ -25,6 +25,7 @@ import { ValidationHalted } from '../../flow/validate/errors.ts'
 import type { ValidatedBlock } from '../../flow/validate/validated-block.ts'
 import { inject, injectable } from '../../injection.ts'
 import { NodeError } from '../errors.ts'
+import { MAX_PENDING_BLOCK_BYTES } from '../limits.ts'
 import { checkJoinBlock } from '../open-chain.ts'
 import { ChannelProgress } from './channel-progress.ts'
 import { CommitNotifier } from './commit-notifier.ts'
@@ -84,6 +85,7 @@ export class Committer {
   private readonly commitListeners = new Set<(block: Block, validated: ValidatedBlock) => unknown>()
   /** Accepted blocks that are not committed yet, oldest first. */
   private readonly queue: Pending[] = []
+  private readonly maxPendingBytes = scaledToMemory(MAX_PENDING_BLOCK_BYTES)
   private readonly stopping = new AbortController()
   private readonly halting = Promise.withResolvers<never>()
   /** Rejects when the channel halts. */
@@ -310,7 +312,7 @@ export class Committer {
       this.progress.postpone(block.number)
       await options.yieldToEventLoop?.()
     }
-    while (this.running && !canEnqueue(block, queue, options.pendingBlocks)) await this.progress.changed()
+    while (this.running && !canEnqueue(block, queue, options.pendingBlocks, this.maxPendingBytes)) await this.progress.changed()
     this.assertRunning()
     if (block.number !== this.acceptedHeight) return block.number < this.acceptedHeight ? 'known' : 'ahead'
     const preparing = this.verifiedBlocks.takePrepared(block)

@@ -13,6 +13,7 @@ it('limits the commit queue by block count and by cost', () => {
   expect(canEnqueue(small, pending(small, small, small), 8)).toBe(true)
   expect(canEnqueue(small, pending(small, small, small), 3)).toBe(false)
   expect(canEnqueue(costly, pending(costly), 8)).toBe(true)
+  expect(canEnqueue(costly, pending(costly), 8, costly.data[0]!.length)).toBe(false)
   expect(canEnqueue(costly, pending(costly, costly), 8)).toBe(false)
   expect(canEnqueue(Block.create(1, new Uint8Array(32), Array(9).fill(costly.data[0])), [], 8)).toBe(true)
 })

@@ -13,11 +13,19 @@ export interface Pending {
  * Returns whether the next block may enter the commit queue. No block may follow a pending config block, which decides
  * whose signatures are valid. A queued block is decoded, so the queue as a whole may cost no more than one block.
  */
-export function canEnqueue(next: Block, pending: readonly Pick<Pending, 'block' | 'isConfig'>[], maxBlocks: number): boolean {
+export function canEnqueue(
+  next: Block,
+  pending: readonly Pick<Pending, 'block' | 'isConfig'>[],
+  maxBlocks: number,
+  maxBytes = Number.POSITIVE_INFINITY,
+): boolean {
   if (pending.length === 0) return true
   if (pending.length >= maxBlocks || pending.some(({ isConfig }) => isConfig)) return false
+  if (pending.reduce((sum, { block }) => sum + block.once(sizeOf), next.once(sizeOf)) > maxBytes) return false
   return pending.reduce((sum, { block }) => sum + blockCost(block), blockCost(next)) <= MAX_BLOCK_COST
 }
+
+const sizeOf = ({ data }: Block): number => data.reduce((sum, { length }) => sum + length, 0)
 
 /** Returns the cost of a block apart from certificates, which a queued block does not hold, or a smaller one that is also above the maximum. */
 function blockCost(block: Block): number {
