@@ -11,7 +11,7 @@ import {
 import { type FabricServices, serveFabric } from '@heddle/fabric'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { signedEnvelope } from '@heddle/sdk/host'
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 
 const PROPOSE = '/protos.Endorser/ProcessProposal'
 const ENDORSEMENTS = 4
@@ -223,4 +223,77 @@ it('fails a proposal whose read is beyond its share of the memory, even if the c
     )
   const outcomes = await Promise.all(Array.from({ length: 6 }, exists))
   expect(outcomes.sort()).toEqual([...Array(2).fill('ENDORSER_OVERLOADED'), ...Array(4).fill('true')])
+})
+
+describe('a peer with 32 MiB for proposals', () => {
+  const SECRETS = '_implicit_org_Org1MSP'
+  let own: Network
+  let gate = Promise.withResolvers<void>()
+  const contract = () => own.gateway('Org1').contract('large')
+  const large = defineChaincode({
+    async wait(stub, bytes = '1') {
+      await stub.putPrivateData(SECRETS, 'key', new Uint8Array(Number(bytes)))
+      await gate.promise
+      return `${stub.getArgs().length} ${stub.getTransient().size}`
+    },
+    hide: (stub) => stub.putPrivateData(SECRETS, 'key', new Uint8Array(7 << 20)),
+    put: (stub) => stub.putState('key', 'x'),
+    emit: (stub, bytes) => stub.setEvent('event', new Uint8Array(Number(bytes))),
+  })
+
+  beforeEach(async () => {
+    vi.stubEnv('HEDDLE_MEMORY_LIMIT', '512MiB')
+    own = await createNetwork({ organizations: ['Org1'], chaincodes: { large: { chaincode: large } } }).finally(vi.unstubAllEnvs)
+  })
+  afterEach(() => own.stop())
+
+  it.each([
+    ['writes', [`${7 << 20}`]],
+    ['tiny arguments', Array<string>(30_000).fill('1')],
+  ])('counts the %s of those that run', async (_, args) => {
+    gate = Promise.withResolvers()
+    const calls = Array.from({ length: 5 }, () =>
+      contract()
+        .evaluate('wait', { arguments: args, transient: { a: 'b' } })
+        .then(
+          (result) => Buffer.from(result).toString(),
+          (error) => error.data.details[0].code,
+        ),
+    )
+    expect(await Promise.race(calls)).toBe('ENDORSER_OVERLOADED')
+    gate.resolve()
+    expect((await Promise.all(calls)).filter((each) => each === `${args.length + 1} 1`)).toHaveLength(4)
+  })
+
+  it.each([1, 1 << 20])('keeps no block for a last event of %d bytes, and a large event only once', async (bytes) => {
+    const startBlock = own.channel('main').height
+    await contract().submit('emit', `${bytes}`)
+    const read = async () => {
+      for await (const { payload } of own.gateway('Org1').channel('main').chaincodeEvents('large', { startBlock }))
+        return payload.buffer
+      throw new Error('there is no event')
+    }
+    const [first, second] = [await read(), await read()]
+    expect([first.byteLength, first === second]).toEqual([bytes, bytes > 1])
+  })
+
+  it("makes a stream wait for private data that its client's other streams have not taken", async () => {
+    const startBlock = own.channel('main').height
+    await contract().submit('hide')
+    const channel = own.gateway('Org1').channel('main')
+    const streams = Array.from({ length: 5 }, () => channel.blockAndPrivateDataEvents({ startBlock })[Symbol.asyncIterator]())
+    for (const stream of streams.slice(0, 4)) await stream.next()
+    const last = streams[4]!.next()
+    expect(
+      await Promise.race([
+        last.then(() => 'read'),
+        contract()
+          .submit('put')
+          .then(() => 'waits'),
+      ]),
+    ).toBe('waits')
+    await streams[0]!.return!()
+    expect((await last).value.block.number).toBe(startBlock)
+    for (const stream of streams) await stream.return!()
+  })
 })

@@ -453,6 +453,18 @@ describe('members that violate the TCP protocol', () => {
     expect((await end(5))!.flags & Flag.ERROR).toBe(0)
   })
 
+  it('lose streams whose unread items fill their share', async () => {
+    const { b } = await server({ limits: { maxOpenRequestBytes: 200 * 1024 } })
+    b.onStream('endless', 'c', async function* () {
+      for (;;) yield new Uint8Array(8 * 1024)
+    })
+    const raw = await member('client')
+    raw.route('endless', 'c')
+    for (const id of [1, 2, 3, 4]) raw.send(FrameType.STREAM, Flag.FIRST | Flag.LAST, id, Buffer.alloc(2))
+    expect((await raw.frame(FrameType.END))!.body.toString()).toMatch(/TRANSPORT_BUSY.*maxOpenRequestBytes/)
+    await serves()
+  })
+
   it('hold no memory with requests that they cancel before their turn', async () => {
     await server()
     const a = await network.node('a')

@@ -162,18 +162,22 @@ export class InboundCalls {
 
   /** Returns the reservation of a request or a stream that is about to wait for its turn. */
   private reserve(id: number, size: number): Reservation {
+    const reservation = this.reservationFor(id)
+    this.waiting.set(id, { reservation, size })
+    this.waitingBytes += size
+    this.throttle()
+    return reservation
+  }
+
+  private reservationFor(id: number): Reservation {
     const { self, budgets, limits } = this.deps
-    const reservation = budgets.requests.reserve({ tenant: this.tenant }, () => {
+    return budgets.requests.reserve({ tenant: this.tenant }, () => {
       this.stopWaiting(id)
       budgets.refused('maxOpenRequestBytes')
       const error = overShare(self, limits, 'maxOpenRequestBytes', 'open requests')
       if (this.sources.has(id)) this.sources.get(id)!.source.fail(error)
       else this.respond(id, undefined, error)
     })
-    this.waiting.set(id, { reservation, size })
-    this.waitingBytes += size
-    this.throttle()
-    return reservation
   }
 
   /** Drops a call that waits. One that has just started stays in the budget until its handler ends. */
@@ -265,8 +269,10 @@ export class InboundCalls {
   }
 
   private createSource(id: number): StreamSource {
-    const { limits, maxResponseBytes, streamWindow } = this.deps
-    return new StreamSource({
+    const { limits, maxResponseBytes, streamWindow, peer } = this.deps
+    // The streams of nodes are never shed, and their number is small.
+    const backlog = peer.isNode ? undefined : this.reservationFor(id)
+    const source = new StreamSource({
       id,
       outbox: this.outbox,
       credit: Math.min(streamWindow, limits.streamWindow),
@@ -276,6 +282,7 @@ export class InboundCalls {
         this.sourcesFull = true
         return false
       },
+      onBacklog: (bytes) => backlog?.resize(bytes),
       sent: (one) => {
         one.wake()
         if (!this.sourcesFull || this.outbox.itemBytes >= limits.maxQueueBytes) return
@@ -285,8 +292,11 @@ export class InboundCalls {
       // A stream counts until its END frame is sent, so a caller that reads nothing cannot open more.
       onSent: (one) => {
         if (this.sources.get(id)?.source === one) this.sources.delete(id)
+        backlog?.release()
       },
     })
+    source.signal.addEventListener('abort', () => backlog?.release())
+    return source
   }
 
   private checkFree(id: number): void {

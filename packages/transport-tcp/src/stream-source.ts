@@ -12,6 +12,8 @@ export interface StreamSourceOptions {
   readonly maxBytes: number
   /** Returns whether the connection's send queue has room. */
   readonly hasRoom: () => boolean
+  /** Called with the size of the unsent items whenever it changes, up to the read-ahead. A larger item has a budget of its own. */
+  readonly onBacklog: (bytes: number) => void
   /** Called when an item has been sent. */
   readonly sent: (source: StreamSource) => void
   /** Called when the END frame has been sent and the stream holds no more resources. */
@@ -26,17 +28,19 @@ export class StreamSource {
   private readonly abort = new AbortController()
   private readonly maxBytes: number
   private readonly hasRoom: () => boolean
+  private readonly onBacklog: (bytes: number) => void
   private readonly sent: (source: StreamSource) => void
   private readonly gone: (source: StreamSource) => void
   private iterator: AsyncIterator<Uint8Array> | undefined
   private onWake: (() => void) | undefined
   private ended = false
 
-  constructor({ id, outbox, credit, maxBytes, hasRoom, sent, onSent }: StreamSourceOptions) {
+  constructor({ id, outbox, credit, maxBytes, hasRoom, onBacklog, sent, onSent }: StreamSourceOptions) {
     this.id = id
     this.outbox = outbox
     this.maxBytes = maxBytes
     this.hasRoom = hasRoom
+    this.onBacklog = onBacklog
     this.sent = sent
     this.gone = onSent
     this.flow = outbox.flow(credit)
@@ -56,20 +60,7 @@ export class StreamSource {
           await new Promise<void>((resolve) => {
             this.onWake = resolve
           })
-        if (this.ended) return
-        const { done, value } = await this.iterator.next()
-        if (this.ended) return
-        if (done === true) break
-        if (value.length > this.maxBytes)
-          throw new TransportError(
-            'TRANSPORT_TOO_LARGE',
-            `a response of ${value.length} bytes exceeds the limit of ${this.maxBytes}`,
-            {
-              bytes: value.length,
-              limit: this.maxBytes,
-            },
-          )
-        this.outbox.put(this.flow, FrameType.ITEM, this.id, value, { onSent: () => this.sent(this) })
+        if (this.ended || !(await this.queueNext(this.iterator))) break
       }
     } catch (caught) {
       error = caught ?? new Error('the stream failed')
@@ -77,9 +68,37 @@ export class StreamSource {
     this.end(error)
   }
 
-  /** Ends the stream with an error before its handler finishes. Unsent items are dropped. */
+  /** Returns false at the end. As a part of `run`, this would keep the last item in memory while it waits for the next. */
+  private async queueNext(items: AsyncIterator<Uint8Array>): Promise<boolean> {
+    const { done, value } = await items.next()
+    if (this.ended || done === true) return false
+    if (value.length > this.maxBytes)
+      throw new TransportError(
+        'TRANSPORT_TOO_LARGE',
+        `a response of ${value.length} bytes exceeds the limit of ${this.maxBytes}`,
+        {
+          bytes: value.length,
+          limit: this.maxBytes,
+        },
+      )
+    this.outbox.put(this.flow, FrameType.ITEM, this.id, value, { onSent: this.onItemSent })
+    this.reportBacklog()
+    return true
+  }
+
+  private readonly onItemSent = (): void => {
+    this.reportBacklog()
+    this.sent(this)
+  }
+
+  private reportBacklog(): void {
+    this.onBacklog(Math.min(this.flow.bytes, STREAM_READ_AHEAD_BYTES))
+  }
+
+  /** Ends the stream with an error. Unsent items are dropped, and so is an END frame that waits behind them. */
   fail(error: Error): void {
     this.outbox.drop(this.flow)
+    this.ended = false
     this.end(error)
     this.abort.abort(error)
     this.wake()

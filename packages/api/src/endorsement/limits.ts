@@ -22,7 +22,9 @@ export interface SimulationLimits {
 
 /** The total size of the proposals in flight, their reads, and the results that no server has taken yet. Each is copied a few times on its way. */
 export const MAX_PENDING_ENDORSEMENT_BYTES = 256 * 1024 * 1024
-/** A smaller one is not counted. The limit on concurrent proposals bounds their total. */
+/** What an argument or a transient value counts beyond its size, for its objects in the peer and in the chaincode's thread. */
+export const PROPOSAL_ELEMENT_BYTES = 256
+/** A smaller proposal is not counted. The limit on concurrent proposals bounds their total. */
 export const MIN_COUNTED_ENDORSEMENT_BYTES = 64 * 1024
 /** How many proposals that read a whole block run at a time. The others wait. */
 export const MAX_CONCURRENT_BULK_READS = 2

@@ -32,7 +32,13 @@ export interface DeliverOptions {
   readonly concurrency: number
 }
 
-type Encode = (block: Block, channel: string, reader: Identity) => Uint8Array | Promise<Uint8Array>
+/** Yields the response for a block. The iteration goes on once the client has taken it. */
+type Encode = (
+  block: Block,
+  channel: string,
+  reader: Identity,
+  signal: AbortSignal,
+) => Iterable<Uint8Array> | AsyncIterable<Uint8Array>
 
 type Open = (
   channel: string,
@@ -49,9 +55,10 @@ export function peerDeliverService(peer: PeerApi, options: DeliverOptions): Meth
   return {
     '/protos.Deliver/Deliver': deliver('event/Block', blockResponse),
     '/protos.Deliver/DeliverFiltered': deliver('event/FilteredBlock', filteredResponse),
-    '/protos.Deliver/DeliverWithPrivateData': deliver('event/Block', async (block, channel, reader) =>
-      privateResponse(block, await peer.privateData(channel, block.number, reader)),
-    ),
+    '/protos.Deliver/DeliverWithPrivateData': deliver('event/Block', async function* (block, channel, reader, signal) {
+      for await (const writeSets of peer.privateData(channel, block.number, reader, signal))
+        yield privateResponse(block, writeSets)
+    }),
   }
 }
 
@@ -146,7 +153,7 @@ class DeliverStream {
     }
     try {
       for await (const block of kind.open(channel, envelope, signal, onAuthorized)) {
-        if (!call.send(await kind.encode(block, channel, reader!))) await call.drained()
+        await this.send(kind.encode(block, channel, reader!, signal))
         if (signal.aborted) break
       }
       return FabricStatus.SUCCESS
@@ -154,6 +161,11 @@ class DeliverStream {
       if (error instanceof HeddleError) return deliverStatus(error)
       throw error
     }
+  }
+
+  /** This is a method of its own, so that a stream that waits for the next block does not keep its last response in memory. */
+  private async send(responses: ReturnType<Encode>): Promise<void> {
+    for await (const response of responses) if (!this.call.send(response)) await this.call.drained()
   }
 
   /** Applies the checks that Fabric makes before it looks up the channel (common/deliver), and returns the channel ID. */
@@ -190,8 +202,8 @@ function deliverStatus(error: HeddleError): number {
 }
 
 // Responses are encoded once per block and shared by all readers in this process.
-const blockResponse = (block: Block): Uint8Array => block.once(encodeBlockResponse)
-const filteredResponse = (block: Block): Uint8Array => block.once(encodeFilteredResponse)
+const blockResponse: Encode = (block) => [block.once(encodeBlockResponse)]
+const filteredResponse: Encode = (block) => [block.once(encodeFilteredResponse)]
 
 /** Both DeliverResponse types have the block in field 2. */
 function encodeBlockResponse(block: Block): Uint8Array {

@@ -17,8 +17,11 @@ interface EventRoute<Params> {
   Headers: { readonly 'last-event-id'?: string }
 }
 
-/** An event's ID is the position after it: `BLOCK` before that block, or `BLOCK:TRANSACTION_ID` within it. */
-type Message = readonly [id: string, data: object]
+/**
+ * An event's ID is the position after it: `BLOCK` before that block, or `BLOCK:TRANSACTION_ID` within it. Its data is computed when it is
+ * sent, because a waiting stream keeps its last message in memory.
+ */
+type Message = readonly [id: string, data: () => object]
 
 const STREAM = { content: { 'text/event-stream': { schema: { type: 'string' } } } }
 const POSITION = {
@@ -48,7 +51,7 @@ export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (e
       const client = caller.gateway().channel(channel)
       return streams.open(caller, reply, start, async function* (signal) {
         for await (const block of client.blockEvents({ startBlock: Number.parseInt(start, 10), signal }))
-          yield [`${block.number + 1}`, blockSummary(block)]
+          yield [`${block.number + 1}`, () => blockSummary(block)]
       })
     },
   )
@@ -66,7 +69,7 @@ export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (e
       const client = caller.gateway().channel(channel)
       return streams.open(caller, reply, start, async function* (signal) {
         for await (const { payload, ...event } of client.chaincodeEvents(chaincode, { checkpoint, signal }))
-          yield [`${event.blockNumber}:${event.transactionId}`, { ...event, payload: resultView(payload) }]
+          yield [`${event.blockNumber}:${event.transactionId}`, () => ({ ...event, payload: resultView(payload) })]
       })
     },
   )
@@ -113,7 +116,7 @@ class EventStreams {
   private async pump(messages: AsyncIterable<Message>, body: PassThrough, signal: AbortSignal): Promise<void> {
     try {
       for await (const [id, data] of messages) {
-        if (body.write(`id: ${id}\ndata: ${JSON.stringify(data)}\n\n`)) continue
+        if (body.write(`id: ${id}\ndata: ${JSON.stringify(data())}\n\n`)) continue
         await once(body, 'drain', { signal: AbortSignal.any([signal, AbortSignal.timeout(STALL_TIMEOUT_MS)]) })
       }
       body.end()

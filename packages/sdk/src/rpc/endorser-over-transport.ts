@@ -119,7 +119,7 @@ export class RemoteEndorser implements EndorserEndpoint {
 
   endorse(proposal: ParsedProposal, evaluate: boolean, height: number, onUnresponsive?: () => void): Promise<ProposalResponse> {
     const send = (signal?: AbortSignal) => this.send(proposal, evaluate, height, signal, onUnresponsive)
-    return proposal.transient.size === 0 ? send() : this.whileMspUnchanged(send)
+    return proposal.hasTransient ? this.whileMspUnchanged(send) : send()
   }
 
   /** Cancels a call when the MSP changes. An impostor could otherwise stall the connection until a config admits its certificate. */

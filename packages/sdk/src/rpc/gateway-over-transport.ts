@@ -79,8 +79,9 @@ async function* stream(
     return
   }
   if (call === GatewayCall.PRIVATE_BLOCKS) {
+    // The list is emptied, because the stream refers to it until the next block.
     for await (const { block, writeSets } of gateway.blocksWithWriteSets(position, signal))
-      yield PrivateBlock.encode({ block: block.encode(), writeSets })
+      yield PrivateBlock.encode({ block: block.encode(), writeSets: (writeSets as (typeof writeSets)[number][]).splice(0) })
     return
   }
   if (call !== GatewayCall.EVENTS) throw unknownCall(call)

@@ -55,6 +55,14 @@ describe('chaincode in a worker', () => {
     }
   })
 
+  it('leaves the chaincode the large arrays that it has written and returned', async () => {
+    for (let i = 0; i < 2; i++) {
+      const response = await invoke('reusesArray')
+      const arrays = [response.response!.payload, ...rwsetOf(response).cc!.writes.map(({ value }) => value)]
+      expect(arrays.map((each) => each[(1 << 20) - 1])).toEqual([7, 7, 7])
+    }
+  })
+
   it('replies to concurrent reads in one message', async () => {
     expect(text((await invoke('sum', 'a', 'b', 'a')).response?.payload)).toBe('4')
   })

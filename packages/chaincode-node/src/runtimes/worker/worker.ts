@@ -9,8 +9,12 @@ import { StrayErrors } from '../../shim/stray-errors.ts'
 import { unpackInvocation } from './packed-invocation.ts'
 import { batching, EXITED_BY, type FromWorker, IS_BLOCKED, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
 
-/** A response of this size is posted alone. */
-const LARGE_RESPONSE_BYTES = 1024 * 1024
+/** A message whose response and written values have this size is posted alone. */
+const LARGE_MESSAGE_BYTES = 1024 * 1024
+/** Its arrays of this size are moved instead of cloned, so that they leave no garbage here. They are the stub's copies, which only a trace refers to. */
+const MIN_MOVED_BYTES = 64 * 1024
+
+type Result = Extract<FromWorker, readonly ['operations' | 'done', ...unknown[]]>
 
 const setup = workerData as WorkerSetup
 const port = parentPort!
@@ -23,19 +27,25 @@ const strays = new StrayErrors(setup.name)
 process.on('exit', () => Atomics.store(setup.progress, EXITED_BY, strays.current ?? -1))
 
 /** If a chaincode passed a value that cannot be cloned, only its invocation fails. */
-function postBatch(messages: readonly Extract<FromWorker, readonly ['operations' | 'done', ...unknown[]]>[]): void {
+function postBatch(messages: readonly Result[], transfer?: ArrayBuffer[]): void {
   try {
-    post(['batch', messages])
+    port.postMessage(['batch', messages] satisfies FromWorker, transfer)
   } catch (error) {
     if (messages.length === 1) post(['done', messages[0]![1], [], undefined, plainError(error)])
     else for (const message of messages) postBatch([message])
   }
 }
 
-/** Hands a large response over and waits for the host, which can then refuse a caller's excess before more of it is produced. */
-function postLarge(message: FromWorker, payload: Uint8Array): void {
+/** After a large message this waits for the host, which can then refuse a caller's excess before more of it is produced. */
+function postResult(message: Result, { isTraced }: Invocation): void {
+  const arrays = message[3] === undefined ? [] : [message[3].payload]
+  for (const operation of message[2]) for (const part of operation) if (part instanceof Uint8Array) arrays.push(part)
+  if (arrays.reduce((sum, { length }) => sum + length, 0) < LARGE_MESSAGE_BYTES) return void postInBatch(message)
   postInBatch.flush()
-  port.postMessage(message, [payload.buffer as ArrayBuffer])
+  postBatch(
+    [message],
+    arrays.flatMap(({ length, buffer }) => (length < MIN_MOVED_BYTES || isTraced ? [] : (buffer as ArrayBuffer))),
+  )
   Atomics.store(setup.progress, IS_BLOCKED, 1)
   post(['blocked'])
   Atomics.wait(setup.progress, IS_BLOCKED, 1)
@@ -52,14 +62,12 @@ async function receive(chaincode: LoadedChaincode, messages: readonly ToWorker[]
 }
 
 async function run(chaincode: LoadedChaincode, id: number, invocation: Invocation): Promise<void> {
-  const ledger = new RemoteLedger((operations) => postInBatch(['operations', id, operations]), invocation)
+  const ledger = new RemoteLedger((operations) => postResult(['operations', id, operations], invocation), invocation)
   running.set(id, ledger)
   Atomics.store(setup.progress, LAST_STARTED, id)
   try {
     const { status, message, payload } = await strays.run(id, () => runInvocation(chaincode, invocation, ledger, setup.mspId))
-    const done = ['done', id, ledger.finish(), { status, message, payload: compact(payload) }, undefined] as const
-    if (payload.length < LARGE_RESPONSE_BYTES) postInBatch(done)
-    else postLarge(done, done[3].payload)
+    postResult(['done', id, ledger.finish(), { status, message, payload: compact(payload) }, undefined], invocation)
   } catch (error) {
     postInBatch(['done', id, [], undefined, plainError(error)])
   }

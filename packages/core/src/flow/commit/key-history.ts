@@ -5,10 +5,15 @@ import type { HistoryEntry, HistoryOptions, HistoryStore, HistoryWrite } from '@
 import type { Block } from '@heddle/api/model'
 import { BlockMetadataIndex, EnvelopeView, HeaderType, TxValidationCode } from '@heddle/api/model'
 import { type Height, isAbove } from '@heddle/api/state-db'
+import { anonymous, FairPool } from '@heddle/api/utilities'
 import { repeatedWrites } from '../validate/repeated-keys.ts'
 
 /** The number of history entries fetched from the store in one call. */
 const PAGE_ENTRIES = 100
+
+/** A transaction can have megabytes although the change has a byte, so no budget covers it. Each ledger reads only this many at a time. */
+const MAX_CONCURRENT_READS = 4
+const readsOf = new WeakMap<object, FairPool>()
 
 /** Returns the history entries of a stored block: every public key that a valid transaction wrote or deleted. */
 export function* historyWrites(block: Block): Steps<HistoryWrite[]> {
@@ -43,17 +48,23 @@ export async function* keyHistory(
 ): AsyncIterable<HistoryEntry> {
   // The index still lists the writes of pruned blocks. The genesis block has none.
   const pruned = { blockNumber: Math.max(0, (blocks.first ?? 0) - 1), txNumber: 2 ** 32 }
+  const reads = readsOf.get(blocks) ?? new FairPool(MAX_CONCURRENT_READS)
+  readsOf.set(blocks, reads)
   let block: Block | undefined
+  // The variables of the generator itself would stay in memory for as long as the query is open.
+  const changeAt = async ({ blockNumber, txNumber }: Height): Promise<KeyModification | undefined> => {
+    if (blocks.envelope === undefined && block?.number !== blockNumber) block = await blocks.get(blockNumber)
+    const bytes = block?.data[txNumber] ?? (await blocks.envelope?.(blockNumber, txNumber))
+    return changeIn(bytes && new EnvelopeView(bytes), namespace, key)
+  }
   for (let from = after; ; ) {
     const page = await (oldestFirst
       ? writesAfter(history, namespace, key, from !== undefined && isAbove(from, pruned) ? from : pruned)
       : history.writes(namespace, key, PAGE_ENTRIES, from))
     for (from of page) {
-      const { blockNumber, txNumber } = from
-      if (blockNumber < (blocks.first ?? 0) && !oldestFirst) return
-      if (blocks.envelope === undefined && block?.number !== blockNumber) block = await blocks.get(blockNumber)
-      const bytes = block?.data[txNumber] ?? (await blocks.envelope?.(blockNumber, txNumber))
-      const change = changeIn(bytes && new EnvelopeView(bytes), namespace, key)
+      if (from.blockNumber < (blocks.first ?? 0) && !oldestFirst) return
+      const turn = await reads.acquire(anonymous(''))
+      const change = await changeAt(from).finally(() => turn.release())
       if (change !== undefined) yield { ...change, version: from }
     }
     if (page.length < PAGE_ENTRIES) return
@@ -75,5 +86,6 @@ function changeIn(view: EnvelopeView | undefined, namespace: string, key: string
   if (view === undefined || write === undefined) return undefined
   const { seconds, nanos } = view.channelHeader.timestamp ?? { seconds: 0, nanos: 0 }
   const isDelete = write.isDelete || write.value.length === 0
-  return { txId: view.txId, value: write.value, timestamp: { seconds: Number(seconds), nanos }, isDelete }
+  // A view would keep the whole transaction in memory.
+  return { txId: view.txId, value: new Uint8Array(write.value), timestamp: { seconds: Number(seconds), nanos }, isDelete }
 }

@@ -122,6 +122,12 @@ describe('commit', () => {
     expect(order).toEqual(['blocks', 'state', 'history'])
   })
 
+  it('gives a history whose values do not keep their transactions in memory', async () => {
+    const ledger = await started()
+    await add(ledger, transaction(put('a', '1')))
+    expect((await Array.fromAsync(ledger.history('cc', 'a'))).map(({ value }) => value.buffer.byteLength)).toEqual([1])
+  })
+
   it('rejects a block that is not the next one', async () => {
     const ledger = await started()
     await expect(ledger.commitGenesis(genesisBlock(plainDefinition()))).rejects.toMatchObject({ code: 'PEER_LEDGER_NOT_NEXT' })

@@ -1,8 +1,9 @@
 import type { BlockStore } from '@heddle/api/block-store'
 import { Block } from '@heddle/api/model'
+import { scaledToMemory } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { ChainTail } from './chain-tail.ts'
-import { MAX_STREAMED_BYTES, RESERVED_BLOCK_BYTES } from './limits.ts'
+import { MAX_HELD_BYTES, MAX_STREAMED_BYTES, RESERVED_BLOCK_BYTES } from './limits.ts'
 
 it('gives readers the original objects of the last group written, and caches older blocks undecoded', async () => {
   const tail = new ChainTail({ height: 1 } as BlockStore)
@@ -98,4 +99,19 @@ it("makes streams wait, before they read, while their reader's share is held by 
   expect((await streams[fitting + 1]!.first).value?.number).toBe(0)
   streams[fitting + 2]!.abort.abort()
   expect((await streams[fitting + 2]!.first).done).toBe(true)
+})
+
+it('lets waiting streams share their last block, and bounds the different ones', async () => {
+  const data = [new Uint8Array(RESERVED_BLOCK_BYTES)]
+  const get = async (number: number): Promise<Block | undefined> =>
+    Block.of({ number, previousHash: new Uint8Array(0), dataHash: new Uint8Array(0) }, data, [])
+  const tail = new ChainTail({ height: 1_000, get } as BlockStore)
+  const readTwo = (from: number) => Array.fromAsync(tail.follow(from, from + 1, undefined, { mspId: 'Org1MSP', id: 'reader' }))
+  const fitting = Math.floor(scaledToMemory(MAX_HELD_BYTES) / RESERVED_BLOCK_BYTES)
+  const same = await Promise.all(Array.from({ length: 2 * fitting }, () => readTwo(0)))
+  expect(new Set(same.map(([first]) => first)).size).toBe(1)
+  const different = await Promise.allSettled(Array.from({ length: 2 * fitting }, (_, i) => readTwo(2 * i)))
+  expect(different.filter(({ status }) => status === 'fulfilled')).toHaveLength(fitting)
+  expect(different.at(-1)).toMatchObject({ reason: { code: 'ORDER_UNAVAILABLE' } })
+  expect(await readTwo(0)).toHaveLength(2)
 })

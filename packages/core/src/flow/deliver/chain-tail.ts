@@ -1,10 +1,12 @@
 import { type BlockStore, PrunedError } from '@heddle/api/block-store'
 import type { Block } from '@heddle/api/model'
 import type { Tenant } from '@heddle/api/utilities'
-import { FairPool, type Lease } from '@heddle/api/utilities'
+import { FairPool, type Lease, scaledToMemory } from '@heddle/api/utilities'
+import { type BlockHold, HeldBlocks } from './held-blocks.ts'
 import {
   MAX_CACHED_BLOCKS,
   MAX_CACHED_BYTES,
+  MAX_HELD_BYTES,
   MAX_STREAMED_BYTES,
   MIN_CACHED_BLOCKS,
   MIN_COUNTED_BLOCK_BYTES,
@@ -32,6 +34,7 @@ export class ChainTail {
   private readonly readers = new Set<{ next: number }>()
   private readonly waiters = new Set<() => void>()
   private readonly streamed = new FairPool(MAX_STREAMED_BYTES)
+  private readonly held = new HeldBlocks(scaledToMemory(MAX_HELD_BYTES))
   private closeReason: Error | undefined
   private isWithdrawn = false
 
@@ -88,14 +91,16 @@ export class ChainTail {
    *
    * @param tenant the client or remote node that reads. Each block counts against its share of MAX_STREAMED_BYTES until it asks for
    * the next one, and a stream waits while that share is used up.
-   * @throws PrunedError
+   * @throws PrunedError; OrderError ORDER_UNAVAILABLE if the tenant's streams are at too many different large blocks
    */
   async *follow(from: number, to: number, signal?: AbortSignal, tenant?: Tenant): AsyncGenerator<Block, void, undefined> {
     const reader = { next: from }
     this.readers.add(reader)
     // A reader that aborts may never resume the generator, in which case `finally` does not run.
     let lease: Lease | undefined
+    let last: BlockHold | undefined
     const leave = (): void => {
+      last?.release()
       this.readers.delete(reader)
       lease?.release()
     }
@@ -111,11 +116,15 @@ export class ChainTail {
         if (reserving !== undefined) lease = await reserving
         if (signal?.aborted === true) return
         if (this.isWithdrawn) throw this.closeReason
-        const block = this.recentBlock(number) ?? (await this.store.get(number))
+        let block = this.recentBlock(number) ?? (await this.store.get(number))
         if (block === undefined && number < this.first) throw PrunedError.of(`block ${number}`, this.first)
         if (block === undefined) throw new RangeError(`block ${number} is below the height of the chain but not in its store`)
         reader.next = number + 1
         if (reserving !== undefined) settle(lease!, sizeOf(block))
+        last?.release()
+        const isCounted = reserving !== undefined && lease!.weight > 0
+        last = isCounted ? this.held.hold(tenant!, block, lease!.weight) : undefined
+        block = last?.block ?? block
         yield block
         lease?.release()
       }

@@ -12,6 +12,8 @@ export const MAX_CACHED_BYTES = 8 * 1024 * 1024
  * four times: as read, twice encoded, and as a response.
  */
 export const MAX_STREAMED_BYTES = 32 * 1024 * 1024
+/** The total size of the different blocks that are the last ones of a chain's streams; see `HeldBlocks`. */
+export const MAX_HELD_BYTES = 256 * 1024 * 1024
 /** A smaller block is not counted. The limits on the number of streams bound their total. */
 export const MIN_COUNTED_BLOCK_BYTES = 16 * 1024
 /** What is reserved for a block before it is read: enough to keep concurrent reads few, and little enough to fit a share. */

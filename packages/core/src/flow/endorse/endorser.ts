@@ -6,6 +6,7 @@ import { EndorserError } from '@heddle/api/internal/endorsement/errors'
 import {
   MAX_CONCURRENT_BULK_READS,
   MAX_PENDING_ENDORSEMENT_BYTES,
+  PROPOSAL_ELEMENT_BYTES,
   PROPOSAL_TIME_WINDOW_MS,
   type SimulationLimits,
   simulationLimits,
@@ -186,7 +187,7 @@ export class Endorser {
       slot = this.slots.take(caller)
       if (slot === undefined) throw overloaded(this.slots.limit, 'concurrent proposals (limits.concurrentEndorsements)')
       memory = new ProposalMemory(this.memory, creator)
-      memory.hold(parsed.proposalBytes.length)
+      memory.hold(parsed.proposalBytes.length + parsed.elements * PROPOSAL_ELEMENT_BYTES)
       const system = this.host.systemChaincodes.get(parsed.chaincode)
       if (channel !== undefined) {
         if (await channel.hasTransaction(parsed.txId)) throw duplicate(parsed)

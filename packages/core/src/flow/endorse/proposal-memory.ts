@@ -3,7 +3,7 @@ import { MIN_COUNTED_ENDORSEMENT_BYTES } from '@heddle/api/internal/endorsement/
 import type { FairPool, Lease, Tenant } from '@heddle/api/utilities'
 
 /**
- * The part of an endorser's memory that one proposal holds: the size of the proposal, of its largest read or of its result, whichever is
+ * The part of an endorser's memory that one proposal holds: the size of the proposal, of its largest read, of its writes or of its result, whichever is
  * most. The budget of a server cannot cover these, because a small request can cause large reads, and a proposal can outlast its call.
  */
 export class ProposalMemory {
@@ -20,11 +20,14 @@ export class ProposalMemory {
   /** @throws EndorserError ENDORSER_OVERLOADED */
   hold(bytes: number): void {
     if (bytes < MIN_COUNTED_ENDORSEMENT_BYTES || bytes <= (this.lease?.weight ?? 0) || this.isClosed) return
+    const held = this.lease?.weight
     this.lease?.release()
     this.lease = this.pool.take(this.caller, bytes)
     if (this.lease !== undefined) return
+    // The chaincode may go on after the error, with all that it has so far.
+    if (held !== undefined) this.lease = this.pool.add(this.caller, held)
     const { limit } = this.pool
-    const message = `the caller has used its share of the peer's ${limit} bytes for proposals, reads and results; retry later`
+    const message = `the caller has used its share of the peer's ${limit} bytes for proposals, reads, writes and results; retry later`
     this.refusal = new EndorserError('ENDORSER_OVERLOADED', message, { limit })
     throw this.refusal
   }

@@ -48,6 +48,9 @@ export interface ParsedProposal {
   readonly args: readonly Uint8Array[]
   readonly isInit: boolean
   readonly transient: ReadonlyMap<string, Uint8Array>
+  readonly hasTransient: boolean
+  /** The number of arguments and transient values. If there are many, each use of `args` or `transient` decodes them again. */
+  readonly elements: number
   /** The proposal hash that the endorsement refers to. It excludes transient data. */
   readonly hash: Uint8Array
 }
@@ -178,7 +181,14 @@ function parse(proposalBytes: Uint8Array, signature: Uint8Array, bytes: Uint8Arr
   })
 }
 
-type ProposalFields = Omit<ParsedProposal, 'bytes' | 'proposalBytes' | 'signature'>
+type ProposalFields = Omit<ParsedProposal, 'bytes' | 'proposalBytes' | 'signature' | 'hasTransient' | 'elements'>
+type Lists = Pick<ParsedProposal, 'args' | 'transient'>
+
+/**
+ * A decoded argument can take fifty times its size in the request, which is all that a server's budget counts. A proposal with more
+ * elements therefore does not keep them while it waits.
+ */
+const MAX_KEPT_ELEMENTS = 64
 
 class DecodedProposal implements ParsedProposal {
   readonly proposalBytes: Uint8Array
@@ -192,10 +202,11 @@ class DecodedProposal implements ParsedProposal {
   readonly nonce: Uint8Array
   readonly timestamp: ParsedProposal['timestamp']
   readonly chaincode: string
-  readonly args: readonly Uint8Array[]
   readonly isInit: boolean
-  readonly transient: ReadonlyMap<string, Uint8Array>
   readonly hash: Uint8Array
+  readonly hasTransient: boolean
+  readonly elements: number
+  private readonly lists: Lists | undefined
   private serialized: Uint8Array | undefined
 
   constructor(bytes: Uint8Array | undefined, proposalBytes: Uint8Array, signature: Uint8Array, fields: ProposalFields) {
@@ -211,10 +222,20 @@ class DecodedProposal implements ParsedProposal {
     this.nonce = fields.nonce
     this.timestamp = fields.timestamp
     this.chaincode = fields.chaincode
-    this.args = fields.args
     this.isInit = fields.isInit
-    this.transient = fields.transient
     this.hash = fields.hash
+    const { args, transient } = fields
+    this.hasTransient = transient.size > 0
+    this.elements = args.length + transient.size
+    this.lists = this.elements > MAX_KEPT_ELEMENTS ? undefined : { args, transient }
+  }
+
+  get args(): Lists['args'] {
+    return this.lists?.args ?? decodeChaincodeInvocationSpec(this.input, argumentLimits).chaincodeSpec!.input!.args
+  }
+
+  get transient(): Lists['transient'] {
+    return this.lists?.transient ?? decodeChaincodeProposalPayload(decodeProposal(this.proposalBytes).payload).transientMap
   }
 
   /** Encoded on demand, because it is rarely needed when the proposal bytes and the signature arrived separately. */

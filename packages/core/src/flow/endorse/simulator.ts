@@ -391,6 +391,7 @@ export class TransactionSimulator {
       throw privateQueryAndWrite('Transaction has already performed queries on pvt data. Writes are not allowed')
     checkWritten(key, size, this.limits)
     this.charge(key.length + size)
+    this.budget.memory?.hold(this.bytes)
     this.wrote = true
   }
 

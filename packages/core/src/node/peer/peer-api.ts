@@ -140,13 +140,19 @@ export class PeerApi {
   }
 
   /**
-   * Returns the private write sets of a committed block that a reader may see, for DeliverWithPrivateData.
+   * Yields, as one item, the private write sets of a committed block that a reader may see, for DeliverWithPrivateData. They count
+   * against the reader's share of memory until the iteration goes on or the signal aborts.
    *
    * @param reader the identity that `deliver` authorized
    * @throws NodeError NODE_STOPPED, NODE_UNKNOWN_CHANNEL
    */
-  async privateData(channel: string, blockNumber: number, reader: Identity): Promise<readonly BlockWriteSet[]> {
-    return this.channelOf(channel).privateData.readable(blockNumber, reader.bytes)
+  privateData(
+    channel: string,
+    blockNumber: number,
+    reader: Identity,
+    signal: AbortSignal,
+  ): AsyncIterable<readonly BlockWriteSet[]> {
+    return this.channelOf(channel).privateData.stream(blockNumber, reader, signal)
   }
 
   /**

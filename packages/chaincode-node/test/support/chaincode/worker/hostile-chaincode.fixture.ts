@@ -3,12 +3,17 @@ import { parentPort } from 'node:worker_threads'
 import { defineChaincode } from '../../../../src/shim/chaincode.ts'
 
 let calls = 0
+const kept = new Uint8Array(1 << 20).fill(7)
 const leaked: Buffer[] = []
 
 /** A chaincode that misbehaves in various ways. */
 export default defineChaincode({
   put: (stub, key, value) => stub.putState(key!, value!),
   get: (stub, key) => stub.getState(key!),
+  async reusesArray(stub) {
+    for (const key of ['a', 'b']) await stub.putState(key, kept)
+    return kept
+  },
   async rmw(stub, key, value) {
     const before = await stub.getState(key!)
     await stub.putState(key!, value!)

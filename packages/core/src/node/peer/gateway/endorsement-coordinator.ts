@@ -65,7 +65,7 @@ export class EndorsementCoordinator {
   /** @throws EvaluateError */
   async evaluate(peer: PeerChannel, call: ProposalCall, signal: AbortSignal | undefined): Promise<ChaincodeResponse> {
     const proposal = parse(peer, call, (message, data, cause) => new EvaluateError('EVALUATE_REFUSED', message, data, { cause }))
-    const hasTransient = proposal.transient.size > 0
+    const hasTransient = proposal.hasTransient
     const endorsers = hasTransient ? peer.privateData.trust.endorsers(this.endorsers()) : this.endorsers()
     const candidates = this.candidates.of(peer.config.membership, endorsers, hasTransient)
     return evaluateAtAny({ peer, call, proposal, candidates, mspId: this.mspId, signal })

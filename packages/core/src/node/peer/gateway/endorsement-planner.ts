@@ -74,7 +74,7 @@ export class EndorsementPlanner {
     collector: EndorsementCollector,
     endorsers: readonly EndorserEndpoint[],
   ): Promise<Collected> {
-    const hasTransient = collector.proposal.transient.size > 0
+    const hasTransient = collector.proposal.hasTransient
     const allowed = hasTransient ? peer.privateData.trust.endorsers(endorsers) : endorsers
     const all = this.selector.of(peer.config.membership, allowed, hasTransient)
     if (call.organizations?.length) return collectFromNamed(peer, call, collector, all)

@@ -40,10 +40,10 @@ interface Evaluation {
 export async function evaluateAtAny(evaluation: Evaluation): Promise<ChaincodeResponse> {
   const { peer, call, proposal, mspId, signal } = evaluation
   const { transactionId } = call
-  const isLimitedToOwnOrg = proposal.transient.size > 0 && call.organizations === undefined
+  const isLimitedToOwnOrg = proposal.hasTransient && call.organizations === undefined
   const organizations = isLimitedToOwnOrg ? [mspId] : call.organizations
   // The config from before the organization joined does not say reliably whose peer a node is.
-  const trusted = proposal.transient.size > 0 && peer.notYetMember !== undefined ? [] : evaluation.candidates
+  const trusted = proposal.hasTransient && peer.notYetMember !== undefined ? [] : evaluation.candidates
   const candidates = trusted.filter(({ endpoint }) => organizations?.includes(endpoint.mspId) ?? true)
   const failures: Failed[] = []
   const details = (): ErrorDetail[] => failures.map(({ candidate, error }) => detailOf(candidate, error))

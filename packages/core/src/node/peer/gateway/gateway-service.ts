@@ -5,7 +5,8 @@ import { Deadlines } from '@heddle/api/internal/concurrency/deadlines'
 import { MAX_ID_LENGTH } from '@heddle/api/internal/model/transaction-id'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Block } from '@heddle/api/model'
-import { BlockMetadataIndex, decoded, HeaderType, TxValidationCode } from '@heddle/api/model'
+import { BlockMetadataIndex, decoded, TxValidationCode } from '@heddle/api/model'
+import { OrderError } from '@heddle/api/ordering-service'
 import type {
   BlockWithWriteSets,
   ChaincodeEvent,
@@ -24,6 +25,7 @@ import { checkAccess, validMember } from '../../../flow/endorse/access-control.t
 import { inject, injectable } from '../../../injection.ts'
 import type { ChannelDirectory } from '../../directory.ts'
 import type { PeerChannel } from '../peer-channel.ts'
+import { eventAt } from './block-events.ts'
 import { assertOrdered, awaitQueued, committedBefore, outcomeAt, queuedError, withWinner } from './commit-outcome.ts'
 import { EndorsementCoordinator } from './endorsement-coordinator.ts'
 import { laggingLast, untilOvertaken } from './lagging-peers.ts'
@@ -194,34 +196,29 @@ export class GatewayService implements GatewayConnection {
       'gateway/ChaincodeEvents',
       startBlock === undefined ? call : { ...call, startBlock },
       signal,
-      (block) => block,
+      (block) => [block],
     )) {
       const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
       const first = awaited === undefined ? 0 : indexAfter(block, flags, awaited)
       if (first === undefined) continue
       awaited = undefined
       for (let i = first; i < block.data.length; i++) {
-        const view = block.envelope(i)
-        if (flags[i] !== TxValidationCode.VALID || view.type !== HeaderType.ENDORSER_TRANSACTION) continue
-        const action = view.transaction.actions[0]
-        if (action === undefined || action.events.length === 0) continue
-        const { chaincodeId, eventName, payload } = action.event
-        if (chaincodeId !== chaincode) continue
-        yield { blockNumber: block.number, transactionId: view.txId, chaincodeName: chaincodeId, eventName, payload }
+        const event = eventAt(block, i, chaincode)
+        if (event !== undefined) yield event
       }
       call.onProgress?.(block.number + 1, block.hash())
     }
   }
 
   blocks(call: EventsCall, signal: AbortSignal): AsyncGenerator<Block, void, undefined> {
-    return this.read('event/Block', call, signal, (block) => block)
+    return this.read('event/Block', call, signal, (block) => [block])
   }
 
   blocksWithWriteSets(call: EventsCall, signal: AbortSignal): AsyncGenerator<BlockWithWriteSets, void, undefined> {
-    const withWriteSets = async (block: Block, { privateData }: PeerChannel): Promise<BlockWithWriteSets> => ({
-      block,
-      writeSets: await privateData.readable(block.number, call.identity),
-    })
+    async function* withWriteSets(block: Block, { privateData, config }: PeerChannel): AsyncGenerator<BlockWithWriteSets> {
+      for await (const writeSets of privateData.stream(block.number, config.membership.identity(call.identity), signal))
+        yield { block, writeSets }
+    }
     return this.read('event/Block', call, signal, withWriteSets, this.nodes.mspId)
   }
 
@@ -230,7 +227,7 @@ export class GatewayService implements GatewayConnection {
     resource: Readable,
     call: EventsCall,
     signal: AbortSignal,
-    itemOf: (block: Block, peer: PeerChannel) => T | Promise<T>,
+    itemsOf: (block: Block, peer: PeerChannel) => Iterable<T> | AsyncIterable<T>,
     onlyMspId?: string,
   ): AsyncGenerator<T, void, undefined> {
     const { channel, identity } = call
@@ -252,11 +249,11 @@ export class GatewayService implements GatewayConnection {
         for await (const block of peer.ledger.blocks(next, signal, peer.config.membership.identity(identity))) {
           // Check again for each block, because a config update can revoke access.
           this.admit(resource, peer, identity, refused)
-          const item = await itemOf(block, peer)
+          yield* itemsOf(block, peer)
           next = block.number + 1
-          yield item
         }
       } catch (error) {
+        if (error instanceof OrderError) throw new EventsError('EVENTS_UNAVAILABLE', error.message, { channel, nextBlock: next })
         // If the peer halted, fail over to another one.
         if (peer.running) throw error
       }

@@ -202,7 +202,8 @@ export class PeerExchange implements PrivateDataExchange {
       peers.pull(node, batch, signal, (pull, { rwset }) => {
         pull.isFound = Buffer.compare(sha256(rwset), pull.hash) === 0
         if (!pull.isFound) return metrics.refused('hash_mismatch', node)
-        found.push(blockWriteSet(pull, rwset))
+        // A view would keep the whole response, which its sender may have padded.
+        found.push(blockWriteSet(pull, new Uint8Array(rwset)))
         metrics.received.pull.add()
       })
     while (!signal.aborted) {

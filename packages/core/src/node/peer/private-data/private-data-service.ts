@@ -1,10 +1,12 @@
+import type { Identity } from '@heddle/api'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import type { BlockWriteSet, PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Block } from '@heddle/api/model'
 import { implicitCollectionOwner } from '@heddle/api/model'
-import type { Environment } from '@heddle/api/utilities'
+import { type Environment, FairPool } from '@heddle/api/utilities'
 import { pastCollections, touchesDefinitions } from '../../../flow/commit/collection-history.ts'
+import { MAX_STREAMED_BYTES, MIN_COUNTED_BLOCK_BYTES, RESERVED_BLOCK_BYTES } from '../../../flow/deliver/limits.ts'
 import { findCollection, isCollectionMember, readCollection } from '../../../flow/private-data/collections.ts'
 import type { ValidatedBlock } from '../../../flow/validate/validated-block.ts'
 import type { Committer } from '../committer.ts'
@@ -21,6 +23,7 @@ export const PrivateDataServiceToken = coreToken<PrivateDataService>('PrivateDat
 export class PrivateDataService {
   readonly server: PrivateDataServer
   private readonly reconciler: Reconciler
+  private readonly streamed = new FairPool(MAX_STREAMED_BYTES)
 
   constructor(
     private readonly exchange: PeerExchange,
@@ -101,6 +104,29 @@ export class PrivateDataService {
       if (decisions.get(name) === true) sets.push(set)
     }
     return sets.sort((a, b) => a.txNumber - b.txNumber)
+  }
+
+  /**
+   * Yields the result of `readable` once, for a stream. As with the block itself, this waits while the reader has used its share of
+   * memory, and the write sets count until the stream goes on. It yields nothing if the signal aborts first.
+   */
+  async *stream(blockNumber: number, reader: Identity, signal: AbortSignal): AsyncGenerator<readonly BlockWriteSet[]> {
+    const lease = await this.streamed.acquire(reader, RESERVED_BLOCK_BYTES, signal).catch(() => undefined)
+    if (lease === undefined) return
+    const release = (): void => lease.release()
+    try {
+      const sets = await this.readable(blockNumber, reader.bytes)
+      if (signal.aborted) return
+      // A reader that aborts may never resume the generator.
+      signal.addEventListener('abort', release)
+      const bytes = sets.reduce((sum, { rwset }) => sum + rwset.length, 0)
+      if (bytes < MIN_COUNTED_BLOCK_BYTES) release()
+      else lease.resize(bytes)
+      yield sets
+    } finally {
+      signal.removeEventListener('abort', release)
+      release()
+    }
   }
 
   /**
