@@ -24,7 +24,18 @@ import {
   write,
   writePieces,
 } from './attack.ts'
-import { envelope, fillProposal, MAX_ENVELOPE_BYTES, MAX_RESPONSE_BYTES, paddedProposal, readProposal } from './requests.ts'
+import {
+  envelope,
+  fillProposal,
+  hideProposal,
+  historyProposal,
+  MAX_ENVELOPE_BYTES,
+  MAX_RESPONSE_BYTES,
+  paddedProposal,
+  readProposal,
+  STORED_BYTES,
+  wordyProposal,
+} from './requests.ts'
 
 const PREFIX_BYTES = 5
 const MAX_MESSAGE_BYTES = 99 * MIB
@@ -198,6 +209,16 @@ export const GRPC_ATTACKS: readonly Attack[] = [
   { name: 'evaluate', ...evaluate, ...calls(EVALUATE) },
   { name: 'endorse', ...evaluate, ...calls('/gateway.Gateway/Endorse') },
   { name: 'reads', ...peer, ...calls(EVALUATE), request: toGateway(readProposal), maxBytes: 1 },
+  { name: 'history', ...peer, ...calls(EVALUATE), request: toGateway(historyProposal), maxBytes: 1 },
+  { name: 'arguments', ...peer, ...calls(EVALUATE), request: toGateway(wordyProposal), maxBytes: 50_000 },
+  {
+    name: 'private-writes',
+    ...peer,
+    ...calls('/gateway.Gateway/Endorse'),
+    request: toGateway(hideProposal),
+    maxBytes: 2 * STORED_BYTES,
+  },
+  { name: 'private-blocks', ...peer, ...deliver, ...calls('/protos.Deliver/DeliverWithPrivateData', byFirstField) },
   { name: 'responses', ...fill, ...calls(EVALUATE) },
   {
     name: 'propose',

@@ -19,7 +19,7 @@ import {
   write,
   writePieces,
 } from './attack.ts'
-import { MAX_RESPONSE_BYTES } from './requests.ts'
+import { MAX_RESPONSE_BYTES, STORED_BYTES } from './requests.ts'
 
 const IN_CHANNEL = `/channels/${CHANNEL}`
 const IN_CHAINCODE = `${IN_CHANNEL}/chaincodes/${CHAINCODE}`
@@ -87,6 +87,14 @@ export const HTTP_ATTACKS: readonly Attack[] = [
     ...post(`${IN_CHAINCODE}/evaluate/fill`),
     request: (_, bytes) => json({ args: [`${bytes}`] }),
     maxBytes: MAX_RESPONSE_BYTES,
+  },
+  // Unlike those of the other attacks, these transactions change the state.
+  {
+    name: 'commits',
+    ...rest,
+    ...post(`${IN_CHAINCODE}/submit/put`),
+    request: (_, bytes) => json({ args: [`${bytes}`] }),
+    maxBytes: STORED_BYTES,
   },
   { name: 'events', ...rest, ...get(`${IN_CHAINCODE}/events?startBlock=0`) },
   { name: 'status', ...rest, ...get(`${IN_CHANNEL}/transactions/${'0'.repeat(64)}/status`), isNeverAnswered: true },

@@ -60,9 +60,9 @@ export class FloodNetwork extends NodeProcesses {
   }
 
   /** Commits a value as an honest client of the peer, whose connection stays open. */
-  async commit(bytes = 1): Promise<void> {
+  async commit(bytes = 1, name: 'put' | 'hide' = 'put'): Promise<void> {
     this.gateway ??= await this.connectAs('client')
-    await this.gateway.channel(CHANNEL).contract(CHAINCODE).submit('put', `${bytes}`)
+    await this.gateway.channel(CHANNEL).contract(CHAINCODE).submit(name, `${bytes}`)
   }
 
   /** Rejects unless the node says that it is ready. */
@@ -157,7 +157,13 @@ export class FloodNetwork extends NodeProcesses {
         options: { scope: 'channel', nodes: { [PEER]: { listen: [`/ip4/127.0.0.1/tcp/${ports.gossip}`] } } },
       },
       chaincodes: {
-        [CHAINCODE]: { ...onVictim, module: fileURLToPath(new URL('./chaincode.ts', import.meta.url)) },
+        [CHAINCODE]: {
+          ...onVictim,
+          module: fileURLToPath(new URL('./chaincode.ts', import.meta.url)),
+          collections: [
+            { name: 'shared', policy: "OR('VictimMSP.member', 'MalloryMSP.member')", requiredPeerCount: 0, maxPeerCount: 0 },
+          ],
+        },
         external: { ...onVictim, server: { listen: { [PEER]: at('chaincode') } } },
       },
       peerServices: { rest: service('rest'), explorer: service('explorer') },
@@ -180,6 +186,7 @@ export class FloodNetwork extends NodeProcesses {
       outsider: impostor.organization('Mallory').authority,
     }
     // Those who ask for blocks and events get large ones.
+    await eventually('a large private value is committed', () => this.commit(STORED_BYTES, 'hide'))
     for (const bytes of [MIB / 2, STORED_BYTES]) await eventually('a large value is committed', () => this.commit(bytes))
   }
 }

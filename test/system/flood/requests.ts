@@ -22,6 +22,16 @@ export const fillProposal = (key: Key, bytes: number): SignedProposal => propose
 /** Returns a small proposal that reads a large value and returns it. */
 export const readProposal = (key: Key): SignedProposal => propose(key, 'get', Buffer.from(`${STORED_BYTES}`))
 
+/** Returns a small proposal that reads the versions of a large value. */
+export const historyProposal = (key: Key): SignedProposal => propose(key, 'history', Buffer.from(`${STORED_BYTES}`))
+
+/** Returns a small proposal that writes this much private data. */
+export const hideProposal = (key: Key, bytes: number): SignedProposal => propose(key, 'hide', Buffer.from(`${bytes}`))
+
+/** Returns a proposal with this many arguments of one byte. */
+export const wordyProposal = (key: Key, count: number): SignedProposal =>
+  proposalMaker(CHANNEL, CHAINCODE, key.client)(Buffer.from('ignore'), ...Array(count).fill(padding(1)))
+
 /** Returns a transaction that orderers accept. Peers find it invalid, because its endorsement is empty. */
 export function envelope(key: Key, bytes: number): { readonly txId: string; readonly bytes: Buffer } {
   const proposal = paddedProposal(key, bytes)

@@ -130,6 +130,12 @@ export const TRANSPORT_ATTACKS: readonly Attack[] = [
     isNeverAnswered: true,
   },
   { name: 'deliver', ...peer, connect: to('gateway', STREAM), request: withFields(GatewayCall.BLOCKS, { startBlock: 0 }) },
+  {
+    name: 'private-blocks',
+    ...peer,
+    connect: to('gateway', STREAM),
+    request: withFields(GatewayCall.PRIVATE_BLOCKS, { startBlock: 0 }),
+  },
   { name: 'propose', ...peer, connect: to('endorse', REQUEST), request: toEndorser, maxBytes: 99 * MIB },
   {
     name: 'private-data',
