@@ -162,7 +162,6 @@ export class Http2Call extends ServerCall implements SessionStream {
   }
 
   private received(chunk: Buffer): void {
-    this.context.onData()
     if (this.reader === undefined) return
     this.context.connection.received(chunk.length)
     try {

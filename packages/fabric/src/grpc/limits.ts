@@ -63,12 +63,6 @@ export const MAX_BATCH_RECORDS = 256
 /** The size of a follow-up together with both paths, which wait outside the memory limits. A status request needs about a tenth of it. */
 export const MAX_FOLLOW_UP_BYTES = 1024
 
-/**
- * The streams that a new connection may have, which is the least that RFC 9113 recommends. A connection that uses half of its
- * streams gets more, in steps and in its caller's turn. Otherwise each new connection could start thousands of calls at once.
- */
-export const INITIAL_STREAMS = 100
-export const STREAMS_PER_STEP = 200
 /** The scheduler charges the opening of a call like this many bytes, a quarter of a request. */
 export const BYTES_PER_OPENING = 8 * 1024
 
@@ -80,12 +74,6 @@ export const HEARTBEAT_INTERVAL_MS = 20_000
 
 /** The HTTP/2 connection window, large enough not to throttle big blocks. */
 export const CONNECTION_WINDOW_BYTES = 8 * 1024 * 1024
-
-/** The window that is divided between the anonymous connections that have sent data within the interval, and the least that each gets. */
-export const ANONYMOUS_WINDOWS_BYTES = 1024 * 1024
-export const SENDER_INTERVAL_MS = 1000
-export const MIN_WINDOW_BYTES = 16 * 1024
-
 export const MAX_HEADER_BYTES = 16 * 1024
 
 /** The memory that node:http2 may use for one connection. */

@@ -23,8 +23,6 @@ export interface CallContext {
   /** Returns undefined for a method without its own concurrency limit. */
   readonly limiterOf: (method: Method) => CallLimiter | undefined
   readonly connection: LimitedConnection
-  /** Called for all data that a stream of the connection receives, even if it is discarded. */
-  readonly onData: () => void
   readonly memory: RequestBudget
   /** Returns the reservation of a call that has ended, but whose status the client has not taken. Its eviction closes the connection. */
   readonly reserveForStatus: () => Reservation

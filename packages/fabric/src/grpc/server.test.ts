@@ -490,7 +490,7 @@ describe('clients that violate the protocol', () => {
     session.destroy()
   })
 
-  it('completes the uploads of anonymous connections whose windows shrink and grow again', async () => {
+  it('completes the uploads of many connections that take turns in reading', async () => {
     const handle: UnaryMethod['handle'] = async (request, call) => {
       call.identify({ mspId: 'Org1MSP', id: 'member' })
       return request.subarray(0, 1)
@@ -505,18 +505,6 @@ describe('clients that violate the protocol', () => {
       session.destroy()
     }
     await Promise.all(Array.from({ length: 70 }, (_, i) => upload(i)))
-  })
-
-  it('grants a connection more streams only as it uses them', async () => {
-    await listen(echo, { streamsPerConnection: 450 })
-    const session = connect(`http://127.0.0.1:${server!.port}`).on('error', () => {})
-    const granted: unknown[] = []
-    session.on('remoteSettings', (settings) => granted.push(settings.maxConcurrentStreams))
-    for (let i = 0; i < 500; i++)
-      session.request({ ':method': 'POST', ':path': '/test.Echo/Both', ...grpcType }).on('error', () => {})
-    await expect.poll(() => server!.load.calls, { timeout: 30_000 }).toBe(450)
-    expect(granted).toEqual([100, 300, 450])
-    session.destroy()
   })
 
   it('closes a connection that floods resets, and serves other clients', async () => {

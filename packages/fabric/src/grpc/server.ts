@@ -26,11 +26,10 @@ import { ServiceError } from '../errors.ts'
 import { type ServerTls, secureOptions } from '../tls/listener-tls.ts'
 import { type Caller, CallLimiter, isIdentified } from './call-limiter.ts'
 import { peekClientHello } from './client-hello.ts'
-import { ConnectionWindows, grantStreams } from './flow-control.ts'
 import { Http2Call, resetAfterLinger } from './http2-call.ts'
 import {
+  CONNECTION_WINDOW_BYTES,
   DEFAULT_LIMITS,
-  INITIAL_STREAMS,
   MAX_HEADER_BYTES,
   MAX_UNREAD_STATUS_BYTES,
   RESET_BURST,
@@ -41,6 +40,7 @@ import {
   STREAM_WINDOW_BYTES,
 } from './limits.ts'
 import type { Method, Methods } from './method.ts'
+import { plainStream } from './plain-stream.ts'
 import { type CallContext, overLimitStatus, type ServerCall } from './server-call.ts'
 import { encodeMessage, GrpcStatus, Status, unknownMethod } from './status.ts'
 
@@ -73,7 +73,6 @@ export class GrpcServer {
   /** Includes the connections that are still in the handshake. */
   private readonly sockets = new Set<Socket>()
   private readonly connections: ConnectionLimit
-  private readonly windows = new ConnectionWindows()
   private readonly limiter = new Map<Method, CallLimiter>()
   private readonly memory: RequestBudget
   private readonly unreadStatuses: RequestBudget
@@ -98,12 +97,10 @@ export class GrpcServer {
     const settings = {
       settings: {
         initialWindowSize: STREAM_WINDOW_BYTES,
-        maxConcurrentStreams: Math.min(INITIAL_STREAMS, this.limits.streamsPerConnection),
+        maxConcurrentStreams: this.limits.streamsPerConnection,
         maxHeaderListSize: MAX_HEADER_BYTES,
         enablePush: false,
       },
-      // A client may open all its streams before it has read the settings. Those beyond the limit are refused, and gRPC retries them.
-      maxSessionInvalidFrames: DEFAULT_LIMITS.streamsPerConnection,
       maxSessionMemory: SESSION_MEMORY_MB,
       streamResetBurst: RESET_BURST,
       streamResetRate: RESETS_PER_SECOND,
@@ -121,10 +118,14 @@ export class GrpcServer {
           })
     this.connections = new ConnectionLimit(this.limits.connections)
     const [serve] = this.server.listeners('connection')
-    this.server
-      .removeAllListeners('connection')
-      .on('connection', (socket: Socket) => this.admit(socket, () => serve!.call(this.server, socket)))
-    this.server.on('session', (session) => this.opened(session))
+    const start = (socket: Socket): void => {
+      if (tls !== undefined) return void serve!.call(this.server, socket)
+      // The session begins at once, and its own socket has no address.
+      this.server.once('session', (session) => this.opened(session, socket))
+      serve!.call(this.server, plainStream(socket))
+    }
+    this.server.removeAllListeners('connection').on('connection', (socket: Socket) => this.admit(socket, () => start(socket)))
+    if (tls !== undefined) this.server.on('session', (session) => this.opened(session, session.socket))
     this.server.on('stream', (stream, headers) => this.received(stream, headers))
     this.server.on('tlsClientError', (error) => this.logger.debug({ err: error }, 'TLS handshake failed'))
     this.server.on('sessionError', (error) => this.logger.debug({ err: error }, 'connection failed'))
@@ -229,13 +230,13 @@ export class GrpcServer {
     })
   }
 
-  private opened(session: ServerHttp2Session): void {
-    const connection = this.connections.find(session.socket)
+  private opened(session: ServerHttp2Session, socket: Socket): void {
+    const connection = this.connections.find(socket)
     if (this.stopping || connection === undefined) {
       session.destroy()
       return
     }
-    const { remoteAddress = '', remotePort } = session.socket
+    const { remoteAddress = '', remotePort } = socket
     const id = `${remoteAddress} ${remotePort}`
     const caller = { origin: { mspId: remoteAddress, id }, tenant: anonymous(id) }
     const calls = new InFlightSet<ServerCall>()
@@ -248,13 +249,12 @@ export class GrpcServer {
       memory: this.memory,
       unreadResponses: this.unreadResponses,
       connection,
-      onData: this.windows.add(session, caller),
       reserveForStatus: () => this.unreadStatuses.reserve(caller, () => connection.close()),
       clientCertificate: () => certificateOf(session),
       countRefusal: this.countRefusal,
       onInternalError: (path, error) => this.logger.error({ err: error, path }, 'call failed with an unexpected error'),
     })
-    grantStreams(session, this.sessions.get(session)!)
+    session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
     session.setTimeout(this.limits.idle, () => session.close())
     session.on('error', () => {})
     session.on('close', () => this.sessions.delete(session))
@@ -284,7 +284,7 @@ export class GrpcServer {
   private refuse(stream: ServerHttp2Stream, { status, message }: Rejection, context: CallContext): void {
     stream.on('error', () => {})
     // Discard the rest of the request.
-    stream.on('data', context.onData)
+    stream.resume()
     const respond = (): void => {
       if (stream.closed || stream.destroyed) return
       const trailers = {
