@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream'
 import type { StateDB } from '@heddle/api'
 import type { BlockStore } from '@heddle/api/block-store'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
@@ -125,7 +126,7 @@ describe('commit', () => {
   it('gives a history whose values do not keep their transactions in memory', async () => {
     const ledger = await started()
     await add(ledger, transaction(put('a', '1')))
-    expect((await Array.fromAsync(ledger.history('cc', 'a'))).map(({ value }) => value.buffer.byteLength)).toEqual([1])
+    expect((await Readable.from(ledger.history('cc', 'a')).toArray()).map(({ value }) => value.buffer.byteLength)).toEqual([1])
   })
 
   it('rejects a block that is not the next one', async () => {

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream'
 import type { BlockStore } from '@heddle/api/block-store'
 import { Block } from '@heddle/api/model'
 import { scaledToMemory } from '@heddle/api/utilities'
@@ -106,7 +107,8 @@ it('lets waiting streams share their last block, and bounds the different ones',
   const get = async (number: number): Promise<Block | undefined> =>
     Block.of({ number, previousHash: new Uint8Array(0), dataHash: new Uint8Array(0) }, data, [])
   const tail = new ChainTail({ height: 1_000, get } as BlockStore)
-  const readTwo = (from: number) => Array.fromAsync(tail.follow(from, from + 1, undefined, { mspId: 'Org1MSP', id: 'reader' }))
+  const readTwo = (from: number) =>
+    Readable.from(tail.follow(from, from + 1, undefined, { mspId: 'Org1MSP', id: 'reader' })).toArray()
   const fitting = Math.floor(scaledToMemory(MAX_HELD_BYTES) / RESERVED_BLOCK_BYTES)
   const same = await Promise.all(Array.from({ length: 2 * fitting }, () => readTwo(0)))
   expect(new Set(same.map(([first]) => first)).size).toBe(1)
