@@ -31,7 +31,7 @@ const signature: Authorize = ({ key }, request) => createToken(key.certificate, 
 const guess: Authorize = () => `Basic ${btoa('nobody:secret')}`
 
 /** The request is the body of a POST, or a header of a GET. */
-function http(method: 'GET' | 'POST', uri: string, authorize = bearer): Attack['connect'] {
+function http(method: 'GET' | 'POST', uri: string, authorize = bearer, headers = ''): Attack['connect'] {
   return async (approach) => {
     const { port, shape } = approach
     const socket = await dial(approach)
@@ -47,7 +47,7 @@ function http(method: 'GET' | 'POST', uri: string, authorize = bearer): Attack['
       close: () => socket.destroy(),
       async send(body) {
         const { outcome } = calls.add()
-        const head = `${method} ${uri} HTTP/1.1\r\nhost: 127.0.0.1:${port}\r\nauthorization: ${authorize(approach, { method, uri, body })}\r\n`
+        const head = `${method} ${uri} HTTP/1.1\r\nhost: 127.0.0.1:${port}\r\n${headers}authorization: ${authorize(approach, { method, uri, body })}\r\n`
         if (method === 'GET') await writePieces(socket, Buffer.from(`${head}padding: ${body}\r\n\r\n`), shape)
         else {
           await write(socket, Buffer.from(`${head}content-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n`))
@@ -104,6 +104,8 @@ export const HTTP_ATTACKS: readonly Attack[] = [
   { name: 'enroll', ...ca, ...post('/api/v1/enroll', guess) },
   { name: 'signed', ...ca, ...post('/api/v1/gencrl', signature) },
   { name: 'metrics', ...operations, ...get('/metrics') },
+  // Node would answer this header by itself.
+  { name: 'expectation', ...operations, ...get('/readyz'), connect: http('GET', '/readyz', bearer, 'expect: more\r\n') },
   { name: 'readiness', ...operations, ...get('/readyz') },
   // Only the orderer's own administrators get past the TLS handshake.
   {

@@ -110,3 +110,20 @@ it('does not let a client get around that limit with requests that are answered 
   await new Promise((resolve) => socket.on('close', resolve))
   expect(answered).toBeLessThanOrEqual(MAX_PIPELINED_REQUESTS)
 })
+
+it.each([
+  ['no host', '', 0],
+  ['an unknown expectation', 'host: localhost\r\nexpect: more\r\n', 0],
+  ["a number above the server's limit", 'host: localhost\r\n', 1],
+])('does not let Node queue its own answers to requests with %s', async (_, headers, maxRequestsPerSocket) => {
+  await using server = Object.assign(
+    createServer(() => {}),
+    { maxRequestsPerSocket },
+  )
+  ConnectionLimit.of(server, 10)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const socket = connect((server.address() as AddressInfo).port, '127.0.0.1').resume()
+  socket.on('error', () => {}).write(`GET / HTTP/1.1\r\nhost: localhost\r\n\r\n${`GET / HTTP/1.1\r\n${headers}\r\n`.repeat(50)}`)
+  await new Promise((resolve) => socket.on('close', resolve))
+  expect(socket.bytesRead).toBe(0)
+})

@@ -60,6 +60,10 @@ export class ConnectionLimit {
     const handlers = server.listeners('request')
     // With a listener for data, Node's HTTP parser no longer reads the socket directly.
     server.on('connection', (socket) => connections.add(socket.on('data', () => {})))
+    // Node answers three kinds of requests by itself, and would queue any number of those responses. A server may ignore an unknown expectation.
+    Object.assign(server, { requireHostHeader: false })
+    server.on('checkExpectation', (request, response) => server.emit('request', request, response))
+    server.on('dropRequest', (_, socket) => socket.destroy())
     // Node parses all requests that it has read, and a client can pipeline thousands in one packet.
     server.removeAllListeners('request').on('request', (request: IncomingMessage, response: ServerResponse) => {
       const connection = connections.open.get(keyOf(request.socket))
@@ -67,6 +71,8 @@ export class ConnectionLimit {
       response.once('close', () => connection.requests--)
       connection.received(request.rawHeaders.reduce((sum, { length }) => sum + length, request.url!.length))
       const handle = (): void => {
+        if (request.httpVersion === '1.1' && request.headers.host === undefined)
+          return void response.writeHead(400, { connection: 'close' }).end()
         for (const handler of handlers) if (!request.socket.destroyed) handler.call(server, request, response)
       }
       if (response.socket !== null) handle()

@@ -37,7 +37,7 @@ export const LEASES_PER_SEARCH = 32
 
 // The limits of connections.
 
-/** How long the listeners read in one turn of the event loop. Node accepts one connection in each turn, so this also sets the least rate of those. */
+/** How long the listeners read for one organization in a turn of the event loop. Node accepts one connection in each turn, so this also sets the least rate of those. */
 export const READ_TURN_MS = 5
 
 /** A step of a handshake and an ordinary first request are smaller than this. */

@@ -25,7 +25,7 @@ it("passes a member's data ahead of a flood, that of a socket without a tenant a
   await nextTurn()
   for (const socket of sockets) socket.push(Buffer.of(0))
   sockets[2]!.destroy()
-  for (const expected of [['flood 1', 'node 1'], ['flood 2'], ['member 1'], ['flood 4'], []]) {
+  for (const expected of [['flood 1', 'member 1', 'node 1'], ['flood 2'], ['flood 4'], []]) {
     expect(order.splice(0)).toEqual(expected)
     await nextTurn()
   }

@@ -7,14 +7,20 @@ import { setImmediate } from 'node:timers'
 import { FairQueue, type Tenant } from '../concurrency/fair-queue.ts'
 import { READ_TURN_MS } from './limits.ts'
 
-/** Shares the time for reading between sockets. When more has arrived than fits into one turn, organizations and then identities take turns. */
+/** Gives each organization the same time for reading in a turn of the event loop. When it has more to read, its identities take turns. */
 export class PacedReads {
-  private readonly waiting = new FairQueue<() => void>()
-  private spentMs = 0
+  private readonly waiting = new FairQueue<{ readonly mspId: string; readonly pass: () => void }>()
+  /** The time that each organization has used in this turn. */
+  private readonly spentMs = new Map<string, number>()
   private isTurnDue = false
 
   /** @param now returns a monotonic time in milliseconds */
   constructor(private readonly now: () => number) {}
+
+  /** Whether any data waits for its turn. */
+  get hasBacklog(): boolean {
+    return this.waiting.size > 0
+  }
 
   /**
    * Paces a socket that is read through its `data` events. While the socket waits, it holds one chunk of at most 64 KiB.
@@ -23,13 +29,13 @@ export class PacedReads {
    */
   add(socket: Socket, tenantOf: (bytes: number) => Tenant | undefined): void {
     const push = socket.push.bind(socket)
-    let held: { readonly chunk: Buffer; dequeue(): void } | undefined
+    let held: { readonly chunk: Buffer; readonly tenant: Tenant; dequeue(): void } | undefined
     const passHeld = (): void => {
       if (held === undefined) return
-      const { chunk, dequeue } = held
+      const { chunk, tenant, dequeue } = held
       held = undefined
       dequeue()
-      if (!socket.destroyed) this.timed(push, chunk)
+      if (!socket.destroyed) this.timed(tenant, push, chunk)
     }
     socket.once('close', passHeld)
     // A socket stops reading when `push` returns false. Unlike `pause`, this does not interfere with the backpressure of its reader.
@@ -37,26 +43,28 @@ export class PacedReads {
       passHeld()
       const tenant = chunk === null ? undefined : tenantOf(chunk.length)
       if (chunk === null || tenant === undefined) return push(chunk)
-      if (this.spentMs < READ_TURN_MS) return this.timed(push, chunk)
-      const handle = this.waiting.push(tenant, passHeld)
-      held = { chunk, dequeue: () => this.waiting.delete(tenant, handle) }
+      if (this.hasTime(tenant)) return this.timed(tenant, push, chunk)
+      const handle = this.waiting.push(tenant, { mspId: tenant.mspId, pass: passHeld })
+      held = { chunk, tenant, dequeue: () => this.waiting.delete(tenant, handle) }
       return false
     }
   }
 
-  private timed(push: Socket['push'], chunk: Buffer): boolean {
+  private readonly hasTime = ({ mspId }: Pick<Tenant, 'mspId'>): boolean => (this.spentMs.get(mspId) ?? 0) < READ_TURN_MS
+
+  private timed({ mspId }: Tenant, push: Socket['push'], chunk: Buffer): boolean {
     if (!this.isTurnDue) setImmediate(() => this.nextTurn())
     this.isTurnDue = true
     const began = this.now()
     const hasRoom = push(chunk)
-    this.spentMs += this.now() - began
+    this.spentMs.set(mspId, (this.spentMs.get(mspId) ?? 0) + this.now() - began)
     return hasRoom
   }
 
   private nextTurn(): void {
     this.isTurnDue = false
-    this.spentMs = 0
-    while (this.waiting.size > 0 && this.spentMs < READ_TURN_MS) this.waiting.shift(() => true)!()
+    this.spentMs.clear()
+    for (let next = this.waiting.shift(this.hasTime); next !== undefined; next = this.waiting.shift(this.hasTime)) next.pass()
   }
 }
 

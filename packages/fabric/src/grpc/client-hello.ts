@@ -10,8 +10,8 @@ const NODE_PROTOCOL = 'heddle/'
 export function peekClientHello(socket: Socket, timeoutMs: number, done: (isNode: boolean) => void): void {
   let received = Buffer.alloc(0)
   const timer = setTimeout(() => socket.destroy(), timeoutMs)
-  const onReadable = (): void => {
-    for (let chunk = socket.read(); chunk !== null; chunk = socket.read()) received = Buffer.concat([received, chunk])
+  const onData = (chunk: Buffer): void => {
+    received = Buffer.concat([received, chunk])
     if (received.length < RECORD_HEADER_BYTES) return
     if (
       received[0] === HANDSHAKE_RECORD &&
@@ -19,11 +19,13 @@ export function peekClientHello(socket: Socket, timeoutMs: number, done: (isNode
     )
       return
     clearTimeout(timer)
-    socket.off('readable', onReadable).unshift(received)
+    socket.pause().off('data', onData).unshift(received)
     done(received.includes(NODE_PROTOCOL))
+    // The new reader handles the record as a part of this read, which is timed and paced.
+    if (socket.listenerCount('data') > 0) socket.read()
   }
   socket
-    .on('readable', onReadable)
+    .on('data', onData)
     .on('error', () => {})
     .once('close', () => clearTimeout(timer))
 }

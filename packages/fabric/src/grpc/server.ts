@@ -30,6 +30,7 @@ import { Http2Call, resetAfterLinger } from './http2-call.ts'
 import {
   CONNECTION_WINDOW_BYTES,
   DEFAULT_LIMITS,
+  HALF_CLOSE_LINGER_MS,
   MAX_HEADER_BYTES,
   MAX_UNREAD_STATUS_BYTES,
   RESET_BURST,
@@ -220,6 +221,8 @@ export class GrpcServer {
       if (this.sockets.size === 0) this.onNoSockets?.()
     }
     socket.once('close', forget)
+    // After a protocol error, a session may have stopped reading, and would never notice that its client has left.
+    socket.once('end', () => this.sockets.has(socket) && setTimeout(() => socket.destroy(), HALF_CLOSE_LINGER_MS).unref())
     const { transport } = this.options
     if (transport?.sharesPort !== true) return void serve()
     peekClientHello(socket, this.limits.handshake, (isNode) => {

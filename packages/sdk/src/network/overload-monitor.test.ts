@@ -1,4 +1,5 @@
 import { overload } from '@heddle/api/internal/transport/overload'
+import { pacedReads } from '@heddle/api/internal/transport/paced-reads'
 import { silentLogger } from '@heddle/api/utilities'
 import { createNetwork, MemoryMetrics } from '@heddle/sdk'
 import { afterEach, expect, it, vi } from 'vitest'
@@ -36,6 +37,13 @@ it('notices delay while a flood keeps its timer from running', () => {
   const pass = fakeLoop()
   using _ = monitorOverload(silentLogger, new MemoryMetrics())
   expect(pass(3_000, 1, () => overload.monitor!.poll())).toBe(2)
+})
+
+it('sheds only anonymous callers for reads that keep waiting while the timers are on time', () => {
+  const pass = fakeLoop()
+  using _ = monitorOverload(silentLogger, new MemoryMetrics())
+  vi.spyOn(pacedReads, 'hasBacklog', 'get').mockReturnValue(true)
+  expect([pass(5, 50), pass(500, 50)]).toEqual([0, 1])
 })
 
 it('reports and logs a process that is too large for its limit, until it is stopped', () => {

@@ -3,6 +3,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { memoryLimit } from '@heddle/api/internal/config/memory-limit'
 import { type OverloadMonitor, overload } from '@heddle/api/internal/transport/overload'
+import { pacedReads } from '@heddle/api/internal/transport/paced-reads'
 import { countRefusal } from '@heddle/api/transport'
 import type { Logger, Metrics } from '@heddle/api/utilities'
 
@@ -101,8 +102,14 @@ class ProcessMonitor implements OverloadMonitor {
 
   private delayPressure(now: number, elapsedMs: number): number {
     const isLate = now - this.timerRanAt > INTERVAL_MS + LATE_MS
-    const change = isLate ? Math.min(elapsedMs, MAX_PAUSE_MS) : -elapsedMs / RECOVERY_FACTOR
-    this.lateForMs = clamp(this.lateForMs + change, DELAY_THRESHOLD_MS + 2 * DELAY_STEP_MS)
+    // Paced reads keep the timers on time during a flood. Their backlog delays only its own organization, so it sheds no member.
+    const highest = isLate
+      ? DELAY_THRESHOLD_MS + 2 * DELAY_STEP_MS
+      : pacedReads.hasBacklog
+        ? DELAY_THRESHOLD_MS + DELAY_STEP_MS
+        : 0
+    const risen = Math.min(highest, this.lateForMs + Math.min(elapsedMs, MAX_PAUSE_MS))
+    this.lateForMs = Math.max(risen, this.lateForMs - elapsedMs / RECOVERY_FACTOR)
     return clamp((this.lateForMs - DELAY_THRESHOLD_MS) / DELAY_STEP_MS, 2)
   }
 

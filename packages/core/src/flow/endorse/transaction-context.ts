@@ -62,6 +62,8 @@ export class TransactionContext {
   private cancellations: Set<AbortController> | undefined
   private readonly ledgers: InvocationLedger[] = []
   private readonly own: CallScope
+  /** A large proposal would decode this again for each chaincode that is called. */
+  private transient: ParsedProposal['transient'] | undefined
   private calls = 0
   /** The error that fails the entire transaction, even if its chaincodes catch it. */
   private failure: ChaincodeError | undefined
@@ -290,7 +292,8 @@ export class TransactionContext {
     isCalled: boolean,
     { maxValueBytes }: SimulationLimits,
   ): Invocation {
-    const { txId, creator, nonce, timestamp, transient, bytes } = this.proposal
+    const { txId, creator, nonce, timestamp, bytes } = this.proposal
+    this.transient ??= this.proposal.transient
     // Plain data, so that any runtime can transfer it.
     return {
       channelId,
@@ -303,7 +306,7 @@ export class TransactionContext {
       maxValueBytes,
       creator,
       nonce,
-      transient,
+      transient: this.transient,
       timestamp,
       signedProposal: bytes,
       decorations: NO_DECORATIONS,
