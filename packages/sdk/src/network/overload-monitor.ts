@@ -30,7 +30,11 @@ const MAX_PAUSE_MS = 250
 /** Pressure from delay falls this many times more slowly than it rises, so that a flood gains little from pausing. */
 const RECOVERY_FACTOR = 4
 
-/** Under pressure, garbage is collected when the memory has grown by this fraction of the limit, and otherwise at this interval. */
+/**
+ * From this use on, garbage is collected whenever the process or its buffers have grown by this fraction of the limit. That begins before
+ * the pressure, because the allocator rarely returns what small buffers have once taken. Under pressure it is also collected at an interval.
+ */
+const COLLECTION_THRESHOLD = 0.4
 const COLLECTION_GROWTH = 0.05
 const COLLECTION_INTERVAL_MS = 5_000
 const WARNING_INTERVAL_MS = 60_000
@@ -62,7 +66,7 @@ class ProcessMonitor implements OverloadMonitor {
   private timerRanAt = this.measuredAt
   private lateForMs = 0
   private collectedAt = Number.NEGATIVE_INFINITY
-  private leastUseSinceCollection = 0
+  private leastSinceCollection = { use: 0, buffers: 0 }
   private peak = { use: 0, at: 0 }
   private warnedAt = Number.NEGATIVE_INFINITY
 
@@ -115,23 +119,30 @@ class ProcessMonitor implements OverloadMonitor {
 
   /** V8 does not know how little room is left, and would keep the buffers of dropped requests for a long time. */
   private memoryPressure(now: number): number {
-    let use = this.memoryUse()
-    const isDue = use > this.leastUseSinceCollection + COLLECTION_GROWTH || now - this.collectedAt > COLLECTION_INTERVAL_MS
-    if (use > MEMORY_THRESHOLD && isDue) {
+    let current = this.memoryUse()
+    let least = this.leastSinceCollection
+    // Garbage first fills the allocator's free space. If only the process's size counted, each collection would come at a new peak.
+    const hasGrown = Math.max(current.use - least.use, current.buffers - least.buffers) > COLLECTION_GROWTH
+    const isOverdue = current.use > MEMORY_THRESHOLD && now - this.collectedAt > COLLECTION_INTERVAL_MS
+    if (isOverdue || (hasGrown && current.use > COLLECTION_THRESHOLD)) {
       garbageCollector()?.()
+      // Another thread frees the buffers, and the next collection waits for it.
+      garbageCollector()?.({ type: 'minor' })
       this.collectedAt = now
-      use = this.leastUseSinceCollection = this.memoryUse()
+      current = least = this.memoryUse()
     }
-    this.leastUseSinceCollection = Math.min(this.leastUseSinceCollection, use)
+    const { use, buffers } = current
+    this.leastSinceCollection = { use: Math.min(least.use, use), buffers: Math.min(least.buffers, buffers) }
     const pressure = (use - MEMORY_THRESHOLD) / MEMORY_STEP
     if (pressure < 2 || use > this.peak.use + MIN_GROWTH) this.peak = { use, at: now }
     return clamp(pressure, now - this.peak.at < GROWTH_MS ? 2 : MAX_STEADY_PRESSURE)
   }
 
-  /** Returns the fraction that is in use of the process's memory or of V8's heap, whichever is more. Exhausting either is fatal. */
-  private memoryUse(): number {
+  /** Returns fractions of the limit. `use` is that of the process's memory or of V8's heap, whichever is more. Exhausting either is fatal. */
+  private memoryUse(): { use: number; buffers: number } {
     const heap = getHeapStatistics()
-    return Math.max(residentBytes() / this.limit, heap.used_heap_size / heap.heap_size_limit)
+    const use = Math.max(residentBytes() / this.limit, heap.used_heap_size / heap.heap_size_limit)
+    return { use, buffers: heap.external_memory / this.limit }
   }
 }
 
