@@ -21,6 +21,24 @@ export function overloaded({ peer }: Caller, limit: string, message: string): Re
   return new RestError('REST_OVERLOADED', message, { limit })
 }
 
+function overShare(caller: Caller, { limit }: { readonly limit: number }, what: string): RestError {
+  return overloaded(
+    caller,
+    'pendingBytes',
+    `the caller has used its share of the server's ${limit} bytes for ${what}; retry later`,
+  )
+}
+
+/** Returns a function that counts an endorsed transaction before it is submitted, or throws RestError REST_OVERLOADED. */
+export function transactionBudget(): (caller: Caller, bytes: number) => Disposable {
+  const pool = new FairPool(scaledToMemory(MAX_PENDING_BYTES))
+  return (caller, bytes) => {
+    const lease = pool.take(caller.tenant, bytes)
+    if (lease === undefined) throw overShare(caller, pool, 'transactions')
+    return { [Symbol.dispose]: () => lease.release() }
+  }
+}
+
 /** Shares the event loop, memory and ledger reads between the callers of the routes that are added to the scope afterwards. */
 export function shareCapacity(app: FastifyInstance, callerOf: CallerOf): void {
   const requests = new RequestBudget(scaledToMemory(MAX_PENDING_BYTES))
@@ -28,12 +46,6 @@ export function shareCapacity(app: FastifyInstance, callerOf: CallerOf): void {
   const reads = new FairPool(MAX_CONCURRENT_READS)
   const started = new WeakMap<FastifyRequest, StartedRequest>()
   const connections = app.hasDecorator('connections') ? app.getDecorator<ConnectionLimit>('connections') : undefined
-  const overShare = (caller: Caller, what: string): RestError =>
-    overloaded(
-      caller,
-      'pendingBytes',
-      `the caller has used its share of the server's ${requests.limit} bytes for ${what}; retry later`,
-    )
 
   app.addHook('onRequest', (request, reply, proceed) => {
     const caller = callerOf(request)
@@ -43,7 +55,7 @@ export function shareCapacity(app: FastifyInstance, callerOf: CallerOf): void {
     const connection = connections?.find(request.socket)
     connection?.identify(caller.tenant)
     connection?.received(bytes)
-    const reservation = requests.reserve(caller, () => proceed(overShare(caller, 'requests')))
+    const reservation = requests.reserve(caller, () => proceed(overShare(caller, requests, 'requests')))
     const state: StartedRequest = { sent: Promise.withResolvers() }
     onResponseEnd(reply.raw, () => {
       reservation.release()
@@ -68,7 +80,7 @@ export function shareCapacity(app: FastifyInstance, callerOf: CallerOf): void {
     requestScheduler.charge(caller.tenant, bytes)
     // A transaction has been ordered by now, and an error would invite the caller to submit it again.
     if (!request.routeOptions.url?.includes('/submit/') && !responses.admits(caller.tenant, bytes))
-      throw overShare(caller, 'unread responses')
+      throw overShare(caller, responses, 'unread responses')
     const lease = responses.add(caller.tenant, bytes)
     onResponseEnd(reply.raw, () => lease.release())
   })

@@ -14,6 +14,8 @@ export interface Call {
   readonly chaincode: string
   readonly function: string
   readonly options: CallOptions & { readonly arguments: readonly Uint8Array[] }
+  /** Counts the endorsed transaction, which can be far larger than the request. It throws if there is no room. */
+  readonly hold: (bytes: number) => Disposable
 }
 
 /** An ordered transaction. */
@@ -32,8 +34,14 @@ export interface Submitted {
  * @throws CommitError if the transaction is invalid; any error of the client
  */
 export async function submit(gateway: Gateway, call: Call, wait: boolean): Promise<Submitted> {
-  const submitted = await gateway.channel(call.channel).contract(call.chaincode).submitAsync(call.function, call.options)
-  const ordered = { transactionId: submitted.getTransactionId(), result: submitted.getResult() }
+  const transaction = await gateway
+    .channel(call.channel)
+    .contract(call.chaincode)
+    .newProposal(call.function, call.options)
+    .endorse()
+  using _ = call.hold(transaction.getBytes().length)
+  const submitted = await transaction.submit()
+  const ordered = { transactionId: submitted.getTransactionId(), result: transaction.getResult() }
   if (!wait) return ordered
   const status = await submitted.getStatus()
   if (!status.successful) throw commitError(status)

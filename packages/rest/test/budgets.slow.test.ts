@@ -1,5 +1,5 @@
 import { connect } from 'node:net'
-import { createNetwork } from '@heddle/sdk'
+import { createNetwork, Transaction } from '@heddle/sdk'
 import { expect, it, vi } from 'vitest'
 import { call, definition, hooks, tokenOf } from './network.fixture.ts'
 
@@ -43,4 +43,23 @@ it('counts the body of a request until its handler ends, even if the client has 
   expect((await call(url, { body })).body.code).toBe('REST_OVERLOADED')
   held.resolve()
   await expect.poll(async () => (await call(url, { body })).status, { timeout: 30_000 }).toBe(200)
+})
+
+it('counts the transactions of small requests until they have committed, and submits none that it refuses', async () => {
+  vi.stubEnv('HEDDLE_MEMORY_LIMIT', '512MiB')
+  await using network = await createNetwork(definition()).finally(() => vi.unstubAllEnvs())
+  const url = `${network.peer('peer0.org1').status().services[0]!.details.url}${BLOB.replace('evaluate', 'submit')}`
+  const submit = async () => (await call(url, { body: { args: [`${6 << 20}`] } })).body.code
+  const held = Promise.withResolvers<void>()
+  const { submit: send } = Transaction.prototype
+  using sent = vi.spyOn(Transaction.prototype, 'submit').mockImplementation(function (this: Transaction) {
+    return held.promise.then(() => send.call(this))
+  })
+  // The budget of 16 MiB holds two of these.
+  const calls = [submit(), submit(), submit()]
+  expect(await Promise.race(calls)).toBe('REST_OVERLOADED')
+  expect(sent).toHaveBeenCalledTimes(2)
+  held.resolve()
+  expect((await Promise.all(calls)).sort()).toEqual(['REST_OVERLOADED', undefined, undefined])
+  expect(await submit()).toBeUndefined()
 })

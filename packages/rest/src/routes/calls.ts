@@ -1,5 +1,6 @@
 import { type ValueView, valueView } from '@heddle/sdk/inspect'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
+import { transactionBudget } from '../budgets.ts'
 import type { CallerOf } from '../caller.ts'
 import { contractMetadata } from '../contract-metadata.ts'
 import { found, RestError } from '../errors.ts'
@@ -44,6 +45,7 @@ const BASE64 = /^(?:[A-Za-z0-9+/_-]*)={0,2}$/
 /** Calls of chaincodes. They go through the gateway as the caller's identity, so the peers apply the channel's ACLs. */
 export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
   const idempotent = new IdempotentSubmitter()
+  const hold = transactionBudget()
   const preValidation = async (request: FastifyRequest) => {
     // A function without arguments needs no body.
     request.body ??= {}
@@ -86,7 +88,7 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
       // A held proposal must not outlast its client.
       const disconnected = new AbortController()
       reply.raw.once('close', () => reply.raw.writableEnded || disconnected.abort())
-      const call = callOf(request, disconnected.signal)
+      const call = { ...callOf(request, disconnected.signal), hold: (bytes: number) => hold(caller, bytes) }
       const { wait } = request.query
       const key = request.headers['idempotency-key']
       const ledger = () => found(caller.peer?.channels.get(call.channel), `channel ${call.channel}`)
@@ -136,7 +138,7 @@ export function resultView(bytes: Uint8Array): ResultView {
   }
 }
 
-function callOf({ params, body }: FastifyRequest<CallRoute>, signal?: AbortSignal): Call {
+function callOf({ params, body }: FastifyRequest<CallRoute>, signal?: AbortSignal): Omit<Call, 'hold'> {
   const { args = [], transient, encoding, ...options } = body
   const bytesOf = (value: unknown, what: string): Uint8Array => {
     if (encoding === 'base64') {

@@ -155,6 +155,7 @@ export class InvocationLedger implements LedgerAccess {
   setEvent(name: string, payload: Uint8Array): void {
     this.check()
     checkEvent(name, payload, this.options.limits)
+    this.simulator.budget.memory?.hold(payload.length)
     this.event = { name, payload }
   }
 

@@ -29,6 +29,8 @@ export class ProposalMemory {
     const { limit } = this.pool
     const message = `the caller has used its share of the peer's ${limit} bytes for proposals, reads, writes and results; retry later`
     this.refusal = new EndorserError('ENDORSER_OVERLOADED', message, { limit })
+    // Until its stack has been formatted, an error refers to the functions in it, and through them to the refused value.
+    void this.refusal.stack
     throw this.refusal
   }
 
