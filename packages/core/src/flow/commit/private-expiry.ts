@@ -1,8 +1,7 @@
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
-import { implicitCollectionOwner } from '@heddle/api/model'
 import type { Height, Namespace, StateReader, StateWrite } from '@heddle/api/state-db'
-import { readDefinition } from '../lifecycle/definitions.ts'
+import { CollectionReader } from '../private-data/collections.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
 
 /**
@@ -28,11 +27,13 @@ export class PrivateExpiry {
   private readonly state: StateReader
   /** The `blockToLive` of each hashed namespace, where 0 means forever. A collection cannot change it. */
   private readonly lifetimes = new Map<Namespace, number>()
+  private readonly collections: CollectionReader
   /** The block at which the next entries expire; undefined if the schedule is empty. */
   private next: number | undefined
 
   constructor(state: StateReader) {
     this.state = state
+    this.collections = new CollectionReader(state)
   }
 
   /** Loads the next expiry from an existing state. */
@@ -46,6 +47,7 @@ export class PrivateExpiry {
    * undefined synchronously if the block has no private writes and nothing is due.
    */
   writes(block: number, updates: UpdateBatch): Promise<StateWrite[]> | undefined {
+    this.collections.clear()
     const hashed = updates.hashedNamespaces()
     const due = this.next !== undefined && this.next <= block
     return hashed.length > 0 || due ? this.collect(block, updates, hashed) : undefined
@@ -126,13 +128,7 @@ export class PrivateExpiry {
     const known = this.lifetimes.get(namespace)
     if (known !== undefined) return known
     const [chaincode, collection] = namespace.split('\u0000') as [string, string]
-    let lifetime = 0
-    if (implicitCollectionOwner(collection) === undefined) {
-      const definition = await readDefinition(this.state, chaincode)
-      const blocks = definition?.collections.find(({ name }) => name === collection)?.blockToLive
-      // A value beyond 2^53 means forever.
-      lifetime = typeof blocks === 'number' ? blocks : 0
-    }
+    const lifetime = (await this.collections.get(chaincode, collection))?.blockToLive ?? 0
     this.lifetimes.set(namespace, lifetime)
     return lifetime
   }

@@ -24,15 +24,6 @@ function stateWith(changes: Record<string, Uint8Array> = {}): MemoryStateDB {
 }
 
 describe('a chaincode definition', () => {
-  it('is decoded once, and again after it has changed', async () => {
-    const state = stateWith()
-    const [first, second] = [await readDefinition(state, 'cc'), await readDefinition(state, 'cc')]
-    expect(second!.collections).toBe(first!.collections)
-    expect(second!.endorsementPolicy).toBe(first!.endorsementPolicy)
-    await state.commit(definitionWrites('cc', { collections: { other: null } }, 2), { blockNumber: 2, txNumber: 0 })
-    expect((await readDefinition(state, 'cc'))!.collections).toMatchObject([{ name: 'other' }])
-  })
-
   it('is read as Fabric stores it', async () => {
     const definition = await readDefinition(stateWith(), 'cc')
     expect(definition).toMatchObject({

@@ -44,19 +44,6 @@ const DEFINITION_TYPE = 'ChaincodeDefinition'
 const NONE = new Uint8Array(0)
 
 /**
- * The decoded fields of definitions, for as long as the store caches their values. A definition is read for each collection that a transaction
- * names, and decoding one with hundreds of collections takes milliseconds.
- */
-const decodedPolicies = new WeakMap<Uint8Array, ApplicationPolicy | undefined>()
-const decodedCollections = new WeakMap<Uint8Array, readonly StaticCollectionConfig[]>()
-
-function once<T>(known: WeakMap<Uint8Array, T>, field: VersionedValue | undefined, decode: () => T): T {
-  if (field === undefined) return decode()
-  if (!known.has(field.value)) known.set(field.value, decode())
-  return known.get(field.value)!
-}
-
-/**
  * Reads the committed definition of a chaincode, undefined when there is none. `_lifecycle` itself has no definition.
  *
  * Fabric: core/chaincode/lifecycle/lifecycle.go, ChaincodeDefinitionIfDefined.
@@ -89,8 +76,8 @@ export async function readDefinition(
       endorsementPlugin,
       validationPlugin,
       validationParameter,
-      endorsementPolicy: once(decodedPolicies, validation, () => policyOf(validationParameter)),
-      collections: once(decodedCollections, collections, () => staticCollections(bytesOf(chaincode, collections))),
+      endorsementPolicy: policyOf(validationParameter),
+      collections: staticCollections(bytesOf(chaincode, collections)),
       isLegacy: false,
     }
   })
@@ -114,7 +101,7 @@ async function readLegacyDefinition(
       validationPlugin: vscc,
       validationParameter: endorsementPolicy === undefined ? NONE : ApplicationPolicy.encode(endorsementPolicy),
       endorsementPolicy,
-      collections: once(decodedCollections, collections, () => staticCollections(collections?.value ?? NONE)),
+      collections: staticCollections(collections?.value ?? NONE),
       isLegacy: true,
     }
   })

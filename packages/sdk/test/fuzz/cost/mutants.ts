@@ -27,9 +27,9 @@ export const STATE_MUTANTS = [
   {
     name: 'a definition is decoded again for each collection',
     steps: ['define', 'hide'],
-    file: `${core}/flow/lifecycle/definitions.ts`,
-    find: 'if (field === undefined) return decode()',
-    replace: 'return decode()',
+    file: `${core}/flow/private-data/collections.ts`,
+    find: 'this.reads.set(namespace, read)',
+    replace: '',
   },
   {
     name: 'a stored key-level policy is decoded into objects',
