@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
+import { garbageCollector } from '@heddle/sdk/host'
 import { expect, it, onTestFinished } from 'vitest'
 import { until } from '../../test/attacks/attacker.fixture.ts'
 import type { FrameStream } from '../network.ts'
@@ -77,17 +78,19 @@ it('counts the responses that the remote peer does not read', async () => {
   expect(inbound.received).toBeLessThan(MIB)
 })
 
-it('stops counting the messages of streams and topics once they have been read', async () => {
+it('stops counting the messages of streams and topics once they have been read, and keeps none of a topic', async () => {
   let read = 0
   const { node, dial } = await setUp(async (stream) => {
     for await (const _ of stream.frames(MIB)) read++
   })
   const { remote, link, inbound } = await dial()
-  const validate = async () => {
+  let last: WeakRef<Uint8Array> | undefined
+  const validate = async (_: string, data: Uint8Array) => {
     read++
-    return 'accept' as const
+    last = new WeakRef(data)
+    return 'ignore' as const
   }
-  const handlers = { identify: (data: Uint8Array) => data.subarray(0, 1), validate, expects: () => true }
+  const handlers = { identify: (data: Uint8Array) => Uint8Array.of(data[0]!), validate, expects: () => true }
   const [own, topic] = [await node.topic('blocks', handlers), await remote.topic('blocks', handlers)]
   own.admit(inbound)
   topic.admit(link)
@@ -98,6 +101,10 @@ it('stops counting the messages of streams and topics once they have been read',
     await until('both messages are read', () => read === 2 * i || !inbound.isOpen)
     expect(inbound.isOpen).toBe(true)
   }
+  await until('the last message is freed', () => {
+    garbageCollector()!()
+    return last!.deref() === undefined
+  })
 })
 
 it('lets the event loop turn between the messages of one large frame', async () => {

@@ -281,6 +281,10 @@ async function* inTurns(stream: Stream, rpcs: AsyncIterable<ByteList>): AsyncGen
     // The budget no longer counts a stream that has ended, so its backlog must not go on waiting.
     if (turn !== undefined && stream.status !== 'open') return
     yield rpc
+    if (rpc.byteLength < SMALL_MESSAGE_BYTES) continue
+    // The loops that read the stream refer to its last RPC while they wait, and no budget counts that. An empty one takes its place.
+    rpc.consume(rpc.byteLength)
+    yield rpc
   }
 }
 

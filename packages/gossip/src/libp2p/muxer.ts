@@ -3,7 +3,12 @@ import type { Libp2p } from 'libp2p'
 type Connection = ReturnType<Libp2p['getConnections']>[number]
 
 /** The internals of a Uint8ArrayList. */
-export type ByteList = { readonly byteLength: number; readonly bufs: readonly Uint8Array[]; subarray(): Uint8Array }
+export type ByteList = {
+  readonly byteLength: number
+  readonly bufs: readonly Uint8Array[]
+  subarray(): Uint8Array
+  consume(bytes: number): void
+}
 
 /** The internals that a raw connection, an encrypted connection and a stream have in common. */
 export type Layer = Connection['streams'][number] & { readonly writeBuffer: ByteList; onData(data: ByteList | Uint8Array): void }
