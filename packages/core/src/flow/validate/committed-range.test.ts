@@ -155,3 +155,8 @@ it('reads no more keys for a summary than its price stands for, even if its hash
           expect(budget.limit).toBeUndefined()
         }
 })
+
+it('reads ahead for as many queries as a valid transaction can have', async () => {
+  const { state, updates } = blockOn([])
+  expect(await readAhead('cc', Array(100_000).fill(RangeQueryInfo.create({})), state, updates)).toHaveLength(100_000)
+})

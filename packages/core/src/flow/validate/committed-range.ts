@@ -1,3 +1,4 @@
+import { MAX_TRANSACTION_RANGE_KEYS, RANGE_QUERY_COST_KEYS } from '@heddle/api/internal/model/protocol-limits'
 import { mostSummarizedKeys } from '@heddle/api/internal/model/range-cost'
 import { compareUtf8, type RangeQueryInfo } from '@heddle/api/model'
 import type { Height, Namespace, StateIterator } from '@heddle/api/state-db'
@@ -12,8 +13,8 @@ const MIN_SKIPPED_KEYS = 16
 /** What is read ahead for a summary. It may be false, and reading ahead does not count toward the protocol limits. */
 const MAX_SUMMARY_ENTRIES_AHEAD = 1_000
 const SUMMARY_CHARS_PER_ENTRY = 128
-/** What is read ahead for a transaction. Both are more than the default maximum cost allows. */
-const MAX_QUERIES_AHEAD = 10_000
+/** What is read ahead for a transaction. Further queries would make it invalid, and the default maximum cost allows fewer entries. */
+const MAX_QUERIES_AHEAD = MAX_TRANSACTION_RANGE_KEYS / RANGE_QUERY_COST_KEYS
 const MAX_ENTRIES_AHEAD = 300_000
 
 /** A result of a range query. Validation needs only the length of the value. */
