@@ -60,12 +60,12 @@ class Pipe implements FrameStream {
   }
 }
 
-function setUp() {
+function setUp(chain = CHAIN) {
   const clock = manualClock()
   const server = new PullServer({
     mayRead: (peer, channel) => peer !== 'outsider' && channel === 'main',
     mspOf: (peer) => (peer === 'foreign' ? 'Org2MSP' : 'Org1MSP'),
-    block: async (_channel, number) => CHAIN[number],
+    block: async (_channel, number) => chain[number],
     maxBytes: 200_000,
     most: 3,
     maxConcurrentPerPeer: 2,
@@ -96,8 +96,9 @@ describe('a pull response', () => {
     await expect(pull('a', { from: 7, count: 1 })).rejects.toMatchObject({ code: 'GOSSIP_REFUSED' })
   })
 
-  it('carries a large block in chunks', async () => {
-    const { pull } = setUp()
+  it('carries a large block in chunks, even if it is committed between two of them', async () => {
+    const chain = [...CHAIN]
+    const { pull } = setUp(chain)
     const whole = CHAIN[5]!.encode()
     const chunks: Uint8Array[] = []
     for (let offset = 0; offset < whole.length; ) {
@@ -106,6 +107,7 @@ describe('a pull response', () => {
       expect(answer.total).toBe(whole.length)
       chunks.push(answer.bytes)
       offset += answer.bytes.length
+      chain[5] = CHAIN[5]!.withMetadata({ 2: Uint8Array.of(0), 4: new Uint8Array(34) })
     }
     expect(chunks.length).toBe(3)
     expect(Buffer.concat(chunks).equals(whole)).toBe(true)

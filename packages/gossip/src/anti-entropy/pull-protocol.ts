@@ -179,15 +179,20 @@ export class PullServer {
       let frames: Uint8Array[] = []
       let batchBytes = 0
       for (let i = 0; i < count && typeof from === 'number'; i++) {
-        const bytes = (await this.deps.block(channel, from + i))?.encode()
-        if (bytes === undefined) break
-        if (i === 0 && (bytes.length > most || offset > 0)) {
-          if (offset >= bytes.length) return await refuse(stream, 'no such part')
-          const part = bytes.subarray(offset, offset + most)
+        // A block must have the same bytes before and after its commit, which can happen between two of its chunks.
+        const block = (await this.deps.block(channel, from + i))?.withMetadata(CLEARED_PEER_METADATA)
+        if (block === undefined) break
+        const [front, metadata] = block.encodedParts()
+        const total = front.length + metadata.length
+        if (i === 0 && (total > most || offset > 0)) {
+          if (offset >= total) return await refuse(stream, 'no such part')
+          const rest = [front.subarray(offset), metadata.subarray(Math.max(0, offset - front.length))]
+          const part = Buffer.concat(rest, Math.min(most, total - offset))
           this.deps.sent(part.length)
-          return await stream.send(PullAnswer.encode({ part, total: bytes.length }))
+          return await stream.send(PullAnswer.encode({ part, total }))
         }
-        if (sent + bytes.length > most) break
+        if (sent + total > most) break
+        const bytes = block.encode()
         sent += bytes.length
         if (batchBytes > 0 && batchBytes + bytes.length > SEND_BATCH_BYTES) {
           await stream.send(...frames)
