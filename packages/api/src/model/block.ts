@@ -22,6 +22,7 @@ interface Memo {
   headerBytes?: Uint8Array
   hash?: Uint8Array
   hasDataHash?: boolean
+  dataBytes?: number
   /** The serialized header and data. */
   front?: Uint8Array
   readonly envelopes: (EnvelopeView | undefined)[]
@@ -85,6 +86,12 @@ export class Block {
 
   get number(): number {
     return this.header.number
+  }
+
+  /** The total size of the envelopes, in bytes. */
+  get dataBytes(): number {
+    this.memo.dataBytes ??= this.data.reduce((sum, { length }) => sum + length, 0)
+    return this.memo.dataBytes
   }
 
   /** Returns the DER bytes that the block hash and the block signatures cover. */

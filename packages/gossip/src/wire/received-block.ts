@@ -20,9 +20,8 @@ export function withoutPadding(block: Block, source: Uint8Array): Block {
 }
 
 /** Returns the bytes of a block's content. */
-export function sizeOf({ header, data, metadata }: Block): number {
-  let bytes = header.previousHash.length + header.dataHash.length
-  for (const entry of data) bytes += entry.length
+export function sizeOf({ header, dataBytes, metadata }: Block): number {
+  let bytes = header.previousHash.length + header.dataHash.length + dataBytes
   for (const slot of metadata) bytes += slot.length
   return bytes
 }

@@ -20,10 +20,6 @@ export function codeOf(block: Block, txNumber: number): number {
   return block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)[txNumber] ?? TxValidationCode.VALID
 }
 
-export function sizeOf(block: Block): number {
-  return block.data.reduce((sum, { length }) => sum + length, 0)
-}
-
 /** Decodes only the first envelope, so that it is cheap enough to call for every commit. */
 export function blockSummary(block: Block): BlockSummary {
   const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
@@ -48,7 +44,7 @@ export function blockView(block: Block, config: ChannelConfig, offset: number): 
     ...blockSummary(block),
     previousHash: hex(block.header.previousHash),
     dataHash: hex(block.header.dataHash),
-    size: sizeOf(block),
+    size: block.dataBytes,
     signers: signersOf(block, config),
     page: block.data.slice(offset, offset + MAX_LIST_ITEMS).map((_, index) => transactionSummary(block, offset + index)),
   }

@@ -6,7 +6,7 @@ import { BoundedMap } from '@heddle/api/utilities'
 import { listState } from '@heddle/core/internal/flow/endorse/state-pages'
 import { LEGACY_LIFECYCLE_NAMESPACE, readDefinition } from '@heddle/core/internal/flow/lifecycle/definitions'
 import { metadataKey, NAMESPACES } from '@heddle/core/internal/flow/lifecycle/state-layout'
-import { blockSummary, blockView, codeOf, sizeOf, transactionSummary } from './block-view.ts'
+import { blockSummary, blockView, codeOf, transactionSummary } from './block-view.ts'
 import { explainFailure } from './failure.ts'
 import type { InspectedLedger } from './inspected-ledger.ts'
 import { LedgerPast } from './ledger-past.ts'
@@ -105,7 +105,7 @@ export class LedgerInspector {
       if (block === undefined) return { transactions, next: undefined }
       txNumber = Math.min(txNumber, block.data.length)
       while (txNumber > 0 && transactions.length < limit) transactions.push(transactionSummary(block, --txNumber))
-      await budget.spend(sizeOf(block))
+      await budget.spend(block.dataBytes)
     }
     return { transactions, next: blockNumber > first || txNumber > 0 ? { blockNumber, txNumber } : undefined }
   }
@@ -144,7 +144,7 @@ export class LedgerInspector {
     for await (const summary of this.summariesBelow(height)) {
       fromBlock = summary.number
       const block = summary.conflicts === 0 ? undefined : await this.ledger.block(summary.number)
-      await budget.spend(block === undefined ? 0 : sizeOf(block))
+      await budget.spend(block?.dataBytes ?? 0)
       for (const txNumber of conflictsIn(block).slice(0, MAX_REPORT_CONFLICTS - conflicts)) {
         if (budget.isExhausted) break
         conflicts++

@@ -7,7 +7,7 @@ import { lastConfigOf } from '@heddle/core/internal/channel/block/block-metadata
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
 import { keyOfHash } from '@heddle/core/internal/flow/validate/block-state'
-import { actionOf, codeOf, sizeOf } from './block-view.ts'
+import { actionOf, codeOf } from './block-view.ts'
 import type { InspectedLedger } from './inspected-ledger.ts'
 import {
   CHANGE_STEPS,
@@ -84,7 +84,7 @@ export class LedgerPast {
       if (version === undefined) return ledger.first ? this.valueInBase(namespace, key, at) : null
       if (block?.number !== version.blockNumber) {
         block = await ledger.block(version.blockNumber)
-        await budget.spend(block === undefined ? 0 : sizeOf(block))
+        await budget.spend(block?.dataBytes ?? 0)
       }
       if (block === undefined || !(await budget.spend(block.data[version.txNumber]!.length))) return undefined
       const rwset = actionOf(block.envelope(version.txNumber))?.rwset()
@@ -175,7 +175,7 @@ export class LedgerPast {
       }
     }
     const changes = { transactions: block.data.length, list: list.reverse() }
-    if (sizeOf(block) + list.length * CHANGE_STEPS <= MAX_CACHED_WRITE_LIST_STEPS) this.changes.set(blockNumber, changes)
+    if (block.dataBytes + list.length * CHANGE_STEPS <= MAX_CACHED_WRITE_LIST_STEPS) this.changes.set(blockNumber, changes)
     return changes
   }
 }

@@ -60,7 +60,7 @@ export class ChainTail {
     const { recent } = this
     for (const block of blocks) {
       recent.push(block)
-      this.recentBytes += sizeOf(block)
+      this.recentBytes += block.dataBytes
     }
     while (recent.length > 1 && (recent.length > MAX_CACHED_BLOCKS || this.recentBytes > MAX_CACHED_BYTES)) this.dropOldest()
     const maxReaderLag = this.maxReaderLag()
@@ -120,7 +120,7 @@ export class ChainTail {
         if (block === undefined && number < this.first) throw PrunedError.of(`block ${number}`, this.first)
         if (block === undefined) throw new RangeError(`block ${number} is below the height of the chain but not in its store`)
         reader.next = number + 1
-        if (reserving !== undefined) settle(lease!, sizeOf(block))
+        if (reserving !== undefined) settle(lease!, block.dataBytes)
         last?.release()
         const isCounted = reserving !== undefined && lease!.weight > 0
         last = isCounted ? this.held.hold(tenant!, block, lease!.weight) : undefined
@@ -143,7 +143,7 @@ export class ChainTail {
   /** Reserves memory for a block before it is read. Resolves with no lease if the signal aborts. */
   private reserve(number: number, tenant: Tenant, signal: AbortSignal | undefined): Promise<Lease | undefined> | undefined {
     const cached = this.recentBlock(number)
-    const bytes = cached === undefined ? RESERVED_BLOCK_BYTES : Math.min(sizeOf(cached), RESERVED_BLOCK_BYTES)
+    const bytes = cached === undefined ? RESERVED_BLOCK_BYTES : Math.min(cached.dataBytes, RESERVED_BLOCK_BYTES)
     return bytes < MIN_COUNTED_BLOCK_BYTES ? undefined : this.streamed.acquire(tenant, bytes, signal).catch(() => undefined)
   }
 
@@ -156,7 +156,7 @@ export class ChainTail {
   }
 
   private dropOldest(): void {
-    this.recentBytes -= sizeOf(this.recent.shift()!)
+    this.recentBytes -= this.recent.shift()!.dataBytes
   }
 
   private nextChange(signal: AbortSignal | undefined): Promise<void> {
@@ -182,10 +182,4 @@ const CLOSED = new Error('closed')
 function settle(lease: Lease, bytes: number): void {
   if (bytes < MIN_COUNTED_BLOCK_BYTES) lease.release()
   else lease.resize(bytes)
-}
-
-function sizeOf(block: Block): number {
-  let sum = 0
-  for (const envelope of block.data) sum += envelope.length
-  return sum
 }

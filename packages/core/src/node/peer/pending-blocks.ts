@@ -21,11 +21,9 @@ export function canEnqueue(
 ): boolean {
   if (pending.length === 0) return true
   if (pending.length >= maxBlocks || pending.some(({ isConfig }) => isConfig)) return false
-  if (pending.reduce((sum, { block }) => sum + block.once(sizeOf), next.once(sizeOf)) > maxBytes) return false
+  if (pending.reduce((sum, { block }) => sum + block.dataBytes, next.dataBytes) > maxBytes) return false
   return pending.reduce((sum, { block }) => sum + blockCost(block), blockCost(next)) <= MAX_BLOCK_COST
 }
-
-const sizeOf = ({ data }: Block): number => data.reduce((sum, { length }) => sum + length, 0)
 
 /** Returns the cost of a block apart from certificates, which a queued block does not hold, or a smaller one that is also above the maximum. */
 function blockCost(block: Block): number {
