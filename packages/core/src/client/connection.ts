@@ -27,7 +27,7 @@ export interface ProposalCall extends StepCall {
   readonly avoidConflicts?: boolean | undefined
   /** The milliseconds after which the client gives up. The gateway ends a hold before then. Default: 15,000. */
   readonly timeout?: number | undefined
-  /** Ends a hold as the call's signal does, without the cost of a signal. */
+  /** Ends a hold, or the wait for a turn at an endorser, without the cost of a signal for each call. */
   readonly cancellation?: Cancellation | undefined
 }
 

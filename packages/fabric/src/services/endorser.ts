@@ -1,7 +1,7 @@
 import { decoded, ProposalResponse, SignedProposal } from '@heddle/api/model'
 import { EndorserError, HeddleError } from '@heddle/sdk'
 import type { PeerApi } from '@heddle/sdk/host'
-import type { Methods } from '../grpc/method.ts'
+import type { Call, Methods } from '../grpc/method.ts'
 import { GrpcStatus, Status } from '../grpc/status.ts'
 import { fabricMessage, INVALID_PROPOSAL, isSimulationFailure } from './endorser-phrases.ts'
 import { withExactError } from './exact-error.ts'
@@ -22,15 +22,19 @@ export function endorserService(peer: PeerApi, concurrency: number): Methods {
       async handle(request, call) {
         const signed = call.isAnonymous ? decoded(() => SignedProposal.decode(request)) : undefined
         if (signed !== undefined) await identifySigner(call, peer, signed)
-        return ProposalResponse.encode(await processProposal(peer, request))
+        return ProposalResponse.encode(await processProposal(peer, request, call))
       },
     },
   }
 }
 
-async function processProposal(peer: PeerApi, signedProposal: Uint8Array): Promise<ProposalResponse | { response: object }> {
+async function processProposal(
+  peer: PeerApi,
+  signedProposal: Uint8Array,
+  call: Call,
+): Promise<ProposalResponse | { response: object }> {
   try {
-    return await peer.endorse(signedProposal)
+    return await peer.endorse(signedProposal, call)
   } catch (error) {
     if (!(error instanceof HeddleError)) throw error
     // Go servers report a plain handler error as UNKNOWN.

@@ -97,7 +97,7 @@ class GatewayHandler {
     if (facts.chaincode === '') throw invalid(`${unpacking}: no chaincode name is provided, channel id [${facts.channel}]`)
     if (call.isAnonymous) await identifySigner(call, this.peer, signed)
     const evaluating = this.signals.run(call.cancellation, (signal) =>
-      this.peer.gateway.evaluate(proposalCall(signed, facts, named), signal),
+      this.peer.gateway.evaluate(proposalCall(signed, facts, named, call), signal),
     )
     const result = await inTime(this.endorseDeadlines, evaluating, 'evaluate timeout expired').catch((error) =>
       Promise.reject(withExactError(evaluateStatus(error, facts, named.length > 0, this.addressOf), error)),
@@ -112,13 +112,7 @@ class GatewayHandler {
       throw invalid('the proposed transaction must contain a signed proposal')
     const facts = decoding('error unmarshalling Proposal', () => new ProposalFacts(signed.proposalBytes))
     if (call.isAnonymous) await identifySigner(call, this.peer, signed)
-    const { cancellation, allowsConflicts, timeLeft: timeout } = call
-    const proposal = Object.assign(proposalCall(signed, facts, named), {
-      avoidConflicts: !allowsConflicts,
-      timeout,
-      cancellation,
-    })
-    const endorsing = this.peer.gateway.endorse(proposal, undefined)
+    const endorsing = this.peer.gateway.endorse(proposalCall(signed, facts, named, call), undefined)
     const prepared = await inTime(
       this.endorseDeadlines,
       endorsing,
@@ -213,9 +207,12 @@ class GatewayHandler {
   }
 }
 
-function proposalCall({ proposalBytes, signature }: SignedProposal, facts: ProposalFacts, named: readonly string[]) {
+function proposalCall({ proposalBytes, signature }: SignedProposal, facts: ProposalFacts, named: readonly string[], call: Call) {
   const { channel, chaincode, transactionId } = facts
-  return { channel, chaincode, transactionId, proposalBytes, signature, organizations: named.length === 0 ? undefined : named }
+  const { cancellation, timeLeft: timeout } = call
+  const organizations = named.length === 0 ? undefined : named
+  const avoidConflicts = !call.allowsConflicts
+  return { channel, chaincode, transactionId, proposalBytes, signature, organizations, avoidConflicts, timeout, cancellation }
 }
 
 /** Fails a call that exceeds the service's timeout. The gRPC server enforces the client's own deadline. */

@@ -51,6 +51,7 @@ export function serveEndorser(transport: Pick<Transport, 'onRequest'>, channel: 
     if (ask !== RequestType.ENDORSE && ask !== RequestType.EVALUATE) throw badRequest()
     if (request.length < 1 + HEIGHT_BYTES) throw badRequest()
     const proposal = parseProposal(request.subarray(1 + HEIGHT_BYTES))
+    proposal.call = { signal }
     // The transport admitted the caller for this channel only.
     if (proposal.channelId !== channel) throw badRequest()
     if (endpoint.isUnresponsive === true && first === ask)

@@ -63,6 +63,8 @@ export interface EndorseOptions {
   readonly interest?: boolean
   /** The height of the gateway that asks. Private data is distributed by definitions that are at least as new. */
   readonly height?: number
+  /** The call that brought a serialized proposal. */
+  readonly call?: ParsedProposal['call']
 }
 
 const NONE = new Uint8Array(0)
@@ -165,6 +167,7 @@ export class Endorser {
     if (this.stopped) throw stopping()
     this.active++
     const started = this.metrics.now()
+    const { call } = proposal instanceof Uint8Array ? options : proposal
     let channel: EndorserChannel | undefined
     let slot: Lease | undefined
     let turn: SimulationTurn | undefined
@@ -194,9 +197,10 @@ export class Endorser {
         if (system === undefined) checkAccess('peer/Propose', channel.config, creator)
       }
       if (system === undefined) {
-        const coming = this.simulations.enter(caller)
+        const coming = this.simulations.enter(caller, call)
         turn = coming instanceof Promise || this.stopped ? await this.waitFor(coming) : coming
-      } else if (system.isBulkRead?.(parsed.args) === true) bulkRead = await this.waitFor(this.bulkReads.acquire(creator))
+      } else if (system.isBulkRead?.(parsed.args) === true)
+        bulkRead = await this.waitFor(this.bulkReads.acquire(creator, 1, call?.signal))
       const answer = await this.answer(parsed, channel, creator, options, turn, memory)
       turn?.release()
       memory.hold(answer.payload.length + answer.response!.payload.length)
@@ -212,7 +216,7 @@ export class Endorser {
       return answer
     } catch (cause) {
       const error = memory?.refusal ?? channel?.mapError?.(cause) ?? cause
-      this.metrics.failed(channel?.name ?? '', error)
+      if (error !== call?.signal.reason) this.metrics.failed(channel?.name ?? '', error)
       throw error
     } finally {
       slot?.release()

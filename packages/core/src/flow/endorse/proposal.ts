@@ -53,6 +53,8 @@ export interface ParsedProposal {
   readonly elements: number
   /** The proposal hash that the endorsement refers to. It excludes transient data. */
   readonly hash: Uint8Array
+  /** The call that brought the proposal. Once its signal aborts, the proposal no longer waits for a turn. */
+  call?: { readonly signal: AbortSignal } | undefined
 }
 
 /** An argument costs less than other elements: it is only a view of the proposal's bytes. */
@@ -206,6 +208,7 @@ class DecodedProposal implements ParsedProposal {
   readonly hash: Uint8Array
   readonly hasTransient: boolean
   readonly elements: number
+  call: ParsedProposal['call']
   private readonly lists: Lists | undefined
   private serialized: Uint8Array | undefined
 

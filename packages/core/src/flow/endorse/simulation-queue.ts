@@ -43,14 +43,32 @@ export class SimulationQueue {
     this.running = new FairPool(limit)
   }
 
-  /** Waits for the tenant's turn. The caller must bound the number of waiters. */
-  enter(tenant: Tenant): Awaitable<SimulationTurn> {
+  /**
+   * Waits for the tenant's turn. The caller must bound the number of waiters.
+   *
+   * @param call its signal is read only if the tenant has to wait, since it may be created on demand
+   * @throws the reason of the signal
+   */
+  enter(tenant: Tenant, call?: { readonly signal: AbortSignal }): Awaitable<SimulationTurn> {
     const { mspId, id } = this.lastCaller ?? tenant
     this.lastCaller = tenant
     if (mspId !== tenant.mspId) this.organizationsMetAt = this.clock.monotonic()
     else if (id !== tenant.id) this.identitiesMetAt = this.clock.monotonic()
     if (this.mayStart(tenant)) return this.start(tenant)
-    return new Promise((resolve) => this.waiting.push(tenant, { tenant, start: () => resolve(this.start(tenant)) }))
+    const signal = call?.signal
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted()
+      const leave = (): void => {
+        this.waiting.delete(tenant, handle)
+        reject(signal!.reason)
+      }
+      const start = (): void => {
+        signal?.removeEventListener('abort', leave)
+        resolve(this.start(tenant))
+      }
+      const handle = this.waiting.push(tenant, { tenant, start })
+      signal?.addEventListener('abort', leave)
+    })
   }
 
   private mayStart(tenant: Tenant): boolean {

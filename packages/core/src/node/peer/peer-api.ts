@@ -72,10 +72,11 @@ export class PeerApi {
 
   /**
    * Simulates and endorses a serialized protos.SignedProposal.
+   * @param call if its signal aborts while the proposal waits for a turn, the proposal is dropped with the signal's reason
    * @throws EndorserError before any chaincode runs, NodeError NODE_STOPPED
    */
-  async endorse(signedProposal: Uint8Array): Promise<ProposalResponse> {
-    return this.running().endorse(signedProposal)
+  async endorse(signedProposal: Uint8Array, call?: { readonly signal: AbortSignal }): Promise<ProposalResponse> {
+    return this.running().endorse(signedProposal, call)
   }
 
   /**

@@ -145,9 +145,9 @@ export class PeerNode {
   }
 
   /** Simulates and endorses a serialized protos.SignedProposal of a client. Throws EndorserError. */
-  endorse(signedProposal: Uint8Array): Promise<ProposalResponse> {
+  endorse(signedProposal: Uint8Array, call?: { readonly signal: AbortSignal }): Promise<ProposalResponse> {
     if (!this.running) return Promise.reject(notRunning('peer', this.name))
-    return this.endorser.processProposal(signedProposal, { interest: true })
+    return this.endorser.processProposal(signedProposal, { interest: true, call })
   }
 
   /** Returns the peer's signed state on a channel; undefined if it is not running or has not joined. */

@@ -253,7 +253,9 @@ function parse(
   refused: (message: string, data: ErrorData, cause: HeddleError) => HeddleError,
 ): ParsedProposal {
   try {
-    return parseProposalParts(call.proposalBytes, call.signature)
+    const proposal = parseProposalParts(call.proposalBytes, call.signature)
+    proposal.call = call.cancellation
+    return proposal
   } catch (error) {
     if (!(error instanceof HeddleError)) throw error
     const { code, message } = error
