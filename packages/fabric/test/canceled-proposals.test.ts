@@ -1,9 +1,9 @@
 import { connect, constants } from 'node:http2'
 import { EndorseRequest, SignedProposal } from '@heddle/api/model'
-import { SimulationQueue } from '@heddle/core/internal/flow/endorse/simulation-queue'
 import { serveFabric } from '@heddle/fabric'
 import { createNetwork, defineChaincode } from '@heddle/sdk'
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { SimulationQueue } from '../../core/src/flow/endorse/simulation-queue.ts'
 import { frame } from '../src/grpc/frame-reader.ts'
 
 // An EvaluateRequest has the same fields.
