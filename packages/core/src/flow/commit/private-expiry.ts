@@ -1,7 +1,9 @@
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
+import { implicitCollectionOwner } from '@heddle/api/model'
 import type { Height, Namespace, StateReader, StateWrite } from '@heddle/api/state-db'
-import { CollectionReader } from '../private-data/collections.ts'
+import { type LedgerDefinition, readDefinition } from '../lifecycle/definitions.ts'
+import { findCollection } from '../private-data/collections.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
 
 /**
@@ -27,13 +29,13 @@ export class PrivateExpiry {
   private readonly state: StateReader
   /** The `blockToLive` of each hashed namespace, where 0 means forever. A collection cannot change it. */
   private readonly lifetimes = new Map<Namespace, number>()
-  private readonly collections: CollectionReader
+  /** The definitions that the current block has needed, since it can write to thousands of collections of one. */
+  private readonly definitions = new Map<string, LedgerDefinition | undefined>()
   /** The block at which the next entries expire; undefined if the schedule is empty. */
   private next: number | undefined
 
   constructor(state: StateReader) {
     this.state = state
-    this.collections = new CollectionReader(state)
   }
 
   /** Loads the next expiry from an existing state. */
@@ -47,7 +49,7 @@ export class PrivateExpiry {
    * undefined synchronously if the block has no private writes and nothing is due.
    */
   writes(block: number, updates: UpdateBatch): Promise<StateWrite[]> | undefined {
-    this.collections.clear()
+    this.definitions.clear()
     const hashed = updates.hashedNamespaces()
     const due = this.next !== undefined && this.next <= block
     return hashed.length > 0 || due ? this.collect(block, updates, hashed) : undefined
@@ -128,7 +130,9 @@ export class PrivateExpiry {
     const known = this.lifetimes.get(namespace)
     if (known !== undefined) return known
     const [chaincode, collection] = namespace.split('\u0000') as [string, string]
-    const lifetime = (await this.collections.get(chaincode, collection))?.blockToLive ?? 0
+    if (implicitCollectionOwner(collection) === undefined && !this.definitions.has(chaincode))
+      this.definitions.set(chaincode, await readDefinition(this.state, chaincode))
+    const lifetime = findCollection(this.definitions.get(chaincode)?.collections ?? [], chaincode, collection)?.blockToLive ?? 0
     this.lifetimes.set(namespace, lifetime)
     return lifetime
   }

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { definitionWrites } from '../../../test/support/validate/test-ledger.fixture.ts'
 import { parseApplicationPolicy } from '../../channel/policy/application-policy.ts'
 import { parseSignaturePolicy } from '../../channel/policy/policy-text.ts'
-import { readDefinition } from './definitions.ts'
+import { cachedDefinition, readDefinition } from './definitions.ts'
 import { fieldKey, metadataKey, NAMESPACES } from './state-layout.ts'
 
 const version = { blockNumber: 1, txNumber: 0 }
@@ -24,6 +24,17 @@ function stateWith(changes: Record<string, Uint8Array> = {}): MemoryStateDB {
 }
 
 describe('a chaincode definition', () => {
+  it('is cached until it changes, whatever other names are asked for', async () => {
+    const state = stateWith()
+    const [first, second] = await Promise.all([cachedDefinition(state, 'cc'), cachedDefinition(state, 'cc')])
+    for (let i = 0; i < 1000; i++) expect(await cachedDefinition(state, `invented${i}`)).toBeUndefined()
+    expect(first).toEqual(await readDefinition(state, 'cc'))
+    expect(second).toBe(first)
+    expect(await cachedDefinition(state, 'cc')).toBe(first)
+    await state.commit(definitionWrites('cc', { collections: { other: null } }, 2), { blockNumber: 2, txNumber: 0 })
+    expect((await cachedDefinition(state, 'cc'))!.collections).toMatchObject([{ name: 'other' }])
+  })
+
   it('is read as Fabric stores it', async () => {
     const definition = await readDefinition(stateWith(), 'cc')
     expect(definition).toMatchObject({

@@ -11,7 +11,8 @@ import {
   LifecycleStateMetadata,
   type StaticCollectionConfig,
 } from '@heddle/api/model'
-import type { StateReader, VersionedValue } from '@heddle/api/state-db'
+import type { Height, StateReader, VersionedValue } from '@heddle/api/state-db'
+import { BoundedMap } from '@heddle/api/utilities'
 import { DefinitionError } from './definition-errors.ts'
 import { fieldKey, metadataKey, NAMESPACES } from './state-layout.ts'
 
@@ -81,6 +82,32 @@ export async function readDefinition(
       isLegacy: false,
     }
   })
+}
+
+const MAX_CACHED_DEFINITIONS = 256
+const cachedReads = new WeakMap<
+  StateReader,
+  BoundedMap<string, { version: Height; read: Promise<LedgerDefinition | undefined> }>
+>()
+
+/**
+ * Like {@link readDefinition}, but reads only the sequence while that is unchanged. A request can name a definition thousands of times, and
+ * decoding one with many collections takes milliseconds. Validation must not use this, because its result may not depend on a cache.
+ */
+export async function cachedDefinition(state: StateReader, chaincode: string): Promise<LedgerDefinition | undefined> {
+  const { version } =
+    (await state.get(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence'))) ??
+    (await state.get(LEGACY_LIFECYCLE_NAMESPACE, chaincode)) ??
+    {}
+  if (version === undefined) return undefined
+  if (!cachedReads.has(state)) cachedReads.set(state, new BoundedMap(MAX_CACHED_DEFINITIONS))
+  const reads = cachedReads.get(state)!
+  const known = reads.get(chaincode)
+  if (known?.version.blockNumber === version.blockNumber && known.version.txNumber === version.txNumber) return known.read
+  const read = readDefinition(state, chaincode)
+  reads.set(chaincode, { version, read })
+  read.catch(() => reads.delete(chaincode))
+  return read
 }
 
 async function readLegacyDefinition(

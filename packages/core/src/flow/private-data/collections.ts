@@ -4,8 +4,7 @@ import { mspIdOf } from '@heddle/api/internal/channel/roles'
 import type { SignaturePolicyEnvelope, StaticCollectionConfig } from '@heddle/api/model'
 import { implicitCollectionOwner } from '@heddle/api/model'
 import type { StateReader } from '@heddle/api/state-db'
-import { BoundedMap } from '@heddle/api/utilities'
-import { type LedgerDefinition, readDefinition } from '../lifecycle/definitions.ts'
+import { cachedDefinition } from '../lifecycle/definitions.ts'
 
 /** A private data collection of a chaincode, named or implicit. */
 export interface Collection {
@@ -77,39 +76,8 @@ export function findCollection(
  * @throws DefinitionError DEFINITION_MALFORMED
  */
 export async function readCollection(state: StateReader, namespace: string, name: string): Promise<Collection | undefined> {
-  const definition = implicitCollectionOwner(name) === undefined ? await readDefinition(state, namespace) : undefined
+  const definition = implicitCollectionOwner(name) === undefined ? await cachedDefinition(state, namespace) : undefined
   return findCollection(definition?.collections ?? [], namespace, name)
-}
-
-/** The chaincodes whose collections a `CollectionReader` remembers. */
-const MAX_REMEMBERED_CHAINCODES = 64
-
-/**
- * Like `readCollection`, but reads a chaincode's definition once for all of its collections. A transaction can name thousands of
- * them, and the store does not cache a large definition. A collection that the remembered definition lacks is looked up afresh.
- */
-export class CollectionReader {
-  private readonly reads = new BoundedMap<string, Promise<LedgerDefinition | undefined>>(MAX_REMEMBERED_CHAINCODES)
-
-  constructor(private readonly state: StateReader) {}
-
-  async get(namespace: string, name: string): Promise<Collection | undefined> {
-    if (implicitCollectionOwner(name) !== undefined) return findCollection([], namespace, name)
-    const find = (definition?: LedgerDefinition) => findCollection(definition?.collections ?? [], namespace, name)
-    const earlier = this.reads.get(namespace)
-    const known = earlier && (await earlier.then(find, () => undefined))
-    if (known !== undefined) return known
-    // Callers that have missed together share the new read.
-    let read = this.reads.get(namespace)
-    if (read === undefined || read === earlier) read = readDefinition(this.state, namespace)
-    this.reads.set(namespace, read)
-    return find(await read)
-  }
-
-  /** Forgets the definitions, also those that are being read. */
-  clear(): void {
-    this.reads.clear()
-  }
 }
 
 /** Whether an identity, which `membership` has validated, is a member of a collection. */

@@ -5,7 +5,7 @@ import { type Height, isAbove, type StateReader, type StateWrite } from '@heddle
 import { BoundedMap } from '@heddle/api/utilities'
 import { keyOfHash } from '../validate/block-state.ts'
 import type { HashedWriteSet } from './block-writes.ts'
-import { CollectionReader } from './collections.ts'
+import { readCollection } from './collections.ts'
 import {
   type CollectionName,
   distinctWrites,
@@ -45,16 +45,14 @@ export class PrivateState {
   private readonly state: StateReader
   /** A collection cannot change its `blockToLive`. */
   private readonly lifetimes = new BoundedMap<string, number>(MAX_CACHED_COLLECTIONS)
-  private readonly collections: CollectionReader
 
   constructor(state: StateReader) {
     this.state = state
-    this.collections = new CollectionReader(state)
   }
 
   async blockToLive({ namespace, collection }: CollectionName): Promise<number> {
     const id = hashedNamespace(namespace, collection)
-    const blocks = this.lifetimes.get(id) ?? (await this.collections.get(namespace, collection))?.blockToLive
+    const blocks = this.lifetimes.get(id) ?? (await readCollection(this.state, namespace, collection))?.blockToLive
     if (blocks !== undefined) this.lifetimes.set(id, blocks)
     return blocks ?? 0
   }

@@ -27,8 +27,8 @@ export const STATE_MUTANTS = [
   {
     name: 'a definition is decoded again for each collection',
     steps: ['define', 'hide'],
-    file: `${core}/flow/private-data/collections.ts`,
-    find: 'this.reads.set(namespace, read)',
+    file: `${core}/flow/lifecycle/definitions.ts`,
+    find: 'reads.set(chaincode, { version, read })',
     replace: '',
   },
   {

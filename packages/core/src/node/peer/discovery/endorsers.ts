@@ -5,7 +5,7 @@ import { implicitCollectionOwner } from '@heddle/api/model'
 import type { StateReader } from '@heddle/api/state-db'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import type { PolicyShape } from '../../../channel/policy/policy.ts'
-import { type LedgerDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
+import { cachedDefinition, type LedgerDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { EndorsementPolicies } from '../../../flow/validate/chaincode-policies.ts'
 import { NodeError } from '../../errors.ts'
 import { findRunning, type PeerState } from '../../peer-state.ts'
@@ -85,7 +85,7 @@ function definitionsOf({ chaincodes }: ChaincodeInterest, { state }: EndorserSea
   return Promise.all(
     chaincodes.map(async (call) => {
       if (call.name === LIFECYCLE_NAMESPACE) return { call, definition: undefined }
-      const definition = await readDefinition(state, call.name)
+      const definition = await cachedDefinition(state, call.name)
       if (definition === undefined) throw failed(`No metadata was found for chaincode ${call.name}`)
       return { call, definition }
     }),

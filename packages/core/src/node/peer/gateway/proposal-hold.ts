@@ -7,7 +7,7 @@ import type { ProposalCall } from '../../../client/connection.ts'
 import { EndorseError } from '../../../client/errors.ts'
 import { DEFAULT_TIMEOUTS } from '../../../client/options.ts'
 import type { ParsedProposal } from '../../../flow/endorse/proposal.ts'
-import { readDefinition } from '../../../flow/lifecycle/definitions.ts'
+import { cachedDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { BlockState } from '../../../flow/validate/block-state.ts'
 import { findConflict } from '../../../flow/validate/mvcc.ts'
 import { RangeBudget } from '../../../flow/validate/range-queries.ts'
@@ -92,7 +92,7 @@ export class ProposalHold {
     const { host, ledger } = this.peer
     const { creator, proposalBytes, signature, chaincode } = this.proposal
     const signed = { identity: creator, data: proposalBytes, signature }
-    const checks = Promise.all([host.verifyInTransaction(signed), readDefinition(ledger.state, chaincode)])
+    const checks = Promise.all([host.verifyInTransaction(signed), cachedDefinition(ledger.state, chaincode)])
     return checks.then(
       (results) => results.every(Boolean),
       () => false,

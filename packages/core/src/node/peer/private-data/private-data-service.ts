@@ -7,7 +7,7 @@ import { implicitCollectionOwner } from '@heddle/api/model'
 import { type Environment, FairPool } from '@heddle/api/utilities'
 import { pastCollections, touchesDefinitions } from '../../../flow/commit/collection-history.ts'
 import { MAX_STREAMED_BYTES, MIN_COUNTED_BLOCK_BYTES, RESERVED_BLOCK_BYTES } from '../../../flow/deliver/limits.ts'
-import { CollectionReader, findCollection, isCollectionMember } from '../../../flow/private-data/collections.ts'
+import { findCollection, isCollectionMember, readCollection } from '../../../flow/private-data/collections.ts'
 import type { ValidatedBlock } from '../../../flow/validate/validated-block.ts'
 import type { Committer } from '../committer.ts'
 import { PrivateDataError } from './errors.ts'
@@ -96,13 +96,11 @@ export class PrivateDataService {
    * @param reader a serialized identity. One that the peer does not trust sees nothing.
    */
   async readable(blockNumber: number, reader: Uint8Array): Promise<BlockWriteSet[]> {
-    // The cache of definitions is cleared a moment after a commit, which a stream may already have seen.
-    const collections = new CollectionReader(this.exchange.ledger.state)
     const decisions = new Map<string, boolean>()
     const sets: BlockWriteSet[] = []
     for (const set of await this.exchange.ledger.privateData.get(blockNumber)) {
       const name = `${set.namespace}\u0000${set.collection}`
-      if (!decisions.has(name)) decisions.set(name, await this.mayStream(set, reader, collections))
+      if (!decisions.has(name)) decisions.set(name, await this.mayStream(set, reader))
       if (decisions.get(name) === true) sets.push(set)
     }
     return sets.sort((a, b) => a.txNumber - b.txNumber)
@@ -135,13 +133,10 @@ export class PrivateDataService {
    * Members may read. As in Fabric (core/peer/deliverevents.go), so may others unless the collection is `memberOnlyRead`. Unlike
    * in Fabric, the current definition decides, and that exception covers neither removed members nor implicit collections.
    */
-  private async mayStream(
-    { namespace, collection: name }: BlockWriteSet,
-    serialized: Uint8Array,
-    collections: CollectionReader,
-  ): Promise<boolean> {
+  private async mayStream({ namespace, collection: name }: BlockWriteSet, serialized: Uint8Array): Promise<boolean> {
     const { state } = this.exchange.ledger
-    const collection = await collections.get(namespace, name)
+    // The cache of definitions is cleared a moment after a commit, which a stream may already have seen.
+    const collection = await readCollection(state, namespace, name)
     const trusted = this.trust.member(serialized)
     if (collection === undefined || trusted === undefined) return false
     const { identity: reader, membership } = trusted
