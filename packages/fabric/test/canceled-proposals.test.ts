@@ -13,7 +13,7 @@ it.each([
   ['/gateway.Gateway/Evaluate', gatewayRequest],
   ['/gateway.Gateway/Endorse', gatewayRequest],
   ['/protos.Endorser/ProcessProposal', (signed: SignedProposal) => SignedProposal.encode(signed)],
-])('takes a canceled call of %s out of the queue of simulations', async (path, encode) => {
+])('takes a canceled call of %s out of the queue of simulations, and tries no other peer', async (path, encode) => {
   const gate = Promise.withResolvers<void>()
   const started: string[] = []
   const chaincode = defineChaincode({
@@ -23,7 +23,7 @@ it.each([
     },
   })
   await using network = await createNetwork({
-    organizations: ['Org1'],
+    organizations: [{ name: 'Org1', peers: 2 }],
     base: import.meta.url,
     limits: { concurrentSimulations: 1 },
     chaincodes: { slow: { chaincode } },

@@ -114,8 +114,8 @@ export class Proposal {
         { transactionId: data.transactionId },
         { cause },
       )
-    const run = async () => {
-      const call = await this.signed('evaluate', problems, timeoutError)
+    const run = async (cancellation: Cancellation) => {
+      const call = await this.signed('evaluate', problems, timeoutError, cancellation)
       const response = await within<ChaincodeResponse>(
         context.deadlines.evaluate,
         data.signal,
@@ -124,7 +124,7 @@ export class Proposal {
       )
       return Buffer.from(response.payload)
     }
-    return withCallerStack(context.withPermit('evaluate', data.signal, run, timeoutError))
+    return withCallerStack(context.withPermit('evaluate', data.signal, () => context.untilClosed(run), timeoutError))
   }
 
   /**
@@ -165,7 +165,7 @@ export class Proposal {
     step: 'evaluate' | 'endorse',
     problems: string[],
     timeoutError: (cause: unknown) => Error,
-    cancellation?: Cancellation,
+    cancellation: Cancellation,
   ): Promise<ProposalCall> {
     this.context.checkOpen()
     const { channel, chaincode, transactionId: id, proposalBytes, organizations, avoidConflicts, signal } = this.data

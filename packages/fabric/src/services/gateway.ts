@@ -96,9 +96,7 @@ class GatewayHandler {
     if (facts.channel === '') throw invalid(`${unpacking}: no channel id provided`)
     if (facts.chaincode === '') throw invalid(`${unpacking}: no chaincode name is provided, channel id [${facts.channel}]`)
     if (call.isAnonymous) await identifySigner(call, this.peer, signed)
-    const evaluating = this.signals.run(call.cancellation, (signal) =>
-      this.peer.gateway.evaluate(proposalCall(signed, facts, named, call), signal),
-    )
+    const evaluating = this.peer.gateway.evaluate(proposalCall(signed, facts, named, call), undefined)
     const result = await inTime(this.endorseDeadlines, evaluating, 'evaluate timeout expired').catch((error) =>
       Promise.reject(withExactError(evaluateStatus(error, facts, named.length > 0, this.addressOf), error)),
     )

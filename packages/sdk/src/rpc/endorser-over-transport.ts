@@ -1,6 +1,7 @@
 import { HeddleError } from '@heddle/api'
 import { Deadlines, within } from '@heddle/api/internal/concurrency/deadlines'
 import { EndorserError } from '@heddle/api/internal/endorsement/errors'
+import { MIN_COUNTED_ENDORSEMENT_BYTES } from '@heddle/api/internal/endorsement/limits'
 import { ProposalResponse } from '@heddle/api/model'
 import type { Transport } from '@heddle/api/transport'
 import type { Clock } from '@heddle/api/utilities'
@@ -120,7 +121,10 @@ export class RemoteEndorser implements EndorserEndpoint {
 
   endorse(proposal: ParsedProposal, evaluate: boolean, height: number, onUnresponsive?: () => void): Promise<ProposalResponse> {
     const send = (signal?: AbortSignal) => this.send(proposal, evaluate, height, signal, onUnresponsive)
-    return proposal.hasTransient ? this.whileMspUnchanged(send) : send()
+    // A signal costs more than a small proposal holds.
+    const canceled = proposal.proposalBytes.length < MIN_COUNTED_ENDORSEMENT_BYTES ? undefined : proposal.call?.signal
+    if (!proposal.hasTransient) return send(canceled)
+    return this.whileMspUnchanged((changed) => send(canceled ? AbortSignal.any([changed, canceled]) : changed))
   }
 
   /** Cancels a call when the MSP changes. An impostor could otherwise stall the connection until a config admits its certificate. */

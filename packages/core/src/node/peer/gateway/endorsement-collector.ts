@@ -80,6 +80,7 @@ export class EndorsementCollector {
           (endpoint.height ?? this.height) < Math.min(other.height ?? 0, this.height)
     for (;;) {
       const failures = failuresOf(chosenSoFar)
+      if (failures.length > 0 && this.proposal.call?.signal.aborted) return { failures }
       const usable = stillUsable(candidates, failures, [], isBehind)
       const troubled = chosenSoFar.filter((call) => this.isForeign(call) && call.isTroubled)
       const without = troubled.length === 0 ? undefined : choose(withoutOrganizationsOf(troubled, usable), failures)

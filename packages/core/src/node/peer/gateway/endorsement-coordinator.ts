@@ -64,11 +64,16 @@ export class EndorsementCoordinator {
 
   /** @throws EvaluateError */
   async evaluate(peer: PeerChannel, call: ProposalCall, signal: AbortSignal | undefined): Promise<ChaincodeResponse> {
-    const proposal = parse(peer, call, (message, data, cause) => new EvaluateError('EVALUATE_REFUSED', message, data, { cause }))
+    const proposal = parse(
+      peer,
+      call,
+      signal,
+      (message, data, cause) => new EvaluateError('EVALUATE_REFUSED', message, data, { cause }),
+    )
     const hasTransient = proposal.hasTransient
     const endorsers = hasTransient ? peer.privateData.trust.endorsers(this.endorsers()) : this.endorsers()
     const candidates = this.candidates.of(peer.config.membership, endorsers, hasTransient)
-    return evaluateAtAny({ peer, call, proposal, candidates, mspId: this.mspId, signal })
+    return evaluateAtAny({ peer, call, proposal, candidates, mspId: this.mspId })
   }
 
   /** @throws EndorseError */
@@ -76,6 +81,7 @@ export class EndorsementCoordinator {
     const proposal = parse(
       peer,
       call,
+      signal,
       (message, data, cause) => new EndorseError('ENDORSE_REFUSED', message, { ...data, stage: 'first' }, { cause }),
     )
     const { notYetMember } = peer
@@ -250,11 +256,12 @@ export class EndorsementCoordinator {
 function parse(
   { node, mspId }: PeerChannel,
   call: ProposalCall,
+  signal: AbortSignal | undefined,
   refused: (message: string, data: ErrorData, cause: HeddleError) => HeddleError,
 ): ParsedProposal {
   try {
     const proposal = parseProposalParts(call.proposalBytes, call.signature)
-    proposal.call = call.cancellation
+    proposal.call = call.cancellation ?? (signal && { signal })
     return proposal
   } catch (error) {
     if (!(error instanceof HeddleError)) throw error

@@ -28,7 +28,6 @@ interface Evaluation {
   /** The client's organization. Transient data stays in it, unless the client names organizations. */
   readonly mspId: string
   /** Aborted when the client no longer waits. No further peer is called then. */
-  readonly signal: AbortSignal | undefined
 }
 
 /**
@@ -38,7 +37,7 @@ interface Evaluation {
  * @throws EvaluateError
  */
 export async function evaluateAtAny(evaluation: Evaluation): Promise<ChaincodeResponse> {
-  const { peer, call, proposal, mspId, signal } = evaluation
+  const { peer, call, proposal, mspId } = evaluation
   const { transactionId } = call
   const isLimitedToOwnOrg = proposal.hasTransient && call.organizations === undefined
   const organizations = isLimitedToOwnOrg ? [mspId] : call.organizations
@@ -59,7 +58,7 @@ export async function evaluateAtAny(evaluation: Evaluation): Promise<ChaincodeRe
     }),
     failed: (error, candidate) => {
       failures.push({ candidate, error })
-      if (signal?.aborted === true || !(canFailOver(error) || error instanceof ChaincodeError))
+      if (proposal.call?.signal.aborted || !(canFailOver(error) || error instanceof ChaincodeError))
         throw refusal({ candidate, error })
     },
   })
