@@ -5,9 +5,12 @@ import { peer1, transaction } from '../../../core/test/support/validate/test-led
 import { EnvelopeView } from './envelope-view.ts'
 import { ChannelHeader, Envelope, HeaderType, Payload } from './messages/common.ts'
 import { ConfigUpdate, ConfigUpdateEnvelope } from './messages/configtx.ts'
+import { KVRWSet } from './messages/kv-rwset.ts'
 import { Endorsement } from './messages/proposal-response.ts'
-import { TxReadWriteSet } from './messages/rwset.ts'
+import { NsReadWriteSet, TxReadWriteSet } from './messages/rwset.ts'
 import { decoded } from './protobuf/errors.ts'
+import { bytes } from './protobuf/field.ts'
+import { message } from './protobuf/message.ts'
 import { decodeTxRwSet } from './rwset-view.ts'
 import { MAX_SIGNATURE_BYTES } from './signature-size.ts'
 import {
@@ -48,6 +51,18 @@ it('prices the bytes of a signature beyond the default size', async () => {
   expect([await signatures(72), await signatures(1024), await signatures(1024 + 1200)]).toEqual([300, 300, 500])
   const { payload } = new EnvelopeView(await transaction(writes(1, 8), withSize(72)))
   expect(new EnvelopeView(Envelope.encode({ payload, signature: new Uint8Array(1024 + 1200) })).cost.signatures).toBe(400)
+})
+
+it.each(['_lifecycle', 'lscc'])('refuses a large definition in %s, wherever its name is', async (namespace) => {
+  const defining = async (bytes: number) => costOf(transaction({ [namespace]: writes(1, bytes).cc, ...writes(1, MIB) }))
+  expect(costExcess(await defining(600 * 1024), channel())).toBeUndefined()
+  const large = await defining(MIB)
+  expect(costExcess(large, channel())?.message).toMatch(/for its metadata.*fewer collections/)
+  expect(costExcess(agreedCost(large), channel())).toBeUndefined()
+  const fields = [{ namespace: 'cc', rwset: KVRWSet.encode(writes(1, MIB).cc.kv) }, { namespace }]
+  const renamed = Buffer.concat(fields.map((each) => NsReadWriteSet.encode(each)))
+  const results = message('Results', { namespace: bytes(2) }).encode({ namespace: renamed })
+  expect((await costOf(withResults(results))).metadata).toBe(large.metadata)
 })
 
 describe('honest work fits', () => {

@@ -8,6 +8,7 @@ import { decoded } from './protobuf/errors.ts'
 import { MAX_MESSAGE_DEPTH } from './protocol-limits.ts'
 import { MAX_SUMMARIES, summariesCost } from './range-cost.ts'
 import { extraSignatureBytes } from './signature-size.ts'
+import { utf8Bytes } from './utf8.ts'
 
 /**
  * The cost of a transaction, by cause. One unit stands for roughly a microsecond of a peer's CPU time. `ranges` and `metadata`
@@ -26,7 +27,7 @@ export interface Cost {
   readonly certificates: number
   /** Repeating its range queries over as many keys as they can stand for, and storing a key that would make later ones slow. */
   readonly ranges: number
-  /** Storing large metadata for a key, which every later write to that key must load and evaluate. */
+  /** Storing large metadata for a key, or a large chaincode definition, which later transactions must load and evaluate. */
   readonly metadata: number
   /** The sum of the above. */
   readonly total: number
@@ -78,6 +79,9 @@ const LARGE_METADATA_BYTE = 8
 const FREE_METADATA_BYTES = 32 * 1024
 /** Each entry after the first adds this to the size, so that a key gets at most 20. Every later write decodes them all, and Fabric's shims set one. */
 const FURTHER_ENTRY_BYTES = 8 * 1024
+/** A byte of a chaincode definition counts as this much metadata. That allows about 600 KiB, or a collection for each pair of 100 organizations. */
+const DEFINITION_BYTE = 1 / 4
+const DEFINING_NAMESPACES = ['_lifecycle', 'lscc'].map((name) => utf8Bytes(name))
 
 /** The most that the transactions of a block may add up to; see `BlockCost`. A single transaction may exceed it. */
 export const MAX_BLOCK_COST = 2_000_000
@@ -97,6 +101,9 @@ interface Shape {
     | 'signature'
     | 'endorsement'
     | 'signature bytes'
+    | 'namespace'
+    | 'chaincode'
+    | 'write'
     | 'rwset'
     | 'range'
     | 'summary'
@@ -122,7 +129,7 @@ const KV_RWSET: Shape = {
       is: 'range',
       fields: { 1: KEY, 2: KEY, 4: { fields: { 1: KV_READ } }, 5: { is: 'summary', fields: { 3: { price: METADATA_ENTRY } } } },
     },
-    3: { price: WRITE, fields: { 1: KEY } },
+    3: { price: WRITE, is: 'write', fields: { 1: KEY } },
     4: { price: METADATA_WRITE, is: 'metadata', fields: { 1: KEY, 2: ENTRY } },
   },
 }
@@ -135,7 +142,8 @@ const HASHED_RWSET: Shape = {
 }
 const NS_RWSET: Shape = {
   price: LOOKUP,
-  fields: { 1: NAME, 2: KV_RWSET, 3: { price: LOOKUP, fields: { 1: NAME, 2: HASHED_RWSET } } },
+  is: 'namespace',
+  fields: { 1: { is: 'chaincode' }, 2: KV_RWSET, 3: { price: LOOKUP, fields: { 1: NAME, 2: HASHED_RWSET } } },
 }
 const CHAINCODE_ACTION: Shape = { fields: { 1: { fields: { 2: NS_RWSET } }, 2: FLAT, 3: FLAT, 4: FLAT } }
 const ENDORSEMENT: Shape = { is: 'endorsement', fields: { 1: FLAT, 2: SIGNATURE_BYTES } }
@@ -183,6 +191,8 @@ class Tally {
   private unhashedKeys = 0
   private metadataBytes = 0
   private largestMetadata = 0
+  /** The current namespace, if it is large. Its name may follow its writes. */
+  private large: { isDefining: boolean; largestWrite: number } | undefined
   private ranges = 0
   private rangedChaincodes = 0
   /** Where the latest range query of the current chaincode is. The end is 0 before the first. */
@@ -246,8 +256,9 @@ class Tally {
     }
     if (is === undefined) return
     this.countState(is, length)
+    this.countDefinition(is, length)
     if (is === 'key') this.keyBytes += length
-    else if (is === 'name') this.longestName = Math.max(this.longestName, length)
+    else if (is === 'name' || is === 'chaincode') this.longestName = Math.max(this.longestName, length)
     else if (is === 'signed') this.signedBytes += length
     else if (is === 'signature bytes') this.longSignatureBytes += extraSignatureBytes(length)
     else if (is === 'signature' || is === 'endorsement') this.signatures++
@@ -255,7 +266,7 @@ class Tally {
   }
 
   private countState(is: Shape['is'], length: number): void {
-    if (length > MAX_HASHED_KEY_BYTES && (is === 'key' || is === 'name')) this.unhashedKeys++
+    if (length > MAX_HASHED_KEY_BYTES && (is === 'key' || is === 'name' || is === 'chaincode')) this.unhashedKeys++
     if (is === 'key') this.longestKey = Math.max(this.longestKey, length)
     else if (is === 'metadata') this.metadataBytes = length - FURTHER_ENTRY_BYTES
     else if (is === 'entry') {
@@ -272,6 +283,18 @@ class Tally {
       if (this.summarized.size <= MAX_SUMMARIES)
         this.summarized.set(this.rangeStart, this.bytes.subarray(this.rangeStart, this.rangeEnd))
     }
+  }
+
+  private countDefinition(is: Shape['is'], length: number): void {
+    if (is === 'namespace') this.large = length > FREE_METADATA_BYTES ? { isDefining: false, largestWrite: 0 } : undefined
+    const { large, pos } = this
+    if (large === undefined) return
+    if (is === 'write') large.largestWrite = Math.max(large.largestWrite, length)
+    else if (is === 'chaincode')
+      large.isDefining ||= DEFINING_NAMESPACES.some(
+        (name) => name.length === length && name.every((byte, i) => byte === this.bytes[pos + i]),
+      )
+    if (large.isDefining) this.largestMetadata = Math.max(this.largestMetadata, Math.ceil(large.largestWrite * DEFINITION_BYTE))
   }
 
   /** Notes the endorser only if a signature follows it and nothing else does. In any other form, a decoder might see another endorser. */
@@ -382,7 +405,7 @@ const REMEDIES: Record<Part, string> = {
   signatures: 'collect fewer signatures',
   certificates: 'collect fewer signatures',
   ranges: 'query fewer or shorter ranges, which do not overlap, and use few keys above 8,000 bytes and none above 64 KiB',
-  metadata: 'give each key a smaller endorsement policy, and fewer metadata entries',
+  metadata: 'give each key a smaller endorsement policy and fewer metadata entries, or define fewer collections',
 }
 
 /** Returns why orderers refuse a transaction of this cost, or undefined if they accept it. */
