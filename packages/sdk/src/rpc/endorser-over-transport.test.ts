@@ -53,7 +53,7 @@ it('retries a proposal whose connection closed, and does not mark the peer as do
   })
   const deps = { node: 'peer', mspId: 'Org1MSP', identity, channel: 'main', via: () => gateway, clock: systemClock, directory }
   const endorser = new RemoteEndorser(deps)
-  const proposal = { bytes: identity, hasTransient: false } as unknown as ParsedProposal
+  const proposal = { bytes: identity, proposalBytes: identity, hasTransient: false } as unknown as ParsedProposal
   expect((await endorser.endorse(proposal, false, 0)).version).toBe(1)
   expect(asked).toBe(2)
   expect(endorser.alive).toBe(true)
@@ -142,7 +142,7 @@ it("sends transient data only under the definition that the peer's MSP had when 
       },
     },
   })
-  const proposal = { bytes: new Uint8Array(1), hasTransient: true } as unknown as ParsedProposal
+  const proposal = { bytes: new Uint8Array(1), proposalBytes: new Uint8Array(1), hasTransient: true } as unknown as ParsedProposal
   const stalled = endorser.endorse(proposal, false, 0)
   for (const listener of listeners) listener('main')
   expect(signals[0]?.aborted).toBe(false)
