@@ -219,6 +219,7 @@ export const GRPC_ATTACKS: readonly Attack[] = [
     maxBytes: 2 * STORED_BYTES,
   },
   { name: 'private-blocks', ...peer, ...deliver, ...calls('/protos.Deliver/DeliverWithPrivateData', byFirstField) },
+  { name: 'filtered-blocks', ...peer, ...deliver, ...calls('/protos.Deliver/DeliverFiltered', byFirstField) },
   { name: 'responses', ...fill, ...calls(EVALUATE) },
   {
     name: 'propose',

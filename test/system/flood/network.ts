@@ -188,5 +188,7 @@ export class FloodNetwork extends NodeProcesses {
     // Those who ask for blocks and events get large ones.
     await eventually('a large private value is committed', () => this.commit(STORED_BYTES, 'hide'))
     for (const bytes of [MIB / 2, STORED_BYTES]) await eventually('a large value is committed', () => this.commit(bytes))
+    // Replaying a young ledger costs too little to show whether streams take turns.
+    for (let block = 0; block < 300; block++) await eventually('a small value is committed', () => this.commit())
   }
 }

@@ -41,7 +41,7 @@ async function followed(bytes = 1) {
   grow(1)
   await reader.next()
   const atHand = (): number => chain.filter(({ number }) => tail.recentBlock(number) !== undefined).length
-  return { chain, fromStore, grow, reader, abort, atHand }
+  return { tail, chain, fromStore, grow, reader, abort, atHand }
 }
 
 it('keeps blocks decoded for a reader that is 100 behind, and evicts them once it has read them', async () => {
@@ -116,4 +116,20 @@ it('lets waiting streams share their last block, and bounds the different ones',
   expect(different.filter(({ status }) => status === 'fulfilled')).toHaveLength(fitting)
   expect(different.at(-1)).toMatchObject({ reason: { code: 'ORDER_UNAVAILABLE' } })
   expect(await readTwo(0)).toHaveLength(2)
+})
+
+it.each(['the tail', 'the store'])('gives clients few old blocks in a turn, although %s has them in memory', async (cache) => {
+  const { tail, grow, abort } = await followed()
+  if (cache === 'the store') abort.abort()
+  grow(100)
+  const counts = { Flooder: 0, Other: 0 }
+  const replay = async (mspId: keyof typeof counts): Promise<void> => {
+    for await (const _ of tail.follow(1, 50, undefined, { mspId, id: 'client' }, true)) counts[mspId]++
+  }
+  const replays = [...Array.from({ length: 40 }, () => replay('Flooder')), replay('Other')]
+  for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate)
+  expect(counts.Flooder).toBeLessThanOrEqual((10 * MAX_STREAMED_BYTES) / RESERVED_BLOCK_BYTES)
+  expect(counts.Other).toBeGreaterThanOrEqual(8)
+  await Promise.all(replays)
+  expect(counts).toEqual({ Flooder: 2000, Other: 50 })
 })

@@ -1,4 +1,5 @@
 import { type BlockStore, PrunedError } from '@heddle/api/block-store'
+import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
 import type { Block } from '@heddle/api/model'
 import type { Tenant } from '@heddle/api/utilities'
 import { FairPool, type Lease, scaledToMemory } from '@heddle/api/utilities'
@@ -91,9 +92,17 @@ export class ChainTail {
    *
    * @param tenant the client or remote node that reads. Each block counts against its share of MAX_STREAMED_BYTES until it asks for
    * the next one, and a stream waits while that share is used up.
+   * @param isClient a client may get little or nothing of a block, so its connection does not slow its stream. Each old block therefore
+   * takes a full reservation and a turn of the event loop, even if it is cached, and only a few such streams advance in a turn.
    * @throws PrunedError; OrderError ORDER_UNAVAILABLE if the tenant's streams are at too many different large blocks
    */
-  async *follow(from: number, to: number, signal?: AbortSignal, tenant?: Tenant): AsyncGenerator<Block, void, undefined> {
+  async *follow(
+    from: number,
+    to: number,
+    signal?: AbortSignal,
+    tenant?: Tenant,
+    isClient = false,
+  ): AsyncGenerator<Block, void, undefined> {
     const reader = { next: from }
     this.readers.add(reader)
     // A reader that aborts may never resume the generator, in which case `finally` does not run.
@@ -112,8 +121,10 @@ export class ChainTail {
           if (this.closeReason !== undefined) throw this.closeReason
           await this.nextChange(signal)
         }
-        const reserving = tenant && this.reserve(number, tenant, signal)
+        const takesTurn = isClient && number < this.height - MIN_CACHED_BLOCKS
+        const reserving = tenant && this.reserve(takesTurn ? undefined : this.recentBlock(number), tenant, signal)
         if (reserving !== undefined) lease = await reserving
+        if (takesTurn) await yieldToEventLoop()
         if (signal?.aborted === true) return
         if (this.isWithdrawn) throw this.closeReason
         let block = this.recentBlock(number) ?? (await this.store.get(number))
@@ -141,8 +152,11 @@ export class ChainTail {
   }
 
   /** Reserves memory for a block before it is read. Resolves with no lease if the signal aborts. */
-  private reserve(number: number, tenant: Tenant, signal: AbortSignal | undefined): Promise<Lease | undefined> | undefined {
-    const cached = this.recentBlock(number)
+  private reserve(
+    cached: Block | undefined,
+    tenant: Tenant,
+    signal: AbortSignal | undefined,
+  ): Promise<Lease | undefined> | undefined {
     const bytes = cached === undefined ? RESERVED_BLOCK_BYTES : Math.min(cached.dataBytes, RESERVED_BLOCK_BYTES)
     return bytes < MIN_COUNTED_BLOCK_BYTES ? undefined : this.streamed.acquire(tenant, bytes, signal).catch(() => undefined)
   }

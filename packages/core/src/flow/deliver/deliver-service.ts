@@ -119,6 +119,7 @@ export class DeliverService {
         failIfNotReady ? Math.min(to, chain.tail.height - 1) : to,
         idleMonitor?.signal ?? signal,
         tenant,
+        node === undefined,
       )) {
         if (chain.config !== config || expiresAt <= clock.now()) {
           config = chain.config

@@ -94,7 +94,7 @@ export class LedgerReader implements ServiceLedger {
   blocks(from: number, signal?: AbortSignal, reader?: Tenant): AsyncIterable<Block> {
     return signal === undefined
       ? this.ledger.blocks.read(from)
-      : this.committer.tail.follow(from, Number.POSITIVE_INFINITY, signal, reader)
+      : this.committer.tail.follow(from, Number.POSITIVE_INFINITY, signal, reader, reader !== undefined)
   }
 
   /** Resolves when `height` blocks are committed, the peer stops, or the signal aborts. */
