@@ -4,6 +4,7 @@ import {
   DiscoveryRequest,
   EndorseRequest,
   HeaderType,
+  ProposalResponse,
   ProposedTransaction,
   SignedDiscoveryRequest,
   SignedProposal,
@@ -95,7 +96,9 @@ describe('a gRPC server', () => {
     const large = await proposal('Org1', 'blob', [`${1 << 20}`])
     const stalled = connection()
     expect(await stalled.open(PROPOSE, large).refusal).toBeUndefined()
+    using encode = vi.spyOn(ProposalResponse, 'encode')
     expect(await connection().call(PROPOSE, large)).toMatch(/^SERVICE_OVERLOADED.*3145728 bytes.*limits.unreadResponseBytes/)
+    expect(encode.mock.calls.length).toBe(0)
     expect(await refusals('grpc.unreadResponseBytes')).toBe(1)
     const larger = await proposal('Org2', 'blob', [`${4 << 20}`])
     expect(await connection().call(PROPOSE, larger)).toBeInstanceOf(Buffer)

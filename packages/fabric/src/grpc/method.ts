@@ -47,6 +47,12 @@ export interface Call {
    */
   identify(client: Tenant): void
   /**
+   * Checks that a unary response of about this size would be sent. Encoding a large one takes long, and is wasted otherwise.
+   *
+   * @throws GrpcStatus if the call has ended, or if its caller has used its share of the unread responses
+   */
+  checkResponse(bytes: number): void
+  /**
    * Counts a refusal in the node's metrics.
    *
    * @param limit the name of the limit

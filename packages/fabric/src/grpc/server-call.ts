@@ -164,6 +164,15 @@ export abstract class ServerCall implements Call {
     this.slot = this.limiter?.waiting.hold(client, 1, () => this.end(this.overLimit()))
   }
 
+  checkResponse(bytes: number): void {
+    if (bytes < MIN_COUNTED_BYTES) return
+    if (this.ended || this.isDisconnected) throw canceledError()
+    const { caller, unreadResponses } = this.context
+    if (unreadResponses.admits(caller.tenant, bytes)) return
+    requestScheduler.charge(caller.tenant, bytes)
+    throw this.overBudget('unreadResponseBytes', 'SERVICE_OVERLOADED: too many responses are unread')
+  }
+
   countRefusal(limit: string): void {
     this.context.countRefusal(limit)
   }
@@ -270,12 +279,11 @@ export abstract class ServerCall implements Call {
 
   private answer(message: Uint8Array): void {
     if (this.ended || this.isDisconnected) return
+    this.checkResponse(message.length)
     if (message.length >= MIN_COUNTED_BYTES) {
       const { tenant } = this.context.caller
       requestScheduler.charge(tenant, message.length)
-      this.responseMemory = this.context.unreadResponses.take(tenant, message.length)
-      if (this.responseMemory === undefined)
-        throw this.overBudget('unreadResponseBytes', 'SERVICE_OVERLOADED: too many responses are unread')
+      this.responseMemory = this.context.unreadResponses.add(tenant, message.length)
     }
     this.finish()
     this.sendResponse(message)

@@ -1,4 +1,4 @@
-import { decoded, ProposalResponse, SignedProposal } from '@heddle/api/model'
+import { decoded, type Input, ProposalResponse, SignedProposal } from '@heddle/api/model'
 import { EndorserError, HeddleError } from '@heddle/sdk'
 import type { PeerApi } from '@heddle/sdk/host'
 import type { Call, Methods } from '../grpc/method.ts'
@@ -22,17 +22,15 @@ export function endorserService(peer: PeerApi, concurrency: number): Methods {
       async handle(request, call) {
         const signed = call.isAnonymous ? decoded(() => SignedProposal.decode(request)) : undefined
         if (signed !== undefined) await identifySigner(call, peer, signed)
-        return ProposalResponse.encode(await processProposal(peer, request, call))
+        const answer = await processProposal(peer, request, call)
+        call.checkResponse((answer.payload?.length ?? 0) + (answer.response?.payload?.length ?? 0))
+        return ProposalResponse.encode(answer)
       },
     },
   }
 }
 
-async function processProposal(
-  peer: PeerApi,
-  signedProposal: Uint8Array,
-  call: Call,
-): Promise<ProposalResponse | { response: object }> {
+async function processProposal(peer: PeerApi, signedProposal: Uint8Array, call: Call): Promise<Input<ProposalResponse>> {
   try {
     return await peer.endorse(signedProposal, call)
   } catch (error) {

@@ -100,6 +100,7 @@ class GatewayHandler {
     const result = await inTime(this.endorseDeadlines, evaluating, 'evaluate timeout expired').catch((error) =>
       Promise.reject(withExactError(evaluateStatus(error, facts, named.length > 0, this.addressOf), error)),
     )
+    call.checkResponse(result.payload.length)
     return EvaluateResponse.encode({ result })
   }
 
@@ -116,6 +117,7 @@ class GatewayHandler {
       endorsing,
       'endorsement timeout expired while collecting endorsements',
     ).catch((error) => Promise.reject(withExactError(endorseStatus(error, facts, named, this.addressOf), error)))
+    call.checkResponse(prepared.payload.length)
     return EndorseResponse.encode({ preparedTransaction: { payload: prepared.payload } })
   }
 
