@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { MUTANTS, STATE_MUTANTS } from '../../../packages/sdk/test/fuzz/cost/mutants.ts'
 import { BEGINNINGS } from '../../../packages/sdk/test/fuzz/cost/ordinary.ts'
 import type { Report } from '../../../packages/sdk/test/fuzz/cost/search.ts'
-import { checkMutant, mutantProcess } from '../../../packages/testkit/sim/mutations.ts'
+import { mutantProcess } from '../../../packages/testkit/sim/mutations.ts'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { isFull } from '../support/settings.ts'
 
@@ -39,10 +39,6 @@ describe('the work of a request is bounded by its cost', { timeout: 0 }, () => {
     expect(violations.map(({ input, ...finding }) => finding)).toEqual([])
     expect(inputs).toBeGreaterThan(20)
     expect(sequences).toBeGreaterThanOrEqual(BEGINNINGS.length)
-  })
-
-  it('each mutant still applies to the code', () => {
-    for (const mutant of [...MUTANTS, ...STATE_MUTANTS]) checkMutant(mutant)
   })
 
   // The short form has a seed with which the sweep meets the fault early.

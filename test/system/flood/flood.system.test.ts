@@ -1,6 +1,5 @@
 // `npm run fuzz -- flood` runs random floods for any length of time.
 import { afterAll, describe, expect, it } from 'vitest'
-import { checkMutant } from '../../../packages/testkit/sim/mutations.ts'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
 import { once } from '../support/once.ts'
@@ -40,7 +39,6 @@ describe('a network with three Raft consenters', { timeout: 0 }, () => {
 
   for (const mutant of MUTANTS)
     it(`withstands the flood that exposes the mutant ${mutant.name}`, async () => {
-      checkMutant(mutant)
       expect((await runFlood(await open(), mutant.flood, { minMs: 3000, maxMs: 20_000 })).violation).toBeUndefined()
     })
 

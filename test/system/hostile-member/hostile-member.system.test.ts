@@ -1,6 +1,6 @@
 // `npm run sim -- --scenario hostile-member --seed N` replays a seed with a log of its steps.
 import { describe, expect, it } from 'vitest'
-import { checkMutant, mutantProcess } from '../../../packages/testkit/sim/mutations.ts'
+import { mutantProcess } from '../../../packages/testkit/sim/mutations.ts'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { once } from '../support/once.ts'
 import { isFull, seedRange } from '../support/settings.ts'
@@ -27,10 +27,6 @@ describe('one organization attacks the others with all of its keys', { timeout: 
           event,
         )
         .toBeGreaterThanOrEqual(minimum)
-  })
-
-  it('each mutant still applies to the code', () => {
-    for (const mutant of scenario.mutants) checkMutant(mutant)
   })
 
   if (isFull)

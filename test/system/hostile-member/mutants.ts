@@ -57,8 +57,8 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'budgets: unread blocks are not counted',
     file: `${core}/flow/deliver/chain-tail.ts`,
-    find: 'tenant && this.reserve(number, tenant, signal)',
-    replace: 'undefined',
+    find: 'tenant && this.reserve(',
+    replace: 'undefined && this.reserve(',
     isExposedBy: after('unreadResponses'),
   },
   {

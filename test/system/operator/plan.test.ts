@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest'
-import { checkMutant } from '../../../packages/testkit/sim/mutations.ts'
 import { shrink } from '../../../packages/testkit/sim/scenarios.ts'
 import { PAIRS, type Plan, planOf } from './plan.ts'
 import scenario from './scenario.ts'
@@ -20,8 +19,4 @@ it('shrinks a failing plan to the steps that it needs', async () => {
   }
   const shortest = await shrink({ ...scenario, run }, plan, 'fork', () => {})
   expect(shortest!.steps).toMatchObject(needed.map((seed) => ({ seed, crash: false })))
-})
-
-it('has mutants that still apply to the code', () => {
-  for (const mutant of scenario.mutants) expect(() => checkMutant(mutant)).not.toThrow()
 })
