@@ -45,7 +45,7 @@ export function batching<T>(send: (messages: readonly T[]) => void, ready = () =
   return Object.assign(add, { flush })
 }
 
-/** The index in `progress` of the last invocation that the thread started. */
+/** The index in `progress` of the highest number of an invocation that the thread has started. */
 export const LAST_STARTED = 0
 /** The index in `progress` of the invocation that called `process.exit`: -1 if other code did, and 0 if none did. */
 export const EXITED_BY = 1

@@ -6,6 +6,7 @@ import { loadChaincode } from '../../shim/load-module.ts'
 import { RemoteLedger } from '../../shim/remote-ledger.ts'
 import { runInvocation } from '../../shim/run-invocation.ts'
 import { StrayErrors } from '../../shim/stray-errors.ts'
+import { Inbox } from './inbox.ts'
 import { unpackInvocation } from './packed-invocation.ts'
 import { batching, EXITED_BY, type FromWorker, IS_BLOCKED, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
 
@@ -19,9 +20,9 @@ type Result = Extract<FromWorker, readonly ['operations' | 'done', ...unknown[]]
 const setup = workerData as WorkerSetup
 const port = parentPort!
 const post = (message: FromWorker): void => port.postMessage(message)
-let receiving = Promise.resolve()
-const postInBatch = batching(postBatch, () => receiving)
-const running = new Map<number, RemoteLedger>()
+const inbox: Inbox = new Inbox(() => postInBatch.flush())
+const postInBatch = batching(postBatch, () => inbox.drained)
+const running = new Map<number, { readonly ledger: RemoteLedger; readonly creator: Uint8Array }>()
 const strays = new StrayErrors(setup.name)
 
 process.on('exit', () => Atomics.store(setup.progress, EXITED_BY, strays.current ?? -1))
@@ -51,20 +52,20 @@ function postResult(message: Result, { isTraced }: Invocation): void {
   Atomics.wait(setup.progress, IS_BLOCKED, 1)
 }
 
-async function receive(chaincode: LoadedChaincode, messages: readonly ToWorker[]): Promise<void> {
-  for (const message of messages) {
-    if (message[0] === 'invoke') void run(chaincode, message[1], unpackInvocation(message[2]))
-    else if (message[0] === 'answers') running.get(message[1])?.receive(message[2])
-    else post(['pong'])
-    // Each invocation goes as far as it can before the next. In lockstep, all of them would hold their responses at the same time.
-    if (messages.length > 1) await new Promise((resolve) => process.nextTick(resolve))
-  }
+function receive(chaincode: LoadedChaincode, message: ToWorker): void {
+  if (message[0] === 'invoke') {
+    const invocation = unpackInvocation(message[2])
+    inbox.add({ creator: invocation.creator, run: () => void run(chaincode, message[1], invocation) })
+  } else if (message[0] === 'answers') {
+    const task = running.get(message[1])
+    if (task !== undefined) inbox.add({ creator: task.creator, run: () => task.ledger.receive(message[2]) })
+  } else inbox.add({ creator: new Uint8Array(), run: () => post(['pong']) })
 }
 
 async function run(chaincode: LoadedChaincode, id: number, invocation: Invocation): Promise<void> {
   const ledger = new RemoteLedger((operations) => postResult(['operations', id, operations], invocation), invocation)
-  running.set(id, ledger)
-  Atomics.store(setup.progress, LAST_STARTED, id)
+  running.set(id, { ledger, creator: invocation.creator })
+  Atomics.store(setup.progress, LAST_STARTED, Math.max(id, Atomics.load(setup.progress, LAST_STARTED)))
   try {
     const { status, message, payload } = await strays.run(id, () => runInvocation(chaincode, invocation, ledger, setup.mspId))
     postResult(['done', id, ledger.finish(), { status, message, payload: compact(payload) }, undefined], invocation)
@@ -78,7 +79,7 @@ try {
   const source = setup.export === undefined ? {} : { export: setup.export }
   const chaincode = await loadChaincode(setup.name, { kind: 'module', url: setup.url, ...source })
   port.on('message', (messages: readonly ToWorker[]) => {
-    receiving = receive(chaincode, messages)
+    for (const message of messages) receive(chaincode, message)
   })
   strays.catchExceptions()
   post(['ready'])
