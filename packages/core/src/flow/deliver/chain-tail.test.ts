@@ -126,10 +126,12 @@ it.each(['the tail', 'the store'])('gives clients few old blocks in a turn, alth
   const replay = async (mspId: keyof typeof counts): Promise<void> => {
     for await (const _ of tail.follow(1, 50, undefined, { mspId, id: 'client' }, true)) counts[mspId]++
   }
-  const replays = [...Array.from({ length: 40 }, () => replay('Flooder')), replay('Other')]
+  const replays = [...Array.from({ length: 200 }, () => replay('Flooder')), replay('Other')]
   for (let turn = 0; turn < 10; turn++) await new Promise(setImmediate)
-  expect(counts.Flooder).toBeLessThanOrEqual((10 * MAX_STREAMED_BYTES) / RESERVED_BLOCK_BYTES)
+  // Each stream has its first block at once, and then about 64 blocks go out in a turn.
+  expect(counts.Flooder).toBeGreaterThan(200 + 10 * 32)
+  expect(counts.Flooder).toBeLessThanOrEqual(200 + 10 * 64)
   expect(counts.Other).toBeGreaterThanOrEqual(8)
   await Promise.all(replays)
-  expect(counts).toEqual({ Flooder: 2000, Other: 50 })
+  expect(counts).toEqual({ Flooder: 10_000, Other: 50 })
 })

@@ -8,9 +8,11 @@ import {
   MAX_CACHED_BLOCKS,
   MAX_CACHED_BYTES,
   MAX_HELD_BYTES,
+  MAX_REPLAYED_BYTES,
   MAX_STREAMED_BYTES,
   MIN_CACHED_BLOCKS,
   MIN_COUNTED_BLOCK_BYTES,
+  REPLAY_OVERHEAD_BYTES,
   RESERVED_BLOCK_BYTES,
 } from './limits.ts'
 
@@ -35,6 +37,7 @@ export class ChainTail {
   private readonly readers = new Set<{ next: number }>()
   private readonly waiters = new Set<() => void>()
   private readonly streamed = new FairPool(MAX_STREAMED_BYTES)
+  private readonly replayed = new FairPool(MAX_REPLAYED_BYTES)
   private readonly held = new HeldBlocks(scaledToMemory(MAX_HELD_BYTES))
   private closeReason: Error | undefined
   private isWithdrawn = false
@@ -92,8 +95,8 @@ export class ChainTail {
    *
    * @param tenant the client or remote node that reads. Each block counts against its share of MAX_STREAMED_BYTES until it asks for
    * the next one, and a stream waits while that share is used up.
-   * @param isClient a client may get little or nothing of a block, so its connection does not slow its stream. Each old block therefore
-   * takes a full reservation and a turn of the event loop, even if it is cached, and only a few such streams advance in a turn.
+   * @param isClient a client may get little or nothing of a block, so its connection does not slow its stream. Clients therefore
+   * share MAX_REPLAYED_BYTES of old blocks in each turn of the event loop.
    * @throws PrunedError; OrderError ORDER_UNAVAILABLE if the tenant's streams are at too many different large blocks
    */
   async *follow(
@@ -121,10 +124,8 @@ export class ChainTail {
           if (this.closeReason !== undefined) throw this.closeReason
           await this.nextChange(signal)
         }
-        const takesTurn = isClient && number < this.height - MIN_CACHED_BLOCKS
-        const reserving = tenant && this.reserve(takesTurn ? undefined : this.recentBlock(number), tenant, signal)
+        const reserving = tenant && this.reserve(this.recentBlock(number), tenant, signal)
         if (reserving !== undefined) lease = await reserving
-        if (takesTurn) await yieldToEventLoop()
         if (signal?.aborted === true) return
         if (this.isWithdrawn) throw this.closeReason
         let block = this.recentBlock(number) ?? (await this.store.get(number))
@@ -138,6 +139,7 @@ export class ChainTail {
         block = last?.block ?? block
         yield block
         lease?.release()
+        if (isClient && number < this.height - MIN_CACHED_BLOCKS) await this.takeTurn(tenant!, block.dataBytes, signal)
       }
     } finally {
       leave()
@@ -149,6 +151,14 @@ export class ChainTail {
   recentBlock(number: number): Block | undefined {
     const first = this.recent[0]
     return first === undefined || number < this.first ? undefined : this.recent[number - first.number]
+  }
+
+  private async takeTurn(tenant: Tenant, bytes: number, signal: AbortSignal | undefined): Promise<void> {
+    // A weight near the whole limit would wait until the organization's other streams have ended.
+    const weight = Math.min(bytes + REPLAY_OVERHEAD_BYTES, MAX_REPLAYED_BYTES / 4)
+    const turn = await this.replayed.acquire(tenant, weight, signal).catch(() => undefined)
+    await yieldToEventLoop()
+    turn?.release()
   }
 
   /** Reserves memory for a block before it is read. Resolves with no lease if the signal aborts. */

@@ -29,3 +29,7 @@ export const MAX_TIP_BYTES = 1024 * 1024
 export function tipBytes({ consenters, maxSignatureBytes }: ChannelConfig): number {
   return MAX_TIP_BYTES + consenters.length * extraSignatureBytes(maxSignatureBytes)
 }
+
+/** The old blocks that clients get in one turn of the event loop, and what each block counts beyond its size. */
+export const MAX_REPLAYED_BYTES = 4 * 1024 * 1024
+export const REPLAY_OVERHEAD_BYTES = 64 * 1024
