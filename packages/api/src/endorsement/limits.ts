@@ -33,8 +33,6 @@ export const MAX_CONCURRENT_BULK_READS = 2
 export const SLOW_SIMULATION_MS = 100
 /** The longest time for which a caller with a backlog is paused after its last simulation has ended. */
 export const MAX_SIMULATION_PAUSE_MS = 2_000
-/** How long an organization runs fewer simulations at a time, after they have taken longer than the longest pause. */
-export const SIMULATION_THROTTLE_MS = 60_000
 /** A caller is paused only for others that have called this recently. */
 export const RECENT_CALLER_MS = 1_000
 

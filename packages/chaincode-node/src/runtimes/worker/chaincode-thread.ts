@@ -11,7 +11,16 @@ import { compact, type LedgerOperation, type LedgerReply, plainError, restoredEr
 import { forEachLine } from './console-lines.ts'
 import { HARD_LIMIT_FACTOR, MemoryMonitor } from './memory-monitor.ts'
 import { packInvocation } from './packed-invocation.ts'
-import { batching, EXITED_BY, type FromWorker, IS_BLOCKED, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
+import {
+  batching,
+  EXITED_BY,
+  type FromWorker,
+  IS_BLOCKED,
+  mayHaveStarted,
+  PROGRESS_BYTES,
+  type ToWorker,
+  type WorkerSetup,
+} from './protocol.ts'
 
 /** The timeout for loading a module, equal to Fabric's for an invocation. A module may have an endless loop at its top level. */
 const LOAD_TIMEOUT_MS = 30_000
@@ -49,7 +58,7 @@ export class ChaincodeThread {
   private readonly pings = new Set<() => void>()
   private readonly post = batching<ToWorker>((messages) => this.postBatch(messages))
   private count = 0
-  private readonly progress = new Int32Array(new SharedArrayBuffer(12))
+  private readonly progress = new Int32Array(new SharedArrayBuffer(PROGRESS_BYTES))
   /** The number of abandoned invocations, which may still hold memory in the thread. */
   private abandoned = 0
   private exitReason: ChaincodeError | undefined
@@ -275,15 +284,14 @@ export class ChaincodeThread {
     this.exitReason ??= reason
     this.memory.stop()
     const tasks = [...this.running.keys()].map((id) => [id, this.running.get(id)!] as const)
-    const lastStarted = Atomics.load(this.progress, LAST_STARTED)
-    const started = tasks.filter(([id]) => id <= lastStarted)
+    const started = tasks.filter(([id]) => mayHaveStarted(this.progress, id))
     // Without a known cause, only an invocation that had the thread to itself is blamed.
     const alone = started.length === 1 && this.abandoned === 0 ? started[0]![0] : undefined
     const culprit = Atomics.load(this.progress, EXITED_BY) || alone
     this.running.clear()
     this.pings.clear()
     for (const [id, task] of tasks) {
-      if (id > lastStarted) task.retry(this.forBystanders(reason))
+      if (!mayHaveStarted(this.progress, id)) task.retry(this.forBystanders(reason))
       else task.reject(id === culprit ? reason : this.forBystanders(reason))
     }
   }

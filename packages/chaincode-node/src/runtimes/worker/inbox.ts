@@ -1,65 +1,68 @@
 import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
-import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
 
-/** An ordinary step takes well under a millisecond. */
-const SLOW_STEP_MS = 10
+/** How long the thread works before it sends its replies and reads new messages. An ordinary step takes well under a millisecond. */
+const SLICE_MS = 10
 
-/** The start of an invocation, or its continuation after a reply from the ledger. */
-export interface Step {
-  /** The serialized identity of the invocation's client. */
-  readonly creator: Uint8Array
-  run(): void
+interface Organization {
+  readonly steps: (() => void)[]
+  /** The virtual time at which its next step is due. */
+  dueMs: number
+  /** The duration of its last step. */
+  lastMs: number
 }
 
 /**
- * Runs the steps of a thread in order of arrival, except that a client whose step was slow goes last, behind the rest of its organization.
- * The peer cannot know what a call costs before it has sent many, and everyone else would wait for all of those.
+ * Shares the time of a thread between organizations, by start-time fair queuing (Goyal, Vin and Cheng, SIGCOMM 1996). The peer cannot know
+ * what a call costs before it has sent many, and in order of arrival everyone else would wait for all of those.
  */
 export class Inbox {
   /** Resolves when the steps that were added so far have run. */
   drained = Promise.resolve()
-  private steps: Step[] = []
+  /** By MSP ID. Only members of a channel get this far, which bounds their number. */
+  private readonly organizations = new Map<string, Organization>()
+  private virtualMs = 0
+  private sliceMs = 0
   private isDraining = false
-  private readonly onSlowStep: () => void
+  private readonly sendReplies: () => void
 
-  constructor(onSlowStep: () => void) {
-    this.onSlowStep = onSlowStep
+  constructor(sendReplies: () => void) {
+    this.sendReplies = sendReplies
   }
 
-  add(step: Step): void {
-    this.steps.push(step)
+  /** @param step starts an invocation, or continues it after a reply from the ledger. It must not throw. */
+  add(mspId: string, step: () => void): void {
+    const organization = this.organizations.get(mspId) ?? { steps: [], dueMs: 0, lastMs: 0 }
+    this.organizations.set(mspId, organization)
+    // An organization saves no time while it is idle.
+    organization.dueMs = Math.max(organization.dueMs, this.virtualMs)
+    organization.steps.push(step)
     if (!this.isDraining) this.drained = this.drain()
   }
 
   private async drain(): Promise<void> {
     this.isDraining = true
-    for (let step = this.steps.shift(); step !== undefined; step = this.steps.shift()) {
+    for (let next = this.next(); next !== undefined; next = this.next()) {
+      if (next.lastMs >= SLICE_MS) this.sendReplies()
+      this.virtualMs = next.dueMs
       const startedAt = performance.now()
-      step.run()
+      next.steps.shift()!()
       // Each invocation goes as far as it can before the next. In lockstep, all of them would hold their responses at the same time.
       await new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)))
-      if (performance.now() - startedAt < SLOW_STEP_MS) continue
-      this.onSlowStep()
+      next.lastMs = performance.now() - startedAt
+      next.dueMs += next.lastMs
+      this.sliceMs += next.lastMs
+      if (this.sliceMs < SLICE_MS) continue
+      this.sliceMs = 0
+      this.sendReplies()
       await yieldToEventLoop()
-      this.putLast(step.creator)
     }
     this.isDraining = false
   }
 
-  private putLast(slow: Uint8Array): void {
-    const mspId = mspIdOf(slow)
-    const groups = Object.groupBy(this.steps, ({ creator }) =>
-      Buffer.compare(creator, slow) === 0 ? 'client' : mspIdOf(creator) === mspId ? 'organization' : 'others',
-    )
-    this.steps = [groups.others, groups.organization, groups.client].flatMap((steps) => steps ?? [])
-  }
-}
-
-function mspIdOf(creator: Uint8Array): string | undefined {
-  try {
-    return SerializedIdentity.decode(creator).mspid
-  } catch {
-    // An identity plugin may have a format of its own.
-    return undefined
+  private next(): Organization | undefined {
+    let first: Organization | undefined
+    for (const each of this.organizations.values())
+      if (each.steps.length > 0 && (first === undefined || each.dueMs < first.dueMs)) first = each
+    return first
   }
 }

@@ -45,12 +45,23 @@ export function batching<T>(send: (messages: readonly T[]) => void, ready = () =
   return Object.assign(add, { flush })
 }
 
-/** The index in `progress` of the highest number of an invocation that the thread has started. */
-export const LAST_STARTED = 0
 /** The index in `progress` of the invocation that called `process.exit`: -1 if other code did, and 0 if none did. */
-export const EXITED_BY = 1
+export const EXITED_BY = 0
 /** The index in `progress` that is 1 while the thread waits for the host. */
-export const IS_BLOCKED = 2
+export const IS_BLOCKED = 1
+/** The rest of `progress` is a ring with the numbers of the invocations that have started, since they do not start in order. */
+const RING_START = 2
+const RING_SIZE = 4096
+export const PROGRESS_BYTES = 4 * (RING_START + RING_SIZE)
+
+export function markStarted(progress: Int32Array, id: number): void {
+  if (!mayHaveStarted(progress, id)) Atomics.store(progress, RING_START + (id % RING_SIZE), id)
+}
+
+/** It errs only for an invocation that thousands of later ones have passed, which is then not run again. */
+export function mayHaveStarted(progress: Int32Array, id: number): boolean {
+  return Atomics.load(progress, RING_START + (id % RING_SIZE)) >= id
+}
 
 /** The data with which a worker is started. */
 export interface WorkerSetup {

@@ -1,5 +1,7 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Invocation } from '@heddle/api/chaincode-runtime'
+import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
+import { decoded } from '@heddle/api/internal/model/protobuf/errors'
 import type { LoadedChaincode } from '../../shim/chaincode.ts'
 import { compact, plainError } from '../../shim/ledger-messages.ts'
 import { loadChaincode } from '../../shim/load-module.ts'
@@ -8,7 +10,7 @@ import { runInvocation } from '../../shim/run-invocation.ts'
 import { StrayErrors } from '../../shim/stray-errors.ts'
 import { Inbox } from './inbox.ts'
 import { unpackInvocation } from './packed-invocation.ts'
-import { batching, EXITED_BY, type FromWorker, IS_BLOCKED, LAST_STARTED, type ToWorker, type WorkerSetup } from './protocol.ts'
+import { batching, EXITED_BY, type FromWorker, IS_BLOCKED, markStarted, type ToWorker, type WorkerSetup } from './protocol.ts'
 
 /** A message whose response and written values have this size is posted alone. */
 const LARGE_MESSAGE_BYTES = 1024 * 1024
@@ -22,7 +24,7 @@ const port = parentPort!
 const post = (message: FromWorker): void => port.postMessage(message)
 const inbox: Inbox = new Inbox(() => postInBatch.flush())
 const postInBatch = batching(postBatch, () => inbox.drained)
-const running = new Map<number, { readonly ledger: RemoteLedger; readonly creator: Uint8Array }>()
+const running = new Map<number, { readonly ledger: RemoteLedger; readonly mspId: string }>()
 const strays = new StrayErrors(setup.name)
 
 process.on('exit', () => Atomics.store(setup.progress, EXITED_BY, strays.current ?? -1))
@@ -55,17 +57,18 @@ function postResult(message: Result, { isTraced }: Invocation): void {
 function receive(chaincode: LoadedChaincode, message: ToWorker): void {
   if (message[0] === 'invoke') {
     const invocation = unpackInvocation(message[2])
-    inbox.add({ creator: invocation.creator, run: () => void run(chaincode, message[1], invocation) })
+    const mspId = decoded(() => SerializedIdentity.decode(invocation.creator).mspid) ?? ''
+    inbox.add(mspId, () => void run(chaincode, message[1], invocation, mspId))
   } else if (message[0] === 'answers') {
     const task = running.get(message[1])
-    if (task !== undefined) inbox.add({ creator: task.creator, run: () => task.ledger.receive(message[2]) })
-  } else inbox.add({ creator: new Uint8Array(), run: () => post(['pong']) })
+    if (task !== undefined) inbox.add(task.mspId, () => task.ledger.receive(message[2]))
+  } else inbox.add('', () => post(['pong']))
 }
 
-async function run(chaincode: LoadedChaincode, id: number, invocation: Invocation): Promise<void> {
+async function run(chaincode: LoadedChaincode, id: number, invocation: Invocation, mspId: string): Promise<void> {
   const ledger = new RemoteLedger((operations) => postResult(['operations', id, operations], invocation), invocation)
-  running.set(id, { ledger, creator: invocation.creator })
-  Atomics.store(setup.progress, LAST_STARTED, Math.max(id, Atomics.load(setup.progress, LAST_STARTED)))
+  running.set(id, { ledger, mspId })
+  markStarted(setup.progress, id)
   try {
     const { status, message, payload } = await strays.run(id, () => runInvocation(chaincode, invocation, ledger, setup.mspId))
     postResult(['done', id, ledger.finish(), { status, message, payload: compact(payload) }, undefined], invocation)

@@ -68,29 +68,6 @@ describe('SimulationQueue', () => {
     expect((await sharesOf({ name: 'A1', inFlight: 200, costMs: 1 }, ...slow))[0]).toBeGreaterThan(0.95)
   })
 
-  it.each([
-    ['B', 4],
-    ['A', 64],
-  ])('after 64 simulations of A took 30 s while %s called, runs %d at a time for a minute', async (other, expected) => {
-    const clock = new ManualClock()
-    const queue = new SimulationQueue(clock, 64)
-    const runAtOnce = (mspId: string, meanwhile = () => {}): number => {
-      const entered = Array.from({ length: 64 }, () => queue.enter({ mspId, id: '1' }, { signal: AbortSignal.abort() }))
-      meanwhile()
-      for (const turn of entered)
-        if (turn instanceof Promise) turn.catch(() => {})
-        else turn.release()
-      return entered.filter((turn) => !(turn instanceof Promise)).length
-    }
-    runAtOnce('A', () => {
-      runAtOnce(other)
-      clock.advance(30_000)
-    })
-    expect([runAtOnce('A'), runAtOnce('B')]).toEqual([expected, 64])
-    clock.advance(60_000)
-    expect(runAtOnce('A')).toBe(64)
-  })
-
   it('keeps the chaincode busy when all callers have a backlog', async () => {
     const [first, second] = await sharesOf(flooder, { ...flooder, name: 'B1' })
     expect(first! + second!).toBeGreaterThan(0.95)

@@ -1,9 +1,4 @@
-import {
-  MAX_SIMULATION_PAUSE_MS,
-  RECENT_CALLER_MS,
-  SIMULATION_THROTTLE_MS,
-  SLOW_SIMULATION_MS,
-} from '@heddle/api/internal/endorsement/limits'
+import { MAX_SIMULATION_PAUSE_MS, RECENT_CALLER_MS, SLOW_SIMULATION_MS } from '@heddle/api/internal/endorsement/limits'
 import type { Awaitable, Clock, Timer } from '@heddle/api/utilities'
 import { FairPool, FairQueue, type Lease, type Tenant } from '@heddle/api/utilities'
 
@@ -31,16 +26,11 @@ interface Group {
  * simulations therefore run at a time, and the others wait here, where callers take turns. Equal numbers of turns still give almost
  * all the time to a caller with costly calls. So a caller that has a backlog and whose own simulations are slow is paused, until
  * they have ended and for as long again. Only one is paused at a time, so that the chaincodes stay busy.
- *
- * A pause does not shorten the wait behind simulations that have started. An organization that runs many at a time, and keeps others
- * waiting for longer than the longest pause, therefore gets proportionally fewer at a time.
  */
 export class SimulationQueue {
   private readonly clock: Clock
   private readonly running: FairPool
   private readonly waiting = new FairQueue<Waiter>()
-  /** By MSP ID, how many simulations each of the organization's counts for, and until when. */
-  private readonly throttles = new Map<string, { readonly weight: number; readonly until: number }>()
   private lastCaller: Tenant | undefined
   /** When proposals of different organizations, and of different identities, last followed each other. */
   private organizationsMetAt = Number.NEGATIVE_INFINITY
@@ -82,31 +72,17 @@ export class SimulationQueue {
   }
 
   private mayStart(tenant: Tenant): boolean {
-    return (this.pause === undefined || !includes(this.pause.group, tenant)) && this.running.admits(tenant, this.weightOf(tenant))
-  }
-
-  private weightOf({ mspId }: Tenant): number {
-    const throttle = this.throttles.get(mspId)
-    return throttle !== undefined && this.clock.monotonic() < throttle.until ? throttle.weight : 1
-  }
-
-  private throttle(tenant: Tenant, startedAt: number): void {
-    const now = this.clock.monotonic()
-    const weight = Math.min(Math.floor((now - startedAt) / MAX_SIMULATION_PAUSE_MS) + 1, this.running.limit)
-    if (this.organizationsMetAt >= startedAt && weight > this.weightOf(tenant))
-      this.throttles.set(tenant.mspId, { weight, until: now + SIMULATION_THROTTLE_MS })
+    return (this.pause === undefined || !includes(this.pause.group, tenant)) && this.running.admits(tenant)
   }
 
   private start(tenant: Tenant): SimulationTurn {
     const startedAt = this.clock.monotonic()
-    const isOneOfMany = this.running.usedBy(tenant.mspId) > this.running.limit / 4
-    let lease: Lease | undefined = this.running.add(tenant, this.weightOf(tenant))
+    let lease: Lease | undefined = this.running.add(tenant, 1)
     return {
       release: () => {
         if (lease === undefined) return
         lease.release()
         lease = undefined
-        if (isOneOfMany) this.throttle(tenant, startedAt)
         if (this.waiting.size > 0) this.onEnded(tenant, startedAt)
       },
     }
