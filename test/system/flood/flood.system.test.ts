@@ -91,8 +91,10 @@ describe('the flood fuzzer', { timeout: 0 }, () => {
   if (isFull)
     for (const { name, flood } of MUTANTS)
       it(`finds a violation with the mutant ${name}`, async () => {
-        const target = ['--listener', flood.listener, '--attack', flood.attack]
-        const { violations } = await fuzz('--mutant', name, ...target, '--seed', '0', '--runs', '200')
+        const target = ['--listener', flood.listener, '--attack', flood.attack, '--role', flood.role]
+        // The other defenses slow the growth, so that a short flood of a random shape rarely reaches the limit.
+        const shape = ['--shape', JSON.stringify(flood.shape), '--duration', '150']
+        const { violations } = await fuzz('--mutant', name, ...target, ...shape, '--runs', '5')
         expect(violations).toMatchObject([{ checker: 'memory' }])
       })
 })

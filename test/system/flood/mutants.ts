@@ -8,10 +8,10 @@ const outsider = {
   shape: { ...POLITE, connections: 8, bytes: 8 * MIB, content: 'garbage', manner: 'pipeline' },
 } as const
 
-/** Each mutant disables a defense, and names a flood that the nodes withstand only with that defense. */
+/** Each mutant disables a defense and the backstop that would hide its lack, and names a flood that the nodes withstand only with that defense. */
 export const MUTANTS: readonly (Mutant & { readonly flood: Plan })[] = [
   {
-    // An evicted request leaves the accounts, but stays in the scheduler's queue. The backstop would hide that, so it is disabled too.
+    // An evicted request leaves the accounts, but stays in the scheduler's queue.
     name: 'evicted-requests-stay',
     file: 'packages/api/src/transport/request-budget.ts',
     find: 'if (this.turn !== undefined) requestScheduler.cancel(this.turn)',
@@ -24,7 +24,7 @@ export const MUTANTS: readonly (Mutant & { readonly flood: Plan })[] = [
     name: 'gossip-has-no-budget',
     file: 'packages/gossip/src/libp2p/libp2p-network.ts',
     find: 'this.budget.add(link)',
-    replace: '',
+    replace: `import('@heddle/api/internal/transport/overload').then(({ overload }) => { overload.update = () => {} })`,
     flood: { ...outsider, listener: 'gossip', attack: 'endless-frame', role: 'client' },
   },
 ]
