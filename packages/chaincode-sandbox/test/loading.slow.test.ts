@@ -19,7 +19,7 @@ async function refusal(project: Parameters<SandboxFixture['load']>[0]): Promise<
 describe('a project', () => {
   it('may mix TypeScript, ES modules, CommonJS, JSON and packages', async () => {
     const chaincode = await peer.load({
-      'src/main.ts': `import { defineChaincode } from '@heddle/core'
+      'src/main.ts': `import { defineChaincode } from '@heddle/sdk'
         import { twice } from './twice.mjs'
         import data from '../data.json' with { type: 'json' }
         enum Unit { Euro = 'EUR' }

@@ -16,9 +16,9 @@ it("does not advise restoring a healthy orderer whose folder was verified as a p
   expect(hint({ ...firstDifference, block: 3 })).toContain('`heddle restore`')
 })
 
-it('advises upgrading through 0.3 when a peer does not know the status function', () => {
+it('names Fabric when a peer does not know the status function', () => {
   const error = new CommandError('COMMAND_REFUSED', 'peer0.a: Requested function GetChannelStatus not found.')
-  expect(hintOf(error)).toContain('upgrade through 0.3')
+  expect(hintOf(error)).toContain("Fabric's")
 })
 
 it.each([

@@ -62,8 +62,7 @@ export function hintOf({ code, duty, message, meaning, data }: HintInput): strin
     return "renew the node's TLS certificate with `heddle node prepare` at its organization, and restart the node"
   if (message?.includes('EADDRNOTAVAIL'))
     return "this machine does not have that address; behind NAT or a load balancer, write { address: HOST:PORT, listen: '0.0.0.0:PORT' }"
-  if (message?.includes('GetChannelStatus not found'))
-    return "this peer is Fabric's, which reports no status, or it runs Heddle 0.2 or older; in that case, upgrade through 0.3"
+  if (message?.includes('GetChannelStatus not found')) return "this peer is Fabric's, which reports no status"
   if (code === 'CONFIG_DIFFERS_FROM_LEDGER') {
     const aboutMember = memberDiffers(data)
     if (aboutMember !== undefined) return aboutMember

@@ -7,7 +7,6 @@ import type { Command } from 'commander'
 import fc from 'fast-check'
 import { afterEach, expect, it } from 'vitest'
 import { report } from '../src/actions/status.ts'
-import { currentStatus } from '../src/network/peer-status.ts'
 import type { ChannelView } from '../src/network/status-view.ts'
 import { commandLine } from '../src/program.ts'
 
@@ -152,18 +151,4 @@ it('answers a plain yes only if everything was checked and can commit', () => {
   expect(verdict(healthy, { failure })).toContain('yes, but only with --peer peer0.own')
   expect(verdict(undefined, { failure })).toBe('no')
   expect(process.exitCode).toBe(1)
-})
-
-it('replaces the advice of a node of release 0.3', () => {
-  const nodes = [
-    node('peer0.own'),
-    node('orderer0.own', { problem: 'cannot order' }),
-    node('orderer1.own', { height: undefined }),
-  ]
-  const { caveats: _, ...old } = assess(...nodes)
-  const findings = old.findings.map(({ steps: _, ...finding }) => ({ ...finding, remedy: 'run `heddle channel recover`' }))
-  const status = currentStatus(JSON.parse(JSON.stringify({ ...old, findings })), 'own')
-  expect(status).toMatchObject({ canCommit: false, findings: [{ kind: 'cannot_order' }, { kind: 'no_response' }] })
-  expect(status.caveats).toContainEqual(expect.stringContaining('endorsement was not checked'))
-  expect(printed(status)).not.toContain('recover')
 })

@@ -63,7 +63,7 @@ export function createContext(
   transaction: Transaction,
   transient: object,
 ): object {
-  // A contract without indexes reads no catalog, so its endorsements equal those of release 0.3 during a rolling upgrade.
+  // A contract without indexes reads no catalog, so its endorsements equal those of release 0.4 during a rolling upgrade.
   const hasCatalog = Object.values(tables ?? {}).some(({ indexes, upgrades }) => indexes !== undefined || upgrades !== undefined)
   const context = {
     [TRANSACTION]: transaction,

@@ -253,7 +253,7 @@ describe('a contract without indexes', () => {
   const start = (chaincode: Pick<typeof notes, 'invoke'> = notes) =>
     createNetwork({ organizations: ['Farm', 'Mill'], chaincodes: { notes: { chaincode, endorsement: "OR('FarmMSP.peer')" } } })
 
-  it('reads nothing for a put, like release 0.3, with which it must agree during a rolling upgrade', async () => {
+  it('reads nothing for a put, like release 0.4, with which it must agree during a rolling upgrade', async () => {
     const reads: unknown[] = []
     await using network = await start({
       invoke(stub) {

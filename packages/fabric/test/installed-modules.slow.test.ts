@@ -55,10 +55,7 @@ describe('a Node.js chaincode package', () => {
 
   it.each([
     ['@heddle/sdk', 'mjs'],
-    // Packages that were installed under release 0.3 use these names.
-    ['@heddle/core', 'mjs'],
-    ['@heddle/core', 'cjs'],
-    ['@heddle/core/chaincode', 'mjs'],
+    ['@heddle/sdk', 'cjs'],
   ])("gets defineChaincode as %s from the peer's linked packages, in a .%s file", async (name, extension) => {
     await symlink(fileURLToPath(new URL('../../../node_modules', import.meta.url)), join(folder, 'node_modules'))
     const chaincode = "defineChaincode({ hello: () => 'hi' })"

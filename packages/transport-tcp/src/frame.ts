@@ -193,8 +193,8 @@ export interface Hello {
   readonly version: number
   /** The name of the node that the sender expects to be connected to. It may end in `@` and that node's URI-encoded MSP ID. */
   readonly to: string
-  /** The sender's MSP. A handshake without it comes from release 0.2 or older, and is refused. */
-  readonly mspId?: string | undefined
+  /** The sender's MSP. */
+  readonly mspId: string
   /** The purpose of the connection. */
   readonly lane: Lane
   readonly maxMessageBytes: number
@@ -219,9 +219,9 @@ export function decodeHello(body: Buffer): Hello {
   if (version !== WIRE_VERSION) throw new FrameError(`version ${typeof version === 'number' ? version : '?'} of the wire format`)
   if (typeof to !== 'string' || (lane !== 'messages' && lane !== 'streams'))
     throw new FrameError('a handshake without an addressee or lane')
-  if (mspId !== undefined && typeof mspId !== 'string') throw new FrameError('a handshake with a malformed MSP ID')
+  if (typeof mspId !== 'string') throw new FrameError('a handshake without an MSP ID')
   if (!isSize(maxMessageBytes) || !isSize(streamWindow)) throw new FrameError('a handshake without valid limits')
-  return { version, to, ...(mspId === undefined ? {} : { mspId }), lane, maxMessageBytes, streamWindow }
+  return { version, to, mspId, lane, maxMessageBytes, streamWindow }
 }
 
 function isSize(value: unknown): value is number {

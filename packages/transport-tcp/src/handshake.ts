@@ -85,11 +85,6 @@ export function handshake(deps: HandshakeDeps): void {
     })
 
   const onHello = (theirs: Hello): void => {
-    if (theirs.mspId === undefined) {
-      const message = `${peer.name} states no MSP, so it runs Heddle 0.2 or older; upgrade through 0.3, which works beside both releases`
-      end(rejection('UPGRADE_THROUGH_0_3', message, peer.name), 'UPGRADE_THROUGH_0_3')
-      return
-    }
     try {
       // Only now is the caller's MSP known. The certificate may also have been revoked since the TLS handshake.
       peer = admission.authenticate(peer.certificate, dialed === undefined ? { mspId: theirs.mspId } : peer.claim)

@@ -51,10 +51,10 @@ async function serve(admission: MspAdmission): Promise<TcpTransport> {
   return server
 }
 
-/** Calls as a given identity, and states its MSP unless `mspId` is undefined, as in release 0.2. */
+/** Calls as a given identity, and states its MSP unless `mspId` is undefined. */
 async function callAs({ credentials }: TestIdentity, mspId: string | undefined, channel: string): Promise<string> {
   const raw = await RawClient.connect(network.nodes.get('server')!.address!, credentials)
-  raw.hello('server', { mspId })
+  raw.hello('server', { mspId: mspId! })
   if (!(await raw.handshakeSucceeded())) return `${await raw.byeReason()}`
   raw.route('who', channel)
   const response = await raw.request(1)
@@ -85,9 +85,9 @@ describe("when a member adds another's CA to its MSP and lists that organization
     expect(Buffer.from(response).toString()).toBe('a@VictimMSP of VictimMSP')
   })
 
-  it('a caller that states no MSP is told to upgrade through 0.3', async () => {
+  it('a caller that states no MSP is refused', async () => {
     await serve(admissionOf(attacked(), lists))
-    expect(await callAs(network.enroll('VictimMSP', 'a'), undefined, 'private')).toBe('UPGRADE_THROUGH_0_3')
+    expect(await callAs(network.enroll('VictimMSP', 'a'), undefined, 'private')).toBe('PROTOCOL')
   })
 
   it('it cannot state the MSP of the other, nor call on a channel that it is not in', async () => {

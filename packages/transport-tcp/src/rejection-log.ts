@@ -35,7 +35,6 @@ const REASONS: ReadonlySet<string> = new Set([
   'WRONG_PROTOCOL',
   'SESSION_REUSED',
   'EXPIRED',
-  'UPGRADE_THROUGH_0_3',
   'NOT_GREETED',
   'BUSY',
   'PROTOCOL',

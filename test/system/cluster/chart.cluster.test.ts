@@ -89,7 +89,7 @@ describe('two organizations in namespaces of their own, under load', () => {
     cluster = await openCluster()
   }, 3_600_000)
 
-  step('install release 0.3 at the restricted security level, and found a channel', async () => {
+  step('install release 0.4 at the restricted security level, and found a channel', async () => {
     members = [buyer, seller] = [new Member(root.path, 'Buyer', cluster), new Member(root.path, 'Seller', cluster)]
     for (const [member, count] of [
       [buyer, 2],

@@ -8,7 +8,7 @@ import { startDockerEngine } from './docker-engine.ts'
 import { requireIsolation } from './isolated-host.ts'
 
 const REPOSITORY = resolve(import.meta.dirname, '../../..')
-const PREVIOUS_RELEASE = { version: '0.3.0', commit: 'c972452d' }
+const PREVIOUS_RELEASE = { version: '0.4.0', commit: '37bf86a2' }
 /** Each takes about 300 MB. A run in another checkout may be about to load one that is not the newest. */
 const MAX_CACHED_BUILDS = 3
 

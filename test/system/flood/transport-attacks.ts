@@ -149,8 +149,8 @@ export const TRANSPORT_ATTACKS: readonly Attack[] = [
   {
     name: 'broadcast',
     ...orderer,
-    connect: to('broadcast', REQUEST),
-    request: (key, bytes) => encodeBatch([envelope(key, bytes).bytes]),
+    connect: to('broadcast-at', REQUEST),
+    request: (key, bytes) => Buffer.concat([Buffer.alloc(6), encodeBatch([envelope(key, bytes).bytes])]),
     maxBytes: MAX_ENVELOPE_BYTES,
   },
   {

@@ -6,7 +6,7 @@ import { type Arena, type Attack, type Key, ROLES, roleOf } from './attacker.ts'
 import { CHAINCODE, CHANNELS, COLLECTION, PRIVATE, SHARED } from './consortium.ts'
 
 const SERVICES = [
-  'broadcast',
+  'broadcast-at',
   'chain-position',
   'directory',
   'endorse',

@@ -1,6 +1,6 @@
 // How long the signatures of an identity plugin may be. None of this decides whether a transaction is valid.
 
-/** The size that every codec allows, whatever the plugin declares. The BFT messages of release 0.3 have this limit. */
+/** The size that every codec allows, whatever the plugin declares. */
 export const DEFAULT_SIGNATURE_BYTES = 1024
 
 /** The most that a plugin may declare. A message with one signature and its signer's identity then fits in 64 KiB. */

@@ -148,11 +148,6 @@ export class NetworkError extends errorFamily('NetworkError', {
     meaning:
       'A step of a migration could not be ordered, and the channel may be in maintenance mode. Remove the cause and migrate again to resume, or abort if the handover has not happened.',
   },
-  NETWORK_DATA_TOO_OLD: {
-    duty: 'tell-operator',
-    meaning:
-      "A node's folder was last used by Heddle 0.2 or older, and has not been changed. Start the node once with release 0.3.",
-  },
   NETWORK_DATA_CORRUPT: {
     duty: 'tell-operator',
     meaning:

@@ -1,7 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import type { ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import { Mutex } from '@heddle/api/internal/concurrency/mutex'
-import { portingHint } from '@heddle/api/internal/config/porting-hint'
 import { ChaincodeError } from '@heddle/api/internal/ports/chaincode-errors'
 import { fatalListeners, removeListeners, removeLoggers, startedChaincode } from '../fabric/loaded-packages.ts'
 import type { ShimChaincode } from '../fabric/shim-chaincode.ts'
@@ -71,7 +70,7 @@ async function exported(name: string, source: ChaincodeSource & { kind: 'module'
     if (started !== undefined) return started
     // Add the location, because V8's message does not include it.
     const location = source.url.startsWith('file:') ? fileURLToPath(source.url) : source.url
-    const message = `the module of chaincode ${name}, ${location}, could not be loaded: ${(cause as Error)?.message}${errorLocation(cause)}${portingHint(cause) || typeScriptHint(location, cause)}`
+    const message = `the module of chaincode ${name}, ${location}, could not be loaded: ${(cause as Error)?.message}${errorLocation(cause)}${typeScriptHint(location, cause)}`
     throw new ChaincodeError('CHAINCODE_LOAD_FAILED', message, { chaincode: name, url: source.url }, { cause })
   }
   const wanted = source.export ?? 'default'

@@ -14,8 +14,6 @@ import type { ProvidedModule } from './program.ts'
 import type { Project } from './project.ts'
 
 const NODE_MODULES = ['buffer', 'console', 'crypto', 'process', 'util'] as const
-/** A package that was installed under release 0.3 imports the SDK by the second name, and cannot change without an upgrade of its chaincode. */
-const SDK_NAMES = ['@heddle/sdk', '@heddle/core']
 const CORE_EXPORTS = ['ChaincodeError', 'ChaincodeStub', 'defineChaincode', 'KeyEndorsementPolicy']
 const REPLACED_FILES: readonly (readonly [RegExp, ProvidedModule])[] = [
   [/node_modules\/fabric-(shim|contract-api)\/lib\/logger\.js$/, 'sandbox:fabric-logger'],
@@ -38,7 +36,7 @@ export function loaderOf(path: string): Loader | undefined {
 
 function onResolve(project: Project, { path, importer, resolveDir }: OnResolveArgs): OnResolveResult | undefined {
   if (importer === '') return undefined
-  const provided = SDK_NAMES.includes(path) ? 'core' : NODE_MODULES.find((name) => name === path.replace(/^node:/, ''))
+  const provided = path === '@heddle/sdk' ? 'core' : NODE_MODULES.find((name) => name === path.replace(/^node:/, ''))
   if (provided !== undefined) return { namespace: 'sandbox', path: provided }
   const isPath = path.startsWith('.') || isAbsolute(path)
   const isOutside = isPath ? !project.mayImport(importer, resolve(resolveDir, path)) : path.split(/[\\/]/).includes('..')

@@ -44,8 +44,3 @@ it('refuses a network with the same names that has replaced its own', async () =
   create(...NETWORK)
   await expect(claimFolder(folder, false)).rejects.toThrow('belongs to a network')
 })
-
-it('recognizes a folder of release 0.3', async () => {
-  create(`${ORG1}/users/Registrar@org1.example.com`)
-  expect(await claimFolder(folder, false)).toBe(true)
-})

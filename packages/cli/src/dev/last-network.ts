@@ -3,7 +3,6 @@ import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { takeLock } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
-import { REGISTRAR_USER } from './test-network.ts'
 
 /** What a network leaves in its folder. Nothing else is touched, because the folder may be the user's own, such as a clone of Fabric's samples. */
 const LEFTOVERS = ['organizations/{peer,orderer}Organizations/*', 'nodes/*', 'channels/*.block']
@@ -11,8 +10,6 @@ const OWN_NAME = /^(?:(?:peer0|orderer|ca)\.)?(?:org\d+\.)?example\.com$|\.block
 
 /** Names prove nothing, because real networks also use those of Fabric's samples. The marker lies with the keys, so that it goes when another tool removes them. */
 const MARKER = 'organizations/peerOrganizations/.heddle-dev'
-/** Release 0.3 wrote no marker, but only its `heddle dev` created this user. */
-const OLD_MARKER = `organizations/peerOrganizations/org1.example.com/users/${REGISTRAR_USER}@org1.example.com`
 
 const isOfNetwork = (path: string): boolean =>
   OWN_NAME.test(basename(path)) || ['msp', 'ca', 'ledgers'].some((each) => existsSync(join(path, each)))
@@ -31,7 +28,7 @@ export async function claimFolder(folder: string, keep: boolean): Promise<boolea
       .map((each) => join(folder, each))
       .filter(isOfNetwork)
     const obsolete = keep ? [] : found
-    const isMarked = [MARKER, OLD_MARKER].some((each) => existsSync(join(folder, each)))
+    const isMarked = existsSync(join(folder, MARKER))
     const path = isMarked ? obsolete.find((each) => !OWN_NAME.test(basename(each))) : found[0]
     if (path !== undefined) {
       const message = `${path} belongs to a network that \`heddle dev\` did not create, so nothing was changed; pass another --folder`

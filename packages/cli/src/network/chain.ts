@@ -63,7 +63,7 @@ export async function withNodeLists(
   newest: { readonly config: Config; readonly block: number },
 ): Promise<ChannelConfig> {
   const config = await withPeerLists(chain.peer, readChannelConfig(chain.channel, newest.config, chain.provider))
-  // Orderers, and the peers of Fabric and of release 0.3, have only the blocks.
+  // Orderers and Fabric's peers have only the blocks.
   return hasAllLists(config) ? config : withListsFromChain(config, await blocksUpTo(chain, newest.block))
 }
 

@@ -9,7 +9,7 @@ import { MAX_STATUS_PEERS, STATUS_FIRST_ANSWER_TIMEOUT_MS, STATUS_TIMEOUT_MS } f
 import { withPeerLists } from './chain.ts'
 import { type ClientOptions, connectTo } from './client.ts'
 import { loadNetwork } from './load-network.ts'
-import { currentStatus, statusAt } from './peer-status.ts'
+import { statusAt } from './peer-status.ts'
 import { channelOf, organizationOf, organizationsOf } from './selection.ts'
 
 const TICKS = 12
@@ -31,10 +31,10 @@ export interface ChannelView {
 export async function viewOf(options: ClientOptions): Promise<ChannelView> {
   const network = await loadConfigFile(options.config)
   const channel = channelOf(network, options.channel)
-  const { kind, mspId, name } = organizationOf(network, options.organization, options.peer, options.as)
+  const { kind, name } = organizationOf(network, options.organization, options.peer, options.as)
   if (options.peer === undefined && network.nodes.length > 0 && kind === 'orderer') {
     const { status, config } = await describeOrderers(await loadNetwork(options.config), channel)
-    return { channel, peer: null, status: currentStatus(status, mspId), config }
+    return { channel, peer: null, status, config }
   }
   const [peer, ...others] = options.peer === undefined ? defaultPeers(network, name, options) : [options.peer]
   // They are asked at once, because the command has time to wait only once for a node that hangs.

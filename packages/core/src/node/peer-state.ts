@@ -23,7 +23,7 @@ export interface PeerState {
   readonly height: number
   /**
    * The chaincodes that the peer can run: committed, approved by its organization, and installed. `isDown`, which is not signed, marks those
-   * whose server or process does not run now. A peer of release 0.3 reports no `sequence`.
+   * whose server or process does not run now. `_lifecycle` has no `sequence`.
    */
   readonly chaincodes: readonly {
     readonly name: string

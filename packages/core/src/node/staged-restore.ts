@@ -2,7 +2,6 @@
 // the staging folder commits the restore. Moving its entries into place can then be repeated after a crash.
 
 import { OWNER_FILE, RENEWED_FOLDER } from '@heddle/api/internal/files/data-folder'
-import { refuseOldFolder } from '@heddle/api/internal/files/old-folder'
 import { readFile } from '@heddle/api/internal/files/read-file'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import type { Disk } from '@heddle/api/utilities'
@@ -36,11 +35,10 @@ async function copyMissing(disk: Disk, path: string): Promise<void> {
 /**
  * Locks the folder of a node that is about to use its data.
  *
- * @throws DiskError DISK_LOCKED, NodeError NODE_RESTORE_INCOMPLETE, NODE_FOREIGN_FOLDER, NetworkError NETWORK_DATA_TOO_OLD
+ * @throws DiskError DISK_LOCKED, NodeError NODE_RESTORE_INCOMPLETE, NODE_FOREIGN_FOLDER
  */
 export async function lockNodeFolder(disk: Disk, node: string): Promise<{ release(): Promise<void> }> {
   const isFolder = disk.realPath('') !== undefined
-  if (isFolder) await refuseOldFolder(disk)
   const lock = await disk.lock('')
   try {
     if (isFolder) await claimFolder(disk, node)

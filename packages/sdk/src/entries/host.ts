@@ -100,7 +100,6 @@ export type {
   GatewayObservation,
   ObservedNode,
 } from '@heddle/core/internal/node/status/channel-status'
-export { knownProblem } from '@heddle/core/internal/node/status/node-progress'
 export { commandStep, describeAdvice, whileStopped } from '@heddle/core/internal/node/status/remedy-steps'
 export type { AuthorityEnvironment, AuthorityOptions, AuthorityRecord } from '@heddle/identity-x509/internal/ca/certification'
 export { supersedes as supersedesRevocationList } from '@heddle/identity-x509/internal/msp/revocation-list'

@@ -32,7 +32,6 @@ import { Generation } from './generation.ts'
 import { NetworkGateways } from './network-gateways.ts'
 import { NodeLauncher } from './node-launcher.ts'
 import { NodeRegistry } from './node-registry.ts'
-import { refuseOldNodes } from './old-nodes.ts'
 import { OrganizationRegistry } from './organization-registry.ts'
 import { peerHost } from './peer-host.ts'
 import { Snapshots } from './snapshots.ts'
@@ -104,9 +103,6 @@ const PROVIDERS: readonly Provider[] = [
   useFactory(setups, [configured, plugins], { create: (configured, { ordering }) => OrderingSetups.open(configured, ordering) }),
   useFactory(disks, [configured], { create: ({ folder }) => new NodeDisks(folder) }),
   useFactory(topology, [setups, request], { create: (setups, { only }) => new Topology(setups.withAllOrderers(), only) }),
-  useStep('release check', [setups, topology], (setups, topology) =>
-    refuseOldNodes(setups.withAllOrderers(), (node) => topology.runs(node)),
-  ),
   useNamed(config, { configured, setups, disks, topology, environment }, async (deps) =>
     deps.setups.withAllOrderers({ chaincodes: await keptChaincodes(deps) }),
   ),

@@ -6,7 +6,7 @@ import { systemRandom } from '@heddle/api/internal/environment/random'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Environment } from '@heddle/api/utilities'
-import { DiskError, noMetrics, silentLogger, systemClock } from '@heddle/api/utilities'
+import { noMetrics, silentLogger, systemClock } from '@heddle/api/utilities'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import type { CertificateAuthority } from '@heddle/identity-x509'
 import type { Enrollment, EnrollmentRole } from '@heddle/identity-x509/internal/ca/certification'
@@ -21,7 +21,6 @@ import { OrganizationFolder, readJson } from '../pki/organization-folder.ts'
 import { organizationPath } from '../pki/organization-path.ts'
 import { openTlsAuthority } from '../pki/tls-authority.ts'
 import { pluginKeyType } from './member-key-type.ts'
-import { refuseOldNodes } from './old-nodes.ts'
 import type { OrganizationRegistry } from './organization-registry.ts'
 import { readServiceRegistry } from './service-registry.ts'
 
@@ -70,8 +69,8 @@ export interface StoredCa {
  * Opens the CAs in a data folder and locks the folder until `release` is called. Configured identities that are missing
  * are created, as on startup.
  *
- * @throws NetworkError NETWORK_NOT_PREPARED without a folder, NETWORK_NOT_HERE, NETWORK_DATA_CORRUPT,
- * NETWORK_DATA_TOO_OLD; DiskError DISK_LOCKED if a process runs the whole network there
+ * @throws NetworkError NETWORK_NOT_PREPARED without a folder, NETWORK_NOT_HERE, NETWORK_DATA_CORRUPT;
+ * DiskError DISK_LOCKED if a process runs the whole network there
  */
 export async function openStoredCas(
   config: NetworkConfig,
@@ -79,8 +78,6 @@ export async function openStoredCas(
   const { folder } = config
   if (folder === undefined)
     throw new NetworkError('NETWORK_NOT_PREPARED', 'an in-memory network does not store its CAs; set storage.folder', {})
-  // On a shared machine, a node's folder may belong to another user.
-  await refuseOldNodes(config, () => true).catch((error) => (error instanceof DiskError ? undefined : Promise.reject(error)))
   const { fileDisk } = await import('@heddle/storage/internal/disk/file-disk')
   const lock = await fileDisk(folder).lock('')
   let externalKeys: IdentityProvider | undefined

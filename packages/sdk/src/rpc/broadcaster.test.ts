@@ -8,7 +8,7 @@ import { decodeBatch, decodeOutcomes, encodeBatch, encodeOutcomes } from './broa
 import { Broadcaster, serveEnvelopes } from './broadcaster.ts'
 import { MAX_BATCH_ENVELOPES } from './limits.ts'
 
-const where = { to: 'orderer', service: 'broadcast', channel: 'main' }
+const where = { to: 'orderer', service: 'broadcast-at', channel: 'main' }
 const anyBytes = fc.uint8Array({ maxLength: 60 })
 
 /** Creates a client and an orderer that passes each envelope to `order`. `requests` records the size of each batch. */
@@ -21,7 +21,7 @@ async function world(order: (envelope: Uint8Array, height: number) => Promise<Or
   const requests: number[] = []
   const counting: Transport = Object.create(client)
   counting.request = (route, message, signal) => {
-    requests.push(decodeBatch(message.subarray(route.service === 'broadcast' ? 0 : 6)).length)
+    requests.push(decodeBatch(message.subarray(6)).length)
     return client.request(route, message, signal)
   }
   return { requests, broadcaster: new Broadcaster({ ...where, node: 'orderer', via: () => counting }), hub, orderer }
@@ -129,10 +129,8 @@ describe('a broadcaster', () => {
   })
 })
 
-it("tells an orderer the peer's height, unless the orderer is of release 0.3", async () => {
-  const { broadcaster, orderer } = await world(async (_, height) => ({ blockNumber: height }))
+it("tells an orderer the peer's height", async () => {
+  const { broadcaster } = await world(async (_, height) => ({ blockNumber: height }))
   const send = (height: number) => broadcaster.broadcast(Uint8Array.of(1), undefined, undefined, height)
   expect(await Promise.all([send(7), send(2 ** 40)])).toEqual([{ blockNumber: 2 ** 40 }, { blockNumber: 2 ** 40 }])
-  orderer.withdraw('broadcast-at', 'main')
-  expect(await send(7)).toEqual({ blockNumber: 0 })
 })

@@ -1,4 +1,3 @@
-import { HeddleError } from '@heddle/api'
 import type { Ordered } from '@heddle/api/ordering-service'
 import type { Transport } from '@heddle/api/transport'
 import { TransportError } from '@heddle/api/transport'
@@ -6,10 +5,8 @@ import { microtask } from '@heddle/api/utilities'
 import { decodeBatch, decodeOutcomes, encodeBatch, encodeOutcomes, type Outcome } from './broadcast-codec.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_ENVELOPES, UNBATCHED_ENVELOPE_BYTES } from './limits.ts'
 
-/** Takes a batch of envelopes. It is all that release 0.3 knows. */
-const BROADCAST = 'broadcast'
 /** Takes the height of the submitting peer, followed by a batch. */
-const BROADCAST_AT = 'broadcast-at'
+const BROADCAST = 'broadcast-at'
 const HEIGHT_BYTES = 6
 
 /** Serves batches of envelopes. The response is sent when every envelope of the batch has an outcome. */
@@ -18,14 +15,9 @@ export function serveEnvelopes(
   channel: string,
   broadcast: (envelope: Uint8Array, height: number) => Promise<Ordered>,
 ): void {
-  transport.onRequest(BROADCAST, channel, async (_from, message) => answer(decodeBatch(message), 0))
-  transport.onRequest(BROADCAST_AT, channel, async (_from, message) =>
-    answer(
-      decodeBatch(message.subarray(HEIGHT_BYTES)),
-      Buffer.copyBytesFrom(message, 0, HEIGHT_BYTES).readUIntBE(0, HEIGHT_BYTES),
-    ),
-  )
-  function answer(envelopes: readonly Uint8Array[], height: number): Promise<Uint8Array> {
+  transport.onRequest(BROADCAST, channel, async (_from, message) => {
+    const envelopes = decodeBatch(message.subarray(HEIGHT_BYTES))
+    const height = Buffer.copyBytesFrom(message, 0, HEIGHT_BYTES).readUIntBE(0, HEIGHT_BYTES)
     return new Promise<Uint8Array>((resolve) => {
       const outcomes = new Array<Outcome>(envelopes.length)
       let left = envelopes.length
@@ -39,11 +31,11 @@ export function serveEnvelopes(
           (error: unknown) => settle(i, error instanceof Error ? error : new Error(String(error))),
         )
     })
-  }
+  })
 }
 
 export function withdrawBroadcast(transport: Transport, channel: string): void {
-  for (const service of [BROADCAST, BROADCAST_AT]) transport.withdraw(service, channel)
+  transport.withdraw(BROADCAST, channel)
 }
 
 interface PendingBroadcast {
@@ -145,13 +137,7 @@ export class Broadcaster {
     const onUnresponsive = (): void => {
       for (const each of batch) each.onUnresponsive?.()
     }
-    try {
-      return await via().request({ to, service: BROADCAST_AT, channel }, message, signal, onUnresponsive)
-    } catch (error) {
-      // An orderer that is starting answers the same, so this is not remembered.
-      if (!(error instanceof HeddleError && error.code === 'TRANSPORT_NO_SERVICE')) throw error
-      return via().request({ to, service: BROADCAST, channel }, message.subarray(HEIGHT_BYTES), signal, onUnresponsive)
-    }
+    return via().request({ to, service: BROADCAST, channel }, message, signal, onUnresponsive)
   }
 
   /**

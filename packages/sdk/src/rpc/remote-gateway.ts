@@ -66,7 +66,7 @@ export interface RemoteGatewayDeps {
  * unresponsive.
  *
  * Applications use the gRPC client of @heddle/fabric instead. That cannot serve a process with `only: []`, since peers need not have a gRPC
- * listener and the SDK cannot import that package. Commands of release 0.3 also call this service during a rolling upgrade.
+ * listener and the SDK cannot import that package.
  */
 export class RemoteGateway implements GatewayConnection {
   private readonly deps: RemoteGatewayDeps

@@ -1,4 +1,3 @@
-import { TransportError } from '@heddle/api/transport'
 import type {
   ChannelNode,
   ChannelObservation,
@@ -6,7 +5,7 @@ import type {
   ForecastPeer,
   StatusCaller,
 } from '@heddle/core/internal/node/status/channel-status'
-import { knownDetails, REPORTED_PROBLEMS, reportedProblem, silenceReason } from '@heddle/core/internal/node/status/node-progress'
+import { knownDetails, REPORTED_PROBLEMS, reportedProblem } from '@heddle/core/internal/node/status/node-progress'
 import { describe, expect, it } from 'vitest'
 import { assessChannel } from './assess-channel.ts'
 
@@ -71,15 +70,6 @@ describe('whether a channel can commit', () => {
   it('needs a quorum of ready consenters under BFT, whatever one of them claims', () => {
     expect(assess({ 'orderer0.a': DOWN }, BFT)).toMatchObject({ canCommit: true, findings: [{ kind: 'no_response' }] })
     expect(assess({ 'orderer0.a': DOWN, 'orderer0.b': { problem: 'cannot order' } }, BFT).canCommit).toBe(false)
-  })
-
-  it("advises an upgrade through 0.3 if the observer refused a node of 0.2, but not on another node's word", () => {
-    const adviceAfter = (code: 'TRANSPORT_PEER_REFUSED' | 'TRANSPORT_REFUSED') => {
-      const reason = silenceReason(new TransportError(code, '', { reason: 'UPGRADE_THROUGH_0_3' }))
-      return JSON.stringify(assess({ 'orderer0.a': { ...DOWN, reason } }).findings[0]!.steps)
-    }
-    expect(adviceAfter('TRANSPORT_PEER_REFUSED')).toContain('upgrade through 0.3')
-    expect(adviceAfter('TRANSPORT_REFUSED')).not.toContain('upgrade through 0.3')
   })
 
   it('does not count an orderer that the config does not name', () => {
@@ -370,7 +360,7 @@ describe('a recovery', () => {
   it.each([
     ['a partition', { ...orderers(LEADERLESS), 'orderer0.a': DOWN, 'orderer0.b': DOWN }],
     ['a partition among the orderers', orderers({ ...LEADERLESS, unreachable: ['orderer0.a', 'orderer0.b'] })],
-    ['orderers of release 0.3 that cannot order', orderers({ ...LEADERLESS, clockOffset: undefined })],
+    ['orderers of Fabric that cannot order', orderers({ ...LEADERLESS, clockOffset: undefined })],
     ['a stall', { 'orderer0.a': { isStalled: true } }],
     ['a loss that the others can bear', { ...orderers(LEADERLESS), 'orderer0.a': LOST, 'orderer0.b': DOWN }],
     ['a loss while a consenter is silent', { ...orderers(LOST), 'orderer0.a': DOWN }],

@@ -179,7 +179,7 @@ function caveatsOf(
     about(namesOf(isPartial ? ready : []), (list) => `the quorum of orderers rests on the word of ${list}`),
     about(
       namesOf(heard.filter(({ clockOffset }) => clockOffset === undefined)),
-      (list) => `clocks and private data were not checked on ${list} (Fabric and release 0.3 do not report them)`,
+      (list) => `clocks and private data were not checked on ${list} (Fabric does not report them)`,
     ),
     about(namesOf(unasked), (list) => `it is not known which chaincodes run on ${list}`),
     about([...stale], (list) => `transactions need ${list}, whose state may be outdated`),

@@ -1,4 +1,3 @@
-import { UPGRADE_ADVICE } from '@heddle/api/internal/files/old-folder'
 import type { Advice, ChannelNode, ChannelObservation, FindingKind } from '@heddle/core/internal/node/status/channel-status'
 import {
   credible,
@@ -79,8 +78,6 @@ function stepsFor(
     case 'no_response': {
       if (node.reason === `${REFUSALS.TRANSPORT_PEER_REFUSED}: EXPIRED`)
         return restartAfter(`if the clock of ${observer} is right, renew the certificate`, ...prepare)
-      if (node.reason === `${REFUSALS.TRANSPORT_PEER_REFUSED}: UPGRADE_THROUGH_0_3`)
-        return `it runs Heddle 0.2 or older; ${UPGRADE_ADVICE}`
       if (node.reason !== undefined) return `check its clock, its log and its /readyz, and the log of ${observer}`
       const lost = observation.nodes.flatMap(({ mspId, recovery }) => (mspId === observation.mspId && recovery?.lost) || [])
       const start = namesOf(nodes.filter(({ name, mspId }) => !lost.includes(name) && !lost.includes(`@${mspId}`)))

@@ -151,12 +151,6 @@ describe('rejects an invalid plugin', () => {
     ],
     ['PLUGIN_WRONG_API', "{ [Symbol.for('@heddle/api/plugin')]: 7 }", /second copy of @heddle\/api/],
     [
-      'PLUGIN_WRONG_API',
-      "{ [Symbol.for('@heddle/core/plugin')]: 1, name: 'x', provides: 'dissemination', api: 1, capabilities: {}, create() { throw 1 } }",
-      /was built with @heddle\/core of Heddle 0\.3; port it/,
-    ],
-    ['PLUGIN_LOAD_FAILED', "await import('@heddle/core/plugin/ordering')", /if it was written for Heddle 0\.3, port it/],
-    [
       'PLUGIN_WRONG_KIND',
       "{ name: 'x', provides: 'stateDb', api: 1, capabilities: {}, create() { throw 1 } }",
       /provides 'stateDb', but 'dissemination' is required/,

@@ -1,6 +1,5 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { UPGRADE_ADVICE } from '@heddle/api/internal/files/old-folder'
 import { systemClock } from '@heddle/api/utilities'
 import type { ClassicLevel } from 'classic-level'
 import { Database } from './database.ts'
@@ -25,8 +24,6 @@ export interface LevelStoreOptions {
   readonly contents: string
   /** The version of the adapter's format. A folder with another version is rejected. */
   readonly format: string
-  /** A version that release 0.3 was the last to convert. The rejection then says so. */
-  readonly retiredFormat?: string
   /** The size of LevelDB's cache of uncompressed blocks. */
   readonly cacheBytes: number
   /** The size of a write buffer. Up to two are in memory. */
@@ -112,8 +109,7 @@ export class LevelStore {
       if (format === undefined)
         await db.batch().put('\0f', Buffer.from(options.format)).put('\0k', Buffer.from(options.contents)).write()
       else if (format !== options.format) {
-        const advice = format === options.retiredFormat ? `; ${UPGRADE_ADVICE}` : ''
-        throw new LevelFailure('format', `${path} has format ${format}; this version reads format ${options.format}${advice}`)
+        throw new LevelFailure('format', `${path} has format ${format}; this version reads format ${options.format}`)
       }
       const count = countOf(db)
       if ((await countAtCleanClose(path)) !== count) await checkMarks(db, path, count)

@@ -3,7 +3,6 @@ import { isAbsolute, resolve as resolvePath } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { PluginKind } from '@heddle/api'
 import { nearest } from '@heddle/api/internal/config/nearest'
-import { portingHint } from '@heddle/api/internal/config/porting-hint'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
 import { SUGGESTED_PLUGINS } from '../../config/defaults.ts'
 
@@ -51,7 +50,7 @@ export async function findPlugin(
   } catch (cause) {
     throw new PluginError(
       'PLUGIN_LOAD_FAILED',
-      `plugin '${use}' failed to load: ${(cause as Error)?.message}${portingHint(cause)}`,
+      `plugin '${use}' failed to load: ${(cause as Error)?.message}`,
       { use, url },
       { cause },
     )

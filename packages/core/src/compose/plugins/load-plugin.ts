@@ -1,5 +1,4 @@
 import { PLUGIN_API, type Plugin, type PluginContext, type PluginKind } from '@heddle/api'
-import { PORTING_ADVICE } from '@heddle/api/internal/config/porting-hint'
 import { missingMethod } from '@heddle/api/internal/ports/descriptors/descriptor'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
 import type { Consenter } from '@heddle/api/ordering-service'
@@ -84,9 +83,6 @@ function checkMetadata<K extends PluginKind>(kind: K, value: unknown, label: str
   const invalid = (reason: string) => new PluginError('PLUGIN_INVALID', `${label} ${reason}`, { kind })
   const isPlugin = typeof value === 'function' ? 'provides' in value : typeof value === 'object' && value !== null
   if (!isPlugin) throw invalid('has no plugin as its default export; write `export default definePlugin({ ... })`')
-  // This is the brand of release 0.3, whose helpers and engines create objects that this host cannot use.
-  if (Symbol.for('@heddle/core/plugin') in (value as object))
-    throw new PluginError('PLUGIN_WRONG_API', `${label} was built with @heddle/core of Heddle 0.3; ${PORTING_ADVICE}`, { kind })
   // The brand is checked first: it reveals the API version of a plugin that was defined with another copy of this
   // package.
   const brand = pluginBrand(value)

@@ -16,7 +16,7 @@ export type ChainAgreement =
       readonly isProved: boolean
     }
 
-/** What a node says about itself beyond its height and its problem. Fabric's nodes and those of release 0.3 say none of it. */
+/** What a node says about itself beyond its height and its problem. Fabric's nodes say none of it. */
 export interface NodeDetails {
   /** Why it has its problem, or does not respond. A node's own words are shown only within its organization. */
   readonly reason?: string | undefined

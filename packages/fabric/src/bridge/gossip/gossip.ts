@@ -117,7 +117,7 @@ export class Gossip {
         )
         return {
           height: Number(properties.ledgerHeight),
-          // The version is a sequence, unless the peer runs Heddle 0.3.
+          // Fabric gives the sequence as the version.
           chaincodes: properties.chaincodes.map(({ name, version }) => ({
             name,
             version,

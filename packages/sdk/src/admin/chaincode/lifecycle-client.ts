@@ -105,7 +105,7 @@ export class LifecycleClient {
 
   /**
    * Returns whether a package on one of the organization's peers is a typed contract. It rejects if the peer cannot tell: it lacks the
-   * package, the code does not answer, or the peer is Fabric's or of release 0.3.
+   * package, the code does not answer, or the peer is Fabric's.
    */
   async isTypedContract(packageId: string): Promise<boolean> {
     const result = await this.calls.callPeer('IsTypedContract', QueryInstalledChaincodeArgs.encode({ packageId }))

@@ -5,7 +5,6 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DataFolder, LEDGERS_FOLDER, ledgerFolder, trustedMspsFile } from '@heddle/api/internal/files/data-folder'
-import { refuseOldFolder } from '@heddle/api/internal/files/old-folder'
 import { Block } from '@heddle/api/model'
 import type { Disk } from '@heddle/api/utilities'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
@@ -51,13 +50,12 @@ interface Chain {
 /**
  * Captures what is needed to restore a peer or an orderer, which may be running. It takes no lock and changes no file.
  *
- * @throws BackupError, BlockStoreError, DiskError; NetworkError NETWORK_DATA_TOO_OLD
+ * @throws BackupError, BlockStoreError, DiskError
  */
 export async function captureNode(config: NetworkConfig, node: string, { withKeys = false } = {}): Promise<NodeCapture> {
   const located = locateNode(config, node, 'BACKUP_NOT_POSSIBLE')
   const { role, mspId, folder, dataFolder } = located
   const disk = fileDisk(folder)
-  await refuseOldFolder(disk)
   const names = await disk.list(LEDGERS_FOLDER)
   if (names.length === 0) throw new BackupError('BACKUP_NOT_POSSIBLE', `${folder} has no ledger`, { node })
   const keys = withKeys ? (await Promise.all(KEY_FOLDERS.map((name) => filesIn(disk, name)))).flat() : []

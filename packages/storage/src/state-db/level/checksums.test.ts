@@ -74,10 +74,10 @@ describe('a LevelDB state with a changed byte', () => {
   })
 })
 
-it('refuses a LevelDB state without checksums, and says how to upgrade it', async () => {
+it('refuses a LevelDB state of another format, and leaves it unchanged', async () => {
   const options = { contents: 'a world state', format: '1', cacheBytes: 0, writeBufferBytes: 1 << 20 }
   await (await LevelStore.open(folder, options)).close()
-  const refusal = { code: 'STATE_DB_FORMAT_UNKNOWN', message: expect.stringContaining('upgrade through 0.3') }
+  const refusal = { code: 'STATE_DB_FORMAT_UNKNOWN', message: expect.stringContaining('has format 1') }
   await expect(new LevelStateDB(folder).open()).rejects.toMatchObject(refusal)
   await (await LevelStore.open(folder, options)).close()
 })

@@ -105,7 +105,6 @@ export class LevelStateDB implements StateDB {
       this.store = await LevelStore.open(this.path, {
         contents: 'a world state',
         format: '2',
-        retiredFormat: '1',
         cacheBytes: this.options.blockCacheBytes,
         writeBufferBytes: this.options.writeBufferBytes,
         // A large value shares its block with the small ones before it. Each read of those, and each seek, would decompress all of it.

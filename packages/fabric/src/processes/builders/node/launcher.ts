@@ -4,7 +4,6 @@ import { writeSync } from 'node:fs'
 import module from 'node:module'
 import { Socket } from 'node:net'
 import process from 'node:process'
-import { pathToFileURL } from 'node:url'
 import { inspect } from 'node:util'
 import { type ProcessSetup, runChaincodeProcess } from '@heddle/chaincode-node/process'
 import { FrameReader, writeFrame } from '../../../grpc/frame-reader.ts'
@@ -13,25 +12,15 @@ import { FrameReader, writeFrame } from '../../../grpc/frame-reader.ts'
 export interface LauncherSetup extends Omit<ProcessSetup, 'id' | 'mspId'> {
   /** The variables of the start script. They are set only now, so that they cannot configure Node or the loader. */
   readonly env: Readonly<Record<string, string>>
-  /** Whether the chaincode's imports of release 0.3's entries lead to their successors. */
-  readonly mapsOldEntries: boolean
 }
 
-/** A package that was installed under release 0.3 imports these, and cannot change without an upgrade of its chaincode. */
-const OLD_ENTRIES = new Map([
-  ['@heddle/core', '@heddle/sdk'],
-  ['@heddle/core/model', '@heddle/api/model'],
-  ['@heddle/core/chaincode', '@heddle/chaincode-node/stub'],
-])
-
-function launch({ env, mapsOldEntries, ...setup }: LauncherSetup): void {
+function launch({ env, ...setup }: LauncherSetup): void {
   const { CORE_CHAINCODE_ID_NAME: id = '', CORE_PEER_LOCALMSPID: mspId = '' } = process.env
   Object.assign(process.env, env)
   // The permission model does not cover signals, and SIGUSR1 would open the peer's inspector.
   if (process.permission !== undefined)
     for (const name of ['kill', '_kill', '_debugProcess']) Reflect.deleteProperty(process, name)
   module.setSourceMapsSupport(true)
-  if (mapsOldEntries) mapOldEntries()
   // The pipe is opened late, so that the process ends if the chaincode never starts.
   let pipe: Socket | undefined
   const send = (message: Uint8Array): void => {
@@ -49,14 +38,6 @@ function launch({ env, mapsOldEntries, ...setup }: LauncherSetup): void {
     // Heddle's own errors name the location, and their stacks add nothing.
     (error: Error) => fail(error?.name === 'ChaincodeError' ? error.message : inspect(error)),
   )
-}
-
-function mapOldEntries(): void {
-  const ownFiles = pathToFileURL(`${process.cwd()}/`).href
-  module.registerHooks({
-    resolve: (specifier, context, next) =>
-      next((context.parentURL?.startsWith(ownFiles) && OLD_ENTRIES.get(specifier)) || specifier, context),
-  })
 }
 
 /** Exits at once, so that the entry point does not run and bury the message under errors of its own. */

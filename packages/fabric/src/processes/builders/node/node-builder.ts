@@ -42,16 +42,14 @@ export const nodeBuilder: Builder = {
   },
 
   launch(project) {
-    const { name, folder, isInstalled, options } = project
+    const { name, folder, options } = project
     const manifest = readManifest(folder)
     const start = startOf(folder, manifest)
     if (start === 'shell') return npmStart(project, manifest)
     const entry = start === 'module' ? findFile(folder, manifest.main)! : entryPoint(folder, start)
     const isEntryPoint = start !== 'module'
-    const mayImportCore = !isEntryPoint || manifest.dependencies.includes('@heddle/core')
-    const mapsOldEntries = isInstalled && mayImportCore && !existsSync(join(folder, 'node_modules', '@heddle', 'core'))
     const env = isEntryPoint ? start.env : {}
-    const setup: LauncherSetup = { name, url: pathToFileURL(entry).href, isEntryPoint, env, mapsOldEntries }
+    const setup: LauncherSetup = { name, url: pathToFileURL(entry).href, isEntryPoint, env }
     const program = isEntryPoint
       ? // fabric-shim insists on an address, although it does not dial it.
         [...start.flags, `--import=${LAUNCHER.href}`, entry, ...start.args, '--peer.address', 'peer:7052']

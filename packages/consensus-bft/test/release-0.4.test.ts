@@ -1,9 +1,9 @@
-// A rolling upgrade needs the bytes of release 0.3, which encoded these same messages and records into release-0.3.json.
+// A rolling upgrade needs the bytes of release 0.4, which encoded these same messages and records into release-0.4.json.
 import { expect, it } from 'vitest'
 import { codec, type WireMessage } from '../sim/wire.ts'
 import { format } from '../src/codec.ts'
 import type { Message, Proposal, VoteRecord } from '../src/types.ts'
-import data from './release-0.3.json' with { type: 'json' }
+import data from './release-0.4.json' with { type: 'json' }
 
 const scope = { genesisHash: new Uint8Array(32).fill(5), sequence: 6 }
 const value = { digest: 'ab'.repeat(32), proposer: 3, isConfig: true }
@@ -32,20 +32,20 @@ it.each<WireMessage>([
   { type: 'seal', height: 300, value, nonce: signature, signature },
   { type: 'heartbeat', height: 300 },
   { type: 'forward', envelopes: batch },
-])('the message $type is written and read as in 0.3', (message) => {
+])('the message $type is written and read as in 0.4', (message) => {
   expectBytes(codec.encodeMessage(scope, message), `message ${message.type}`)
   expect(codec.decodeMessage(scope.genesisHash, bytesOf(`message ${message.type}`))).toEqual({ sequence: 6, message })
 })
 
 it.each<VoteRecord>([proposal, { type: 'round', ...at }, { type: 'lock', height: 300, certificate }])(
-  'the record $type is written and read as in 0.3',
+  'the record $type is written and read as in 0.4',
   (record) => {
     expectBytes(codec.encodeRecord(record), `record ${record.type}`)
     expect(codec.decodeRecord(bytesOf(`record ${record.type}`))).toEqual(record)
   },
 )
 
-it('votes sign the same bytes as in 0.3', () => {
+it('votes sign the same bytes as in 0.4', () => {
   expectBytes(format.statementOf(prepare), 'statement prepare')
   expectBytes(format.statementOf(proposal), 'statement prepare')
   expectBytes(format.statementOf(roundChange), 'statement round-change')
