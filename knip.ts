@@ -54,6 +54,7 @@ export default {
       // These are files of fabric-shim, which are required relative to the chaincode's copy of it.
       ignoreUnresolved: ['./lib/logger.js', './lib/server.js'],
     },
+    'packages/client': { ...internal, entry: ['src/entries/*.ts'] },
     'packages/consensus-kit': internal,
     'packages/core': internal,
     'packages/identity-x509': { ...internal, entry: ['src/signature-pool/worker.ts'] },

@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
-import type { Schema } from '../packages/core/src/config/schema-parts.ts'
+import type { Schema } from '../packages/api/src/config/check-shape.ts'
 import { editorSchema } from '../packages/sdk/src/config/editor-schema.ts'
 import { root } from './source-tree.ts'
 

@@ -7,7 +7,7 @@ import { PROBLEM_KINDS } from '../packages/sdk/src/network/health/problems.ts'
 import { filesBelow, root, sourcesBelow } from './source-tree.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
-const BASE_PACKAGES = ['api', 'core', 'sdk', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node']
+const BASE_PACKAGES = ['api', 'client', 'core', 'sdk', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node']
 const shipped = [
   ...BASE_PACKAGES.map((name) => `packages/${name}/src`),
   'packages/transport-tcp/src',

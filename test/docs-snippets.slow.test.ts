@@ -39,6 +39,7 @@ const TESTKIT = 'packages/testkit/README.md'
 /** The example in the README of each base package. */
 const PACKAGE_EXAMPLES = Object.entries({
   api: 'first-block.ts',
+  client: 'call.ts',
   core: 'wrap.ts',
   sdk: 'compose.ts',
   'consensus-kit': 'single.ts',

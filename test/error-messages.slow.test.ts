@@ -2,12 +2,12 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { connect } from '@heddle/client'
 import { defineContract } from '@heddle/contract'
-import { connect } from '@heddle/fabric/client'
 import { createNetwork, defineChaincode, loadConfigFile } from '@heddle/sdk'
 import { afterAll, expect, it } from 'vitest'
 import * as z from 'zod'
-import { commitError } from '../packages/core/src/client/commit.ts'
+import { commitError } from '../packages/client/src/gateway/commit.ts'
 
 const Asset = z.object({ id: z.string() })
 const contract = defineContract({

@@ -1,7 +1,7 @@
 // Who may import whom. ARCHITECTURE.md has the picture, and the reasons.
 import { isBuiltin } from 'node:module'
 import { describe, expect, it } from 'vitest'
-import { BASE, heddlePackageOf, KITS, packageSources, packages, shipped, shippedBelow } from './package-tree.ts'
+import { BASE, heddlePackageOf, KITS, packageSources, packages, resolveImport, shipped, shippedBelow } from './package-tree.ts'
 import { offenses, type SourceFile, sourcesBelow } from './source-tree.ts'
 
 const examples = sourcesBelow('examples')
@@ -12,7 +12,8 @@ const FOR_PLUGINS = ['api', ...KITS]
 
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   api: [],
-  ...Object.fromEntries(['core', ...KITS].map((name) => [name, ['api']])),
+  ...Object.fromEntries(['client', ...KITS].map((name) => [name, ['api']])),
+  core: ['api', 'client'],
   sdk: [...BASE, 'consensus-solo'],
   // Its contracts also run on Fabric.
   contract: [],
@@ -88,7 +89,7 @@ describe('between packages', () => {
   })
 
   // A test or a benchmark that needs an internal module imports its source by a relative path, which no published code can copy.
-  it('only the seven base packages import /internal/: no other package does, nor its tests, an example, a benchmark or a script', () => {
+  it('only the eight base packages import /internal/: no other package does, nor its tests, an example, a benchmark or a script', () => {
     const others = [
       ...packageSources.filter(({ path }) => !BASE.includes(path.split('/')[1]!)),
       ...examples,
@@ -100,11 +101,11 @@ describe('between packages', () => {
     expect(offenses(plugins, ({ code }) => code.match(/@heddle\/[^/\s]+\/internal\//g) ?? [])).toEqual([])
   })
 
-  it('the seven have one version, and depend on exactly that version of each other', () => {
-    const seven = packages.filter(({ name }) => BASE.includes(name))
-    expect(seven).toHaveLength(7)
-    const { version } = seven[0]!.manifest
-    const wrong = seven.flatMap(({ name, manifest, dependencies }) => [
+  it('the eight have one version, and depend on exactly that version of each other', () => {
+    const eight = packages.filter(({ name }) => BASE.includes(name))
+    expect(eight).toHaveLength(8)
+    const { version } = eight[0]!.manifest
+    const wrong = eight.flatMap(({ name, manifest, dependencies }) => [
       ...(manifest.version === version ? [] : [`${name} has version ${manifest.version}`]),
       ...BASE.map((other) => `@heddle/${other}`)
         .filter((other) => other in dependencies && manifest.dependencies?.[other] !== version)
@@ -150,7 +151,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'entries',
     'index.ts',
   ],
-  core: ['injection.ts', 'channel', 'config', 'flow', 'client', 'node', 'node/peer', 'node/orderer', 'compose', 'index.ts'],
+  client: ['gateway', 'protocol', 'grpc', 'connect', 'file-checkpointer.ts', 'entries', 'index.ts'],
+  core: ['injection.ts', 'channel', 'config', 'flow', 'broadcast', 'node', 'node/peer', 'node/orderer', 'compose', 'index.ts'],
   sdk: [
     'package-versions.ts',
     'config',
@@ -158,6 +160,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'compose/plugins/builtin-plugins.ts compose/plugins/open-identity.ts',
     'ledger-tools/offline ledger-tools/snapshot-folder.ts',
     'pki',
+    'clients',
     'inspect',
     'admin',
     'directory',
@@ -182,6 +185,15 @@ describe('inside a package', () => {
     const files = shippedBelow(name)
     expect(files.map(({ path }) => path).filter((path) => !layerOf.has(path))).toEqual([])
     expect(importsWhere(files, ({ target }, { path }) => (layerOf.get(target ?? path) ?? 0) > layerOf.get(path)!)).toEqual([])
+  })
+
+  it("the client's gateway loads none of Node's modules, except through the API's hash function", () => {
+    const loaded = new Set(shippedBelow('client/gateway'))
+    const specifiersOf = ({ code }: SourceFile) =>
+      [...code.matchAll(/^(?:import|export) (?!type )[^'=]*from '([^']+)'/gm)].map(([, each]) => each!)
+    for (const file of loaded) for (const specifier of specifiersOf(file)) loaded.add(resolveImport(file, specifier) ?? file)
+    const onNode = [...loaded].filter((file) => specifiersOf(file).some((each) => resolveImport(file, each) === undefined))
+    expect(onNode.map(({ path }) => path)).toEqual(['packages/api/src/model/sha256.ts'])
   })
 
   it('validation never imports commit', () => {

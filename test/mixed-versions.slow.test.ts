@@ -19,7 +19,7 @@ import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { root } from './source-tree.ts'
 
-const SIX = ['api', 'core', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node']
+const PARTS = ['api', 'client', 'core', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node']
 const outer = realpathSync(mkdtempSync(join(tmpdir(), 'heddle-versions-')))
 const project = join(outer, 'project')
 const installed = (path: string): string => join(project, 'node_modules/@heddle', path)
@@ -39,7 +39,7 @@ function copy(name: string, target: string): void {
 beforeAll(() => {
   // The libraries of third parties are found one folder further up.
   symlinkSync(join(root, 'node_modules'), join(outer, 'node_modules'))
-  for (const name of [...SIX, 'sdk', 'cli']) copy(name, installed(name))
+  for (const name of [...PARTS, 'sdk', 'cli']) copy(name, installed(name))
 })
 afterAll(() => rmSync(outer, { recursive: true }))
 
@@ -77,11 +77,11 @@ function thrownBy(expression: string): unknown {
 it.each(["import('@heddle/sdk')", "import('@heddle/sdk/host')", "require('@heddle/sdk')"])(
   '%s names every package of another version in one error',
   (expression) => {
-    for (const name of SIX) setVersion(installed(name))
+    for (const name of PARTS) setVersion(installed(name))
     expect(thrownBy(expression)).toMatchObject({
       code: 'INSTALL_MIXED_VERSIONS',
       message: expect.stringMatching(new RegExp(`^@heddle/sdk is ${version} .*@heddle/storage is 9.9.9 .*npm install`, 's')),
-      data: { found: SIX.map((name) => ({ name: `@heddle/${name}`, version: '9.9.9' })) },
+      data: { found: PARTS.map((name) => ({ name: `@heddle/${name}`, version: '9.9.9' })) },
     })
   },
 )

@@ -5,8 +5,8 @@ import { filesBelow, root, type SourceFile, sourcesBelow } from './source-tree.t
 
 /** The four packages beside core, on which a plugin may build. */
 export const KITS: readonly string[] = ['consensus-kit', 'storage', 'identity-x509', 'chaincode-node']
-/** The seven packages that may import each other's internal modules. */
-export const BASE: readonly string[] = ['api', 'core', ...KITS, 'sdk']
+/** The eight packages that may import each other's internal modules. */
+export const BASE: readonly string[] = ['api', 'client', 'core', ...KITS, 'sdk']
 
 type Versions = Readonly<Record<string, string>>
 

@@ -1,10 +1,12 @@
 // The load generator of `bench client`: an application that calls `connect()`, controlled by IPC messages.
+
 import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import process from 'node:process'
 import { pathToFileURL } from 'node:url'
-import type { ConnectOptions, connect, PeerEndpoint } from '@heddle/fabric/client'
+import type { ConnectOptions, connect, PeerEndpoint } from '@heddle/client'
 import type { LoadCommand, LoadResult } from './load-process.ts'
 
 /** What the application connects to, and the function that it calls with a key and a value. */
@@ -28,7 +30,9 @@ const VALUE_BYTES = 256
 
 async function open(plan: ClientPlan): Promise<Submit> {
   const load = (name: string) => import(pathToFileURL(createRequire(join(plan.checkout, 'package.json')).resolve(name)).href)
-  const client: { connect: typeof connect } = await load('@heddle/fabric/client')
+  // The reference may be release 0.4.
+  const name = existsSync(join(plan.checkout, 'packages/client')) ? '@heddle/client' : '@heddle/fabric/client'
+  const client: { connect: typeof connect } = await load(name)
   const format = plan.isBatched ? { signatureFormat: (await load('@heddle/batched-signatures')).batchedFormat } : {}
   const all = plan.identities?.map((identity) => ({ ...plan.options, identity })) ?? [plan.options]
   const gateways = await Promise.all(all.map((options) => client.connect(plan.target, { ...options, ...format })))

@@ -8,7 +8,7 @@ import { unpublishedTypes } from './published-types.mjs'
 const root = resolve(import.meta.dirname, '../..')
 
 /** These entries serve Heddle's own packages. */
-const PRIVATE = /\/(internal\/\*|testing|version-check)$/
+const PRIVATE = /\/(internal\/\*|testing|version-check|client\/(host|protocol))$/
 /** These are Fabric's own messages, which its .proto files document. */
 const MODEL = '@heddle/api/model'
 /** These entries let users look into structures whose types are not all exported. */
@@ -21,7 +21,7 @@ const entries = globSync('packages/*/package.json', { cwd: root })
   .flatMap((path) => {
     const { name, exports = {} } = JSON.parse(readFileSync(resolve(root, path), 'utf8'))
     return Object.entries(exports)
-      .filter(([entry, { types }]) => types !== undefined && !PRIVATE.test(entry))
+      .filter(([entry, { types }]) => types !== undefined && !PRIVATE.test(name + entry.slice(1)))
       .map(([entry, { types }]) => ({
         name: name + entry.slice(1),
         file: resolve(root, dirname(path), types.replace('dist/', 'src/').replace('.d.ts', '.ts')),

@@ -1,11 +1,12 @@
 // An operator enables batched signatures on a running network, and then uses the clients and tools as before.
+
 import { createPrivateKey } from 'node:crypto'
 import { readFile, writeFile } from 'node:fs/promises'
 import * as grpc from '@grpc/grpc-js'
 import { batchedFormat } from '@heddle/batched-signatures'
+import { connect } from '@heddle/client'
 import { serveConfigured, serveFabric } from '@heddle/fabric'
-import { connect } from '@heddle/fabric/client'
-import { verifyFolder } from '@heddle/sdk'
+import { networkFile, verifyFolder } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import * as fabric from '@hyperledger/fabric-gateway'
 import { expect, it } from 'vitest'
@@ -40,7 +41,7 @@ it('the command enables them midway, clients of both kinds commit, and the tools
       diff: expect.arrayContaining([expect.stringContaining('the ledger cannot return to Fabric')]),
     })
     for (const session of [true, false]) {
-      using gateway = await connect(site.path('network.yaml'), { signatureFormat: batchedFormat, session })
+      using gateway = await connect(networkFile(site.path('network.yaml')), { signatureFormat: batchedFormat, session })
       await writeUntil(site, (key) => gateway.contract('notes').submit('write', key), { creators: true, endorsements: true })
     }
     expect(await site.heddle('channel', 'update', '--set', 'Orderer/BatchTimeout=timeout:30ms', '--yes')).toMatchObject({

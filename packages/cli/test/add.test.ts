@@ -52,7 +52,12 @@ it("builds the library of the HSM plugin, and keeps the user's other decisions o
     'pnpm-workspace.yaml': '# mine\nallowBuilds: { esbuild: true, pkcs11js: false }',
   })
   await run('pkcs11', 'chaincode-sandbox')
-  expect(parse(read('pnpm-workspace.yaml')).allowBuilds).toEqual({ 'classic-level': false, esbuild: true, pkcs11js: true })
+  expect(parse(read('pnpm-workspace.yaml')).allowBuilds).toEqual({
+    'classic-level': false,
+    esbuild: true,
+    pkcs11js: true,
+    protobufjs: false,
+  })
   expect(read('pnpm-workspace.yaml')).toContain('# mine')
   expect(read('bin/calls')).toBe('pnpm install\npnpm rebuild\n')
 })

@@ -1,6 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { connect } from '@heddle/fabric/client'
+import { connect } from '@heddle/client'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { DevFolder, type Ready, type RunningDev } from './dev.fixture.ts'
 

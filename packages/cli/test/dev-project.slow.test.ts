@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createConnection } from 'node:net'
 import { join } from 'node:path'
-import { connect } from '@heddle/fabric/client'
+import { connect } from '@heddle/client'
 import { expect, it } from 'vitest'
 import { DevFolder, type Ready } from './dev.fixture.ts'
 

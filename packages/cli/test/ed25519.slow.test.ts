@@ -3,8 +3,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Block } from '@heddle/api/model'
+import { connect } from '@heddle/client'
 import { serveConfigured } from '@heddle/fabric'
-import { connect } from '@heddle/fabric/client'
 import {
   configEdits,
   createNetwork,

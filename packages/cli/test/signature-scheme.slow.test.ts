@@ -1,12 +1,13 @@
 // The tools, on a network whose signatures the built-in identity plugin rejects.
+
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
 import { Block, BlockMetadataIndex } from '@heddle/api/model'
+import { connect } from '@heddle/client'
 import { serveConfigured } from '@heddle/fabric'
-import { connect } from '@heddle/fabric/client'
-import { mspFolderOf } from '@heddle/fabric/grpc-client'
-import { openLedgerFolder } from '@heddle/sdk/host'
+import { networkFile, openIdentity } from '@heddle/sdk'
+import { mspFolderOf, openLedgerFolder } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { expect, it } from 'vitest'
 import { run } from '../src/program.ts'
@@ -39,14 +40,16 @@ it('clients and administrators sign with the plugin, also across a migration to 
     const update = await site.heddle('channel', 'update', '--set', 'Orderer/BatchTimeout=timeout:30ms', '--yes')
     expect(update).toMatchObject({ event: 'updated' })
 
-    using configured = await connect(site.path('network.yaml'))
+    using configured = await connect(networkFile(site.path('network.yaml')))
     await configured.contract('notes').submit('write', 'file')
     const identity = { mspFolder: site.path(CLIENT) }
-    using named = await connect(site.path('network.yaml'), { identity, identityPlugin: PLUGIN })
+    using plugin = await openIdentity({ identity: PLUGIN })
+    using named = await connect(networkFile(site.path('network.yaml')), { identity, identityProvider: plugin.provider })
     await named.contract('notes').submit('write', 'option')
     using local = await connect(site.network, { identity })
     await local.contract('notes').submit('write', 'local')
-    using other = await connect(site.path('network.yaml'), { identityPlugin: 'x509' })
+    using x509 = await openIdentity({})
+    using other = await connect(networkFile(site.path('network.yaml')), { identityProvider: x509.provider })
     await expect(other.contract('notes').submit('write', 'x509')).rejects.toMatchObject({ code: 'ENDORSE_REFUSED' })
   }
 

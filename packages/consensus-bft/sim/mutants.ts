@@ -197,7 +197,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'bft gateway: one success believed',
-    file: 'packages/core/src/client/orderers/quorum-broadcaster.ts',
+    file: 'packages/core/src/broadcast/quorum-broadcaster.ts',
     find: 'agreeing.length > this.target.consenters.faults',
     replace: 'agreeing.length > 0',
     focus: attack('false successes'),

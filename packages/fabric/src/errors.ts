@@ -22,19 +22,6 @@ export class ServiceError extends errorFamily('ServiceError', {
   },
 }) {}
 
-/** A client cannot find out which peer to call, or as whom. Nothing was sent. */
-export class ConnectError extends errorFamily('ConnectError', {
-  CONNECT_BAD_ARGUMENT: {
-    duty: 'fix-input',
-    meaning: 'The target or an option of `connect` is malformed, or names a file, organization or peer that does not exist.',
-  },
-  CONNECT_NO_SERVICE: {
-    duty: 'fix-config',
-    meaning: "No peer of the organization has an address under 'services', or the network has not been started.",
-  },
-  CONNECT_NO_IDENTITY: { duty: 'fix-input', meaning: "The user's certificate or key is missing or unusable." },
-}) {}
-
 /** A node of Fabric cannot be imported, or its channel cannot be followed. Fabric's files are unchanged. */
 export class AdoptionError extends errorFamily('AdoptionError', {
   ADOPT_BAD_SOURCE: {

@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { inspect } from 'node:util'
 import * as grpc from '@grpc/grpc-js'
 import { ChaincodeActionPayload, EndorseResponse, Payload, PreparedTransaction, Transaction } from '@heddle/api/model'
+import { type ConnectOptions, type ConnectTarget, connect } from '@heddle/client'
 import { type FabricServices, serveConfigured, serveFabric } from '@heddle/fabric'
-import { type ConnectOptions, type ConnectTarget, connect } from '@heddle/fabric/client'
 import {
   type ChaincodeStub,
   CommitError,
@@ -17,6 +17,7 @@ import {
   type Gateway,
   inMemoryCheckpointer,
   type Network,
+  networkFile,
 } from '@heddle/sdk'
 import { signers } from '@hyperledger/fabric-gateway'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
@@ -65,7 +66,10 @@ beforeAll(async () => {
     log: { level: 'silent' },
   })
   secure = await serveConfigured(network)
-  await writeFile(join(folder, 'client.json'), JSON.stringify({ ...common, services: services((peer) => secure.address(peer)!) }))
+  await writeFile(
+    join(folder, 'network.yaml'),
+    JSON.stringify({ ...common, services: services((peer) => secure.address(peer)!) }),
+  )
   plain = await serveFabric(network)
   upstream = new grpc.Client(plain.address('peer0.org1')!, grpc.credentials.createInsecure())
   const same = (bytes: Uint8Array) => Buffer.from(bytes)
@@ -125,8 +129,8 @@ const open = openGateway
 
 describe.each([
   ['in the process', () => network, true],
-  ['in a session with mutual TLS', () => folder, true],
-  ['with ordinary calls and mutual TLS', () => folder, false],
+  ['in a session with mutual TLS', () => networkFile(folder), true],
+  ['with ordinary calls and mutual TLS', () => networkFile(folder), false],
   ["with only Fabric's statuses and no session", () => proxied, true],
 ])('a gateway %s', (name, target, session) => {
   const open = (at: ConnectTarget, options: ConnectOptions = { identity: user() }) => openGateway(at, { session, ...options })
@@ -221,8 +225,8 @@ it("gets the same code and details from Heddle's peer as in the process, where F
     const calls = [gateway.contract('none').evaluate('get'), contract.submit('get', 'a', { endorsingOrganizations: ['NoMSP'] })]
     return (await Promise.all(calls.map(failure))).map(({ code, message, data }) => [code, message, data.details ?? []])
   }
-  expect(await errorsOf(folder)).toEqual(await errorsOf(network))
-  expect(await errorsOf(folder, false)).toEqual(await errorsOf(network))
+  expect(await errorsOf(networkFile(folder))).toEqual(await errorsOf(network))
+  expect(await errorsOf(networkFile(folder), false)).toEqual(await errorsOf(network))
 })
 
 describe('with a hostile or failing peer', () => {
@@ -299,7 +303,7 @@ describe('targets', () => {
   })
 
   it('selects the organization and user', async () => {
-    for (const target of [network, folder, join(folder, 'client.json')]) {
+    for (const target of [network, networkFile(folder), networkFile(join(folder, 'network.yaml'))]) {
       expect(text((await open(target, {})).gateway.identity.identity)).toBe(text(user().identity))
       const { gateway, contract } = await open(target, { organization: 'Org2MSP', user: 'admin' })
       expect(text(gateway.identity.identity)).toBe(text(network.organization('Org2').identity('admin').identity))
@@ -308,7 +312,7 @@ describe('targets', () => {
   })
 
   it('takes a profile or an endpoint, and verifies the peer', async () => {
-    await open(folder, { user: 'admin' })
+    await open(networkFile(folder), { user: 'admin' })
     const clientTls = { certificate: admin('tls/client.crt'), privateKey: await readFile(admin('tls/client.key')) }
     const options = { identity: { mspId: 'Org1MSP', mspFolder: admin('msp') }, clientTls }
     const pem = await readFile(join(folder, root('org1')), 'utf8')
@@ -331,14 +335,15 @@ describe('targets', () => {
       [null, {}, /^CONNECT_BAD_ARGUMENT target/],
       [{}, {}, /^CONNECT_BAD_ARGUMENT .* lacks 'organizations'/],
       [join(folder, 'none'), {}, /^CONNECT_NO_SERVICE .*heddle dev/],
+      [folder, {}, /^CONNECT_BAD_ARGUMENT .*network.yaml is a network file.*networkFile/],
       [[], {}, /^CONNECT_BAD_ARGUMENT target/],
       [[proxied, null], {}, /^CONNECT_BAD_ARGUMENT address/],
-      [folder, { peer: [] }, /^CONNECT_BAD_ARGUMENT peer/],
-      [folder, { peer: ['peer0.org1', 'peer9'] }, /^CONNECT_BAD_ARGUMENT peer peer9: expected one of/],
-      [folder, { session: 'no' }, /^CONNECT_BAD_ARGUMENT session/],
-      [folder, { org: 'Org2' }, /^GATEWAY_BAD_ARGUMENT/],
-      [folder, { organization: 'Org3' }, /^CONNECT_BAD_ARGUMENT .*Org1, Org2/],
-      [folder, { user: 'nobody' }, /^CONNECT_NO_IDENTITY .*no user nobody/],
+      [networkFile(folder), { peer: [] }, /^CONNECT_BAD_ARGUMENT peer/],
+      [networkFile(folder), { peer: ['peer0.org1', 'peer9'] }, /^CONNECT_BAD_ARGUMENT peer peer9: expected one of/],
+      [networkFile(folder), { session: 'no' }, /^CONNECT_BAD_ARGUMENT session/],
+      [networkFile(folder), { org: 'Org2' }, /^GATEWAY_BAD_ARGUMENT/],
+      [networkFile(folder), { organization: 'Org3' }, /^CONNECT_BAD_ARGUMENT .*Org1, Org2/],
+      [networkFile(folder), { user: 'nobody' }, /^CONNECT_NO_IDENTITY .*no user nobody/],
       [profile({}), {}, /^CONNECT_BAD_ARGUMENT organization is missing/],
       [{ address: 'localhost:1' }, {}, /^CONNECT_BAD_ARGUMENT .*no TLS roots/],
       [proxied, {}, /^CONNECT_NO_IDENTITY/],

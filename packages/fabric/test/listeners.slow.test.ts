@@ -1,8 +1,8 @@
 import { once } from 'node:events'
+import { Status } from '@heddle/client/protocol'
 import { type ChannelClient, type HeddleError, inMemoryCheckpointer } from '@heddle/sdk'
 import type { EventOptions } from '@heddle/sdk/types'
 import { describe, expect, it, vi } from 'vitest'
-import { Status } from '../src/grpc/status.ts'
 import { text, twoPeers, withStuckCopy } from './two-peers.fixture.ts'
 
 /** Each kind of listener, as a stream of block numbers. Each transaction of these tests has a block of its own. */

@@ -9,15 +9,10 @@ import {
   ProposedTransaction,
   SignedCommitStatusRequest,
 } from '@heddle/api/model'
-import { type ServerLimits, serveFabric } from '@heddle/fabric'
-import { connect } from '@heddle/fabric/client'
-import { createNetwork, defineChaincode, manualClock } from '@heddle/sdk'
-import fc from 'fast-check'
-import { describe, expect, it, vi } from 'vitest'
-import { FrameReader, frame } from '../src/grpc/frame-reader.ts'
-import { MAX_BATCH_BYTES } from '../src/grpc/limits.ts'
+import { connect } from '@heddle/client'
 import {
   IdentityProof,
+  MAX_BATCH_BYTES,
   PROVE_IDENTITY,
   proofMessage,
   RequestBatch,
@@ -25,8 +20,13 @@ import {
   ResponseBatch,
   type ResponseRecord,
   SESSION,
-} from '../src/grpc/session-protocol.ts'
-import { Status } from '../src/grpc/status.ts'
+  Status,
+} from '@heddle/client/protocol'
+import { type ServerLimits, serveFabric } from '@heddle/fabric'
+import { createNetwork, defineChaincode, manualClock } from '@heddle/sdk'
+import fc from 'fast-check'
+import { describe, expect, it, vi } from 'vitest'
+import { FrameReader, frame } from '../src/grpc/frame-reader.ts'
 import { LONG_TIMEOUTS, records, text, twoPeers } from './two-peers.fixture.ts'
 
 const withoutHeartbeats = (calls: readonly string[]) => calls.filter((method) => method !== 'Identify')

@@ -1,8 +1,8 @@
 import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { type ConnectOptions, type ConnectTarget, connect } from '@heddle/client'
 import { serveFabric } from '@heddle/fabric'
-import { type ConnectOptions, type ConnectTarget, connect } from '@heddle/fabric/client'
 import { createNetwork, defineChaincode } from '@heddle/sdk'
 import { Relay } from './relay.fixture.ts'
 

@@ -25,16 +25,12 @@ export { type Chaincode, type ChaincodeFunction, defineChaincode } from '@heddle
 export { ChaincodeStub } from '@heddle/chaincode-node/internal/shim/chaincode-stub'
 export { KeyEndorsementPolicy } from '@heddle/chaincode-node/internal/shim/key-endorsement-policy'
 export type { KeyValue } from '@heddle/chaincode-node/internal/shim/query-iterator'
-export { type Container, inject, injectable, type Overrides, Tokens } from '@heddle/core'
-export type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
-export { parseSignaturePolicy, signaturePolicyToString } from '@heddle/core/internal/channel/policy/policy-text'
-/** Changes to a decoded channel configuration, for `channel.update`. */
-export * as configEdits from '@heddle/core/internal/channel/update/edit-config'
-export { ChannelClient, type ClientOf } from '@heddle/core/internal/client/channel-client'
-export { type Checkpointer, fileCheckpointer, inMemoryCheckpointer } from '@heddle/core/internal/client/checkpointer'
-export { Commit, type CommitStatus } from '@heddle/core/internal/client/commit'
-export type { ChaincodeEvent, GatewayConnection } from '@heddle/core/internal/client/connection'
-export { Contract, SubmittedTransaction } from '@heddle/core/internal/client/contract'
+export { fileCheckpointer } from '@heddle/client/internal/file-checkpointer'
+export { ChannelClient, type ClientOf } from '@heddle/client/internal/gateway/channel-client'
+export { type Checkpointer, inMemoryCheckpointer } from '@heddle/client/internal/gateway/checkpointer'
+export { Commit, type CommitStatus } from '@heddle/client/internal/gateway/commit'
+export type { ChaincodeEvent, GatewayConnection } from '@heddle/client/internal/gateway/connection'
+export { Contract, SubmittedTransaction } from '@heddle/client/internal/gateway/contract'
 export {
   CommitError,
   CommitStatusError,
@@ -43,12 +39,17 @@ export {
   EventsError,
   GatewayError,
   SubmitError,
-} from '@heddle/core/internal/client/errors'
-export { connect, Gateway } from '@heddle/core/internal/client/gateway'
-export type { NetworkNames } from '@heddle/core/internal/client/names'
-export type { CallOptions, ClientIdentity, GatewayOptions } from '@heddle/core/internal/client/options'
-export { Proposal } from '@heddle/core/internal/client/proposal'
-export { Transaction } from '@heddle/core/internal/client/transaction'
+} from '@heddle/client/internal/gateway/errors'
+export { Gateway } from '@heddle/client/internal/gateway/gateway'
+export type { NetworkNames } from '@heddle/client/internal/gateway/names'
+export type { CallOptions, ClientIdentity, GatewayOptions } from '@heddle/client/internal/gateway/options'
+export { Proposal } from '@heddle/client/internal/gateway/proposal'
+export { Transaction } from '@heddle/client/internal/gateway/transaction'
+export { type Container, inject, injectable, type Overrides, Tokens } from '@heddle/core'
+export type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
+export { parseSignaturePolicy, signaturePolicyToString } from '@heddle/core/internal/channel/policy/policy-text'
+/** Changes to a decoded channel configuration, for `channel.update`. */
+export * as configEdits from '@heddle/core/internal/channel/update/edit-config'
 export type { CollectionDefinition } from '@heddle/core/internal/config/collections'
 export type {
   ChaincodeDefinition,
@@ -68,7 +69,9 @@ export { CertificateAuthority } from '@heddle/identity-x509/internal/ca/certific
 export { CaError } from '@heddle/identity-x509/internal/ca/errors'
 export { mspConfig } from '@heddle/identity-x509/internal/ca/msp-definition'
 export type { MigrateOptions } from './admin/migration/types.ts'
+export { networkFile } from './clients/network-file.ts'
 export { builtin, loadPlugin } from './compose/plugins/builtin-plugins.ts'
+export { openIdentity } from './compose/plugins/open-identity.ts'
 export { loadConfigFile } from './config/load-file.ts'
 export { resolveConfig } from './config/resolve-config.ts'
 // This lets the compiler name the other types in the declarations of an application, such as the result of `peer.status()`.

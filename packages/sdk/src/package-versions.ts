@@ -8,13 +8,13 @@ class InstallError extends errorFamily('InstallError', {
   INSTALL_MIXED_VERSIONS: {
     duty: 'fix-config',
     meaning:
-      'The SDK and the six packages that it is made of do not have the same version. The message lists those that differ. Install one version of all of them.',
+      'The SDK and the seven packages that it is made of do not have the same version. The message lists those that differ. Install one version of all of them.',
   },
 }) {}
 
 const API = '@heddle/api'
 /** With the API, these are the packages whose internal modules the SDK imports. They import those of the API. */
-const PARTS = ['core', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node'].map((name) => `@heddle/${name}`)
+const PARTS = ['client', 'core', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node'].map((name) => `@heddle/${name}`)
 
 interface InstalledPackage {
   readonly name: string
@@ -35,7 +35,7 @@ function find(manifest: string, from: string): InstalledPackage | undefined {
 }
 
 /**
- * Checks that the SDK, the six packages that it imports, and the API that each of them imports have one version. Other copies, such
+ * Checks that the SDK, the seven packages that it imports, and the API that each of them imports have one version. Other copies, such
  * as the API that a plugin brings, are not looked at.
  *
  * @throws InstallError INSTALL_MIXED_VERSIONS

@@ -1,8 +1,10 @@
 // An application that never closes its gateway. It writes a key. With `listen`, it then writes it again and prints all events.
-import { connect } from '@heddle/fabric/client'
+
+import { connect } from '@heddle/client'
+import { networkFile } from '@heddle/sdk'
 
 const [file = '', key = '', ...flags] = process.argv.slice(2)
-const gateway = await connect(file, { organization: 'Org1', session: flags.includes('session') })
+const gateway = await connect(networkFile(file), { organization: 'Org1', session: flags.includes('session') })
 const channel = gateway.channel('main')
 const write = () => channel.contract('kv').submit('put', key, 'value')
 await write()

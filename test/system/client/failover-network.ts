@@ -1,8 +1,8 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type ConnectOptions, connect } from '@heddle/fabric/client'
-import { type Gateway, loadConfigFile, prepareNetwork, startNetwork } from '@heddle/sdk'
+import { type ConnectOptions, connect } from '@heddle/client'
+import { type Gateway, loadConfigFile, networkFile, prepareNetwork, startNetwork } from '@heddle/sdk'
 import { TcpProxy } from '@heddle/testkit'
 import type { Child } from '../../../packages/testkit/src/child.ts'
 import { eventually } from '../support/eventually.ts'
@@ -65,7 +65,7 @@ export class FailoverNetwork extends NodeProcesses {
 
   /** Returns a gateway of Org1, unless the options say otherwise. It is closed with the network at the latest. */
   async connect(options: ConnectOptions = {}): Promise<Gateway> {
-    const gateway = await connect(this.clientFile, { organization: 'Org1', ...options })
+    const gateway = await connect(networkFile(this.clientFile), { organization: 'Org1', ...options })
     this.gateways.push(gateway)
     return gateway
   }

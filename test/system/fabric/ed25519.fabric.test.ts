@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { connect } from '@heddle/fabric/client'
+import { connect } from '@heddle/client'
 import { expect, it, onTestFinished } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import { CHANNEL, type NodeLayout } from './layout.ts'

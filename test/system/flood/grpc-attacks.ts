@@ -1,9 +1,8 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type IncomingHttpHeaders } from 'node:http2'
 import { ChaincodeEventsRequest, DiscoveryRequest } from '@heddle/api/model'
+import { MAX_BATCH_RECORDS, MAX_RECORD_BYTES, ResponseBatch, SESSION } from '@heddle/client/protocol'
 import { field, firstField, gatewayRequest, readEndorsement, seek, signed } from '../../../bench/gateway/transaction-bytes.ts'
 import { FrameReader, frame } from '../../../packages/fabric/src/grpc/frame-reader.ts'
-import { MAX_BATCH_RECORDS, MAX_RECORD_BYTES } from '../../../packages/fabric/src/grpc/limits.ts'
-import { ResponseBatch, SESSION } from '../../../packages/fabric/src/grpc/session-protocol.ts'
 import { batchesOf } from '../hostile-member/raw-session.ts'
 import {
   type Approach,

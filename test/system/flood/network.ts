@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { connect } from '@heddle/fabric/client'
-import { createNetwork, type Gateway, loadConfigFile, type Network, prepareNetwork, startNetwork } from '@heddle/sdk'
+import { connect } from '@heddle/client'
+import { createNetwork, type Gateway, loadConfigFile, type Network, networkFile, prepareNetwork, startNetwork } from '@heddle/sdk'
 import { freePorts } from '@heddle/testkit'
 import type { Mutant } from '@heddle/testkit/simulator'
 import { mutantProcess } from '../../../packages/testkit/sim/mutations.ts'
@@ -73,7 +73,7 @@ export class FloodNetwork extends NodeProcesses {
   }
 
   connectAs(user: 'client' | 'stolen'): Promise<Gateway> {
-    return connect(this.config, { organization: 'Victim', user })
+    return connect(networkFile(this.config), { organization: 'Victim', user })
   }
 
   /** Connects as the administrators of all organizations. */

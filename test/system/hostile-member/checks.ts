@@ -2,7 +2,7 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Config } from '@heddle/api/model'
-import { connect } from '@heddle/fabric/client'
+import { connect } from '@heddle/client'
 import { configEdits, startNetwork } from '@heddle/sdk'
 import { eventually } from '../support/halt.ts'
 import { type Arena, keyOf } from './attacker.ts'

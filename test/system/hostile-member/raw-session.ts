@@ -1,15 +1,15 @@
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2'
 import type { Input } from '@heddle/api/model'
-import { FrameReader, frame } from '../../../packages/fabric/src/grpc/frame-reader.ts'
-import { MAX_BATCH_RECORDS } from '../../../packages/fabric/src/grpc/limits.ts'
 import {
+  MAX_BATCH_RECORDS,
   RequestBatch,
   type RequestRecord,
   ResponseBatch,
   type ResponseRecord,
   SESSION,
   type SessionCall,
-} from '../../../packages/fabric/src/grpc/session-protocol.ts'
+} from '@heddle/client/protocol'
+import { FrameReader, frame } from '../../../packages/fabric/src/grpc/frame-reader.ts'
 
 export type RawCall = Input<SessionCall>
 export type RawRecord = Input<RequestRecord>

@@ -3,9 +3,16 @@
 import { once } from 'node:events'
 import type { ClientHttp2Session } from 'node:http2'
 import { CommitStatusRequest, EvaluateRequest, SignedCommitStatusRequest, SignedProposal } from '@heddle/api/model'
+import {
+  IdentityProof,
+  MAX_BATCH_BYTES,
+  MAX_BATCH_RECORDS,
+  PROVE_IDENTITY,
+  proofMessage,
+  RequestBatch,
+} from '@heddle/client/protocol'
 import { frame } from '../../../packages/fabric/src/grpc/frame-reader.ts'
-import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MIN_COUNTED_BYTES } from '../../../packages/fabric/src/grpc/limits.ts'
-import { IdentityProof, PROVE_IDENTITY, proofMessage, RequestBatch } from '../../../packages/fabric/src/grpc/session-protocol.ts'
+import { MIN_COUNTED_BYTES } from '../../../packages/fabric/src/grpc/limits.ts'
 import { mutate } from '../../../packages/sdk/test/fuzz/mutate.ts'
 import { Seeded } from '../../../packages/sdk/test/fuzz/seeded.ts'
 import { eventually } from '../support/halt.ts'

@@ -22,8 +22,9 @@ export default {
   },
 }`
 
-const CLIENT = `import { connect } from '@heddle/fabric/client'
-const gateway = await connect('network.json')
+const CLIENT = `import { connect } from '@heddle/client'
+import { networkFile } from '@heddle/sdk'
+const gateway = await connect(networkFile('network.json'))
 await gateway.contract('engine').submit('record')
 console.log(Buffer.from(await gateway.contract('engine').evaluate('read')).toString())
 gateway.close()`

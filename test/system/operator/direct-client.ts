@@ -2,7 +2,8 @@
 import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Envelope } from '@heddle/api/model'
-import { connect, EnvelopeView, HeddleError } from '@heddle/sdk'
+import { createGateway } from '@heddle/client/host'
+import { EnvelopeView, HeddleError } from '@heddle/sdk'
 import { CHANNEL, type Node } from './layout.ts'
 import type { World } from './world.ts'
 
@@ -20,7 +21,7 @@ export async function unsentEnvelope({ gateways, layout }: World): Promise<Envel
   }
   const connection = Object.assign(Object.create(gateway), { endorse: gateway.endorse.bind(gateway), submit })
   const options = { channel: CHANNEL, timeouts: { endorse: ENDORSE_TIMEOUT_MS } }
-  const contract = connect(connection, layout.client(peer.organization), options).contract('notes')
+  const contract = createGateway(connection, layout.client(peer.organization), options).contract('notes')
   try {
     await (await contract.newProposal('put', randomUUID()).endorse()).submit()
   } catch (error) {

@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import { connect, HeddleError } from '@heddle/sdk'
+import { createGateway } from '@heddle/client/host'
+import { HeddleError } from '@heddle/sdk'
 import { eventually, Halt } from '../support/halt.ts'
 import { CHANNEL, MEMBERS, type Node } from './layout.ts'
 import type { World } from './world.ts'
@@ -35,7 +36,7 @@ export class Load {
   async attempt({ name, peer, organization }: Node, target: Target, timeout = STEP_TIMEOUT_MS): Promise<string | undefined> {
     if (peer === undefined) return `${name} is down`
     const timeouts = { endorse: timeout, submit: timeout, commitStatus: timeout }
-    const gateway = connect(peer.host.gateway, this.world.layout.client(organization), { channel: CHANNEL, timeouts })
+    const gateway = createGateway(peer.host.gateway, this.world.layout.client(organization), { channel: CHANNEL, timeouts })
     try {
       const [contract, key] = [gateway.contract(target.chaincode), `k${++this.keys}`]
       const proposal = target.collection

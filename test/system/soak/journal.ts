@@ -1,5 +1,5 @@
+import { Status } from '@heddle/client/protocol'
 import { HeddleError, validationCodeName } from '@heddle/sdk'
-import { Status } from '../../../packages/fabric/src/grpc/status.ts'
 
 /** The gRPC statuses after which a client may send the same request again. */
 const RETRYABLE_STATUSES: readonly unknown[] = [Status.UNAVAILABLE, Status.DEADLINE_EXCEEDED, Status.RESOURCE_EXHAUSTED]

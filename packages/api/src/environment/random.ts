@@ -1,4 +1,4 @@
-import { createHash, randomFillSync } from 'node:crypto'
+import { sha256 } from '../model/sha256.ts'
 import type { Random } from '../ports/random.ts'
 
 /** Random bytes are fetched in batches of this size, because a separate call for 24 bytes costs 4 microseconds. */
@@ -7,13 +7,13 @@ const POOL_BYTES = 4096
 /** Random numbers from the operating system, suitable for keys and nonces. */
 class SystemRandom implements Random {
   /** Hidden from `inspect`, so that logging a client does not reveal its next nonces. */
-  readonly #pool = Buffer.alloc(POOL_BYTES)
+  readonly #pool = new Uint8Array(POOL_BYTES)
   private used = POOL_BYTES
 
   bytes(length: number): Uint8Array {
-    if (length > POOL_BYTES / 4) return randomFillSync(new Uint8Array(length))
+    if (length > POOL_BYTES / 4) return fill(new Uint8Array(length))
     if (this.used + length > POOL_BYTES) {
-      randomFillSync(this.#pool)
+      fill(this.#pool)
       this.used = 0
     }
     const bytes = new Uint8Array(this.#pool.subarray(this.used, this.used + length))
@@ -41,7 +41,7 @@ class SystemRandom implements Random {
 class SeededRandom implements Random {
   readonly #key: Uint8Array
   private counter = 0
-  private block = new Uint8Array(0)
+  private block: Uint8Array = new Uint8Array(0)
   private used = 0
 
   constructor(key: Uint8Array) {
@@ -65,15 +65,21 @@ class SeededRandom implements Random {
   }
 
   fork(label: string): Random {
-    return new SeededRandom(createHash('sha256').update(this.#key).update('\0fork\0').update(label).digest())
+    return new SeededRandom(sha256(this.#key, Buffer.from(`\0fork\0${label}`)))
   }
 
   private next(): void {
     const counter = Buffer.alloc(8)
     counter.writeBigUInt64BE(BigInt(this.counter++))
-    this.block = new Uint8Array(createHash('sha256').update(this.#key).update(counter).digest())
+    this.block = sha256(this.#key, counter)
     this.used = 0
   }
+}
+
+/** Web Crypto fills at most 64 KiB in one call. */
+function fill(bytes: Uint8Array<ArrayBuffer>): Uint8Array {
+  for (let at = 0; at < bytes.length; at += 65_536) crypto.getRandomValues(bytes.subarray(at, at + 65_536))
+  return bytes
 }
 
 /** Converts 53 random bits to a number in [0, 1). */
@@ -89,5 +95,5 @@ export function systemRandom(): Random {
 
 /** Returns a generator that produces the same stream on every machine for the same seed. */
 export function seededRandom(seed: string | number): Random {
-  return new SeededRandom(createHash('sha256').update('heddle random\0').update(`${seed}`).digest())
+  return new SeededRandom(sha256(Buffer.from(`heddle random\0${seed}`)))
 }

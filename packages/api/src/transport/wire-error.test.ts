@@ -1,4 +1,4 @@
-import { EndorseError, refusalOf } from '@heddle/core/internal/client/errors'
+import { EndorseError, refusalOf } from '@heddle/client/internal/gateway/errors'
 import { expect, it } from 'vitest'
 import { decodeError, encodeError } from './wire-error.ts'
 

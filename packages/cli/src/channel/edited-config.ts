@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import process from 'node:process'
 import { text as readText } from 'node:stream/consumers'
 import { type Config, ConfigSignature } from '@heddle/api/model'
-import { findOrganization } from '@heddle/fabric/grpc-client'
 import { ConfigUpdateError, configEdits, loadConfigFile, type NetworkConfig, readBundle } from '@heddle/sdk'
 import {
   checkBundles,
   DataFolder,
+  findOrganization,
   hasPrivateKey,
   type NodeLists,
   readChannelConfig,

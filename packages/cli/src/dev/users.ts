@@ -1,4 +1,4 @@
-import { findOrganization } from '@heddle/fabric/grpc-client'
+import { findOrganization } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { testOrganization } from './test-network.ts'
 

@@ -7,7 +7,7 @@ import { CLI_FOLDER, CLI_MANIFEST, jsonText } from '../packages/manifest.ts'
 import { heddlePackages, type PackageSource, packageSource } from '../packages/specifiers.ts'
 import { COMPILER_PACKAGES, TSCONFIG, writeFiles } from '../plugin/package-files.ts'
 
-const STARTER_PACKAGES = ['@heddle/cli', '@heddle/contract', '@heddle/fabric', '@heddle/sdk']
+const STARTER_PACKAGES = ['@heddle/cli', '@heddle/client', '@heddle/contract', '@heddle/fabric', '@heddle/sdk']
 const SOURCES = ['src/contract.ts', 'src/client.ts', 'test/contract.ts']
 
 const readme = (manager: string): string => `# assets

@@ -1,6 +1,7 @@
 import { BroadcastResponse } from '@heddle/api/model'
 import { serverNameOf } from '@heddle/api/utilities'
-import { GrpcConnection, nodeIdentityCheck, type UserTls } from '@heddle/fabric/grpc-client'
+import { GrpcConnection } from '@heddle/fabric/grpc-client'
+import { nodeIdentityCheck, type UserTls } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { BROADCAST_TIMEOUT_MS, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import { printable } from '../output.ts'

@@ -1,18 +1,10 @@
 import type * as grpc from '@grpc/grpc-js'
 import type { IdentityProvider } from '@heddle/api'
 import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedProposal } from '@heddle/api/model'
-import {
-  ConnectError,
-  certificateIn,
-  exactCodeOf,
-  GrpcChannel,
-  isRefusal,
-  mspFolderOf,
-  peerOf,
-  signerIn,
-  tlsRootIn,
-} from '@heddle/fabric/grpc-client'
+import { ConnectError } from '@heddle/client'
+import { exactCodeOf, GrpcChannel, isRefusal } from '@heddle/client/host'
 import { loadConfigFile, type NetworkConfig, type Signer, validationCodeName } from '@heddle/sdk'
+import { certificateIn, mspFolderOf, peerOf, signerIn, tlsRootIn } from '@heddle/sdk/host'
 import {
   CommitError,
   CommitStatusError,

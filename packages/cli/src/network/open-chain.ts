@@ -1,5 +1,5 @@
-import { userTls } from '@heddle/fabric/grpc-client'
 import { loadConfigFile } from '@heddle/sdk'
+import { userTls } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import type { Chain } from './chain.ts'
 import { type ClientOptions, connectTo, signerOf } from './client.ts'

@@ -1,8 +1,7 @@
 // Where the orderers of a channel serve clients.
 
-import { reachableAddress, type UserTls } from '@heddle/fabric/grpc-client'
 import type { ChannelConfig, NetworkConfig } from '@heddle/sdk'
-import { parseAddress } from '@heddle/sdk/host'
+import { parseAddress, reachableAddress, type UserTls } from '@heddle/sdk/host'
 import { mspOf } from '../channel/channel-members.ts'
 import { CommandError } from '../errors.ts'
 import type { OrdererService } from './broadcast-call.ts'

@@ -1,8 +1,8 @@
 // How the options of a command select an organization and a channel from network.yaml.
 
-import { findOrganization, hasUser, hasUsers } from '@heddle/fabric/grpc-client'
 import type { NetworkConfig } from '@heddle/sdk'
 import type { OrganizationKind } from '@heddle/sdk/host'
+import { findOrganization, hasUser, hasUsers } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 
 /** An organization in network.yaml, with its nodes of one kind. One that runs peers and orderers appears twice. */

@@ -17,7 +17,7 @@ const NEEDLESS_SCRIPTS: Readonly<Record<string, readonly string[]>> = {
   // Fabric's client depends on it, but the CLI never loads it.
   pkcs11js: ['@heddle/cli'],
   // Its script only prints advice.
-  protobufjs: ['@heddle/cli', '@heddle/fabric'],
+  protobufjs: Object.keys(PACKAGES),
 }
 
 // npm asks the registry in advance even for a package that an archive will provide. It would retry any valid URL for minutes.

@@ -1,4 +1,5 @@
-import { ADDRESS, COUNT, FILE, NAMES, plugin, type Schema, withDefault } from './schema-parts.ts'
+import { type Schema } from '@heddle/api/internal/config/check-shape'
+import { ADDRESS, COUNT, FILE, NAMES, plugin, withDefault } from './schema-parts.ts'
 
 const SERVER: Schema = {
   description: 'An external chaincode server to use instead of code, as host:port or a full definition.',

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs'
 import { PolicyError } from '@heddle/api/internal/channel/errors'
+import { checkShape, type Problem, pathText } from '@heddle/api/internal/config/check-shape'
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import type { ApplicationPolicy, CollectionConfigPackage, SignaturePolicy, StaticCollectionConfig } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
 import { parseSignaturePolicy } from '../channel/policy/policy-text.ts'
 import { COLLECTIONS_SCHEMA } from './chaincode-schema.ts'
-import { checkShape, type Problem, pathText } from './check-shape.ts'
 
 /** A private data collection, in the form of an entry of Fabric's collections_config.json. */
 export interface CollectionDefinition {

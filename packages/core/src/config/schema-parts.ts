@@ -1,33 +1,7 @@
 // The schema type, and the parts that the sections of the network schema share.
 
+import type { Schema } from '@heddle/api/internal/config/check-shape'
 import { DEFAULTS } from './defaults.ts'
-
-/** The subset of JSON Schema used to describe a network. */
-export interface Schema {
-  readonly type?: 'object' | 'array' | 'string' | 'integer' | 'number' | 'boolean'
-  readonly description?: string
-  readonly default?: unknown
-  readonly enum?: readonly unknown[]
-  readonly properties?: Readonly<Record<string, Schema>>
-  readonly additionalProperties?: Schema | false
-  /** Applies to every key of a map. */
-  readonly propertyNames?: Schema
-  readonly required?: readonly string[]
-  readonly items?: Schema
-  readonly minItems?: number
-  readonly uniqueItems?: boolean
-  readonly minimum?: number
-  readonly maximum?: number
-  readonly minLength?: number
-  readonly maxLength?: number
-  readonly pattern?: string
-  /** What to write instead of a value that does not match the pattern. Omitted from the editor schema. */
-  readonly patternAdvice?: string
-  /** The first alternative whose `type` matches the value applies. */
-  readonly anyOf?: readonly Schema[]
-  /** A value that only code can supply, such as a function or a plugin object. Omitted from the editor schema. */
-  readonly code?: true
-}
 
 type DefaultPath = keyof typeof DEFAULTS
 

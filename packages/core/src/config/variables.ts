@@ -1,13 +1,9 @@
-// Environment variables in configuration values, with the syntax of Compose files (compose-spec, "Interpolation").
-
-import type { Problem } from './check-shape.ts'
+import type { Problem } from '@heddle/api/internal/config/check-shape'
+import { expandText, type Variables } from '@heddle/api/internal/config/variables'
 import { PLUGIN_OPTIONS } from './schema-parts.ts'
 
 type Fields = Readonly<Record<string, unknown>>
-type Variables = Readonly<Record<string, string | undefined>>
 
-/** An escaped reference, a reference with its name, operator and argument, or the start of a malformed one. */
-const REFERENCE = /\$\$\{|\$\{([A-Za-z_]\w*)(?:(:?[-?])((?:(?!\$\{)[^}])*))?\}|\$\{[A-Za-z_]/g
 const NUMBER = /^-?\d+(\.\d+)?$/
 
 /**
@@ -58,28 +54,6 @@ export function expandVariables<T>(
     return entries.every(([name, each]) => Object.is(each, item[name])) ? item : Object.fromEntries(entries)
   }
   return { value: visit(value, [schema], []) as T, problems }
-}
-
-/** Returns the names of the variables that a text refers to. */
-export function variablesIn(text: string): string[] {
-  return [...text.matchAll(REFERENCE)].flatMap(([, name]) => name ?? [])
-}
-
-function expandText(text: string, variables: Variables, report: (message: string) => void): string {
-  return text.replace(REFERENCE, (match, name?: string, operator = '', argument = '') => {
-    if (match === '$${') return '${'
-    if (name === undefined) {
-      report('has a malformed variable; write ${NAME}, ${NAME:-default} or ${NAME:?message}, or $${ for the text ${')
-      return match
-    }
-    const value = Object.hasOwn(variables, name) ? variables[name] : undefined
-    if (value !== undefined && (value !== '' || !operator.startsWith(':'))) return value
-    if (!operator.endsWith('-'))
-      report(
-        `needs the environment variable ${name}, which is ${value === '' ? 'empty' : 'not set'}${argument && `: ${argument}`}`,
-      )
-    return argument
-  })
 }
 
 /** Returns a JSON Schema and those that it includes through local `$ref`s and the given keywords. */

@@ -1,5 +1,5 @@
 import type { ProposalResponse } from '@heddle/api/model'
-import type { BroadcastEndpoint } from '../client/orderers/broadcast-endpoint.ts'
+import type { BroadcastEndpoint } from '../broadcast/broadcast-endpoint.ts'
 import type { ParsedProposal } from '../flow/endorse/proposal.ts'
 import type { PeerState } from './peer-state.ts'
 

@@ -26,8 +26,8 @@ import {
   privateKeyFingerprint,
   tlsAuthoritiesOf,
 } from '@heddle/sdk/host'
+import { hasUsers } from '../../../sdk/src/clients/peers-and-users.ts'
 import { CONNECT_TIMEOUT_MS } from '../bridge/limits.ts'
-import { hasUsers } from '../client/network-files.ts'
 import { AdoptionError } from '../errors.ts'
 import { type KeyPair } from '../tls/certificate-files.ts'
 import { type AdoptedCredentials, checkMember, readIdentity, readKeyPair, readUser } from './credentials.ts'

@@ -3,11 +3,11 @@ import { checkServerIdentity } from 'node:tls'
 import { sha256 } from '@heddle/api/model'
 import { TransportError } from '@heddle/api/transport'
 import { FairPool, type Logger, scaledToMemory, serverNameOf } from '@heddle/api/utilities'
+import { IDENTIFY, Status } from '@heddle/client/protocol'
 import type { ChannelConfig } from '@heddle/sdk'
 import { keyFingerprint, parseAddress, type SharedChannel, tlsAuthoritiesOf } from '@heddle/sdk/host'
 import { GrpcConnection } from '../grpc/client-connection.ts'
-import { IDENTIFY } from '../grpc/method.ts'
-import { GrpcStatus, Status } from '../grpc/status.ts'
+import { GrpcStatus } from '../grpc/status.ts'
 import { type ServerTls } from '../tls/listener-tls.ts'
 import {
   CONNECT_TIMEOUT_MS,

@@ -21,10 +21,11 @@ import {
 } from '@heddle/api/model'
 import { TransportError } from '@heddle/api/transport'
 import { messageOf } from '@heddle/api/utilities'
+import { Status } from '@heddle/client/protocol'
 import type { PrivateWriteSet } from '@heddle/core'
 import { ChaincodeError, OrderError, type Signer } from '@heddle/sdk'
 import { type ForeignNode, type PeerState, signedEnvelope, type WriteSetDigest } from '@heddle/sdk/host'
-import { GrpcStatus, Status } from '../grpc/status.ts'
+import { GrpcStatus } from '../grpc/status.ts'
 import { type NodeConnection } from './connections.ts'
 import { MAX_PULLED_SETS, MAX_STATUS_BYTES, REQUEST_TIMEOUT_MS } from './limits.ts'
 

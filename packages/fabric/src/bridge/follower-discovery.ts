@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { Endorsement, HeddleError, SerializedIdentity, SignedProposal, transactionId } from '@heddle/api/model'
+import { Status } from '@heddle/client/protocol'
 import { type BridgeHost, encodeProposal, formatAddress, type LedgerNode, nodesOf, type SharedChannel } from '@heddle/sdk/host'
-import { Status } from '../grpc/status.ts'
 import { Connections, type Target, targetOf } from './connections.ts'
 import { FabricNode } from './fabric-node.ts'
 import { FoundNodes, firstContacts, foundNode } from './found-nodes.ts'

@@ -1,11 +1,11 @@
 import type { ChaincodeInstance, LedgerAccess } from '@heddle/api/chaincode-runtime'
 import { ChaincodeID, ChaincodeMessage, Response, ChaincodeMessageType as Type } from '@heddle/api/model'
 import { manualClock, seededRandom, silentLogger } from '@heddle/api/utilities'
+import { Status } from '@heddle/client/protocol'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { invocation } from '../../../testkit/src/chaincode-runtime-conformance/harness.ts'
 import { GrpcClientStream } from '../grpc/client-stream.ts'
 import type { GrpcStatus } from '../grpc/status.ts'
-import { Status } from '../grpc/status.ts'
 import { ExternalRuntime } from './external-runtime.ts'
 
 const LISTEN = '127.0.0.1:0'

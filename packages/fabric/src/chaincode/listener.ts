@@ -1,10 +1,11 @@
 import { ChaincodeError, type ChaincodeListener } from '@heddle/api/chaincode-runtime'
 import type { Clock, Logger } from '@heddle/api/utilities'
 import { ChaincodeHandler } from '@heddle/chaincode-node'
+import { Status } from '@heddle/client/protocol'
 import { isLoopbackAddress, parseAddress } from '@heddle/sdk/host'
 import type { Methods, StreamCall, StreamReceiver } from '../grpc/method.ts'
 import { GrpcServer } from '../grpc/server.ts'
-import { GrpcStatus, Status } from '../grpc/status.ts'
+import { GrpcStatus } from '../grpc/status.ts'
 import { type ChaincodeLimits, REGISTRATION_TIMEOUT_MS } from './limits.ts'
 import type { HandlerOwner } from './registered-chaincode.ts'
 

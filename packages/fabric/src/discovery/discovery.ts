@@ -13,10 +13,11 @@ import {
   sha256,
 } from '@heddle/api/model'
 import { FairPool, type Tenant } from '@heddle/api/utilities'
+import { Status } from '@heddle/client/protocol'
 import { HeddleError } from '@heddle/sdk'
 import type { PeerApi } from '@heddle/sdk/host'
 import type { Call, Methods } from '../grpc/method.ts'
-import { GrpcStatus, Status } from '../grpc/status.ts'
+import { GrpcStatus } from '../grpc/status.ts'
 import { decoding, invalid } from '../services/decoding.ts'
 import { lengthDelimited } from '../services/length-delimited.ts'
 import {

@@ -1,10 +1,10 @@
 import { silentLogger } from '@heddle/api/utilities'
+import { Status } from '@heddle/client/protocol'
 import { CertificateAuthority, systemClock, systemRandom } from '@heddle/sdk'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { withCurveParameters } from '../../../identity-x509/test/support/identity/hand-made.fixture.ts'
 import { GrpcConnection } from './client-connection.ts'
 import { GrpcServer } from './server.ts'
-import { Status } from './status.ts'
 
 const authority = CertificateAuthority.createRoot({ commonName: 'tlsca' }, { clock: systemClock, random: systemRandom() })
 const { privateKey, certificate } = authority.issueTls('peer', ['localhost'])

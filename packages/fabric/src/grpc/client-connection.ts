@@ -4,13 +4,13 @@ import net from 'node:net'
 import { addAbortSignal, Readable } from 'node:stream'
 import type { ConnectionOptions, TLSSocket } from 'node:tls'
 import type { Lease } from '@heddle/api/utilities'
+import { IDENTIFY, Status } from '@heddle/client/protocol'
 import { connectScreened } from '@heddle/identity-x509/tls'
 import { formatAddress } from '@heddle/sdk/host'
 import type { Address } from '@heddle/sdk/types'
 import { GrpcClientStream, SESSION_OPTIONS } from './client-stream.ts'
 import { CONNECTION_WINDOW_BYTES, DEFAULT_LIMITS, MIN_COUNTED_BYTES } from './limits.ts'
-import { IDENTIFY } from './method.ts'
-import { GrpcStatus, Status } from './status.ts'
+import { GrpcStatus } from './status.ts'
 
 /** Either end of a bidirectional call. */
 export interface DuplexCall {

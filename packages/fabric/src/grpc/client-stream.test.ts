@@ -1,10 +1,11 @@
 import { once } from 'node:events'
 import { createServer as createHttp2Server, type Http2Server, type ServerHttp2Stream } from 'node:http2'
 import { type AddressInfo, createServer, type Server } from 'node:net'
+import { Status } from '@heddle/client/protocol'
 import { afterEach, describe, expect, it } from 'vitest'
 import { GrpcClientStream } from './client-stream.ts'
 import { frame } from './frame-reader.ts'
-import { type GrpcStatus, Status } from './status.ts'
+import { type GrpcStatus } from './status.ts'
 
 const EMPTY_SETTINGS = Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0])
 

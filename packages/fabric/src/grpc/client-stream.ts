@@ -1,8 +1,9 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants, type IncomingHttpHeaders } from 'node:http2'
 import { serverNameOf } from '@heddle/api/utilities'
+import { STREAM_WINDOW_BYTES, Status } from '@heddle/client/protocol'
 import { FrameReader, frame } from './frame-reader.ts'
-import { CONNECTION_WINDOW_BYTES, MAX_HEADER_BYTES, SESSION_MEMORY_MB, STREAM_WINDOW_BYTES } from './limits.ts'
-import { GrpcStatus, Status } from './status.ts'
+import { CONNECTION_WINDOW_BYTES, MAX_HEADER_BYTES, SESSION_MEMORY_MB } from './limits.ts'
+import { GrpcStatus } from './status.ts'
 
 /** The address and TLS settings of a server. Keys and certificates are in PEM. */
 export interface ClientTarget {

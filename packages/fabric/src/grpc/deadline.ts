@@ -1,5 +1,6 @@
 import { MAX_TIMER_MS } from '@heddle/api/utilities'
-import { GrpcStatus, Status } from './status.ts'
+import { Status } from '@heddle/client/protocol'
+import { GrpcStatus } from './status.ts'
 
 /** The length of each `grpc-timeout` unit, in milliseconds. */
 const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 }

@@ -1,5 +1,6 @@
 import type { Writable } from 'node:stream'
-import { GrpcStatus, Status } from './status.ts'
+import { Status } from '@heddle/client/protocol'
+import { GrpcStatus } from './status.ts'
 
 /** The size of the message prefix: a compression flag and a big-endian length. */
 const PREFIX_BYTES = 5

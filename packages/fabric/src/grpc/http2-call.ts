@@ -1,11 +1,12 @@
 import { constants, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
+import { ALLOW_CONFLICTS, EXACT_ERROR, MAX_BATCH_BYTES, STREAM_WINDOW_BYTES, Status } from '@heddle/client/protocol'
 import { timeoutOf } from './deadline.ts'
 import { FrameReader, frame, prefixFor } from './frame-reader.ts'
-import { HALF_CLOSE_LINGER_MS, MAX_BATCH_BYTES, STREAM_WINDOW_BYTES } from './limits.ts'
-import { ALLOW_CONFLICTS, type Method, type StreamReceiver } from './method.ts'
+import { HALF_CLOSE_LINGER_MS } from './limits.ts'
+import { type Method, type StreamReceiver } from './method.ts'
 import { type CallContext, type FinalStatus, ServerCall } from './server-call.ts'
 import { ServerSession, type SessionStream } from './server-session.ts'
-import { EXACT_ERROR, encodeMessage, GrpcStatus, Status } from './status.ts'
+import { encodeMessage, GrpcStatus } from './status.ts'
 
 const CONTENT_TYPE = 'application/grpc'
 const { NGHTTP2_NO_ERROR, NGHTTP2_CANCEL } = constants

@@ -50,27 +50,11 @@ export const MIN_COUNTED_BYTES = 16 * 1024
 /** The memory for calls that have failed or ended, but that stay open because their client does not read. It holds about 30,000. */
 export const MAX_UNREAD_STATUS_BYTES = 256 * 1024 * 1024
 
-/**
- * The most of one call that a session sends at a time, so that a large call delays the others only briefly. A client makes an ordinary call
- * for a larger request, and a server splits a larger response.
- */
-export const MAX_RECORD_BYTES = 64 * 1024
-
-/** The size and the number of records of a batch that a session accepts. After this many records, it waits for the caller's turn. */
-export const MAX_BATCH_BYTES = 4 * MAX_RECORD_BYTES
-export const MAX_BATCH_RECORDS = 256
-
 /** The size of a follow-up together with both paths, which wait outside the memory limits. A status request needs about a tenth of it. */
 export const MAX_FOLLOW_UP_BYTES = 1024
 
 /** The scheduler charges the opening of a call like this many bytes, a quarter of a request. */
 export const BYTES_PER_OPENING = 8 * 1024
-
-/** The HTTP/2 stream window: how much the remote side may send before it is read. */
-export const STREAM_WINDOW_BYTES = 1024 * 1024
-
-/** How often something is sent on a quiet connection or stream. Load balancers commonly end those after 60 s, and some after 30 s. */
-export const HEARTBEAT_INTERVAL_MS = 20_000
 
 /** The HTTP/2 connection window, large enough not to throttle big blocks. */
 export const CONNECTION_WINDOW_BYTES = 8 * 1024 * 1024

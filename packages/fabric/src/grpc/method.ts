@@ -1,12 +1,6 @@
 import type { Reservation, Tenant } from '@heddle/api/utilities'
 import type { Cancellation } from '@heddle/sdk/host'
 
-/** With this header, the gateway neither holds a proposal nor holds others for its sake. Its value is ignored. */
-export const ALLOW_CONFLICTS = 'heddle-allow-conflicts'
-
-/** A node answers this method with an empty message if it also serves Heddle's transport on the same port. */
-export const IDENTIFY = '/heddle.Node/Identify'
-
 /** What the calls of one session share. */
 export interface SessionState {
   /** Random bytes that the client has received, and that no other session has. */
@@ -110,7 +104,7 @@ export interface StreamMethod {
   open(call: StreamCall): StreamReceiver
 }
 
-/** A stream that carries calls of unary methods, as session-protocol.ts describes. */
+/** A stream that carries calls of unary methods, as the client's protocol/session.ts describes. */
 export interface SessionMethod extends Pick<StreamMethod, 'concurrency' | 'setting'> {
   readonly kind: 'session'
   /** By path. A method that the server also serves directly has one concurrency limit for both ways. */

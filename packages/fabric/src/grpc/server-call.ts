@@ -8,11 +8,12 @@ import type {
   Reservation,
   Tenant,
 } from '@heddle/api/utilities'
+import { SHED, Status } from '@heddle/client/protocol'
 import { Cancellation, requestScheduler } from '@heddle/sdk/host'
 import { type Caller, type CallLimiter, isIdentified } from './call-limiter.ts'
 import { MIN_COUNTED_BYTES, type ServerLimits } from './limits.ts'
 import type { Call, Method, UnaryMethod } from './method.ts'
-import { GrpcStatus, SHED, Status } from './status.ts'
+import { GrpcStatus } from './status.ts'
 
 /** What a call needs from its server and connection. */
 export interface CallContext {

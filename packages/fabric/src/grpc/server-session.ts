@@ -1,19 +1,22 @@
 import { randomBytes } from 'node:crypto'
 import { decoded, type Input, requestDecodeLimits } from '@heddle/api/model'
 import { MAX_TIMER_MS } from '@heddle/api/utilities'
-import { checkMessageSize } from './frame-reader.ts'
 import {
-  BYTES_PER_OPENING,
   MAX_BATCH_BYTES,
   MAX_BATCH_RECORDS,
-  MAX_FOLLOW_UP_BYTES,
   MAX_RECORD_BYTES,
-  MIN_COUNTED_BYTES,
-} from './limits.ts'
+  RequestBatch,
+  type RequestRecord,
+  ResponseBatch,
+  type ResponseRecord,
+  type SessionCall,
+  Status,
+} from '@heddle/client/protocol'
+import { checkMessageSize } from './frame-reader.ts'
+import { BYTES_PER_OPENING, MAX_FOLLOW_UP_BYTES, MIN_COUNTED_BYTES } from './limits.ts'
 import type { SessionMethod, SessionState, StreamCall, StreamReceiver, UnaryMethod } from './method.ts'
 import { type CallContext, type FinalStatus, ServerCall } from './server-call.ts'
-import { RequestBatch, type RequestRecord, ResponseBatch, type ResponseRecord, type SessionCall } from './session-protocol.ts'
-import { GrpcStatus, MAX_MESSAGE_LENGTH, Status, unknownMethod } from './status.ts'
+import { GrpcStatus, MAX_MESSAGE_LENGTH, unknownMethod } from './status.ts'
 
 const NONCE_BYTES = 32
 const BATCH_LIMITS = { ...requestDecodeLimits, maxElements: MAX_BATCH_RECORDS }

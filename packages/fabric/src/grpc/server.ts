@@ -20,6 +20,7 @@ import {
   RequestBudget,
   scaledToMemory,
 } from '@heddle/api/utilities'
+import { STREAM_WINDOW_BYTES, Status } from '@heddle/client/protocol'
 import { createScreenedServer } from '@heddle/identity-x509/tls'
 import { type BridgeHost, countRefusal } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
@@ -38,12 +39,11 @@ import {
   SESSION_MEMORY_MB,
   type ServerLimits,
   SHUTDOWN_LINGER_MS,
-  STREAM_WINDOW_BYTES,
 } from './limits.ts'
 import type { Method, Methods } from './method.ts'
 import { plainStream } from './plain-stream.ts'
 import { type CallContext, overLimitStatus, type ServerCall } from './server-call.ts'
-import { encodeMessage, GrpcStatus, Status, unknownMethod } from './status.ts'
+import { encodeMessage, GrpcStatus, unknownMethod } from './status.ts'
 
 export interface GrpcServerOptions {
   readonly host: string

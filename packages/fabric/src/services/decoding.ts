@@ -1,5 +1,6 @@
 import { DecodeError } from '@heddle/api/model'
-import { GrpcStatus, Status } from '../grpc/status.ts'
+import { Status } from '@heddle/client/protocol'
+import { GrpcStatus } from '../grpc/status.ts'
 
 /**
  * Decodes client input.

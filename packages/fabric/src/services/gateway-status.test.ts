@@ -1,6 +1,6 @@
+import { Status } from '@heddle/client/protocol'
 import { EndorseError } from '@heddle/sdk'
 import { expect, it } from 'vitest'
-import { Status } from '../grpc/status.ts'
 import { endorseStatus } from './gateway-status.ts'
 import type { ProposalFacts } from './proposal-facts.ts'
 

@@ -2,9 +2,10 @@
 // Heddle's own explanation follows the phrase, or is in the details. Any error that is not expected here is returned unchanged.
 
 import { ErrorDetail as DetailMessage, Status as FabricStatus, RpcStatus } from '@heddle/api/model'
+import { DETAIL_TYPE, Status } from '@heddle/client/protocol'
 import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, HeddleError, SubmitError } from '@heddle/sdk'
 import type { ErrorDetail } from '@heddle/sdk/types'
-import { GrpcStatus, MAX_MESSAGE_LENGTH, Status } from '../grpc/status.ts'
+import { GrpcStatus, MAX_MESSAGE_LENGTH } from '../grpc/status.ts'
 import { broadcastStatus } from './broadcast.ts'
 import { fabricMessage, isOverload, isRejection, isSimulationFailure, lacksChaincode } from './endorser-phrases.ts'
 import { MAX_DETAILS_BYTES } from './limits.ts'
@@ -12,9 +13,6 @@ import type { ProposalFacts } from './proposal-facts.ts'
 
 /** Returns the `host:port` of a node. */
 export type AddressOf = (node: string) => string
-
-/** The type URL of the detail message in a google.protobuf.Any. */
-export const DETAIL_TYPE = 'type.googleapis.com/gateway.ErrorDetail'
 
 const SEE_DETAILS = 'see attached details for more info'
 const NO_OWN_ENDORSERS = "no endorsers found in the gateway's organization; retry specifying"

@@ -14,12 +14,19 @@ import {
   SubmitRequest,
   SubmitResponse,
 } from '@heddle/api/model'
+import {
+  EventsProgress,
+  HEARTBEAT_INTERVAL_MS,
+  IdentityProof,
+  PROVE_IDENTITY,
+  proofMessage,
+  SESSION,
+  Status,
+} from '@heddle/client/protocol'
 import { systemClock } from '@heddle/sdk'
 import { Deadlines, type PeerApi, within } from '@heddle/sdk/host'
-import { HEARTBEAT_INTERVAL_MS } from '../grpc/limits.ts'
 import type { Call, Methods, StreamCall, UnaryMethod } from '../grpc/method.ts'
-import { EventsProgress, IdentityProof, PROVE_IDENTITY, proofMessage, SESSION } from '../grpc/session-protocol.ts'
-import { GrpcStatus, Status } from '../grpc/status.ts'
+import { GrpcStatus } from '../grpc/status.ts'
 import { decoding, invalid } from './decoding.ts'
 import { withExactError } from './exact-error.ts'
 import { type AddressOf, endorseStatus, evaluateStatus, readStatus, submitStatus } from './gateway-status.ts'

@@ -1,8 +1,9 @@
 import { QueryPendingSnapshotsResponse, SignedSnapshotRequest, SnapshotRequest } from '@heddle/api/model'
+import { Status } from '@heddle/client/protocol'
 import { HeddleError, SnapshotError } from '@heddle/sdk'
 import type { PeerApi, SnapshotAdministration } from '@heddle/sdk/host'
 import type { Method, Methods } from '../grpc/method.ts'
-import { GrpcStatus, Status } from '../grpc/status.ts'
+import { GrpcStatus } from '../grpc/status.ts'
 import { decoding, invalid } from './decoding.ts'
 import { MAX_CLOCK_SKEW_MS, SNAPSHOT_CONCURRENCY } from './limits.ts'
 

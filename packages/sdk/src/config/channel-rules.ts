@@ -1,4 +1,5 @@
 import { PolicyError } from '@heddle/api/internal/channel/errors'
+import type { Problem } from '@heddle/api/internal/config/check-shape'
 import { distance, suggestion } from '@heddle/api/internal/config/nearest'
 import { aclResources, isLegacyAclResource } from '@heddle/core/internal/channel/config/acls'
 import { isElementName } from '@heddle/core/internal/channel/config/names'
@@ -6,7 +7,6 @@ import { APPLICATION_POLICIES, CHANNEL_POLICIES } from '@heddle/core/internal/ch
 import { isImplicitMetaText, parseImplicitMetaPolicy } from '@heddle/core/internal/channel/policy/implicit-meta'
 import { parseSignaturePolicy } from '@heddle/core/internal/channel/policy/policy-text'
 import { unsatisfiableReasons } from '@heddle/core/internal/channel/policy/satisfiability'
-import type { Problem } from '@heddle/core/internal/config/check-shape'
 import type { ChannelMembers, NetworkConfig } from '@heddle/core/internal/config/definition'
 import { nodesOnChannel } from './channel-nodes.ts'
 

@@ -1,9 +1,9 @@
 // The configuration of one member of a consortium, which lists only that organization.
 
 import { readdirSync } from 'node:fs'
+import type { Problem } from '@heddle/api/internal/config/check-shape'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
 import { diskError } from '@heddle/api/internal/ports/disk-errors'
-import type { Problem } from '@heddle/core/internal/config/check-shape'
 import type { NetworkConfig, NetworkDefinition } from '@heddle/core/internal/config/definition'
 
 /**

@@ -1,9 +1,9 @@
 // The checks of relations between options, which the schema cannot express.
 
+import type { Problem } from '@heddle/api/internal/config/check-shape'
 import { suggestion } from '@heddle/api/internal/config/nearest'
 import { formatAddress } from '@heddle/api/internal/model/address'
 import { isElementName } from '@heddle/core/internal/channel/config/names'
-import type { Problem } from '@heddle/core/internal/config/check-shape'
 import type {
   Address,
   ChaincodeConfig,

@@ -1,5 +1,5 @@
+import type { Schema } from '@heddle/api/internal/config/check-shape'
 import type { OptionsSchema } from '@heddle/api/utilities'
-import type { Schema } from '@heddle/core/internal/config/schema-parts'
 import { NETWORK_SCHEMA } from './schema.ts'
 
 /** A configured plugin whose options are included in the editor schema. */

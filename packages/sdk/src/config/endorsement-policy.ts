@@ -1,6 +1,6 @@
 import { PolicyError } from '@heddle/api/internal/channel/errors'
+import type { Problem } from '@heddle/api/internal/config/check-shape'
 import { parseApplicationPolicy } from '@heddle/core/internal/channel/policy/application-policy'
-import type { Problem } from '@heddle/core/internal/config/check-shape'
 import { collectionProblems } from '@heddle/core/internal/config/collections'
 import type { ChaincodeConfig } from '@heddle/core/internal/config/definition'
 

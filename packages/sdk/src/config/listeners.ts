@@ -1,7 +1,7 @@
 // The advertised and listen addresses of a network's listeners.
 
+import type { Problem } from '@heddle/api/internal/config/check-shape'
 import { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/api/internal/model/address'
-import type { Problem } from '@heddle/core/internal/config/check-shape'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
 import type {
   Listener,

@@ -1,9 +1,9 @@
 import { isAbsolute, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Plugin, PluginKind } from '@heddle/api'
+import { checkShape, type Problem, pathText, pluginObject } from '@heddle/api/internal/config/check-shape'
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import { scaledToMemory } from '@heddle/api/utilities'
-import { checkShape, type Problem, pathText, pluginObject } from '@heddle/core/internal/config/check-shape'
 import { readCollectionsFile } from '@heddle/core/internal/config/collections'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
 import type {

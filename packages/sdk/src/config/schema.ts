@@ -1,3 +1,4 @@
+import { type Schema } from '@heddle/api/internal/config/check-shape'
 import { CHAINCODE_SCHEMA } from '@heddle/core/internal/config/chaincode-schema'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
 import {
@@ -11,7 +12,6 @@ import {
   NAMES,
   plugin,
   pluginChoice,
-  type Schema,
   withDefault,
 } from '@heddle/core/internal/config/schema-parts'
 

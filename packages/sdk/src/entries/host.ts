@@ -5,16 +5,36 @@
 
 import './version-check.ts'
 
+export { type HeaderSeed, signedEnvelope } from '@heddle/api/internal/channel/signed-envelope'
 export { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 export { type Deadline, Deadlines, type Expiring, within } from '@heddle/api/internal/concurrency/deadlines'
 export { type FailoverOptions, firstResponse } from '@heddle/api/internal/concurrency/first-response'
+export type { Schema } from '@heddle/api/internal/config/check-shape'
+export { checkShape, type Problem, pathText } from '@heddle/api/internal/config/check-shape'
 export { nearest } from '@heddle/api/internal/config/nearest'
+export { variablesIn } from '@heddle/api/internal/config/variables'
 export { DataFolder } from '@heddle/api/internal/files/data-folder'
 export { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/api/internal/model/address'
 export { hasPrivateKey } from '@heddle/api/internal/model/pem'
 export type { EventLoop, FairScheduler } from '@heddle/api/internal/transport/fair-scheduler'
 export { type ErrorEntry, errorCatalog } from '@heddle/api/model'
 export { countRefusal, decodeError, encodeError, requestScheduler } from '@heddle/api/transport'
+export { findOrganization } from '@heddle/client/internal/connect/names'
+export type {
+  CommitOutcome,
+  EventsCall,
+  PreparedTransaction,
+  ProposalCall,
+  StatusCall,
+  StepCall,
+  SubmitCall,
+} from '@heddle/client/internal/gateway/connection'
+export { encodeProposal, type ProposalFields } from '@heddle/client/internal/gateway/encode-proposal'
+export { checkNames, DEFAULT_TIMEOUTS } from '@heddle/client/internal/gateway/options'
+export { preparedTransaction } from '@heddle/client/internal/gateway/prepared-transaction'
+export type { UserTls } from '@heddle/client/internal/grpc/grpc-channel'
+export { type BroadcastEndpoint, type ConsenterNodes, QUEUED } from '@heddle/core/internal/broadcast/broadcast-endpoint'
+export { QuorumBroadcaster, type QuorumTarget } from '@heddle/core/internal/broadcast/quorum-broadcaster'
 export { lastConfigOf } from '@heddle/core/internal/channel/block/block-metadata'
 export { pluginCapabilities } from '@heddle/core/internal/channel/config/capabilities'
 export { type ConfigChain, ConfigHistory } from '@heddle/core/internal/channel/config/config-history'
@@ -34,29 +54,9 @@ export { fewestSignatures } from '@heddle/core/internal/channel/policy/fewest-si
 export { computeConfigUpdate } from '@heddle/core/internal/channel/update/compute-update'
 export { forced, isForced } from '@heddle/core/internal/channel/update/force'
 export { hasPrecondition } from '@heddle/core/internal/channel/update/precondition'
-export {
-  configUpdateEnvelope,
-  type HeaderSeed,
-  signConfigUpdate,
-  signedEnvelope,
-} from '@heddle/core/internal/channel/update/sign-update'
-export type {
-  CommitOutcome,
-  EventsCall,
-  PreparedTransaction,
-  ProposalCall,
-  StatusCall,
-  StepCall,
-  SubmitCall,
-} from '@heddle/core/internal/client/connection'
-export { encodeProposal, type ProposalFields } from '@heddle/core/internal/client/encode-proposal'
-export { checkNames, DEFAULT_TIMEOUTS } from '@heddle/core/internal/client/options'
-export { type BroadcastEndpoint, type ConsenterNodes, QUEUED } from '@heddle/core/internal/client/orderers/broadcast-endpoint'
-export { QuorumBroadcaster, type QuorumTarget } from '@heddle/core/internal/client/orderers/quorum-broadcaster'
-export { preparedTransaction } from '@heddle/core/internal/client/prepared-transaction'
+export { configUpdateEnvelope, signConfigUpdate } from '@heddle/core/internal/channel/update/sign-update'
 export { pluginSpecifiers } from '@heddle/core/internal/compose/plugins/find-plugin'
 export type { LoadedService, NetworkPlugins } from '@heddle/core/internal/compose/plugins/network-plugins'
-export { checkShape, type Problem, pathText } from '@heddle/core/internal/config/check-shape'
 export { readCollectionsFile } from '@heddle/core/internal/config/collections'
 export { DEFAULTS } from '@heddle/core/internal/config/defaults'
 export type {
@@ -72,8 +72,6 @@ export type {
   ServiceConfig,
 } from '@heddle/core/internal/config/definition'
 export type { FabricChannelConfig } from '@heddle/core/internal/config/fabric-channel'
-export type { Schema } from '@heddle/core/internal/config/schema-parts'
-export { variablesIn } from '@heddle/core/internal/config/variables'
 export type { CollectionRecord } from '@heddle/core/internal/flow/commit/collection-history'
 export { type ChaincodePackage, parseChaincodePackage } from '@heddle/core/internal/flow/lifecycle/packages/chaincode-package'
 export { configuredPackageId } from '@heddle/core/internal/flow/lifecycle/packages/configured-package'
@@ -126,6 +124,8 @@ export {
 export { checkConfigEdit, previewConfigUpdate, readChannelConfig } from '../admin/check-config-edit.ts'
 export { findUpdate, type SignedUpdate, signUpdate, submitUpdate, updateEnvelope } from '../admin/config-update.ts'
 export type { ChannelConnection, LifecycleCalls } from '../admin/connection.ts'
+export { nodeIdentityCheck, reachableAddress, userTls } from '../clients/listener.ts'
+export { certificateIn, hasUser, hasUsers, mspFolderOf, peerOf, signerIn, tlsRootIn } from '../clients/peers-and-users.ts'
 export { resolveModule } from '../compose/plugins/builtin-plugins.ts'
 export { loadPlugins } from '../compose/plugins/load-plugins.ts'
 export { type IdentitySource, type OpenIdentity, openIdentity } from '../compose/plugins/open-identity.ts'
@@ -168,7 +168,7 @@ export { describeOrderers } from '../network/consortium/describe-orderers.ts'
 export type { NetworkCertificates, RenewableCertificate } from '../network/network-certificates.ts'
 export { garbageCollector, monitorOverload } from '../network/overload-monitor.ts'
 export { blockSignerProblems, withOrderersAsBlockSigners } from '../network/review-block-signers.ts'
-export { openStoredCas, readTlsRoot, type StoredCa } from '../network/stored-ca.ts'
+export { openStoredCas, type StoredCa } from '../network/stored-ca.ts'
 export { readTlsPair } from '../pki/adopted-folder.ts'
 export { coversHost } from '../pki/adopted-nodes.ts'
 export { checkBundles } from '../pki/bundle.ts'
@@ -180,6 +180,7 @@ export { memberPath, type OrganizationKind, organizationPath } from '../pki/orga
 export { type RenewedPair, readRenewed, writeRenewed } from '../pki/renewed-keys.ts'
 export { storeJoined } from '../pki/stored-genesis.ts'
 export { createSharedAuthority, newTlsAuthority, openTlsAuthority, type TlsAuthority } from '../pki/tls-authority.ts'
+export { readTlsRoot } from '../pki/tls-root.ts'
 export type { Bridge, BridgeHost, ForeignNode, PushedWriteSet, SharedChannel, WriteSetDigest } from '../rpc/bridge.ts'
 export { assessChannel } from '../status/assess-channel.ts'
 export { consenterStep } from '../status/recovery-advice.ts'

@@ -18,6 +18,18 @@ export type {
   StateQueryIterator,
 } from '@heddle/chaincode-node/internal/shim/query-iterator'
 export type { WorkerRuntimeOptions } from '@heddle/chaincode-node/worker'
+export type {
+  BlockAndPrivateData,
+  ContractBinding,
+  ContractHost,
+  PrivateDataWrite,
+} from '@heddle/client/internal/gateway/channel-client'
+export type { Checkpoint } from '@heddle/client/internal/gateway/checkpointer'
+export type { BlockWithWriteSets, Conflict, EventPosition } from '@heddle/client/internal/gateway/connection'
+export type { CommitErrorData, EndorseStage, ErrorDetail, StepErrorData } from '@heddle/client/internal/gateway/errors'
+export type { KnownName } from '@heddle/client/internal/gateway/names'
+export type { CallArguments, StepTimeouts, UserIdentity } from '@heddle/client/internal/gateway/options'
+export type { EventOptions } from '@heddle/client/internal/gateway/subscription'
 export type { Resolver } from '@heddle/core'
 export type {
   AnchorPeerAddress,
@@ -33,18 +45,6 @@ export type {
   PolicyDefinition,
 } from '@heddle/core/internal/channel/genesis/definition'
 export type { Policy, PolicyManager, PolicyShape } from '@heddle/core/internal/channel/policy/policy'
-export type {
-  BlockAndPrivateData,
-  ContractBinding,
-  ContractHost,
-  PrivateDataWrite,
-} from '@heddle/core/internal/client/channel-client'
-export type { Checkpoint } from '@heddle/core/internal/client/checkpointer'
-export type { BlockWithWriteSets, Conflict, EventPosition } from '@heddle/core/internal/client/connection'
-export type { CommitErrorData, EndorseStage, ErrorDetail, StepErrorData } from '@heddle/core/internal/client/errors'
-export type { KnownName } from '@heddle/core/internal/client/names'
-export type { CallArguments, StepTimeouts, UserIdentity } from '@heddle/core/internal/client/options'
-export type { EventOptions } from '@heddle/core/internal/client/subscription'
 export type {
   ChannelScope,
   ComponentSource,

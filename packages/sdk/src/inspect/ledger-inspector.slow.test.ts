@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { RuleView } from '@heddle/core/internal/channel/policy/rule-marker'
+import type { RuleView } from '@heddle/api/internal/channel/policy-failure'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { LedgerInspector } from './ledger-inspector.ts'
 import { openOfflineLedger } from './offline-ledger.ts'

@@ -1,8 +1,8 @@
 // The results of inspecting a ledger. They are plain JSON data of bounded size, whatever the ledger contains. All text in them was written by
 // other parties and may be hostile: escape it before showing it in a page or a terminal.
 
+import type { RuleView } from '@heddle/api/internal/channel/policy-failure'
 import type { Height } from '@heddle/api/state-db'
-import type { RuleView } from '@heddle/core/internal/channel/policy/rule-marker'
 import type { HotKey, KeyView } from '@heddle/core/internal/node/peer/holds/hot-key'
 import type { Plain } from './plain.ts'
 

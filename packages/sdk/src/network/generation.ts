@@ -1,4 +1,4 @@
-import { GatewayError } from '@heddle/core/internal/client/errors'
+import { GatewayError } from '@heddle/client/internal/gateway/errors'
 
 /** Counts the reverts of a network, so that an operation of several steps does not continue on the reverted ledgers. */
 export class Generation {

@@ -1,16 +1,16 @@
 import type { Transport } from '@heddle/api/transport'
 import type { Environment } from '@heddle/api/utilities'
+import type { GatewayConnection } from '@heddle/client/internal/gateway/connection'
+import { createGateway, type Gateway } from '@heddle/client/internal/gateway/gateway'
+import type { UserIdentity } from '@heddle/client/internal/gateway/options'
+import { type ClientIdentity, checkGateway, type GatewayOptions } from '@heddle/client/internal/gateway/options'
+import type { Semaphore } from '@heddle/client/internal/gateway/semaphore'
+import { createStepSemaphores, type StepSemaphores } from '@heddle/client/internal/gateway/semaphore'
 import type { Overrides } from '@heddle/core'
 import { Tokens } from '@heddle/core'
+import type { BroadcastEndpoint, ConsenterLookup } from '@heddle/core/internal/broadcast/broadcast-endpoint'
+import { QuorumBroadcaster } from '@heddle/core/internal/broadcast/quorum-broadcaster'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
-import type { GatewayConnection } from '@heddle/core/internal/client/connection'
-import { connectWithLimits, type Gateway } from '@heddle/core/internal/client/gateway'
-import type { UserIdentity } from '@heddle/core/internal/client/options'
-import { type ClientIdentity, checkGateway, type GatewayOptions } from '@heddle/core/internal/client/options'
-import type { BroadcastEndpoint, ConsenterLookup } from '@heddle/core/internal/client/orderers/broadcast-endpoint'
-import { QuorumBroadcaster } from '@heddle/core/internal/client/orderers/quorum-broadcaster'
-import type { Semaphore } from '@heddle/core/internal/client/semaphore'
-import { createStepSemaphores, type StepSemaphores } from '@heddle/core/internal/client/semaphore'
 import { GATEWAY_PROVIDERS } from '@heddle/core/internal/compose/peer'
 import { openSync, Scope } from '@heddle/core/internal/compose/scope'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
@@ -83,7 +83,7 @@ export class NetworkGateways {
       !topology.hasAllNodes && nodes.peers.size === 0 ? this.remoteGateway(identity) : this.ofOrganization(identity.mspId)
     const settings = { identityProvider: this.deps.organizations.provider, ...options, clock, random, ended: this.stopped.signal }
     const signer = config.folder === undefined ? revertibleSigner(identity, generation) : identity.signer
-    return connectWithLimits(this.retrying(connection, options.timeouts?.submit), identity, settings, this.semaphores, signer)
+    return createGateway(this.retrying(connection, options.timeouts?.submit), identity, settings, this.semaphores, signer)
   }
 
   /** Returns the gateway of an organization's administrator. */

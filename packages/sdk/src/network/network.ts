@@ -7,13 +7,16 @@ import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Block } from '@heddle/api/model'
 import { withLabels } from '@heddle/api/transport'
 import type { Logger, Metrics } from '@heddle/api/utilities'
+import type { ConnectOptions } from '@heddle/client'
+import { identityOf } from '@heddle/client/internal/connect/credentials'
+import { gatewayOptionsOf } from '@heddle/client/internal/connect/options'
+import { GatewayError } from '@heddle/client/internal/gateway/errors'
+import type { Gateway } from '@heddle/client/internal/gateway/gateway'
+import type { KnownName, NetworkNames } from '@heddle/client/internal/gateway/names'
+import type { ClientIdentity, GatewayOptions, UserIdentity } from '@heddle/client/internal/gateway/options'
 import { Tokens } from '@heddle/core'
+import type { BroadcastEndpoint } from '@heddle/core/internal/broadcast/broadcast-endpoint'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
-import { GatewayError } from '@heddle/core/internal/client/errors'
-import type { Gateway } from '@heddle/core/internal/client/gateway'
-import type { KnownName, NetworkNames } from '@heddle/core/internal/client/names'
-import type { ClientIdentity, GatewayOptions, UserIdentity } from '@heddle/core/internal/client/options'
-import type { BroadcastEndpoint } from '@heddle/core/internal/client/orderers/broadcast-endpoint'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import type { CertificateExpiry } from '../pki/certificate-renewal.ts'
 import type { BridgeHost } from '../rpc/bridge.ts'
@@ -123,6 +126,14 @@ export class Network<out N extends NetworkNames = NetworkNames> {
       typeof identityOrOrganization === 'string' ? this.client(identityOrOrganization, as) : identityOrOrganization,
       rest,
     ) as Gateway<N>
+  }
+
+  /** Makes the network a target for `connect` of `@heddle/client`. */
+  async openGateway(options: ConnectOptions): Promise<Gateway<N>> {
+    const { identity, user, identityProvider = this.identityProvider } = options
+    const { name, mspId } = (await import('../clients/peers-and-users.ts')).organizationOf(this.config, options)
+    const client = identity === undefined ? this.client(name, user) : await identityOf(identity, { identityProvider }, mspId)
+    return this.components.gateways.connect(client, gatewayOptionsOf(options)) as Gateway<N>
   }
 
   /**

@@ -2,9 +2,15 @@
 // that: a network in memory wraps the places where a call can wait.
 
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
-import type { EventsCall, GatewayConnection, ProposalCall, StatusCall, SubmitCall } from '@heddle/core/internal/client/connection'
-import { EventsError, SubmitError } from '@heddle/core/internal/client/errors'
-import type { ClientIdentity } from '@heddle/core/internal/client/options'
+import type {
+  EventsCall,
+  GatewayConnection,
+  ProposalCall,
+  StatusCall,
+  SubmitCall,
+} from '@heddle/client/internal/gateway/connection'
+import { EventsError, SubmitError } from '@heddle/client/internal/gateway/errors'
+import type { ClientIdentity } from '@heddle/client/internal/gateway/options'
 import type { Generation } from './generation.ts'
 
 /** Returns an identity's signer, made to fail with GATEWAY_REVERTED if the network is reverted while it signs. */

@@ -1,5 +1,3 @@
-import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import type { IdentityProvider } from '@heddle/api'
 import { suggestion } from '@heddle/api/internal/config/nearest'
 import { systemRandom } from '@heddle/api/internal/environment/random'
@@ -13,7 +11,6 @@ import type { Enrollment, EnrollmentRole } from '@heddle/identity-x509/internal/
 import { CaError } from '@heddle/identity-x509/internal/ca/errors'
 import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
 import { loadPlugin } from '../compose/plugins/builtin-plugins.ts'
-import { listFolder } from '../pki/existing-material.ts'
 import { differenceOf, type Member, type MemberOptions, type OrganizationIdentities } from '../pki/identities.ts'
 import { openIdentities } from '../pki/local-identity-store.ts'
 import { writeMspFolder } from '../pki/msp-folder.ts'
@@ -152,24 +149,6 @@ async function openExternalKeys(
   if (plugin.capabilities.externalKeys !== true) return undefined
   const context = { node: name, mspId: '', identity: new Uint8Array(0), environment, signatures: new InlineSignaturePool() }
   return plugin.create(base === undefined ? context : { ...context, base })
-}
-
-/**
- * Returns the TLS root certificate (PEM) that clients of an organization's nodes trust, from either `organizations/` or
- * `public/` in a data folder. Returns undefined if neither has it.
- *
- * @throws NetworkError NETWORK_DATA_CORRUPT
- */
-export async function readTlsRoot(folder: string, kind: 'peer' | 'orderer', organization: string): Promise<string | undefined> {
-  const path = organizationPath(folder, kind, organization)
-  // On a shared machine, the organization's folder may belong to another user.
-  const readable = (name: string) => listFolder(join(path, name)).catch(() => [])
-  const listed = [...(await readable('msp/tlscacerts')), ...(await readable('msp/tlsintermediatecerts'))]
-  const files = listed.length > 0 ? listed : (await readable('tlsca')).filter((file) => file.endsWith('-cert.pem'))
-  const own = await Promise.all(files.map(async (file) => `${(await readFile(file, 'utf8')).trim()}\n`))
-  if (own.length > 0) return own.join('')
-  const { findPublic } = await import('../pki/prepared-folder.ts')
-  return (await findPublic(folder))?.organizations.find(({ name }) => name === organization)?.tlsRoot
 }
 
 interface StoredCaDeps {

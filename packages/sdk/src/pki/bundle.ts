@@ -2,11 +2,11 @@
 
 import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
+import { checkShape, pathText, type Schema } from '@heddle/api/internal/config/check-shape'
 import { isWildcardAddress, parseAddress } from '@heddle/api/internal/model/address'
 import { hasPrivateKey } from '@heddle/api/internal/model/pem'
 import { messageOf } from '@heddle/api/utilities'
-import { checkShape, pathText } from '@heddle/core/internal/config/check-shape'
-import { ADDRESS, MSP_ID, NAME, type Schema } from '@heddle/core/internal/config/schema-parts'
+import { ADDRESS, MSP_ID, NAME } from '@heddle/core/internal/config/schema-parts'
 import { ConsortiumError } from '@heddle/core/internal/node/consortium-errors'
 import type { MspDefinition } from '@heddle/identity-x509/internal/ca/msp-definition'
 import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presented-certificate'

@@ -1,6 +1,6 @@
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Transport } from '@heddle/api/transport'
-import type { UserIdentity } from '@heddle/core/internal/client/options'
+import type { UserIdentity } from '@heddle/client/internal/gateway/options'
 import type { Wire, WireEnvironment } from './wire.ts'
 
 /** Stops the transports when the network stops. */

@@ -1,6 +1,6 @@
 import { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 import type { RemoteNode, Transport } from '@heddle/api/transport'
-import type { GatewayConnection } from '@heddle/core/internal/client/connection'
+import type { GatewayConnection } from '@heddle/client/internal/gateway/connection'
 import { NodeError } from '@heddle/core/internal/node/errors'
 import {
   bytesPart,

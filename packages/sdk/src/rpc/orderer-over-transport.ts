@@ -5,7 +5,7 @@ import { Block, SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/mode
 import type { Ordered } from '@heddle/api/ordering-service'
 import type { Transport } from '@heddle/api/transport'
 import type { Clock } from '@heddle/api/utilities'
-import type { BroadcastEndpoint } from '@heddle/core/internal/client/orderers/broadcast-endpoint'
+import type { BroadcastEndpoint } from '@heddle/core/internal/broadcast/broadcast-endpoint'
 import type { OrderingHost } from '@heddle/core/internal/flow/order/ordering-host'
 import { NodeError } from '@heddle/core/internal/node/errors'
 import { Broadcaster, serveEnvelopes } from './broadcaster.ts'

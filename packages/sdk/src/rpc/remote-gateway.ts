@@ -16,7 +16,7 @@ import type {
   ProposalCall,
   StatusCall,
   SubmitCall,
-} from '@heddle/core/internal/client/connection'
+} from '@heddle/client/internal/gateway/connection'
 import {
   CommitStatusError,
   EndorseError,
@@ -26,8 +26,8 @@ import {
   GatewayError,
   reasonOf,
   SubmitError,
-} from '@heddle/core/internal/client/errors'
-import { preparedTransaction } from '@heddle/core/internal/client/prepared-transaction'
+} from '@heddle/client/internal/gateway/errors'
+import { preparedTransaction } from '@heddle/client/internal/gateway/prepared-transaction'
 import { transientWithheldError, transientWithheldMessage } from '@heddle/core/internal/node/peer/gateway/endorsement-failures'
 import {
   bytesPart,

@@ -1,5 +1,6 @@
 import { definePlugin } from '@heddle/api/state-db'
-import { connect, createNetwork, defineChaincode, type Network } from '@heddle/sdk'
+import { createGateway } from '@heddle/client/host'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { memoryStateDb } from '@heddle/storage/internal/state-db/memory/plugin'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { asset, text } from '../support/network/asset.fixture.ts'
@@ -200,7 +201,10 @@ it('a peer that is still opening its channels returns a retryable error to remot
   const unsigned = { data: new Uint8Array(0), identity: new Uint8Array(0), signature: new Uint8Array(0) }
   const outcomes = async () => ({
     endorse: await failure(
-      connect(gateway, one.organization('Org1').identity('admin'), {}).channel('main').contract('asset').submit('put', 'a', '1'),
+      createGateway(gateway, one.organization('Org1').identity('admin'), {})
+        .channel('main')
+        .contract('asset')
+        .submit('put', 'a', '1'),
     ),
     authorize: await failure(authorize.call(peer.api, 'event/Block', 'side', unsigned)),
     discover: await failure(discovery.authorize('side', unsigned)),

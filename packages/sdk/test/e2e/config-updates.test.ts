@@ -1,4 +1,4 @@
-import { Contract } from '@heddle/core/internal/client/contract'
+import { Contract } from '@heddle/client/internal/gateway/contract'
 import { configEdits, createNetwork, type Network, type NetworkOptions } from '@heddle/sdk'
 import type { UserIdentity } from '@heddle/sdk/types'
 import { afterEach, describe, expect, it, vi } from 'vitest'

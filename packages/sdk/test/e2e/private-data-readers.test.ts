@@ -1,4 +1,5 @@
-import { connect, createNetwork, defineChaincode, type Network } from '@heddle/sdk'
+import { createGateway } from '@heddle/client/host'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 
 const chaincode = defineChaincode({
@@ -36,7 +37,7 @@ const put = () =>
     .contract('trade')
     .submit('put', ...ALL, { transient: { value: 'secret' } })
 const streamOf = (organization: string) =>
-  connect(network.peer('peer0.seller').host.gateway, network.organization(organization).identity('client'))
+  createGateway(network.peer('peer0.seller').host.gateway, network.organization(organization).identity('client'))
     .channel('main')
     .blockAndPrivateDataEvents({ startBlock: firstBlock })
     [Symbol.asyncIterator]()

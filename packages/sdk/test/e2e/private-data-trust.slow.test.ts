@@ -5,11 +5,11 @@ import { rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { Config, ConfigUpdate, type FabricMSPConfig } from '@heddle/api/model'
+import { createGateway } from '@heddle/client/host'
 import { PeerLedger } from '@heddle/core/internal/flow/commit/peer-ledger'
 import {
   type ClientIdentity,
   configEdits,
-  connect,
   createNetwork,
   defineChaincode,
   EnvelopeView,
@@ -134,7 +134,7 @@ class Scene {
   async leaks(node: string, client = this.forged('client'), caller = this.forged('peer0.mallory')): Promise<string[]> {
     for (const { identity } of [client, caller]) this.channel.config.membership.identity(identity)
     const peer = this.network.peer(node)
-    const channel = connect(peer.host.gateway, client).channel('main')
+    const channel = createGateway(peer.host.gateway, client).channel('main')
     const { server } = componentsOf(this.network).nodes.peers.get(node)!.channel('main')!.privateData
     const found: string[] = []
     const record = (way: string, bytes: Uint8Array | undefined) => Buffer.from(bytes ?? []).includes('secret') && found.push(way)
@@ -221,7 +221,7 @@ describe('a majority that puts its CA under the MSP ID of a member', () => {
   it('can submit public transactions under that ID, which every peer finds valid', async () => {
     const scene = await Scene.start()
     await scene.update(replaceGroup('Victim', addMallory))
-    await connect(scene.network.peer(VICTIM).host.gateway, scene.forged('client'))
+    await createGateway(scene.network.peer(VICTIM).host.gateway, scene.forged('client'))
       .channel('main')
       .contract('vault')
       .submit('note')
@@ -317,7 +317,7 @@ describe('acceptance', () => {
     })
 
     const accept = (user: ClientIdentity) =>
-      connect(peer.host.gateway, user)
+      createGateway(peer.host.gateway, user)
         .channel('main')
         .contract('cscc')
         .evaluate('AcceptMspChange', 'main', peer.mspChanges('main')[0]!.fingerprint, { endorsingOrganizations: ['VictimMSP'] })

@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Service } from '@heddle/api/service'
-import { connect, createNetwork, defineChaincode, definePlugin, type Network, type NetworkOptions } from '@heddle/sdk'
+import { createGateway } from '@heddle/client/host'
+import { createNetwork, defineChaincode, definePlugin, type Network, type NetworkOptions } from '@heddle/sdk'
 import type { PeerServiceHost } from '@heddle/sdk/host'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
@@ -85,7 +86,7 @@ describe('a service plugin', () => {
     const { seen, plugin } = recorder({ status: () => ({ port: 80 }) })
     await using network = await start({ peerServices: { api: plugin() } })
     const { channels, gateway } = seen.host!
-    using client = connect(gateway, network.organization('Org1').identity('client'))
+    using client = createGateway(gateway, network.organization('Org1').identity('client'))
     await client.channel('main').contract('kv').submit('put', 'from-service')
     expect(await channels.get('main')!.state.get('kv', 'from-service')).toBeDefined()
     expect(network.status().peers[0]!.services).toMatchObject([{ name: 'api', plugin: 'recorder', details: { port: 80 } }])

@@ -1,5 +1,5 @@
 import { EnvelopeView, SignaturePolicyEnvelope } from '@heddle/api/model'
-import { QUEUED } from '@heddle/core/internal/client/orderers/broadcast-endpoint'
+import { QUEUED } from '@heddle/core/internal/broadcast/broadcast-endpoint'
 import { defineChaincode, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { transaction } from '../../../core/test/support/validate/test-ledger.fixture.ts'

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
+import { connect } from '@heddle/client'
 import { contractReference } from '@heddle/contract'
-import { connect } from '@heddle/fabric/client'
 import type contract from './contract.ts'
 
 // This is the folder of `heddle dev`. For another network, pass a connection profile and an identity.

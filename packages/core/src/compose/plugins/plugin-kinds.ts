@@ -1,4 +1,5 @@
 import type { PluginKind } from '@heddle/api'
+import type { Schema } from '@heddle/api/internal/config/check-shape'
 import type { PortDescriptor } from '@heddle/api/internal/ports/descriptors/descriptor'
 import { IDENTITY_PROVIDER } from '@heddle/api/internal/ports/descriptors/identity'
 import {
@@ -10,7 +11,6 @@ import {
   TRANSPORT_PROVIDER,
 } from '@heddle/api/internal/ports/descriptors/services'
 import { BLOCK_STORE_PROVIDER, STATE_DB_PROVIDER } from '@heddle/api/internal/ports/descriptors/stores'
-import type { Schema } from '../../config/schema-parts.ts'
 
 /** What the host checks of one kind of plugin. */
 export interface KindRules {

@@ -1,9 +1,9 @@
 import type { Plugin, PluginKind } from '@heddle/api'
+import { pathText } from '@heddle/api/internal/config/check-shape'
 import { suggestion } from '@heddle/api/internal/config/nearest'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
 import type { OptionsSchema } from '@heddle/api/utilities'
 import type { ErrorObject } from 'ajv'
-import { pathText } from '../../config/check-shape.ts'
 import { applicableSchemas, expandVariables, isPlainObject } from '../../config/variables.ts'
 
 type Options = Readonly<Record<string, unknown>>

@@ -1,5 +1,6 @@
 import { IdentityError } from '@heddle/api/identity'
 import { PolicyError } from '@heddle/api/internal/channel/errors'
+import { describeSubject, type PolicySubject } from '@heddle/api/internal/channel/policy-failure'
 import { mayHaveRole, mspIdOf } from '@heddle/api/internal/channel/roles'
 import { suggestion } from '@heddle/api/internal/config/nearest'
 import { EndorserError } from '@heddle/api/internal/endorsement/errors'
@@ -14,7 +15,6 @@ import {
   MSPPrincipalClassification,
   MSPRoleType,
 } from '@heddle/api/model'
-import { describeSubject, type PolicySubject } from '../../channel/policy/policy-subject.ts'
 import { describePrincipal } from '../../channel/policy/policy-text.ts'
 import { isSatisfiableWith, roleOf } from '../../channel/policy/satisfiability.ts'
 import { compileSignaturePolicy, decodeSignaturePolicy } from '../../channel/policy/signature-policy.ts'

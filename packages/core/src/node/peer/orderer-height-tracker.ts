@@ -1,6 +1,6 @@
 import type { DeliverEndpoint } from '@heddle/api/dissemination'
 import type { Clock } from '@heddle/api/utilities'
-import type { ConsenterNodes } from '../../client/orderers/broadcast-endpoint.ts'
+import type { ConsenterNodes } from '../../broadcast/broadcast-endpoint.ts'
 import { isFarBehind } from '../far-behind.ts'
 import { CATCH_UP_TOLERANCE_MS, FAR_BEHIND_BLOCKS, HEIGHT_POLL_INTERVAL_MS, STALE_HEIGHT_TIMEOUT_MS } from '../limits.ts'
 

@@ -1,6 +1,6 @@
 import { HeddleError } from '@heddle/api'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
-import type { Gateway } from '@heddle/core/internal/client/gateway'
+import type { Gateway } from '@heddle/client/internal/gateway/gateway'
 import type { LifecycleCalls } from '../connection.ts'
 
 /** The status with which `_lifecycle` responds to a name that has no definition. */

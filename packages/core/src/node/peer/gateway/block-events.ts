@@ -1,6 +1,6 @@
 import { type Block, BlockMetadataIndex, HeaderType, sha256Hex, TxValidationCode } from '@heddle/api/model'
 import { BoundedMap } from '@heddle/api/utilities'
-import type { ChaincodeEvent } from '../../../client/connection.ts'
+import type { ChaincodeEvent } from '@heddle/client/internal/gateway/connection'
 import { MIN_COUNTED_BLOCK_BYTES } from '../../../flow/deliver/limits.ts'
 
 /** The large payloads that streams may still refer to, by their hashes. */

@@ -1,12 +1,11 @@
 // The errors that a client receives when endorsement fails.
 
 import { HeddleError } from '@heddle/api'
+import { describeLack, describeSubject, type PolicySubject, type RuleView } from '@heddle/api/internal/channel/policy-failure'
 import type { ErrorData } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
-import { describeSubject, type PolicySubject } from '../../../channel/policy/policy-subject.ts'
-import { describeLack, type RuleView } from '../../../channel/policy/rule-marker.ts'
-import type { ProposalCall } from '../../../client/connection.ts'
-import { EndorseError, type EndorseStage, type ErrorDetail } from '../../../client/errors.ts'
+import type { ProposalCall } from '@heddle/client/internal/gateway/connection'
+import { EndorseError, type EndorseStage, type ErrorDetail } from '@heddle/client/internal/gateway/errors'
 import type { DirectoryPeer, EndorserEndpoint } from '../../directory.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import type { EndorsementDifference } from './endorsement-difference.ts'

@@ -5,7 +5,7 @@ import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { isTransient } from '@heddle/api/internal/model/errors'
 import type { ProposalResponse } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
-import type { ErrorDetail, StepErrorData } from '../../../client/errors.ts'
+import type { ErrorDetail, StepErrorData } from '@heddle/client/internal/gateway/errors'
 import type { Candidate } from './endorsement-plan.ts'
 
 export interface Endorsed {

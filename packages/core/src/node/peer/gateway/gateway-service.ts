@@ -17,10 +17,10 @@ import type {
   ProposalCall,
   StatusCall,
   SubmitCall,
-} from '../../../client/connection.ts'
-import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError } from '../../../client/errors.ts'
-import { DEFAULT_TIMEOUTS } from '../../../client/options.ts'
-import { QUEUED } from '../../../client/orderers/broadcast-endpoint.ts'
+} from '@heddle/client/internal/gateway/connection'
+import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError } from '@heddle/client/internal/gateway/errors'
+import { DEFAULT_TIMEOUTS } from '@heddle/client/internal/gateway/options'
+import { QUEUED } from '../../../broadcast/broadcast-endpoint.ts'
 import { checkAccess, validMember } from '../../../flow/endorse/access-control.ts'
 import { inject, injectable } from '../../../injection.ts'
 import type { ChannelDirectory } from '../../directory.ts'

@@ -1,5 +1,5 @@
 // The limits and timeouts of the gateway service.
-import { DEFAULT_TIMEOUTS } from '../../../client/options.ts'
+import { DEFAULT_TIMEOUTS } from '@heddle/client/internal/gateway/options'
 
 /**
  * Maximum number of endorsement rounds when endorsers are at different heights. With a contended key, every second

@@ -1,7 +1,7 @@
 import type { Clock } from '@heddle/api/utilities'
+import type { GatewayConnection } from '@heddle/client/internal/gateway/connection'
+import { SubmitError } from '@heddle/client/internal/gateway/errors'
 import { expect, it } from 'vitest'
-import type { GatewayConnection } from '../../../client/connection.ts'
-import { SubmitError } from '../../../client/errors.ts'
 import { RetryingGateway } from './retrying-gateway.ts'
 
 /** Returns a clock that advances as soon as a timer is set. */

@@ -1,8 +1,14 @@
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 import type { Clock } from '@heddle/api/utilities'
 import { backoffDelay, sleep } from '@heddle/api/utilities'
-import type { EventsCall, GatewayConnection, ProposalCall, StatusCall, SubmitCall } from '../../../client/connection.ts'
-import { SubmitError } from '../../../client/errors.ts'
+import type {
+  EventsCall,
+  GatewayConnection,
+  ProposalCall,
+  StatusCall,
+  SubmitCall,
+} from '@heddle/client/internal/gateway/connection'
+import { SubmitError } from '@heddle/client/internal/gateway/errors'
 import { INITIAL_SUBMIT_BACKOFF_MS, MAX_SUBMIT_BACKOFF_MS, SUBMIT_RETRY_TIMEOUT_MS } from './limits.ts'
 
 /** The error codes of a node that is stopping, starting or temporarily without a leader. */

@@ -3,7 +3,7 @@ import type { Ordered } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import { TransportError } from '@heddle/api/transport'
 import { describe, expect, it } from 'vitest'
-import type { BroadcastEndpoint } from '../../../client/orderers/broadcast-endpoint.ts'
+import type { BroadcastEndpoint } from '../../../broadcast/broadcast-endpoint.ts'
 import { TransactionSubmitter } from './transaction-submitter.ts'
 
 const orderer = (node: string, broadcast: BroadcastEndpoint['broadcast']): BroadcastEndpoint => ({

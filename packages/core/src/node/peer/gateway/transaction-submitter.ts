@@ -3,12 +3,12 @@ import { encodeEnvelope } from '@heddle/api/internal/model/hot-encoder'
 import { EnvelopeView } from '@heddle/api/model'
 import type { Ordered } from '@heddle/api/ordering-service'
 import { messageOf } from '@heddle/api/utilities'
-import type { SubmitCall } from '../../../client/connection.ts'
-import { type ErrorDetail, reasonOf, SubmitError } from '../../../client/errors.ts'
-import type { BroadcastEndpoint } from '../../../client/orderers/broadcast-endpoint.ts'
-import { isOutdated } from '../../../client/orderers/broadcast-endpoint.ts'
-import type { BroadcastFailure } from '../../../client/orderers/broadcast-in-turn.ts'
-import { broadcastInTurn } from '../../../client/orderers/broadcast-in-turn.ts'
+import type { SubmitCall } from '@heddle/client/internal/gateway/connection'
+import { type ErrorDetail, reasonOf, SubmitError } from '@heddle/client/internal/gateway/errors'
+import type { BroadcastEndpoint } from '../../../broadcast/broadcast-endpoint.ts'
+import { isOutdated } from '../../../broadcast/broadcast-endpoint.ts'
+import type { BroadcastFailure } from '../../../broadcast/broadcast-in-turn.ts'
+import { broadcastInTurn } from '../../../broadcast/broadcast-in-turn.ts'
 
 /**
  * Submits the transactions of one channel to its orderers. It picks the orderer with the fewest in-flight envelopes,

@@ -1,8 +1,8 @@
 import type { Signer } from '@heddle/api/identity'
 import type { Environment } from '@heddle/api/utilities'
-import type { GatewayConnection } from '../../../client/connection.ts'
-import type { Gateway } from '../../../client/gateway.ts'
-import type { ClientIdentity } from '../../../client/options.ts'
+import type { GatewayConnection } from '@heddle/client/internal/gateway/connection'
+import type { Gateway } from '@heddle/client/internal/gateway/gateway'
+import type { ClientIdentity } from '@heddle/client/internal/gateway/options'
 import type { ChannelNode, ChannelStatus, StatusCaller } from '../../status/channel-status.ts'
 import type { LedgerReader } from '../ledger-reader.ts'
 

@@ -1,0 +1,116 @@
+import { createPrivateKey, type KeyObject, sign, X509Certificate } from 'node:crypto'
+import { readdir, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { IdentityProvider } from '@heddle/api'
+import { toLowS } from '@heddle/api/internal/model/der-signature'
+import { messageOf } from '@heddle/api/internal/model/errors'
+import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
+import { hasPrivateKey } from '@heddle/api/internal/model/pem'
+import { type Signer } from '@heddle/api/internal/ports/identity'
+import { ConnectError } from '../gateway/errors.ts'
+import { type ClientIdentity, checkNames } from '../gateway/options.ts'
+
+/** PEM text, its bytes, or the path of a file that contains it. */
+export type Pem = string | Uint8Array
+
+/**
+ * A user's MSP folder, or its certificate with a key or a signer. With a certificate alone, every step must be signed offline. `mspId`
+ * defaults to that of the selected organization.
+ */
+export type Credentials = { readonly mspId?: string } & (
+  | { readonly mspFolder: string }
+  | { readonly certificate: Pem; readonly privateKey?: Pem; readonly signer?: Pick<Signer, 'sign'> }
+)
+
+const PEM_START = '-----BEGIN '
+
+/** @throws ConnectError CONNECT_BAD_ARGUMENT, which names the option and never its value, because that may be a key */
+export async function readPem(option: string, given: Pem | undefined): Promise<Buffer> {
+  const bad = (why: string) =>
+    new ConnectError('CONNECT_BAD_ARGUMENT', `${option}: expected PEM or the path of a PEM file (${why})`)
+  if (typeof given !== 'string' && !(given instanceof Uint8Array)) throw bad(`got ${typeof given}`)
+  const isPath = typeof given === 'string' && !given.includes(PEM_START)
+  const pem = isPath ? await readFile(given).catch(({ code }) => Promise.reject(bad(code))) : Buffer.from(given)
+  if (!pem.includes(PEM_START)) throw bad('no PEM block found')
+  return pem
+}
+
+/** @throws ConnectError */
+export async function identityOf(
+  given: Credentials | ClientIdentity | undefined,
+  { identityProvider, user }: { readonly identityProvider?: IdentityProvider; readonly user?: string },
+  defaultMspId?: string,
+): Promise<ClientIdentity> {
+  if (typeof given !== 'object' || given === null)
+    throw new ConnectError('CONNECT_NO_IDENTITY', 'identity: expected { mspFolder } or { certificate, privateKey }')
+  if ('identity' in given) return given
+  checkNames('identity', given, 'mspFolder' in given ? ['mspId', 'mspFolder'] : ['mspId', 'certificate', 'privateKey', 'signer'])
+  const { mspId = defaultMspId } = given
+  if (typeof mspId !== 'string') throw new ConnectError('CONNECT_NO_IDENTITY', 'identity.mspId: expected an MSP ID')
+  const { certificate, keys, signer } = await readCredentials(given, user)
+  try {
+    if (hasPrivateKey(certificate))
+      throw new Error('the certificate contains a private key, which every transaction would publish')
+    const parsed = new X509Certificate(certificate)
+    const identity = serializeIdentity(mspId, certificate)
+    if (keys.length === 0) return { mspId, identity, ...(signer && { signer }) }
+    const key = keyFor(parsed, keys)
+    return {
+      mspId,
+      identity,
+      signer: identityProvider?.signer(identity, key.export({ format: 'der', type: 'pkcs8' })) ?? signerWith(key),
+    }
+  } catch (cause) {
+    throw new ConnectError('CONNECT_NO_IDENTITY', `identity: ${messageOf(cause)}`, {}, { cause })
+  }
+}
+
+async function readCredentials(given: Credentials, user: string | undefined) {
+  if (!('mspFolder' in given)) {
+    const certificate = String(await readPem('identity.certificate', given.certificate))
+    const keys = given.privateKey === undefined ? [] : [await readPem('identity.privateKey', given.privateKey)]
+    return { certificate, keys, signer: given.signer }
+  }
+  const read = async (name: string): Promise<Buffer[]> => {
+    const folder = join(String(given.mspFolder), name)
+    const files = await filesIn(folder)
+    if (files.length === 0) throw emptyFolder(folder, user)
+    return Promise.all(files.map((file) => readPem(file, file)))
+  }
+  return { certificate: String((await read('signcerts'))[0]), keys: await read('keystore'), signer: undefined }
+}
+
+/** Returns the key of a certificate. A keystore keeps the keys of earlier enrollments too. */
+function keyFor(certificate: X509Certificate, keys: readonly Buffer[]): KeyObject {
+  let problem = 'the key is for another certificate'
+  for (const pem of keys) {
+    try {
+      const key = createPrivateKey(pem)
+      if (certificate.checkPrivateKey(key)) return key
+    } catch (error) {
+      problem = `the key cannot be read (${messageOf(error)})`
+    }
+  }
+  throw new Error(problem)
+}
+
+function signerWith(key: KeyObject): Pick<Signer, 'sign'> {
+  const type = key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType
+  if (type === 'prime256v1') return { sign: (message) => toLowS(sign('sha256', message, key)) }
+  if (type === 'ed25519') return { sign: (message) => sign(null, message, key) }
+  throw new Error(`the key has the type ${type}; any but P-256 and Ed25519 needs the option identityProvider`)
+}
+
+/** Returns the paths in a folder in order, without hidden ones. A missing folder has none. */
+export async function filesIn(folder: string): Promise<string[]> {
+  const names = await readdir(folder).catch((cause) => {
+    if (cause.code === 'ENOENT') return []
+    throw new ConnectError('CONNECT_NO_IDENTITY', `${folder} cannot be read (${cause.code})`, { folder }, { cause })
+  })
+  return names.sort().flatMap((name) => (name.startsWith('.') ? [] : join(folder, name)))
+}
+
+export function emptyFolder(folder: string, user: string | undefined): ConnectError {
+  const message = `${folder} is missing or empty${user === undefined ? '' : `: there is no user ${user}`}`
+  return new ConnectError('CONNECT_NO_IDENTITY', message, { folder, user })
+}

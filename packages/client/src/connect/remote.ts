@@ -1,0 +1,54 @@
+import { fileURLToPath } from 'node:url'
+import { ConnectError } from '../gateway/errors.ts'
+import { createGateway, type Gateway } from '../gateway/gateway.ts'
+import { type ClientIdentity, checkGateway, DEFAULT_TIMEOUTS } from '../gateway/options.ts'
+import { Failover, type GatewayPeer } from '../grpc/failover.ts'
+import { GrpcGateway } from '../grpc/grpc-gateway.ts'
+import { type ConnectionProfile, readProfile } from './connection-profile.ts'
+import { identityOf } from './credentials.ts'
+import { clientTlsOf, type Endpoints, loadEndpoint, type PeerEndpoint } from './endpoint.ts'
+import { type ConnectOptions, gatewayOptionsOf } from './options.ts'
+import { readTargetFile } from './target-file.ts'
+
+type RemoteTarget = string | URL | ConnectionProfile | PeerEndpoint | readonly PeerEndpoint[]
+
+/** Peers in other processes, with their certificates loaded. */
+export interface RemotePeers {
+  readonly peers: readonly GatewayPeer[]
+  readonly channels: readonly string[]
+  readonly hasUnlistedChannels: boolean
+  readonly onClosed?: () => void
+}
+
+/** @throws ConnectError; GatewayError GATEWAY_BAD_ARGUMENT */
+export function connectToPeers(remote: RemotePeers, identity: ClientIdentity, options: ConnectOptions): Gateway {
+  const { peers, channels, hasUnlistedChannels, onClosed = () => {} } = remote
+  const common = gatewayOptionsOf(options)
+  checkGateway(identity, common)
+  const failover = new Failover(peers, options.session ?? true)
+  const timeouts = { ...DEFAULT_TIMEOUTS, ...options.timeouts }
+  return createGateway(new GrpcGateway(failover, channels, hasUnlistedChannels, timeouts, onClosed), identity, common)
+}
+
+/** @throws ConnectError; GatewayError GATEWAY_BAD_ARGUMENT */
+export async function connectToTarget(target: RemoteTarget, options: ConnectOptions): Promise<Gateway> {
+  const { peers: listed, mspId, mspFolder, channels = [] } = await endpointsOf(target, options)
+  const clientTls = await clientTlsOf(options)
+  const loaded = await Promise.all(
+    listed.map(async ({ endpoint, ...names }) => ({ ...(await loadEndpoint(endpoint, clientTls)), ...names })),
+  )
+  const credentials = options.identity ?? (mspFolder === undefined ? undefined : { mspFolder })
+  const identity = await identityOf(credentials, options, mspId)
+  const peers = loaded.map((each) => ({ ...each, mspId: each.mspId ?? identity.mspId }))
+  // Only the folder of `heddle dev` has users, and it lists all its channels.
+  return connectToPeers({ peers, channels, hasUnlistedChannels: mspFolder === undefined }, identity, options)
+}
+
+async function endpointsOf(target: RemoteTarget, options: ConnectOptions): Promise<Endpoints> {
+  if (typeof target === 'string' || target instanceof URL)
+    return readTargetFile(target instanceof URL ? fileURLToPath(target) : target, options)
+  if (typeof target !== 'object' || target === null || (Array.isArray(target) && target.length === 0))
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', 'target: expected a network, a path, a connection profile or endpoints')
+  if ('address' in target || 'length' in target) return { peers: [target].flat().map((endpoint) => ({ endpoint })) }
+  return readProfile(target, '.', options)
+}

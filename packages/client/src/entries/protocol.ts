@@ -1,0 +1,25 @@
+// `@heddle/client/protocol` is internal: what the servers of `@heddle/fabric` share with the client. It does not load gRPC.
+
+export { EXACT_ERROR_DATA } from '../protocol/exact-error.ts'
+export {
+  HEARTBEAT_INTERVAL_MS,
+  MAX_BATCH_BYTES,
+  MAX_BATCH_RECORDS,
+  MAX_RECORD_BYTES,
+  STREAM_WINDOW_BYTES,
+} from '../protocol/limits.ts'
+export {
+  ALLOW_CONFLICTS,
+  EventsProgress,
+  IDENTIFY,
+  IdentityProof,
+  PROVE_IDENTITY,
+  proofMessage,
+  RequestBatch,
+  RequestRecord,
+  ResponseBatch,
+  ResponseRecord,
+  SESSION,
+  SessionCall,
+} from '../protocol/session.ts'
+export { DETAIL_TYPE, EXACT_ERROR, SHED, Status } from '../protocol/status.ts'

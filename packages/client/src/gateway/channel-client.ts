@@ -1,0 +1,156 @@
+import { KVRWSet } from '@heddle/api/internal/model/messages/kv-rwset'
+import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
+import type { Block } from '@heddle/api/model'
+import type { ChaincodeEvent } from './connection.ts'
+import type { GatewayContext } from './context.ts'
+import { Contract } from './contract.ts'
+import { GatewayError, refusalOf } from './errors.ts'
+import { EventStream } from './event-stream.ts'
+import type { KnownName, NetworkNames } from './names.ts'
+import type { CallOptions } from './options.ts'
+import { type EventOptions, type EventSource, positionAfter, Subscription } from './subscription.ts'
+
+/** A key that a transaction wrote or deleted in a private data collection. */
+export interface PrivateDataWrite {
+  /** The index of the transaction in its block. It may be invalid; see the block's validation flags. */
+  readonly txNumber: number
+  readonly chaincode: string
+  readonly collection: string
+  readonly key: string
+  /** Undefined for a delete. */
+  readonly value: Uint8Array | undefined
+}
+
+/** A block and its private data. */
+export interface BlockAndPrivateData {
+  readonly block: Block
+  /** In the order of the transactions. Expired and purged keys are left out. */
+  readonly privateData: readonly PrivateDataWrite[]
+}
+
+/** What a library for typed contracts builds its client on. */
+export interface ContractHost {
+  readonly raw: Contract
+  events(options?: EventOptions): AsyncIterable<ChaincodeEvent>
+  /** Returns the message of the chaincode's response, if that is why a call failed, and the organization that reported it. */
+  refusalOf(error: unknown): { readonly message: string; readonly mspId: string; readonly isOwn: boolean } | undefined
+  error(code: GatewayError['code'], message: string): GatewayError
+  /** Exists only for its type. */
+  readonly callOptions?: CallOptions
+}
+
+/** A chaincode with a client of its own, such as the result of `defineContract`. */
+export interface ContractBinding {
+  readonly name: string
+  createClient(host: ContractHost): unknown
+}
+
+/** The type of the client that `contract()` returns for a typed contract, as in `ClientOf<typeof marbles>`. */
+export type ClientOf<B extends ContractBinding> = ReturnType<(B & { readonly host: ContractHost })['createClient']>
+
+/** A client's view of one channel. */
+export class ChannelClient<out N extends NetworkNames = NetworkNames> {
+  readonly name: string
+  private readonly context: GatewayContext
+  private readonly contracts = new Map<string, Contract>()
+
+  /** @internal */
+  constructor(context: GatewayContext, name: string) {
+    this.context = context
+    this.name = name
+  }
+
+  /** Returns the client of a typed contract. */
+  contract<B extends ContractBinding>(contract: B & { readonly name: KnownName<B['name'], N['chaincode']> }): ClientOf<B>
+  /**
+   * Returns a chaincode, or with `contractName`, one of the contracts in it.
+   *
+   * @throws GatewayError GATEWAY_BAD_ARGUMENT
+   */
+  contract<Name extends string>(chaincode: KnownName<Name, N['chaincode']>, contractName?: string): Contract
+  contract(chaincode: string | ContractBinding, contractName?: string): unknown {
+    if (typeof chaincode === 'object' && typeof chaincode?.createClient === 'function') {
+      return chaincode.createClient({
+        raw: this.contract(chaincode.name),
+        events: (options) => this.chaincodeEvents(chaincode.name, options),
+        refusalOf: (error) => refusalOf(error, this.context.identity.mspId),
+        error: (code, message) => new GatewayError(code, message),
+      })
+    }
+    checkChaincode(chaincode)
+    const key = contractName === undefined ? chaincode : `${chaincode}:${contractName}`
+    let contract = this.contracts.get(key)
+    if (contract === undefined) {
+      contract = new Contract(this.context, this.name, chaincode, contractName)
+      this.contracts.set(key, contract)
+    }
+    return contract
+  }
+
+  /**
+   * Streams the events of a chaincode's valid transactions in ledger order. The stream ends when the loop is exited,
+   * the signal is aborted, the gateway is closed or the network stops.
+   *
+   * @throws EventsError
+   */
+  chaincodeEvents<Name extends string>(
+    chaincode: KnownName<Name, N['chaincode']>,
+    options: EventOptions = {},
+  ): AsyncIterable<ChaincodeEvent> {
+    checkChaincode(chaincode)
+    const { connection } = this.context
+    return this.listen(options, {
+      open: (call, signal) => connection.chaincodeEvents({ ...call, chaincode }, signal),
+      after: ({ blockNumber, transactionId }) => ({ startBlock: blockNumber, afterTransactionId: transactionId }),
+    })
+  }
+
+  /** Streams blocks in order, with their validation flags. */
+  blockEvents(options: EventOptions = {}): AsyncIterable<Block> {
+    const { connection } = this.context
+    return this.listen(options, {
+      open: (call, signal) => connection.blocks(call, signal),
+      after: positionAfter,
+    })
+  }
+
+  /**
+   * Streams blocks like `blockEvents`, each with the private data that a peer of the client's organization has for it. Data that
+   * the peer obtains later is not sent afterward; read the block again for it.
+   */
+  blockAndPrivateDataEvents(options: EventOptions = {}): AsyncIterable<BlockAndPrivateData> {
+    const { connection } = this.context
+    return this.listen<BlockAndPrivateData>(options, {
+      async *open(call, signal) {
+        for await (const { block, writeSets } of connection.blocksWithWriteSets(call, signal))
+          yield { block, privateData: writeSets.flatMap(writesOf) }
+      },
+      after: ({ block }) => positionAfter(block),
+    })
+  }
+
+  private listen<T>(options: EventOptions, source: EventSource<T>): AsyncIterable<T> {
+    const subscription = new Subscription(this.context, this.name, options, source)
+    this.context.checkOpen()
+    const { endSignals } = this.context
+    const signals = options.signal === undefined ? endSignals : [options.signal, ...endSignals]
+    return new EventStream((signal) => subscription.events(signal), signals, subscription.isLive)
+  }
+}
+
+function writesOf({ txNumber, namespace: chaincode, collection, rwset }: BlockWriteSet): PrivateDataWrite[] {
+  // The application gets copies, because a peer in this process may still use the bytes.
+  return KVRWSet.decode(new Uint8Array(rwset)).writes.map(({ key, isDelete, value }) => ({
+    txNumber,
+    chaincode,
+    collection,
+    key,
+    value: isDelete ? undefined : value,
+  }))
+}
+
+/** @throws GatewayError GATEWAY_BAD_ARGUMENT */
+function checkChaincode(name: unknown): asserts name is string {
+  if (typeof name !== 'string')
+    throw new GatewayError('GATEWAY_BAD_ARGUMENT', `the chaincode's name must be a string, not ${typeof name}`)
+}
