@@ -42,3 +42,4 @@ export type { CallArguments, CallOptions, ClientIdentity, GatewayOptions, StepTi
 export { Proposal } from './gateway/proposal.ts'
 export type { EventOptions } from './gateway/subscription.ts'
 export { Transaction } from './gateway/transaction.ts'
+export type { LagReport } from './grpc/failover.ts'

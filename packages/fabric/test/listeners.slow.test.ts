@@ -164,14 +164,14 @@ it('follows the calls of its gateway to the next peer', async () => {
   expect(await first).toBe(start)
 })
 
-it('starts at the greatest height of its peers', async () => {
+it('starts at the greatest height of its trusted peers', async () => {
   await using behind = await twoPeers({ seed: 'same' })
   await using peers = await twoPeers({ seed: 'same' })
   await peers.local.submit('put', 'old')
   behind.first.statuses.set('ChaincodeEvents', Status.UNAVAILABLE)
   const streams = () => peers.first.calls.filter((method) => method === 'ChaincodeEvents').length
   const blocksBeforeStart = async () => {
-    const { gateway, channel } = await peers.open({}, [behind.first.endpoint, peers.first.endpoint])
+    const { gateway, channel } = await peers.open({ trustedPeers: 'all' }, [behind.first.endpoint, peers.first.endpoint])
     const [start, before] = [peers.network.channel('main').height, streams()]
     const next = KINDS.events(channel, {})
     await vi.waitUntil(() => streams() > before, { timeout: 60_000 })

@@ -1,4 +1,5 @@
 import { ChaincodeEventsRequest, SignedChaincodeEventsRequest } from '@heddle/api/model'
+import type { LagReport } from '@heddle/client'
 import { expect, it, vi } from 'vitest'
 import { twoPeers, withStuckCopy } from './two-peers.fixture.ts'
 
@@ -27,12 +28,35 @@ it('leaves a peer that hangs, and resumes after the blocks that this has searche
   expect(await ended).toMatchObject({ done: true })
 })
 
-it('leaves a peer that answers but gets no more blocks', async () => {
+it('leaves a peer that gets no more blocks for a trusted one, and only reports the claims of any other', async () => {
   await using networks = await withStuckCopy()
   const { peers, stuck } = networks
-  const { channel } = await peers.open({}, [stuck.first.endpoint, peers.first.endpoint])
+  const [own, spare, trusted] = [stuck.first.endpoint, peers.first.endpoint, peers.second.endpoint]
   const startBlock = peers.network.channel('main').height
-  const blocks = channel.blockEvents({ startBlock })[Symbol.asyncIterator]()
-  await peers.local.submit('put', 'a')
-  expect((await blocks.next()).value.number).toBe(startBlock)
+  const commit = await (await peers.local.newProposal('put', 'a', 'claimed').endorse()).submit()
+  const reported = Promise.withResolvers<LagReport>()
+  const wary = await peers.open({ onPeerBehind: reported.resolve }, [own, spare])
+  const trusting = () => peers.open({ trustedPeers: [trusted.address] }, [own, spare, trusted])
+
+  // Each of these gives the spare a way to claim a block: as a listener's start, as a status, and as the block of a checkpoint.
+  const live = wary.channel.blockEvents()[Symbol.asyncIterator]().next()
+  const status = wary.gateway.newCommit(commit.getBytes()).getStatus()
+  const checkpoint = { read: () => ({ blockNumber: startBlock, transactionId: commit.getTransactionId() }) }
+  const resumed = wary.channel.blockEvents({ checkpoint })[Symbol.asyncIterator]().next()
+  const first = Promise.race([live, status, resumed, reported.promise])
+
+  const blocks = (await trusting()).channel.blockEvents({ startBlock })[Symbol.asyncIterator]().next()
+  expect(await (await trusting()).gateway.newCommit(commit.getBytes()).getStatus()).toMatchObject({ status: 'VALID' })
+  expect((await blocks).value.number).toBe(startBlock)
+  expect(await first).toEqual({
+    channel: 'main',
+    peer: own.address,
+    height: startBlock,
+    claimant: spare.address,
+    claimedHeight: startBlock + 1,
+  })
+  expect(String(await wary.contract.evaluate('get', 'a'))).toBe('')
+  expect(peers.first.calls.filter((method) => !['Deliver', 'Identify'].includes(method))).toEqual([])
+  await stuck.local.submit('put', 'b')
+  expect((await live).value.number).toBe(startBlock)
 })

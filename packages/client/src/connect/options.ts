@@ -3,6 +3,7 @@ import { ConnectError } from '../gateway/errors.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import type { NetworkNames } from '../gateway/names.ts'
 import { type ClientIdentity, checkNames, type GatewayOptions } from '../gateway/options.ts'
+import type { LagReport } from '../grpc/failover.ts'
 import type { Credentials, Pem } from './credentials.ts'
 
 /** A target that opens its own gateways, such as a network in this process or the SDK's `networkFile`. */
@@ -26,6 +27,13 @@ export interface ConnectOptions extends GatewayOptions {
    * organization. A peer sees transient data and is believed, so name one of another organization only if you trust it.
    */
   readonly peer?: string | readonly string[]
+  /**
+   * The names or addresses of the peers that are trusted as much as the first, or `all`. The gateway moves to one of these if it claims
+   * blocks that the current peer lacks. Any other peer takes over only after a failure. Default: none.
+   */
+  readonly trustedPeers?: 'all' | readonly string[]
+  /** Called if a listener's peer stays behind what a peer claims that is not in `trustedPeers`. Default: a process warning. */
+  readonly onPeerBehind?: (report: LagReport) => void
   /** Whether the calls to a Heddle peer share one stream, which saves most of the client's CPU time. Default: true. */
   readonly session?: boolean
   /** The client's certificate for mutual TLS. Default: the user's in the data folder, if there is one. */
@@ -38,6 +46,8 @@ const OPTIONS = [
   'identity',
   'identityProvider',
   'peer',
+  'trustedPeers',
+  'onPeerBehind',
   'session',
   'clientTls',
   'channel',
@@ -50,7 +60,11 @@ const OPTIONS = [
 /** @throws ConnectError CONNECT_BAD_ARGUMENT; GatewayError GATEWAY_BAD_ARGUMENT for an unknown option */
 export function checkConnectOptions(options: ConnectOptions): void {
   checkNames('connect', options, OPTIONS)
-  const { user, identity, peer, session = true } = options
+  const { user, identity, peer, session = true, trustedPeers = [], onPeerBehind } = options
+  if (trustedPeers !== 'all' && !Array.isArray(trustedPeers))
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', "trustedPeers: expected a list of names or addresses, or 'all'")
+  if (onPeerBehind !== undefined && typeof onPeerBehind !== 'function')
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', 'onPeerBehind: expected a function')
   if (user !== undefined && (typeof user !== 'string' || identity !== undefined))
     throw new ConnectError('CONNECT_BAD_ARGUMENT', 'user: expected a name, and no option identity beside it')
   if (Array.isArray(peer) && peer.length === 0) throw new ConnectError('CONNECT_BAD_ARGUMENT', 'peer: expected at least one name')
@@ -59,6 +73,6 @@ export function checkConnectOptions(options: ConnectOptions): void {
 
 /** Returns the options that do not describe the connection. */
 export function gatewayOptionsOf(options: ConnectOptions): GatewayOptions {
-  const { organization, user, identity, peer, session, clientTls, ...rest } = options
+  const { organization, user, identity, peer, trustedPeers, onPeerBehind, session, clientTls, ...rest } = options
   return rest
 }

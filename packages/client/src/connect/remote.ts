@@ -7,6 +7,7 @@ import { GrpcGateway } from '../grpc/grpc-gateway.ts'
 import { type ConnectionProfile, readProfile } from './connection-profile.ts'
 import { identityOf } from './credentials.ts'
 import { clientTlsOf, type Endpoints, loadEndpoint, type PeerEndpoint } from './endpoint.ts'
+import { unknownName } from './names.ts'
 import { type ConnectOptions, gatewayOptionsOf } from './options.ts'
 import { readTargetFile } from './target-file.ts'
 
@@ -25,7 +26,7 @@ export function connectToPeers(remote: RemotePeers, identity: ClientIdentity, op
   const { peers, channels, hasUnlistedChannels, onClosed = () => {} } = remote
   const common = gatewayOptionsOf(options)
   checkGateway(identity, common)
-  const failover = new Failover(peers, options.session ?? true)
+  const failover = new Failover(withTrust(peers, options), options.session ?? true, options.onPeerBehind)
   const timeouts = { ...DEFAULT_TIMEOUTS, ...options.timeouts }
   return createGateway(new GrpcGateway(failover, channels, hasUnlistedChannels, timeouts, onClosed), identity, common)
 }
@@ -42,6 +43,14 @@ export async function connectToTarget(target: RemoteTarget, options: ConnectOpti
   const peers = loaded.map((each) => ({ ...each, mspId: each.mspId ?? identity.mspId }))
   // Only the folder of `heddle dev` has users, and it lists all its channels.
   return connectToPeers({ peers, channels, hasUnlistedChannels: mspFolder === undefined }, identity, options)
+}
+
+function withTrust(peers: readonly GatewayPeer[], { trustedPeers = [] }: ConnectOptions): GatewayPeer[] {
+  const names = peers.map(({ name }) => name)
+  const trusted = trustedPeers === 'all' ? names : trustedPeers
+  for (const each of trusted)
+    if (!peers.some(({ name, address }) => each === name || each === address)) throw unknownName('trustedPeers', each, names)
+  return peers.map((peer) => ({ ...peer, isTrusted: trusted.includes(peer.name) || trusted.includes(peer.address) }))
 }
 
 async function endpointsOf(target: RemoteTarget, options: ConnectOptions): Promise<Endpoints> {

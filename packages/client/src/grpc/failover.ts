@@ -23,6 +23,18 @@ import {
 /** A peer that a gateway may call. */
 export interface GatewayPeer extends GrpcEndpoint {
   readonly mspId: string
+  /** Whether the application believes this peer as much as the current one, even while that one works. */
+  readonly isTrusted?: boolean
+}
+
+/** Another peer claims to have blocks that the gateway's peer has lacked for some time. Nobody has verified the claim. */
+export interface LagReport {
+  readonly channel: string
+  /** The name or address of the gateway's peer, and its number of blocks. */
+  readonly peer: string
+  readonly height: number
+  readonly claimant: string
+  readonly claimedHeight: number
 }
 
 /** A step of a transaction, or a short read for a listener. */
@@ -44,6 +56,8 @@ export interface Attempt extends LinkUser {
   readonly cancellation: Cancellation
   /** Returns the whole milliseconds until the call's deadline, and at least 1. */
   timeLeft(): number
+  /** Reports that the peer works, but lacks a block so far. That block may not exist, so only the trusted peers are asked for it. */
+  onBehind(problem: string): void
 }
 
 interface Peer extends SessionSchedule {
@@ -63,10 +77,16 @@ export class Failover {
   private readonly orders = new Map<string, readonly Peer[]>()
   /** The open streams. Aborting one makes its listener resume at the current peer. */
   private readonly streams = new Set<{ readonly channel: string; readonly peer: Peer; readonly moved: AbortController }>()
+  /** By channel, the peer and height of the last report, which all listeners would otherwise repeat. */
+  private readonly reported = new Map<string, string>()
   private isClosed = false
 
   /** @throws ConnectError CONNECT_BAD_ARGUMENT for unusable TLS settings */
-  constructor(endpoints: readonly GatewayPeer[], usesSessions: boolean) {
+  constructor(
+    endpoints: readonly GatewayPeer[],
+    usesSessions: boolean,
+    private readonly onPeerBehind = warnOfLag,
+  ) {
     this.peers = endpoints.map((endpoint) => {
       const peer = { endpoint, notBefore: usesSessions ? 0 : Number.POSITIVE_INFINITY, failures: 0 }
       return Object.assign(peer, { link: new PeerLink(new GrpcChannel(endpoint), peer) })
@@ -94,6 +114,8 @@ export class Failover {
       for (const attempt of attempts) attempt.cancellation.cancel(new Error('the call has ended'))
     }
 
+    let askTrusted: ((behind: Peer) => void) | undefined
+
     const tryAt = async (peer: Peer, tryNext: () => void, isRepeat = false): Promise<{ peer: Peer; value: T }> => {
       const link = this.linkTo(peer)
       let isSlow = false
@@ -103,7 +125,12 @@ export class Failover {
         problems?.push(`${peer.endpoint.name}: ${problem}`)
         tryNext()
       }
-      const attempt = { peer: peer.endpoint, link, cancellation: new Cancellation(), timeLeft, isCall: true, onSlow }
+      const onBehind = (problem: string): void => {
+        if (isSlow || isOver()) return
+        problems?.push(`${peer.endpoint.name}: ${problem}`)
+        askTrusted?.(peer)
+      }
+      const attempt = { peer: peer.endpoint, link, cancellation: new Cancellation(), timeLeft, isCall: true, onSlow, onBehind }
       attempts.push(attempt)
       if (cancellation?.canceled === true) cancelAll()
       link.enter(attempt)
@@ -138,7 +165,13 @@ export class Failover {
       problems?.push(describe(failures.at(-1)!))
     }
     try {
-      const answer = firstResponse({ nodes, request: tryAt, failed })
+      const answer = new Promise<{ peer: Peer; value: T } | undefined>((resolve, reject) => {
+        askTrusted = (behind) => {
+          askTrusted = undefined
+          for (const peer of nodes) if (peer !== behind && peer.endpoint.isTrusted) tryAt(peer, () => {}).then(resolve, () => {})
+        }
+        firstResponse({ nodes, request: tryAt, failed }).then(resolve, reject)
+      })
       cancellation?.notify(cancelAll)
       const answered = await answer
       if (answered === undefined) throw noPeerError(step, failures)
@@ -214,17 +247,34 @@ export class Failover {
     for (const { link } of this.peers) link.retire()
   }
 
-  /** While a stream is quiet, compares the peers' heights. It moves if the stream's peer lacks a block that another had at the last check. */
+  /**
+   * While a stream is quiet, compares the peers' heights. If the stream's peer lacks a block that another claimed at the last check, it
+   * moves or only reports that, depending on whether the claimant is trusted.
+   */
   private checkForLag(channel: string, own: Peer, heightOf: (peer: GatewayPeer) => Promise<number | undefined>): NodeJS.Timeout {
     let previous: readonly (number | undefined)[] = []
     const check = async (): Promise<void> => {
       const heights = await Promise.all(this.peers.map(({ endpoint }) => heightOf(endpoint)))
       const height = heights[this.peers.indexOf(own)] ?? Number.POSITIVE_INFINITY
-      const ahead = this.peers.find((_, i) => Math.min(previous[i] ?? 0, heights[i] ?? 0) > height)
+      const ahead = this.peers.filter((_, i) => Math.min(previous[i] ?? 0, heights[i] ?? 0) > height)
       previous = heights
-      if (ahead !== undefined) this.moveTo(channel, ahead)
+      const claimant = ahead.find(({ endpoint }) => endpoint.isTrusted) ?? ahead[0]
+      if (claimant?.endpoint.isTrusted) return this.moveTo(channel, claimant)
+      const peer = own.endpoint.name
+      if (claimant === undefined || this.reported.get(channel) === `${peer} ${height}`) return
+      this.reported.set(channel, `${peer} ${height}`)
+      this.onPeerBehind({
+        channel,
+        peer,
+        height,
+        claimant: claimant.endpoint.name,
+        claimedHeight: heights[this.peers.indexOf(claimant)]!,
+      })
     }
-    return setInterval(() => void check(), HEARTBEAT_INTERVAL_MS).unref()
+    return setInterval(
+      () => void check().catch((error) => process.emitWarning(`onPeerBehind failed: ${error}`)),
+      HEARTBEAT_INTERVAL_MS,
+    ).unref()
   }
 
   private inOrder(channel: string): readonly Peer[] {
@@ -245,6 +295,11 @@ export class Failover {
     peer.link.isRetired = this.isClosed
     return peer.link
   }
+}
+
+function warnOfLag({ channel, peer, height, claimant, claimedHeight }: LagReport): void {
+  const message = `${peer} may be behind: it has ${height} blocks of channel ${channel}, and ${claimant} claims ${claimedHeight}`
+  process.emitWarning(`${message}; check the peer, or list the other in the option trustedPeers`, { type: 'EventsWarning' })
 }
 
 /** The errors after which another peer may do better. A peer that lacks a channel refuses to read it, and one that has just started may know no endorsers. */

@@ -75,9 +75,9 @@ export async function* blocksAt(
 
 /** Reads the block `startBlock` or else the newest at one peer. Returns undefined if the peer has the channel, but has pruned that block. */
 export async function blockAt(attempt: Attempt, call: EventsCall): Promise<Block | undefined> {
-  const { link, cancellation, timeLeft, onSlow } = attempt
+  const { link, cancellation, timeLeft, onSlow, onBehind } = attempt
   const problem = `it has not sent ${call.startBlock === undefined ? 'its newest block' : `block ${call.startBlock}`}`
-  using _slow = setTimeout(() => onSlow(problem), 2 * SLOW_PEER_MS)
+  using _slow = setTimeout(() => (call.startBlock === undefined ? onSlow : onBehind)(problem), 2 * SLOW_PEER_MS)
   using _late = setTimeout(() => cancellation.cancel(new Error(problem + link.channel.route)), timeLeft())
   const ended = AbortSignal.any([cancellation.signal, link.abandoned.signal])
   try {

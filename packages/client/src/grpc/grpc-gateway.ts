@@ -94,7 +94,7 @@ export class GrpcGateway implements GatewayConnection {
   async commitStatus(call: StatusCall, cancellation: Cancellation | undefined): Promise<CommitOutcome> {
     const outcome = await this.call('commitStatus', call, cancellation, async (attempt) => {
       // A peer can answer heartbeats although it no longer gets or commits blocks.
-      using _ = setTimeout(() => attempt.onSlow('it has not committed the transaction'), ABANDON_AFTER_MS)
+      using _ = setTimeout(() => attempt.onBehind('it has not committed the transaction'), ABANDON_AFTER_MS)
       return await statusAt(attempt, call)
     })
     const { blockNumber } = outcome
@@ -172,13 +172,15 @@ export class GrpcGateway implements GatewayConnection {
     return this.#peers.stream(call.channel, signal, open, heightOf)
   }
 
-  /** The current peer may be halted or far behind, or have pruned the block. So the others get a moment to do better. */
+  /** The current peer may be halted or far behind, or have pruned the block. So the trusted ones get a moment to do better. */
   private async readBest(call: EventsCall, signal: AbortSignal): Promise<Block | undefined> {
     const current = await this.read(call, signal)
     const { all } = this.#peers
     if (all.length === 1 || (call.startBlock !== undefined && current !== undefined)) return current
     const moment = AbortSignal.any([signal, AbortSignal.timeout(TICK_MS)])
-    const others = await Promise.all(all.map((peer) => this.read(call, moment, peer).catch(() => undefined)))
+    const others = await Promise.all(
+      all.filter(({ isTrusted }) => isTrusted).map((peer) => this.read(call, moment, peer).catch(() => undefined)),
+    )
     return others.reduce((best, each) => ((each?.number ?? -1) > (best?.number ?? -1) ? each : best), current)
   }
 
