@@ -1,5 +1,7 @@
 import { createPrivateKey } from 'node:crypto'
+import { once } from 'node:events'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { type AddressInfo, createServer, connect as dial, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
@@ -20,7 +22,7 @@ import {
   networkFile,
 } from '@heddle/sdk'
 import { signers } from '@hyperledger/fabric-gateway'
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
 const probe = defineChaincode({
   async put(stub, key = '', value = '') {
@@ -328,6 +330,31 @@ describe('targets', () => {
         code: 'EVALUATE_UNAVAILABLE',
       })
   })
+
+  it.each([true, false])(
+    'repeats its calls when the connection to its only peer dies without a sound (session: %s)',
+    async (session) => {
+      const sockets: Socket[] = []
+      const relay = createServer((front) => {
+        const back = dial(Number(secure.address('peer0.org2')!.split(':')[1]), '127.0.0.1')
+        sockets.push(...[front, back].map((socket) => socket.on('error', () => {})))
+        front.pipe(back).pipe(front)
+      })
+      onTestFinished(() => {
+        relay.close()
+        for (const socket of sockets) socket.destroy()
+      })
+      await once(relay.listen(0, '127.0.0.1'), 'listening')
+      const target = { address: `127.0.0.1:${(relay.address() as AddressInfo).port}`, tls: { roots: join(folder, root('org2')) } }
+      const { channel, contract } = await open(target, { identity: user('Org2'), session })
+      const events = channel.chaincodeEvents('probe')[Symbol.asyncIterator]()
+      await contract.submit('put', 'quiet', 'before')
+      while (text((await events.next()).value.payload) !== 'before');
+      for (const socket of sockets) socket.unpipe().resume()
+      expect(text(await contract.submit('put', 'quiet', 'after'))).toBe('after')
+      expect(text((await events.next()).value.payload)).toBe('after')
+    },
+  )
 
   it('refuses bad input', async () => {
     const { mspId, certificate, privateKey } = user()

@@ -89,7 +89,7 @@ export class Failover {
   ) {
     this.peers = endpoints.map((endpoint) => {
       const peer = { endpoint, notBefore: usesSessions ? 0 : Number.POSITIVE_INFINITY, failures: 0 }
-      return Object.assign(peer, { link: new PeerLink(new GrpcChannel(endpoint), peer) })
+      return Object.assign(peer, { link: new PeerLink(() => new GrpcChannel(endpoint), peer) })
     })
   }
 
@@ -291,7 +291,7 @@ export class Failover {
   }
 
   private linkTo(peer: Peer): PeerLink {
-    if (peer.link.isRetired) peer.link = new PeerLink(new GrpcChannel(peer.endpoint), peer)
+    if (peer.link.isRetired) peer.link = new PeerLink(() => new GrpcChannel(peer.endpoint), peer)
     peer.link.isRetired = this.isClosed
     return peer.link
   }

@@ -132,6 +132,16 @@ export class GrpcChannel {
     return this.#client.makeBidiStreamRequest(path, asBuffer, asBuffer)
   }
 
+  /** The bytes that the open connections have received. */
+  get bytesRead(): number {
+    return [...this.#sockets].reduce((sum, { bytesRead }) => sum + bytesRead, 0)
+  }
+
+  /** Breaks the open connections, so that their calls fail as lost. */
+  disconnect(): void {
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
   /** Lets the process exit although calls are open. */
   unref(): void {
     for (const socket of this.#sockets) socket.unref()
@@ -146,7 +156,7 @@ export class GrpcChannel {
   destroy(): void {
     this.isDestroyed = true
     this.close()
-    for (const socket of this.#sockets) socket.destroy()
+    this.disconnect()
   }
 }
 

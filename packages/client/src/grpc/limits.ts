@@ -22,6 +22,10 @@ export const SLOW_PEER_MS = 1500
 /** How long a peer may take to answer a heartbeat before new calls and listeners get another connection, or to commit before the next is asked. */
 export const ABANDON_AFTER_MS = 10_000
 
+/** After how long without a heartbeat the peer is dialed again, which is before the next one is tried, and how long it then has to answer. */
+export const PROBE_AFTER_MS = 1000
+export const PROBE_TIMEOUT_MS = 3000
+
 /** The shortest time between two attempts to connect to a peer. Calls fail during it. */
 export const MIN_REDIAL_MS = 100
 

@@ -1,10 +1,19 @@
 import { backoffDelay } from '@heddle/api/internal/concurrency/backoff'
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
-import { HEARTBEAT_INTERVAL_MS } from '../protocol/limits.ts'
+import { HEARTBEAT_INTERVAL_MS, MAX_RECORD_BYTES } from '../protocol/limits.ts'
 import { ALLOW_CONFLICTS, IDENTIFY, SESSION, type SessionCall } from '../protocol/session.ts'
+import { Status } from '../protocol/status.ts'
 import { ClientSession, type FollowUp } from './client-session.ts'
 import type { GrpcChannel } from './grpc-channel.ts'
-import { ABANDON_AFTER_MS, MAX_SESSION_BACKOFF_MS, MIN_REDIAL_MS, SLOW_PEER_MS, TICK_MS } from './limits.ts'
+import {
+  ABANDON_AFTER_MS,
+  MAX_SESSION_BACKOFF_MS,
+  MIN_REDIAL_MS,
+  PROBE_AFTER_MS,
+  PROBE_TIMEOUT_MS,
+  SLOW_PEER_MS,
+  TICK_MS,
+} from './limits.ts'
 import { isNotConnected } from './step-errors.ts'
 
 /** When the next session with a peer may be opened. It outlives the links to that peer. */
@@ -33,6 +42,10 @@ class Silence {
 
   constructor(private readonly requestHeartbeat: () => void) {}
 
+  get isWaiting(): boolean {
+    return this.unansweredMs !== undefined
+  }
+
   end(): void {
     this.quietMs = 0
     this.unansweredMs = undefined
@@ -57,6 +70,7 @@ class Silence {
  * UNIMPLEMENTED. A ping would be answered by the nearest proxy, and Fabric allows only one a minute.
  */
 export class PeerLink {
+  readonly channel: GrpcChannel
   /** By channel, the number of blocks that the peer at the other end is known to have committed. */
   readonly heights = new Map<string, number>()
   /** Aborted when the peer has been silent for so long that the connection may be dead. */
@@ -74,15 +88,20 @@ export class PeerLink {
   /** What the first calls wait for, so that they need not be ordinary ones. */
   private opening: Promise<unknown> | undefined
   private calls = 0
+  /** The number of open calls with large requests. */
+  private uploads = 0
+  private bytesReadAtHeartbeat = 0
+  private probe: GrpcChannel | undefined
   private readonly peerSilence = new Silence(() => this.askPeer())
   /** A session can stall although its peer answers. nginx does that to a stream that exceeds its limit. */
   private sessionSilence: Silence | undefined
 
   constructor(
-    readonly channel: GrpcChannel,
+    private readonly dial: () => GrpcChannel,
     private readonly schedule: SessionSchedule,
   ) {
-    channel.onDisconnected = () => this.heights.clear()
+    this.channel = dial()
+    this.channel.onDisconnected = () => this.heights.clear()
   }
 
   /** Adds a user, which keeps the link open and the process alive until `leave`. */
@@ -121,15 +140,16 @@ export class PeerLink {
   async call(call: SessionCall, cancellation?: Cancellation, followUp?: FollowUp): Promise<Uint8Array> {
     const { path, request, timeoutMs, allowsConflicts } = call
     if (this.session?.accepts(request)) return this.session.call(call, cancellation, followUp)
-    const response = await this.channel.unary(
-      path,
-      request,
-      timeoutMs,
-      cancellation,
-      allowsConflicts ? ALLOW_CONFLICTS : undefined,
-    )
-    this.heard()
-    return response
+    const isUpload = request.length > MAX_RECORD_BYTES
+    if (isUpload) this.uploads++
+    try {
+      const flag = allowsConflicts ? ALLOW_CONFLICTS : undefined
+      const response = await this.channel.unary(path, request, timeoutMs, cancellation, flag)
+      this.heard()
+      return response
+    } finally {
+      if (isUpload) this.uploads--
+    }
   }
 
   /** Notes that the peer has sent something. */
@@ -176,6 +196,7 @@ export class PeerLink {
     const unansweredMs = this.peerSilence.tick(heartbeatAfterMs)
     const isSessionSlow = (this.sessionSilence?.tick(heartbeatAfterMs) ?? 0) >= SLOW_PEER_MS
     if (isSessionSlow && unansweredMs === 0) this.session?.end(new Error('it has stalled'))
+    if (unansweredMs >= PROBE_AFTER_MS) void this.checkConnection()
     if (unansweredMs < SLOW_PEER_MS) return
     const problem = `no answer to a heartbeat for ${unansweredMs} ms${this.channel.route}`
     for (const user of this.users) user.onSlow(problem)
@@ -184,7 +205,30 @@ export class PeerLink {
     this.abandoned.abort(new Error(problem))
   }
 
+  /**
+   * A connection can die without a sound, as when a laptop sleeps or a NAT forgets it. If the peer answers on a new connection while not a byte
+   * arrives on this one, this one is broken off, and its users repeat their calls. A busy peer or a slow download causes no repetition.
+   */
+  private async checkConnection(): Promise<void> {
+    const isSilent = (): boolean => this.peerSilence.isWaiting && this.channel.bytesRead === this.bytesReadAtHeartbeat
+    if (this.probe !== undefined || this.users.size === 0 || !isSilent()) return
+    this.probe = this.dial()
+    const answers = await this.probe.unary(IDENTIFY, HEARTBEAT.request, PROBE_TIMEOUT_MS).then(
+      () => true,
+      ({ code }) => code === Status.UNIMPLEMENTED,
+    )
+    this.probe.destroy()
+    if (!answers || !isSilent()) {
+      this.probe = undefined
+      return
+    }
+    this.retire()
+    // On a slow link, the heartbeat may only be waiting behind an upload.
+    if (this.uploads === 0) this.channel.disconnect()
+  }
+
   private askPeer(): void {
+    this.bytesReadAtHeartbeat = this.channel.bytesRead
     this.channel.unary(IDENTIFY, HEARTBEAT.request, HEARTBEAT.timeoutMs).then(
       () => this.heard(),
       (error) => (isNotConnected(error) ? this.retire() : this.heard()),
@@ -195,6 +239,7 @@ export class PeerLink {
     // An application that forgets to close its gateway must still be able to exit, although the session is an open call.
     this.timer?.unref()
     this.channel.unref()
+    this.probe?.destroy()
     if (!this.isRetired) return
     clearInterval(this.timer)
     this.session?.end(new Error('the connection was closed'))
