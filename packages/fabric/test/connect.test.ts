@@ -358,7 +358,52 @@ describe('targets', () => {
 
   it('refuses bad input', async () => {
     const { mspId, certificate, privateKey } = user()
+    const identity = { mspId, certificate, privateKey }
+    const roots = await readFile(join(folder, root('org1')), 'utf8')
+    const withTls = (tls: object) => ({ address: 'localhost:1', tls })
+    const damaged = (pem: string) => pem.replace(/\n.{64}\n/, '\n')
+    const encrypted = createPrivateKey(privateKey).export({
+      format: 'pem',
+      type: 'pkcs8',
+      cipher: 'aes-128-cbc',
+      passphrase: 'x',
+    })
+    const addresses = [
+      'a:0',
+      'a:70000',
+      'a',
+      ':1',
+      '::1:7051',
+      '[a]:1',
+      'grpcs://a:1',
+      '10.0.0.256:1',
+      'a..b:1',
+      'u@a:1',
+      'a:1,b:2',
+    ]
     const cases: [unknown, object, RegExp][] = [
+      ...addresses.map((address): [unknown, object, RegExp] => [
+        { address, tls: false },
+        { identity },
+        /^CONNECT_BAD_ARGUMENT address/,
+      ]),
+      ['localhost:7051', { identity }, /^CONNECT_BAD_ARGUMENT .*pass a peer as/],
+      [new URL('grpcs://localhost:7051'), { identity }, /^CONNECT_BAD_ARGUMENT .*pass a peer as/],
+      [withTls({ roots: [roots, privateKey] }), { identity }, /^CONNECT_BAD_ARGUMENT TLS roots .*found PRIVATE KEY/],
+      [withTls({ roots: damaged(roots) }), { identity }, /^CONNECT_BAD_ARGUMENT TLS roots .*damaged/],
+      [withTls({ roots: roots.replaceAll('\n', '\\n') }), { identity }, /^CONNECT_BAD_ARGUMENT TLS root .*line breaks/],
+      [withTls({ roots: certificate }), { identity }, /^CONNECT_BAD_ARGUMENT TLS roots .*self-signed/],
+      [withTls({ roots, serverName: 'a:1' }), { identity }, /^CONNECT_BAD_ARGUMENT serverName/],
+      [withTls({ roots, servername: 'a' }), { identity }, /^GATEWAY_BAD_ARGUMENT .*servername/],
+      [withTls({ roots }), { identity, clientTls: { certificate, privateKey: user('Org2').privateKey } }, /clientTls: .*another/],
+      [proxied, { identity, peer: 'a' }, /^CONNECT_BAD_ARGUMENT peer/],
+      [proxied, { identity, trustedPeers: ['a'] }, /^CONNECT_BAD_ARGUMENT trustedPeers a/],
+      [proxied, { identity, clock: { now: () => Date.UTC(2999) } }, /^CONNECT_NO_IDENTITY .*expired on/],
+      [networkFile(folder), { clock: { now: () => 0 } }, /^CONNECT_NO_IDENTITY .*not valid before/],
+      [proxied, { identity: { mspId, certificate: roots } }, /^CONNECT_NO_IDENTITY .*a CA's/],
+      [proxied, { identity: { mspId, certificate, signer() {} } }, /^CONNECT_NO_IDENTITY .*function `sign`/],
+      [proxied, { identity: { ...identity, privateKey: encrypted } }, /^CONNECT_NO_IDENTITY .*encrypted/],
+      [proxied, { identity: { ...identity, privateKey: damaged(privateKey) } }, /^CONNECT_NO_IDENTITY .*key cannot be read/],
       [null, {}, /^CONNECT_BAD_ARGUMENT target/],
       [{}, {}, /^CONNECT_BAD_ARGUMENT .* lacks 'organizations'/],
       [join(folder, 'none'), {}, /^CONNECT_NO_SERVICE .*heddle dev/],

@@ -1,14 +1,14 @@
-import { createPrivateKey, type KeyObject, sign, X509Certificate } from 'node:crypto'
+import { type KeyObject, sign } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { IdentityProvider } from '@heddle/api'
 import { toLowS } from '@heddle/api/internal/model/der-signature'
-import { messageOf } from '@heddle/api/internal/model/errors'
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import { hasPrivateKey } from '@heddle/api/internal/model/pem'
 import { type Signer } from '@heddle/api/internal/ports/identity'
 import { ConnectError } from '../gateway/errors.ts'
 import { type ClientIdentity, checkNames } from '../gateway/options.ts'
+import { certificatesIn, checked, keyFor } from './certificates.ts'
 
 /** PEM text, its bytes, or the path of a file that contains it. */
 export type Pem = string | Uint8Array
@@ -32,7 +32,9 @@ export async function readPem(option: string, given: Pem | undefined): Promise<B
   const isPath = typeof given === 'string' && !given.includes(PEM_START)
   const pem = isPath ? await readFile(given).catch(({ code }) => Promise.reject(bad(code))) : Buffer.from(given)
   if (!pem.includes(PEM_START)) throw bad('no PEM block found')
-  return pem
+  if (!pem.includes('\n')) throw bad('it has lost its line breaks, as often happens in an environment variable')
+  // Editors on Windows add a byte order mark, after which a peer would not find the first block.
+  return Buffer.from(String(pem).replace(/^\uFEFF/, ''))
 }
 
 /** @throws ConnectError */
@@ -48,10 +50,13 @@ export async function identityOf(
   const { mspId = defaultMspId } = given
   if (typeof mspId !== 'string') throw new ConnectError('CONNECT_NO_IDENTITY', 'identity.mspId: expected an MSP ID')
   const { certificate, keys, signer } = await readCredentials(given, user)
-  try {
+  return checked('CONNECT_NO_IDENTITY', 'identity', () => {
+    if (signer !== undefined && (typeof signer?.sign !== 'function' || keys.length > 0))
+      throw new Error('expected either a privateKey, or a signer with a function `sign`')
     if (hasPrivateKey(certificate))
       throw new Error('the certificate contains a private key, which every transaction would publish')
-    const parsed = new X509Certificate(certificate)
+    const parsed = certificatesIn(certificate)[0]!
+    if (parsed.ca) throw new Error("the certificate is a CA's, which peers do not accept; pass that of a user")
     const identity = serializeIdentity(mspId, certificate)
     if (keys.length === 0) return { mspId, identity, ...(signer && { signer }) }
     const key = keyFor(parsed, keys)
@@ -60,9 +65,7 @@ export async function identityOf(
       identity,
       signer: identityProvider?.signer(identity, key.export({ format: 'der', type: 'pkcs8' })) ?? signerWith(key),
     }
-  } catch (cause) {
-    throw new ConnectError('CONNECT_NO_IDENTITY', `identity: ${messageOf(cause)}`, {}, { cause })
-  }
+  })
 }
 
 async function readCredentials(given: Credentials, user: string | undefined) {
@@ -78,20 +81,6 @@ async function readCredentials(given: Credentials, user: string | undefined) {
     return Promise.all(files.map((file) => readPem(file, file)))
   }
   return { certificate: String((await read('signcerts'))[0]), keys: await read('keystore'), signer: undefined }
-}
-
-/** Returns the key of a certificate. A keystore keeps the keys of earlier enrollments too. */
-function keyFor(certificate: X509Certificate, keys: readonly Buffer[]): KeyObject {
-  let problem = 'the key is for another certificate'
-  for (const pem of keys) {
-    try {
-      const key = createPrivateKey(pem)
-      if (certificate.checkPrivateKey(key)) return key
-    } catch (error) {
-      problem = `the key cannot be read (${messageOf(error)})`
-    }
-  }
-  throw new Error(problem)
 }
 
 function signerWith(key: KeyObject): Pick<Signer, 'sign'> {

@@ -59,6 +59,8 @@ const OPTIONS = [
 
 /** @throws ConnectError CONNECT_BAD_ARGUMENT; GatewayError GATEWAY_BAD_ARGUMENT for an unknown option */
 export function checkConnectOptions(options: ConnectOptions): void {
+  if (typeof options !== 'object' || options === null)
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', 'options: expected an object')
   checkNames('connect', options, OPTIONS)
   const { user, identity, peer, session = true, trustedPeers = [], onPeerBehind } = options
   if (trustedPeers !== 'all' && !Array.isArray(trustedPeers))

@@ -1,9 +1,11 @@
 import { fileURLToPath } from 'node:url'
+import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
 import { ConnectError } from '../gateway/errors.ts'
 import { createGateway, type Gateway } from '../gateway/gateway.ts'
 import { type ClientIdentity, checkGateway, DEFAULT_TIMEOUTS } from '../gateway/options.ts'
 import { Failover, type GatewayPeer } from '../grpc/failover.ts'
 import { GrpcGateway } from '../grpc/grpc-gateway.ts'
+import { certificatesIn, checked, checkTls, checkValidity } from './certificates.ts'
 import { type ConnectionProfile, readProfile } from './connection-profile.ts'
 import { identityOf } from './credentials.ts'
 import { clientTlsOf, type Endpoints, loadEndpoint, type PeerEndpoint } from './endpoint.ts'
@@ -21,11 +23,26 @@ export interface RemotePeers {
   readonly onClosed?: () => void
 }
 
-/** @throws ConnectError; GatewayError GATEWAY_BAD_ARGUMENT */
+/**
+ * Opens a gateway, unless a certificate shows that every call would fail.
+ *
+ * @throws ConnectError; GatewayError GATEWAY_BAD_ARGUMENT
+ */
 export function connectToPeers(remote: RemotePeers, identity: ClientIdentity, options: ConnectOptions): Gateway {
+  checkGateway(identity, gatewayOptionsOf(options))
+  for (const peer of remote.peers) checkTls(peer)
+  checked('CONNECT_NO_IDENTITY', 'identity', () => {
+    const pem = Buffer.from(SerializedIdentity.decode(identity.identity).idBytes)
+    // An identity plugin may have credentials other than certificates.
+    if (pem.includes('-----BEGIN ')) checkValidity(certificatesIn(pem).slice(0, 1), (options.clock ?? Date).now())
+  })
+  return grpcGateway(remote, identity, options)
+}
+
+/** @throws ConnectError; GatewayError GATEWAY_BAD_ARGUMENT */
+export function grpcGateway(remote: RemotePeers, identity: ClientIdentity, options: ConnectOptions): Gateway {
   const { peers, channels, hasUnlistedChannels, onClosed = () => {} } = remote
   const common = gatewayOptionsOf(options)
-  checkGateway(identity, common)
   const failover = new Failover(withTrust(peers, options), options.session ?? true, options.onPeerBehind)
   const timeouts = { ...DEFAULT_TIMEOUTS, ...options.timeouts }
   return createGateway(new GrpcGateway(failover, channels, hasUnlistedChannels, timeouts, onClosed), identity, common)
@@ -54,10 +71,21 @@ function withTrust(peers: readonly GatewayPeer[], { trustedPeers = [] }: Connect
 }
 
 async function endpointsOf(target: RemoteTarget, options: ConnectOptions): Promise<Endpoints> {
+  if (
+    target instanceof URL
+      ? target.protocol !== 'file:'
+      : typeof target === 'string' && /^(grpc|http)s?:\/\/|^[^/\\]+:\d+$/.test(target)
+  )
+    throw new ConnectError(
+      'CONNECT_BAD_ARGUMENT',
+      `target ${target}: expected a file; pass a peer as { address: 'HOST:PORT', tls }`,
+    )
   if (typeof target === 'string' || target instanceof URL)
     return readTargetFile(target instanceof URL ? fileURLToPath(target) : target, options)
   if (typeof target !== 'object' || target === null || (Array.isArray(target) && target.length === 0))
     throw new ConnectError('CONNECT_BAD_ARGUMENT', 'target: expected a network, a path, a connection profile or endpoints')
-  if ('address' in target || 'length' in target) return { peers: [target].flat().map((endpoint) => ({ endpoint })) }
-  return readProfile(target, '.', options)
+  if (!('address' in target || 'length' in target)) return readProfile(target, '.', options)
+  if (options.peer !== undefined)
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', 'peer: endpoints have no names; pass only those to call')
+  return { peers: [target].flat().map((endpoint) => ({ endpoint })) }
 }
