@@ -1,4 +1,5 @@
 import type { Stats } from 'node:fs'
+import nodeModule from 'node:module'
 import { isAbsolute, resolve as resolvePath } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { PluginKind } from '@heddle/api'
@@ -90,11 +91,13 @@ export async function resolveFirst(
   const attempts = new Set([from, folder, ...(isPath ? [] : [catalog.base])])
   let cause: unknown
   for (const [candidate, parent] of wanted.flatMap((each) => [...attempts].map((parent) => [each, parent] as const))) {
-    try {
-      const url = resolve(candidate, parent)
-      if (!url.startsWith('file:') || (await exists(url))) return url
-    } catch (error) {
-      cause ??= error
+    for (const resolver of isPath ? [resolve] : [resolve, resolveThroughHooks]) {
+      try {
+        const url = resolver(candidate, parent)
+        if (!url.startsWith('file:') || (await exists(url))) return url
+      } catch (error) {
+        cause ??= error
+      }
     }
     // Unlike in a URL, `#` and `%` are literal in a path: a folder may be named `c#`.
     const path = isPath && parent.startsWith('file:') ? resolvePath(fileURLToPath(new URL('.', parent)), specifier) : undefined
@@ -109,6 +112,19 @@ export async function resolveFirst(
     { specifier, base: from },
     { cause },
   )
+}
+
+/**
+ * Asks Node itself, for packages that only a module hook finds, as under Yarn's Plug'n'Play. Node's function takes no parent, so a hook of
+ * our own supplies that. This cannot replace the search of node_modules, because test runners and bundlers replace `import.meta`.
+ */
+function resolveThroughHooks(specifier: string, parentURL: string): string {
+  const hook = nodeModule.registerHooks({ resolve: (_, context, next) => next(specifier, { ...context, parentURL }) })
+  try {
+    return import.meta.resolve(specifier)
+  } finally {
+    hook.deregister()
+  }
 }
 
 function installHint(candidates: readonly string[], near: string | undefined): string {
@@ -131,9 +147,8 @@ function installHint(candidates: readonly string[], near: string | undefined): s
  */
 async function moduleAt(path: string): Promise<string | undefined> {
   if (await exists(pathToFileURL(path).href)) return path
-  const { createRequire } = await import('node:module')
   try {
-    return createRequire(`${path}/`).resolve(path)
+    return nodeModule.createRequire(`${path}/`).resolve(path)
   } catch {
     return undefined
   }
