@@ -1,10 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import process from 'node:process'
-import { validationCodeName } from '@heddle/sdk'
-import { GatewayError } from '@hyperledger/fabric-gateway'
 import { CommandError } from '../errors.ts'
 import { BENCH_MAX_CONSECUTIVE_FAILURES } from '../limits.ts'
-import { type ClientOptions, connectAsCaller, withCommandErrors } from '../network/client.ts'
+import { type ClientOptions, connectAsCaller, isGatewayFailure, withCommandErrors } from '../network/client.ts'
 import { type Output, signaled, table } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
@@ -17,7 +15,7 @@ export interface BenchOptions extends ClientOptions {
 }
 
 /**
- * Runs a load test against a running network. Fabric's client runs in this process, so its work is included in all
+ * Runs a load test against a running network. The client runs in this process, so its work is included in all
  * figures.
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT, COMMAND_REFUSED if no transaction succeeded
@@ -35,16 +33,16 @@ export function bench(
       options.transactions === undefined ? Number.POSITIVE_INFINITY : positive('--transactions', options.transactions, 1e9)
     const seconds = options.transactions === undefined ? positive('--seconds', options.seconds, 86_400) : Number.POSITIVE_INFINITY
     using client = await connectAsCaller(options)
-    const contract = client.gateway.getNetwork(client.channel).getContract(chaincode)
+    const contract = client.gateway.channel(client.channel).contract(chaincode)
     const run = randomBytes(4).toString('hex')
     const call = async (n: number): Promise<string> => {
       const given = args.map((each) => each.replaceAll('{n}', String(n)).replaceAll('{run}', run))
       if (options.query === true) {
-        await contract.evaluateTransaction(name, ...given)
+        await contract.evaluate(name, ...given)
         return 'VALID'
       }
       const commit = await contract.submitAsync(name, { arguments: given })
-      return validationCodeName((await commit.getStatus()).code)
+      return (await commit.getStatus()).status
     }
     // The first call opens connections and warms up the network. It must succeed but is not counted.
     const first = await call(0)
@@ -69,7 +67,7 @@ export function bench(
           outcome = await call(n)
           failures = 0
         } catch (error) {
-          if (!(error instanceof GatewayError)) throw error
+          if (!isGatewayFailure(error)) throw error
           outcome = `refused (${error.code})`
           failures++
           last = error

@@ -1,14 +1,5 @@
-import {
-  ChaincodeInvocationSpec,
-  ChaincodeProposalPayload,
-  Envelope,
-  EnvelopeView,
-  PreparedTransaction,
-  Proposal as ProposalMessage,
-  ProposedTransaction,
-} from '@heddle/api/model'
-import { validationCodeName } from '@heddle/sdk'
-import type { Proposal, ProposalOptions, Transaction } from '@hyperledger/fabric-gateway'
+import { Envelope, EnvelopeView, PreparedTransaction } from '@heddle/api/model'
+import type { Proposal, Transaction } from '@heddle/client'
 import { confirm } from '../channel/confirm.ts'
 import { CommandError } from '../errors.ts'
 import { type ClientOptions, connectAsCaller, type NetworkClient, withCommandErrors } from '../network/client.ts'
@@ -36,8 +27,7 @@ export function submit(
 ): Promise<void> {
   return withCommandErrors(async () => {
     const progress = progressLine()
-    const timeoutSeconds = seconds(options.timeout)
-    using client = await connectAsCaller(options)
+    using client = await connectAsCaller({ ...options, commitTimeoutMs: Math.max(1, 1000 * seconds(options.timeout)) })
     const proposal = proposalOf(client, chaincode, name, args, options)
     const transactionId = proposal.getTransactionId()
     try {
@@ -53,16 +43,15 @@ export function submit(
       progress.show('waiting for the ordering service')
       const commit = await endorsed.submit()
       progress.show('waiting for the block')
-      const { successful, code, blockNumber } = await commit.getStatus({ deadline: Date.now() + timeoutSeconds * 1000 })
+      const { successful, status, blockNumber } = await commit.getStatus()
       progress.clear()
-      const result = text(commit.getResult())
-      const status = validationCodeName(code)
+      const result = text(endorsed.getResult())
       if (options.json !== true)
         output.print(`${result}${result === '' ? '' : '\n'}${transactionId} ${status} in block ${blockNumber}\n`)
-      else if (successful) output.json({ transactionId, blockNumber: Number(blockNumber), status, result })
+      else if (successful) output.json({ transactionId, blockNumber, status, result })
       if (successful) return
       const message = `the transaction is in block ${blockNumber} but is invalid (${status}), so it changed nothing`
-      throw new CommandError('COMMAND_NOT_VALID', message, { transactionId, blockNumber: Number(blockNumber), status })
+      throw new CommandError('COMMAND_NOT_VALID', message, { transactionId, blockNumber, status })
     } finally {
       progress.clear()
     }
@@ -107,23 +96,13 @@ function proposalOf(
   args: readonly string[],
   { transient = [], endorser, init }: TransactOptions,
 ): Proposal {
-  const options: ProposalOptions = { arguments: [...args] }
-  if (endorser !== undefined) options.endorsingOrganizations = [...endorser]
-  if (transient.length > 0) options.transientData = transientOf(transient)
-  const proposal = client.gateway.getNetwork(client.channel).getContract(chaincode).newProposal(name, options)
-  return init === true ? client.gateway.newProposal(asInit(proposal.getBytes())) : proposal
-}
-
-/** Sets `is_init` in a serialized ProposedTransaction. Fabric's gateway client has no option for it. */
-function asInit(bytes: Uint8Array): Uint8Array {
-  const transaction = ProposedTransaction.decode(bytes)
-  const proposal = ProposalMessage.decode(transaction.proposal!.proposalBytes)
-  const payload = ChaincodeProposalPayload.decode(proposal.payload)
-  const invocation = ChaincodeInvocationSpec.decode(payload.input)
-  invocation.chaincodeSpec!.input!.isInit = true
-  payload.input = ChaincodeInvocationSpec.encode(invocation)
-  const proposalBytes = ProposalMessage.encode({ ...proposal, payload: ChaincodeProposalPayload.encode(payload) })
-  return ProposedTransaction.encode({ ...transaction, proposal: { proposalBytes } })
+  const options = {
+    arguments: args,
+    transient: transientOf(transient),
+    isInit: init === true,
+    ...(endorser && { endorsingOrganizations: endorser }),
+  }
+  return client.gateway.channel(client.channel).contract(chaincode).newProposal(name, options)
 }
 
 function seconds(given = '60'): number {

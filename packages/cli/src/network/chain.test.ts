@@ -1,24 +1,25 @@
+import { EventsError } from '@heddle/client'
 import { expect, it } from 'vitest'
 import { hintOf } from '../hints.ts'
 import { deliverError } from './chain.ts'
 import type { NetworkClient } from './client.ts'
 import { peerChain } from './peer-chain.ts'
 
-/** A peer whose block streams fail with the client library's message. */
+/** A peer whose block streams fail. */
 function refusing(error: Error): NetworkClient {
-  const events = { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(error) }), close() {} }
-  const gateway = { getNetwork: () => ({ getBlockEvents: async () => events }) }
+  const events = { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(error) }) }
+  const gateway = { channel: () => ({ blockEvents: () => events }) }
   const readPeer = () => Promise.reject(new Error('the peer is stopping'))
   return { gateway, readPeer, channel: 'main', peer: 'peer0.org1' } as unknown as NetworkClient
 }
 
 it.each([
-  ['Unexpected status response: 403', { code: 'COMMAND_REFUSED', message: expect.stringContaining('may not read') }],
-  ['Unexpected status response: 503', { code: 'COMMAND_UNREACHABLE', data: { status: 503, node: 'peer0.org1' } }],
-  ['something else', { message: 'something else' }],
-])('maps the block stream error "%s" to the right command error', async (message, expected) => {
+  [403, { code: 'COMMAND_REFUSED', message: expect.stringContaining('may not read') }],
+  [503, { code: 'COMMAND_UNREACHABLE', data: { status: 503, node: 'peer0.org1' } }],
+  [undefined, { message: 'something else' }],
+])('maps the status %s of a block stream to the right command error', async (status, expected) => {
   await expect(
-    peerChain(refusing(new Error(message)))
+    peerChain(refusing(new EventsError('EVENTS_REFUSED', 'something else', { status })))
       .blocks(0, 1)
       .next(),
   ).rejects.toMatchObject(expected)

@@ -1,20 +1,22 @@
-import type * as grpc from '@grpc/grpc-js'
 import type { IdentityProvider } from '@heddle/api'
-import { ProposalResponse, ProposedTransaction, SerializedIdentity, SignedProposal } from '@heddle/api/model'
-import { ConnectError } from '@heddle/client'
-import { exactCodeOf, GrpcChannel, isRefusal } from '@heddle/client/host'
-import { loadConfigFile, type NetworkConfig, type Signer, validationCodeName } from '@heddle/sdk'
-import { certificateIn, mspFolderOf, peerOf, signerIn, tlsRootIn } from '@heddle/sdk/host'
+import { ProposalResponse, SignedProposal } from '@heddle/api/model'
 import {
   CommitError,
   CommitStatusError,
-  connect,
+  ConnectError,
+  EndorseError,
+  EvaluateError,
+  EventsError,
   type Gateway,
   GatewayError,
-  hash,
+  type HeddleError,
   type Proposal,
-  type SubmitError,
-} from '@hyperledger/fabric-gateway'
+  SubmitError,
+} from '@heddle/client'
+import { detailsOf, exactCodeOf, GrpcChannel, grpcGateway } from '@heddle/client/host'
+import { Status } from '@heddle/client/protocol'
+import { loadConfigFile, type NetworkConfig, type Signer } from '@heddle/sdk'
+import { certificateIn, mspFolderOf, peerOf, signerIn, tlsRootIn } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { EVALUATE_TIMEOUT_MS, MAX_BLOCK_BYTES, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import { openIdentityOf } from './identity.ts'
@@ -33,6 +35,8 @@ export interface ClientOptions {
   readonly as?: string
   readonly peer?: string
   readonly channel?: string
+  /** How long to wait for a commit status. */
+  readonly commitTimeoutMs?: number
 }
 
 /** A connection to a running network, as one of its users. */
@@ -104,27 +108,26 @@ async function connectAs(config: NetworkConfig, selected: LocalOrganization, opt
   const peer = endpoint.name
   const connection = new GrpcChannel(endpoint, MAX_BLOCK_BYTES)
   const signer = async (message: Uint8Array) => user.sign(message)
-  const gateway = connect({
-    client: connection.client,
-    identity: { mspId: user.mspId, credentials: SerializedIdentity.decode(user.identity).idBytes },
-    signer,
-    // The signer hashes the message itself.
-    hash: hash.none,
-    ...(connection.tlsCertHash && { tlsClientCertificateHash: connection.tlsCertHash }),
-  })
+  const [evaluate, commitStatus] = [EVALUATE_TIMEOUT_MS, options.commitTimeoutMs ?? EVALUATE_TIMEOUT_MS]
+  const gateway = grpcGateway(
+    { peers: [endpoint], channels: [], hasUnlistedChannels: true },
+    { mspId: user.mspId, identity: user.identity, signer: user },
+    // The peer has timeouts of its own, and a chaincode may be paused in a debugger.
+    { identityProvider: provider, timeouts: { evaluate, endorse: evaluate, submit: evaluate, commitStatus } },
+  )
   const call: NetworkClient['call'] = (path, message, timeoutMs) =>
     connection.unary(path, message, timeoutMs).catch((error) => Promise.reject(callError(error)))
   const send = async (proposal: Proposal, timeoutMs = NODE_REQUEST_TIMEOUT_MS) => {
-    const signature = await signer(proposal.getDigest())
-    const signed = ProposedTransaction.decode(gateway.newSignedProposal(proposal.getBytes(), signature).getBytes()).proposal!
+    const proposalBytes = proposal.getMessage()
+    const signed = { proposalBytes, signature: await signer(proposalBytes) }
     const reply = await call(PROCESS_PROPOSAL, SignedProposal.encode(signed), timeoutMs)
     return ProposalResponse.decode(reply).response
   }
   const propose = (on: string, chaincode: string, name: string, args: SystemArguments, timeoutMs?: number) =>
     send(
       gateway
-        .getNetwork(on)
-        .getContract(chaincode)
+        .channel(on)
+        .contract(chaincode)
         .newProposal(name, { arguments: [args].flat() }),
       timeoutMs,
     )
@@ -202,50 +205,53 @@ function asCommandError(cause: unknown): never {
   throw new CommandError(cause.code.replace('CONNECT', 'COMMAND') as CommandError['code'], message, cause.data, { cause })
 }
 
-const UNAVAILABLE = 14
+/** The failure of a gRPC call. */
+type CallFailure = Error & { readonly code: number }
 
-function callError(cause: grpc.ServiceError): CommandError {
-  const code = cause.code === UNAVAILABLE ? 'COMMAND_UNREACHABLE' : 'COMMAND_REFUSED'
+function callError(cause: CallFailure): CommandError {
+  const code = cause.code === Status.UNAVAILABLE ? 'COMMAND_UNREACHABLE' : 'COMMAND_REFUSED'
   const reason = exactCodeOf(cause)
   return new CommandError(code, cause.message, { status: cause.code, ...(reason && { reason }) }, { cause })
 }
 
-/** Runs `work` and converts errors of Fabric's gateway client to command errors. */
+/** Returns whether an error is that of a call to a peer's gateway. */
+export function isGatewayFailure(error: unknown): error is HeddleError {
+  return [EvaluateError, EndorseError, SubmitError, CommitStatusError, EventsError, GatewayError].some(
+    (each) => error instanceof each,
+  )
+}
+
+/** Runs `work` and converts errors of the client to command errors, which show the peer's own words. */
 export async function withCommandErrors<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work()
   } catch (error) {
     if (error instanceof CommitError) {
-      const { transactionId } = error
-      const status = validationCodeName(error.code)
+      const { transactionId, status } = error.data
       const why = status === 'MVCC_READ_CONFLICT' ? '; a concurrent transaction changed a key that it read' : ''
       const message = `transaction ${transactionId} is in a block but is invalid (${status}), so it changed nothing${why}`
       throw new CommandError('COMMAND_NOT_VALID', message, { transactionId, status }, { cause: error })
     }
-    if (!(error instanceof GatewayError)) throw error
-    if (error instanceof CommitStatusError || (isSubmitError(error) && !isRefusal(error.code))) {
-      const { transactionId, message } = error
-      throw new CommandError(
-        'COMMAND_OUTCOME_UNKNOWN',
-        `transaction ${transactionId} was sent, but its outcome is unknown: ${message}`,
-        { transactionId },
-        { cause: error },
-      )
+    if (!isGatewayFailure(error)) throw error
+    if (error.duty === 'ask-status' || error.code === 'COMMIT_STATUS_REFUSED') {
+      const { transactionId } = error.data
+      const message = `transaction ${transactionId} was sent, but its outcome is unknown: ${error.message}`
+      throw new CommandError('COMMAND_OUTCOME_UNKNOWN', message, { transactionId }, { cause: error })
     }
-    const details = error.details.map(({ address, mspId, message }) => ({ address, mspId, message }))
+    const failure = error.cause as CallFailure | undefined
+    if (typeof failure?.code !== 'number') {
+      const code = error.duty === 'retry' ? 'COMMAND_UNREACHABLE' : 'COMMAND_REFUSED'
+      throw new CommandError(code, error.message, { reason: error.code }, { cause: error })
+    }
+    const details = detailsOf(failure).map(({ node: address, mspId, message }) => ({ address, mspId, message }))
     const detailLines = details.map(({ address, message }) => `\n  ${address}: ${message}`).join('')
-    const unreachable = error.code === UNAVAILABLE && details.length === 0
-    const reason = exactCodeOf(error.cause)
+    const isUnreachable = failure.code === Status.UNAVAILABLE && (details.length === 0 || error.code === 'SUBMIT_UNAVAILABLE')
+    const reason = exactCodeOf(failure)
     throw new CommandError(
-      unreachable ? 'COMMAND_UNREACHABLE' : 'COMMAND_REFUSED',
-      `${error.message}${reason === undefined ? '' : ` (${reason})`}${detailLines}`,
-      { status: error.code, details, ...(reason && { reason }) },
+      isUnreachable ? 'COMMAND_UNREACHABLE' : 'COMMAND_REFUSED',
+      `${failure.message}${reason === undefined ? '' : ` (${reason})`}${detailLines}`,
+      { status: failure.code, details, ...(reason && { reason }) },
       { cause: error },
     )
   }
-}
-
-/** The library does not export the class. */
-function isSubmitError(error: GatewayError): error is SubmitError {
-  return error.name === 'SubmitError'
 }

@@ -56,7 +56,7 @@ export function toCommandError(cause: unknown): unknown {
 }
 
 function lifecycleCalls(client: NetworkClient): LifecycleCalls {
-  const contract = () => client.gateway.getNetwork(client.channel).getContract(LIFECYCLE)
+  const contract = () => client.gateway.channel(client.channel).contract(LIFECYCLE)
   return {
     async evaluate(name, args) {
       const proposal = contract().newProposal(name, { arguments: [args], endorsingOrganizations: [client.mspId] })

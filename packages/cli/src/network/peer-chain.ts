@@ -1,5 +1,6 @@
 import { BlockchainInfo, ChannelQueryResponse } from '@heddle/api/model'
-import { Block } from '@heddle/sdk'
+import { EventsError } from '@heddle/client'
+import type { Block } from '@heddle/sdk'
 import type { ChannelNode } from '@heddle/sdk/types'
 import { CommandError } from '../errors.ts'
 import { type Chain, deliverError } from './chain.ts'
@@ -42,19 +43,19 @@ async function* blocksOf(
   if (from >= end) return
   const { gateway, channel, peer, askPeer } = client
   let next = from
-  const events = await gateway.getNetwork(channel).getBlockEvents({ startBlock: BigInt(from) })
-  signal?.addEventListener('abort', () => events.close(), { once: true })
+  const onReconnecting = (error: Error): never => {
+    throw error
+  }
   try {
-    if (signal?.aborted) return
-    for await (const message of events) {
-      yield Block.decode(message.serializeBinary())
+    for await (const block of gateway
+      .channel(channel)
+      .blockEvents({ startBlock: from, onReconnecting, ...(signal && { signal }) })) {
+      yield block
       if (++next >= end) return
     }
   } catch (error) {
-    if (signal?.aborted) return
-    // The client library has no error class for the status that ends a block stream. It reports only the number.
-    const status = Number(/^Unexpected status response: ([0-9]{3})$/.exec((error as Error).message)?.[1])
-    if (Number.isNaN(status)) throw error
+    const status = error instanceof EventsError ? error.data.status : undefined
+    if (typeof status !== 'number') throw error
     if (status >= 500 && (await reportsDamage(client))) {
       const message = `${peer} cannot read block ${next} of channel ${channel}, and reports a damaged block`
       throw new CommandError('COMMAND_BLOCK_DAMAGED', message, { node: peer, channel, block: next }, { cause: error })
@@ -64,8 +65,6 @@ async function* blocksOf(
     // The stream reports only a status, but qscc says where a pruned chain starts.
     const response = await askPeer('qscc', 'GetBlockByNumber', [channel, `${from}`])
     throw response?.status === 500 ? new CommandError('COMMAND_REFUSED', `${peer}: ${response.message}`, refusal.data) : refusal
-  } finally {
-    events.close()
   }
 }
 

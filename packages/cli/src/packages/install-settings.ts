@@ -14,8 +14,6 @@ const NEEDLESS_SCRIPTS: Readonly<Record<string, readonly string[]>> = {
   // These two come with their compiled code.
   'classic-level': Object.keys(PACKAGES),
   esbuild: ['@heddle/chaincode-sandbox'],
-  // Fabric's client depends on it, but the CLI never loads it.
-  pkcs11js: ['@heddle/cli'],
   // Its script only prints advice.
   protobufjs: Object.keys(PACKAGES),
 }

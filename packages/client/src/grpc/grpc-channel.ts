@@ -80,7 +80,6 @@ export class GrpcChannel {
         'grpc.enable_channelz': 0,
         // A shared pool would keep the connection open after `close`.
         'grpc.use_local_subchannel_pool': 1,
-        // This also covers the calls that Fabric's gateway library makes through `client`.
         callInvocationTransformer: (call) => {
           call.metadata.set(EXACT_ERROR, Buffer.of(1))
           return call
@@ -94,10 +93,6 @@ export class GrpcChannel {
         { cause },
       )
     }
-  }
-
-  get client(): Client {
-    return this.#client
   }
 
   /** @param flag the name of another header to send */

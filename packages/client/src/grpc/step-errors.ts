@@ -99,9 +99,8 @@ export function stepError(step: Step, cause: unknown, peer: string, transactionI
   const isOwn = cause instanceof Family || (cause instanceof GatewayError && !(step === 'commitStatus' && cause.duty === 'retry'))
   if (isOwn) return cause
   const { code: status, details: message = messageOf(cause), metadata } = cause as Partial<ServiceError>
-  const trailer = (name: string) => metadata?.get(name)[0] as Buffer | undefined
-  const details = decoded(() => detailsIn(trailer('grpc-status-details-bin'))) ?? []
-  const exact = readExactError(trailer(EXACT_ERROR))
+  const details = detailsOf(cause as Partial<ServiceError>)
+  const exact = readExactError(metadata?.get(EXACT_ERROR)[0] as Buffer | undefined)
   if (exact?.code === 'GATEWAY_UNKNOWN_CHANNEL' || UNKNOWN_CHANNEL.test(message))
     return new GatewayError('GATEWAY_UNKNOWN_CHANNEL', `${peer}: ${exact?.message ?? message}`, { channels: [] }, { cause })
   const isExact = exact !== undefined && errorCatalog.get(exact.code)?.family === Family.family.at(-1)
@@ -185,6 +184,11 @@ export function noPeerError(step: Step, failures: readonly PeerFailure[]): Heddl
 export function exactCodeOf({ metadata }: Partial<ServiceError>): string | undefined {
   const exact = readExactError(metadata?.get(EXACT_ERROR)[0] as Buffer | undefined)
   return exact !== undefined && errorCatalog.has(exact.code) ? exact.code : undefined
+}
+
+/** Returns the errors of the nodes behind a gateway, in Fabric's form. */
+export function detailsOf({ metadata }: Partial<ServiceError>): ErrorDetail[] {
+  return decoded(() => detailsIn(metadata?.get('grpc-status-details-bin')[0] as Buffer | undefined)) ?? []
 }
 
 function detailsIn(trailer: Uint8Array = new Uint8Array(0)): ErrorDetail[] {
