@@ -1,10 +1,12 @@
 // Tests what users will do after publication, against a local registry.
+
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { once } from '../support/once.ts'
 import { RELEASE, type Registry, startRegistry } from '../support/registry.ts'
 import { isFull } from '../support/settings.ts'
+import { applicationTests } from './applications.ts'
 import { DEV, expectSmallInstallation, LIST, readmeScript, SCRIPT_WARNING } from './starter.ts'
 import { PACKAGES, shell, Workspace } from './workspace.ts'
 
@@ -73,3 +75,5 @@ describe.each(['npm', 'pnpm'] as const)('%s create heddle', (manager) => {
     expect(output).not.toMatch(SCRIPT_WARNING)
   })
 })
+
+describe('the client', () => applicationTests(workspace, () => registry))

@@ -85,6 +85,21 @@ export function pnpm(): string {
   return join(npmPackage(`@pnpm/exe.${process.platform}-${process.arch}`, '12.31.0'), 'pnpm')
 }
 
+/** Returns the path of Yarn's script. */
+export function yarn(): string {
+  return join(npmPackage('@yarnpkg/cli-dist', '4.19.0'), 'bin/yarn.js')
+}
+
+/** Returns the path of Bun for Linux. */
+export function bun(): string {
+  return join(npmPackage(`@oven/bun-linux-${process.arch === 'x64' ? 'x64-baseline' : 'aarch64'}`, '1.4.5'), 'bin/bun')
+}
+
+/** Returns the path of Deno for Linux. */
+export function deno(): string {
+  return join(npmPackage(`@deno/linux-${process.arch}-glibc`, '2.9.10'), 'deno')
+}
+
 /** Installs a package from npm's registry unless it is cached, and returns its folder. */
 function npmPackage(name: string, version: string): string {
   const folder = cachedInstallation(`${name.replace('/', '-')}-${version}`, (prefix) => {

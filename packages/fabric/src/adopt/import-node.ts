@@ -14,6 +14,7 @@ import {
   coversHost,
   DataFolder,
   formatAddress,
+  hasUsers,
   type ImportedLedger,
   importLedgers,
   isNodeKey,
@@ -26,7 +27,6 @@ import {
   privateKeyFingerprint,
   tlsAuthoritiesOf,
 } from '@heddle/sdk/host'
-import { hasUsers } from '../../../sdk/src/clients/peers-and-users.ts'
 import { CONNECT_TIMEOUT_MS } from '../bridge/limits.ts'
 import { AdoptionError } from '../errors.ts'
 import { type KeyPair } from '../tls/certificate-files.ts'
