@@ -21,8 +21,8 @@ describe('every rule has one home', () => {
     const loop =
       /\bfirstResponse<BroadcastEndpoint|\bfor \([^\n]*\b(?:orderer|attempt)\b[^\n]*\n(?:[^\n]*\n){0,4}[^\n]*\.broadcast\(/
     expect(matching(shippedBelow(...BASE, 'cli'), loop)).toEqual([
-      'core/client/orderers/broadcast-in-turn.ts',
-      'core/client/orderers/quorum-broadcaster.ts',
+      'core/broadcast/broadcast-in-turn.ts',
+      'core/broadcast/quorum-broadcaster.ts',
     ])
   })
 
@@ -56,10 +56,10 @@ describe('one style', () => {
     expect(files.map((path) => path.replace(/^packages\/|src\//g, ''))).toEqual([
       'api/environment/random.ts',
       'chaincode-sandbox/guest/crypto.ts',
-      'core/client/context.ts',
+      'client/gateway/context.ts',
+      'client/grpc/grpc-channel.ts',
+      'client/grpc/grpc-gateway.ts',
       'core/node/peer/snapshots/ledger-snapshot.ts',
-      'fabric/client/grpc-channel.ts',
-      'fabric/client/grpc-gateway.ts',
       'identity-x509/ca/certificate-authority.ts',
       'identity-x509/msp/x509-identity-provider.ts',
       'identity-x509/signature-pool/threaded-signature-pool.ts',

@@ -29,7 +29,7 @@ export { fileCheckpointer } from '@heddle/client/internal/file-checkpointer'
 export { ChannelClient, type ClientOf } from '@heddle/client/internal/gateway/channel-client'
 export { type Checkpointer, inMemoryCheckpointer } from '@heddle/client/internal/gateway/checkpointer'
 export { Commit, type CommitStatus } from '@heddle/client/internal/gateway/commit'
-export type { ChaincodeEvent, GatewayConnection } from '@heddle/client/internal/gateway/connection'
+export type { ChaincodeEvent } from '@heddle/client/internal/gateway/connection'
 export { Contract, SubmittedTransaction } from '@heddle/client/internal/gateway/contract'
 export {
   CommitError,

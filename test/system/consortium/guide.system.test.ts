@@ -119,7 +119,7 @@ longStep('a peer is added and moved, and no other node restarts', async () => {
 longStep('the orderers reject a revoked key', async () => {
   await consortium.run('Revoke a key')
   using bob = await connectTo({ config: configOf('seller'), as: 'bob' })
-  const contract = bob.gateway.getNetwork('main').getContract('orders')
+  const contract = bob.gateway.channel('main').contract('orders')
   const order = JSON.stringify({ id: 'stolen', status: 'placed' })
   const endorsed = await contract.newProposal('put', { arguments: [order] }).endorse()
   await consortium.run('Publish the revocation')

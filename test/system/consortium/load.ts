@@ -6,7 +6,7 @@ import { eventually } from '../support/eventually.ts'
 const PAUSE_MS = 400
 const CALL_TIMEOUT_MS = 60_000
 
-/** Clients that each write new keys through their own organization's peer, with Fabric's gateway client. */
+/** Clients that each write new keys through their own organization's peer, with the client of the commands. */
 export class Load {
   /** The keys whose transactions were reported as valid. The status of each order is its key. */
   readonly acknowledged: string[] = []
@@ -42,15 +42,15 @@ export class Load {
   }
 
   private async run({ gateway, channel, mspId }: NetworkClient): Promise<void> {
-    const contract = gateway.getNetwork(channel).getContract('orders')
+    const contract = gateway.channel(channel).contract('orders')
     for (let index = 0; !this.isStopped; index++) {
       const key = `${mspId}-${index}`
-      const limit = { deadline: Date.now() + CALL_TIMEOUT_MS }
+      const signal = AbortSignal.timeout(CALL_TIMEOUT_MS)
       try {
         const endorsed = await contract
-          .newProposal('put', { arguments: [JSON.stringify({ id: key, status: key })] })
-          .endorse(limit)
-        const { successful, code } = await (await endorsed.submit(limit)).getStatus(limit)
+          .newProposal('put', { arguments: [JSON.stringify({ id: key, status: key })], signal })
+          .endorse()
+        const { successful, code } = await (await endorsed.submit()).getStatus()
         if (!successful) throw new Error(`${key} is invalid with code ${code}`)
         this.acknowledged.push(key)
         this.counts.set(mspId, this.counts.get(mspId)! + 1)

@@ -24,7 +24,7 @@ export const MUTANTS: readonly (Mutant & { readonly flood: Plan })[] = [
     name: 'gossip-has-no-budget',
     file: 'packages/gossip/src/libp2p/libp2p-network.ts',
     find: 'this.budget.add(link)',
-    replace: `import('@heddle/api/internal/transport/overload').then(({ overload }) => { overload.update = () => {} })`,
+    replace: `import(process.env.HEDDLE_ROOT + '/packages/api/dist/transport/overload.js').then(({ overload }) => { overload.update = () => {} })`,
     flood: { ...outsider, listener: 'gossip', attack: 'endless-frame', role: 'client' },
   },
 ]

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { checkShape, type Schema } from '@heddle/api/internal/config/check-shape'
 import { expandText } from '@heddle/api/internal/config/variables'
+import { DataFolder } from '@heddle/api/internal/files/data-folder'
 import { messageOf } from '@heddle/api/internal/model/errors'
 import { ConnectError } from '../gateway/errors.ts'
 import { type ConnectionProfile, fields, mapOf, readProfile, TEXT } from './connection-profile.ts'
@@ -65,7 +66,7 @@ async function readDevFolder(
 ): Promise<Endpoints> {
   const all = await Promise.all(
     organizations.map(async ({ name, mspId, clients }) => {
-      const path = join(folder, 'organizations/peerOrganizations', name)
+      const path = join(new DataFolder(folder).organizations, 'peerOrganizations', name)
       const user = join(path, 'users', `${options.user ?? clients[0]}@${name}`)
       const found = (await filesIn(join(path, 'users'))).find((each) => each.toLowerCase() === user.toLowerCase())
       const peer = `peer0.${name}`

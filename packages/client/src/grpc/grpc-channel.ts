@@ -1,4 +1,3 @@
-import { X509Certificate } from 'node:crypto'
 import { addAbortListener } from 'node:events'
 import type { Socket } from 'node:net'
 import {
@@ -13,6 +12,7 @@ import {
 } from '@grpc/grpc-js'
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 import { messageOf } from '@heddle/api/internal/model/errors'
+import { pemBlocks } from '@heddle/api/internal/model/pem'
 import { sha256 } from '@heddle/api/internal/model/sha256'
 import { ConnectError } from '../gateway/errors.ts'
 import { STREAM_WINDOW_BYTES } from '../protocol/limits.ts'
@@ -66,7 +66,7 @@ export class GrpcChannel {
       if (proxy !== undefined) await openTunnel(socket, proxy, address)
     }
     try {
-      this.tlsCertHash = tls?.cert && sha256(new X509Certificate(tls.cert).raw)
+      this.tlsCertHash = tls?.cert && sha256(pemBlocks(tls.cert).find(({ kind }) => kind === 'CERTIFICATE')!.bytes)
       const security = tls ? credentials.createSsl(tls.roots, tls.key, tls.cert, tls.verify) : credentials.createInsecure()
       this.#client = new Client(proxy?.address ?? address, new PreparedCredentials(security, prepare), {
         ...(tls && { 'grpc.ssl_target_name_override': tls.serverName }),

@@ -1,6 +1,6 @@
 import { addAbortListener } from 'node:events'
 import { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
-import { type Block } from '@heddle/api/internal/model/block'
+import type { Block } from '@heddle/api/internal/model/block'
 import { HeddleError } from '@heddle/api/internal/model/errors'
 import {
   EndorseRequest,
@@ -10,16 +10,16 @@ import {
   SubmitRequest,
 } from '@heddle/api/internal/model/messages/gateway'
 import { decoded } from '@heddle/api/internal/model/protobuf/errors'
-import type { BlockWithWriteSets } from '../gateway/connection.ts'
-import {
-  type ChaincodeEvent,
-  type CommitOutcome,
-  type EventsCall,
-  type GatewayConnection,
-  type PreparedTransaction,
-  type ProposalCall,
-  type StatusCall,
-  type SubmitCall,
+import type {
+  BlockWithWriteSets,
+  ChaincodeEvent,
+  CommitOutcome,
+  EventsCall,
+  GatewayConnection,
+  PreparedTransaction,
+  ProposalCall,
+  StatusCall,
+  SubmitCall,
 } from '../gateway/connection.ts'
 import type { StepTimeouts } from '../gateway/options.ts'
 import { preparedTransaction } from '../gateway/prepared-transaction.ts'

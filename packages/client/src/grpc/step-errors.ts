@@ -1,6 +1,6 @@
 // Turns a failed call into the error that a network in the process throws. The phrases are those of Fabric's internal/pkg/gateway.
 import type { ServiceError } from '@grpc/grpc-js'
-import { errorCatalog, HeddleError, messageOf } from '@heddle/api/internal/model/errors'
+import { errorCatalog, type HeddleError, messageOf } from '@heddle/api/internal/model/errors'
 import { Status as FabricStatus } from '@heddle/api/internal/model/messages/common'
 import { ErrorDetail as DetailMessage } from '@heddle/api/internal/model/messages/gateway'
 import { RpcStatus } from '@heddle/api/internal/model/messages/well-known'

@@ -6,7 +6,7 @@
 import { bool, bytes, embed, repeated, string, uint32, uint64 } from '@heddle/api/internal/model/protobuf/field'
 import { message } from '@heddle/api/internal/model/protobuf/message'
 import { sha256 } from '@heddle/api/internal/model/sha256'
-import { type Infer } from '@heddle/api/model'
+import type { Infer } from '@heddle/api/model'
 
 export const SESSION = '/heddle.Gateway/Session'
 

@@ -1,4 +1,4 @@
-import { type Schema } from '@heddle/api/internal/config/check-shape'
+import type { Schema } from '@heddle/api/internal/config/check-shape'
 import { ADDRESS, COUNT, FILE, NAMES, plugin, withDefault } from './schema-parts.ts'
 
 const SERVER: Schema = {

@@ -1,6 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import type { IdentityProvider } from '@heddle/api'
-import { Block, Status as FabricStatus, HeddleError } from '@heddle/api/model'
+import { type Block, Status as FabricStatus, type HeddleError } from '@heddle/api/model'
 import { silentLogger, systemClock } from '@heddle/api/utilities'
 import { Status } from '@heddle/client/protocol'
 import { systemRandom } from '@heddle/sdk'

@@ -1,8 +1,8 @@
 import { IDENTIFY, Status } from '@heddle/client/protocol'
 import type { BridgeHost } from '@heddle/sdk/host'
-import { type Method, type Methods, type StreamMethod } from '../grpc/method.ts'
+import type { Method, Methods, StreamMethod } from '../grpc/method.ts'
 import { GrpcStatus } from '../grpc/status.ts'
-import { type ServerTls } from '../tls/listener-tls.ts'
+import type { ServerTls } from '../tls/listener-tls.ts'
 import type { FabricBridge } from './fabric-bridge.ts'
 import { MAX_INBOUND_LINKS } from './limits.ts'
 

@@ -7,8 +7,8 @@ import { IDENTIFY, Status } from '@heddle/client/protocol'
 import type { ChannelConfig } from '@heddle/sdk'
 import { keyFingerprint, parseAddress, type SharedChannel, tlsAuthoritiesOf } from '@heddle/sdk/host'
 import { GrpcConnection } from '../grpc/client-connection.ts'
-import { GrpcStatus } from '../grpc/status.ts'
-import { type ServerTls } from '../tls/listener-tls.ts'
+import type { GrpcStatus } from '../grpc/status.ts'
+import type { ServerTls } from '../tls/listener-tls.ts'
 import {
   CONNECT_TIMEOUT_MS,
   HEARTBEAT_MS,

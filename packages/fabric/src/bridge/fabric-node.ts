@@ -25,8 +25,8 @@ import { Status } from '@heddle/client/protocol'
 import type { PrivateWriteSet } from '@heddle/core'
 import { ChaincodeError, OrderError, type Signer } from '@heddle/sdk'
 import { type ForeignNode, type PeerState, signedEnvelope, type WriteSetDigest } from '@heddle/sdk/host'
-import { GrpcStatus } from '../grpc/status.ts'
-import { type NodeConnection } from './connections.ts'
+import type { GrpcStatus } from '../grpc/status.ts'
+import type { NodeConnection } from './connections.ts'
 import { MAX_PULLED_SETS, MAX_STATUS_BYTES, REQUEST_TIMEOUT_MS } from './limits.ts'
 
 export interface FabricNodeDeps {

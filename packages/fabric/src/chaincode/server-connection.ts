@@ -3,7 +3,7 @@ import { backoffDelay, type Clock, type Logger, type Random, type Timer, withJit
 import { ChaincodeHandler } from '@heddle/chaincode-node'
 import { Status } from '@heddle/client/protocol'
 import { GrpcClientStream } from '../grpc/client-stream.ts'
-import { type GrpcStatus } from '../grpc/status.ts'
+import type { GrpcStatus } from '../grpc/status.ts'
 import { type ChaincodeLimits, INITIAL_BACKOFF_MS, KEEPALIVE_TIMEOUT_MS, MAX_BACKOFF_MS } from './limits.ts'
 import type { HandlerOwner } from './registered-chaincode.ts'
 

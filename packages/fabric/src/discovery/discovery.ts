@@ -3,7 +3,7 @@ import {
   type ChaincodeInterest,
   type DiscoveredPeer,
   type DiscoveredPeers,
-  DiscoveryQuery,
+  type DiscoveryQuery,
   DiscoveryRequest,
   DiscoveryResult,
   FabricMSPConfig,

@@ -5,7 +5,7 @@ import { Status } from '@heddle/client/protocol'
 import { afterEach, describe, expect, it } from 'vitest'
 import { GrpcClientStream } from './client-stream.ts'
 import { frame } from './frame-reader.ts'
-import { type GrpcStatus } from './status.ts'
+import type { GrpcStatus } from './status.ts'
 
 const EMPTY_SETTINGS = Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0])
 

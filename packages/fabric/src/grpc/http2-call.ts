@@ -3,7 +3,7 @@ import { ALLOW_CONFLICTS, EXACT_ERROR, MAX_BATCH_BYTES, STREAM_WINDOW_BYTES, Sta
 import { timeoutOf } from './deadline.ts'
 import { FrameReader, frame, prefixFor } from './frame-reader.ts'
 import { HALF_CLOSE_LINGER_MS } from './limits.ts'
-import { type Method, type StreamReceiver } from './method.ts'
+import type { Method, StreamReceiver } from './method.ts'
 import { type CallContext, type FinalStatus, ServerCall } from './server-call.ts'
 import { ServerSession, type SessionStream } from './server-session.ts'
 import { encodeMessage, GrpcStatus } from './status.ts'

@@ -9,9 +9,9 @@ import { formatAddress, isWildcardAddress } from '@heddle/api/internal/model/add
 import { serverNameOf } from '@heddle/api/utilities'
 import type { UserTls } from '@heddle/client/internal/grpc/grpc-channel'
 import { LOCAL_PROBE_TIMEOUT_MS } from '@heddle/client/internal/grpc/limits'
-import { type Listener } from '@heddle/core/internal/config/definition'
+import type { Listener } from '@heddle/core/internal/config/definition'
 import { openClientTls } from '../pki/client-tls.ts'
-import { type OrganizationKind } from '../pki/organization-path.ts'
+import type { OrganizationKind } from '../pki/organization-path.ts'
 
 /** Returns the certificate that a user presents to listeners that require mutual TLS. */
 export async function userTls(folder: string, kind: OrganizationKind, organization: string, user: string): Promise<UserTls> {

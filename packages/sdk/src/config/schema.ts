@@ -1,4 +1,4 @@
-import { type Schema } from '@heddle/api/internal/config/check-shape'
+import type { Schema } from '@heddle/api/internal/config/check-shape'
 import { CHAINCODE_SCHEMA } from '@heddle/core/internal/config/chaincode-schema'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
 import {

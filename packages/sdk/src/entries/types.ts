@@ -25,7 +25,7 @@ export type {
   PrivateDataWrite,
 } from '@heddle/client/internal/gateway/channel-client'
 export type { Checkpoint } from '@heddle/client/internal/gateway/checkpointer'
-export type { BlockWithWriteSets, Conflict, EventPosition } from '@heddle/client/internal/gateway/connection'
+export type { BlockWithWriteSets, Conflict, EventPosition, GatewayConnection } from '@heddle/client/internal/gateway/connection'
 export type { CommitErrorData, EndorseStage, ErrorDetail, StepErrorData } from '@heddle/client/internal/gateway/errors'
 export type { KnownName } from '@heddle/client/internal/gateway/names'
 export type { CallArguments, StepTimeouts, UserIdentity } from '@heddle/client/internal/gateway/options'

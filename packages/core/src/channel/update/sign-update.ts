@@ -1,6 +1,6 @@
 import type { Signer } from '@heddle/api/identity'
 import { type HeaderSeed, signedEnvelope } from '@heddle/api/internal/channel/signed-envelope'
-import { ConfigSignature, ConfigUpdate, ConfigUpdateEnvelope, HeaderType, SignatureHeader } from '@heddle/api/model'
+import { type ConfigSignature, ConfigUpdate, ConfigUpdateEnvelope, HeaderType, SignatureHeader } from '@heddle/api/model'
 
 /** Signs a serialized ConfigUpdate. Administrators sign independently and exchange encoded common.ConfigSignature messages. */
 export async function signConfigUpdate(update: Uint8Array, signer: Signer, nonce: Uint8Array): Promise<ConfigSignature> {

@@ -6,10 +6,10 @@ import { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 import { decodeEnvelope } from '@heddle/api/internal/model/hot-codec'
 import { decoded, TxValidationCode } from '@heddle/api/model'
 import type { Height } from '@heddle/api/state-db'
-import { type Conflict, type SubmitCall } from '@heddle/client/internal/gateway/connection'
+import type { Conflict, SubmitCall } from '@heddle/client/internal/gateway/connection'
 import { SubmitError } from '@heddle/client/internal/gateway/errors'
-import { type CommittedTransaction } from '../commit-notifier.ts'
-import { PeerChannel } from '../peer-channel.ts'
+import type { CommittedTransaction } from '../commit-notifier.ts'
+import type { PeerChannel } from '../peer-channel.ts'
 import { QUEUED_TIMEOUT_MS } from './limits.ts'
 
 /**
