@@ -39,7 +39,7 @@ describe('every rule has one home', () => {
     const network = shippedBelow('sdk/network')
     expect(matching(network, /\bonly(?: [!=]==|\?\.)|\bconfig\.consortium\b|\bconfig\.nodes\.length\b/)).toEqual([
       'sdk/network/consortium/join-channel.ts',
-      'sdk/network/topology.ts',
+      'sdk/network/hosting/topology.ts',
     ])
   })
 

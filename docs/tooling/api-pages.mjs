@@ -87,7 +87,7 @@ function unpublishedIn(packages) {
 const problems = [
   ...undocumented,
   ...unpublishedIn(FOR_PLUGINS),
-  ...unpublishedIn([...FOR_PLUGINS, 'core', 'sdk', 'testkit', 'compare']),
+  ...unpublishedIn([...FOR_PLUGINS, 'client', 'core', 'sdk', 'testkit', 'compare']),
 ]
 for (const line of problems) console.error(line)
 

@@ -10,7 +10,7 @@ import { mspConfig } from '@heddle/identity-x509/internal/ca/msp-definition'
 import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
 import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
 import { expect, it } from 'vitest'
-import { withOrderersAsBlockSigners } from '../network/review-block-signers.ts'
+import { withOrderersAsBlockSigners } from '../network/channels/review-block-signers.ts'
 import { nodesOf } from './channel-nodes.ts'
 
 it.each(['lists its signers', 'accepts any writer', 'accepts any writer and the owner has changed its MSP'])(

@@ -23,8 +23,8 @@ import { loadConfigFile } from '../config/load-file.ts'
 import { resolveConfig } from '../config/resolve-config.ts'
 import type { NetworkComponents } from './components.ts'
 import type { HealthMonitor } from './health/health-monitor.ts'
+import { Topology } from './hosting/topology.ts'
 import { Network, type NetworkServices } from './network.ts'
-import { Topology } from './topology.ts'
 
 /** The options of a network that cannot be written in a configuration file. */
 export interface CodeOptions {
@@ -202,7 +202,7 @@ async function watchHealth(
     )
   }
   if (operations === undefined) return health
-  const { serveOperations } = await import('./operations-server.ts')
+  const { serveOperations } = await import('./health/operations-server.ts')
   const channels = () =>
     [...network.peers, ...network.orderers].flatMap((node) => node.status().channels.map(({ channel }) => channel))
   const server = await serveOperations(operations.listen, { ...environment, channels, check: () => health.check() })
@@ -216,12 +216,12 @@ async function watchHealth(
 async function startServices(components: NetworkComponents, services: NetworkServices): Promise<void> {
   const { config, topology, nodes, launcher } = components
   if (config.authorities.some(({ name }) => topology.runs(name))) {
-    const { authorityService, serveAuthorities } = await import('./authority-services.ts')
+    const { authorityService, serveAuthorities } = await import('./identities/authority-services.ts')
     services.authorities = await serveAuthorities(components, await authorityService(components))
   }
   // A network in memory does not live long enough for a certificate to expire.
   if (config.folder === undefined) return
-  const renewals = new (await import('./node-renewal.ts')).NodeRenewals(components)
+  const renewals = new (await import('./identities/node-renewal.ts')).NodeRenewals(components)
   renewals.manageNodes([...nodes.peers.values(), ...nodes.orderers.values()])
   launcher.onNodesStarted = (started) => renewals.manageNodes(started)
   services.renewals = renewals

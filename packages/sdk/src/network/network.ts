@@ -21,17 +21,17 @@ import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import type { CertificateExpiry } from '../pki/certificate-renewal.ts'
 import type { BridgeHost } from '../rpc/bridge.ts'
 import { RemoteOrderer } from '../rpc/orderer-over-transport.ts'
-import type { ServedAuthority } from './authority-services.ts'
-import { bridgeHost } from './bridge-host.ts'
-import { NetworkChannel } from './channel-handle.ts'
 import type { NetworkComponents } from './components.ts'
 import type { JoinChannelOptions, JoinedChannel } from './consortium/join-channel.ts'
 import type { DeployedChaincode } from './deployment/network-chaincodes.ts'
-import type { NetworkCertificates } from './network-certificates.ts'
-import { Orderer, type OrdererStatus, Peer, type PeerStatus } from './node-handles.ts'
-import { Organization } from './organization-handle.ts'
-import type { NetworkImage } from './snapshots.ts'
-import type { StoredCa } from './stored-ca.ts'
+import { NetworkChannel } from './handles/channel-handle.ts'
+import { Orderer, type OrdererStatus, Peer, type PeerStatus } from './handles/node-handles.ts'
+import { Organization } from './handles/organization-handle.ts'
+import { bridgeHost } from './hosting/bridge-host.ts'
+import type { ServedAuthority } from './identities/authority-services.ts'
+import type { NetworkCertificates } from './identities/network-certificates.ts'
+import type { StoredCa } from './identities/stored-ca.ts'
+import type { NetworkImage } from './revert/snapshots.ts'
 import { unknownName } from './unknown-name.ts'
 
 const IMAGE = Symbol('image')
@@ -291,7 +291,7 @@ export class Network<out N extends NetworkNames = NetworkNames> {
    * @throws NetworkError NETWORK_UNKNOWN_NAME; NETWORK_NOT_PREPARED for an in-memory network
    */
   async storedCa(organization: string): Promise<StoredCa> {
-    return (await import('./stored-ca.ts')).runningCa(this.config, this.components.organizations, organization)
+    return (await import('./identities/stored-ca.ts')).runningCa(this.config, this.components.organizations, organization)
   }
 
   /** The service that renews the certificates of this process's nodes before they expire; undefined for an in-memory network. */

@@ -9,10 +9,10 @@ import { NETWORK_PROVIDERS } from '../compose/network.ts'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
 import { joinedChannelNames } from '../config/consortium.ts'
 import { hasKey } from '../pki/identities.ts'
-import { checkSignatureSize } from './check-signature-size.ts'
+import { checkSignatureSize } from './channels/check-signature-size.ts'
 import { assemble, type NetworkComponents } from './components.ts'
-import { publishIdentities } from './publish-identities.ts'
-import { stopAll } from './start-nodes.ts'
+import { stopAll } from './hosting/start-nodes.ts'
+import { publishIdentities } from './identities/publish-identities.ts'
 
 /**
  * Opens the network scope, reads or creates identities and genesis blocks, and then runs `start`. If any step fails, everything that

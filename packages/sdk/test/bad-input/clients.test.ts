@@ -166,7 +166,8 @@ describe('the commit status', () => {
   it('is available after another client submitted garbage under the same transaction ID', async () => {
     const { transactionId, ...expected } = await (await gateway.contract('asset').submitAsync('put', 'a', '2')).getStatus()
     const hostile = network.gateway(client(mallory))
-    const { connection } = (hostile as unknown as { context: { connection: import('@heddle/sdk').GatewayConnection } }).context
+    const { connection } = (hostile as unknown as { context: { connection: import('@heddle/sdk/types').GatewayConnection } })
+      .context
     const call = { channel: 'main', transactionId, payload: Uint8Array.of(1), signature: Uint8Array.of(1) }
     await expect(connection.submit(call, undefined)).rejects.toMatchObject({ code: 'SUBMIT_REFUSED' })
     expect(await gateway.newCommit(statusRequest(transactionId)).getStatus()).toMatchObject(expected)

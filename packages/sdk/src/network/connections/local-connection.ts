@@ -1,6 +1,6 @@
 import type { ConfigChain } from '@heddle/core/internal/channel/config/config-history'
 import { ConfigHistory } from '@heddle/core/internal/channel/config/config-history'
-import { waitForHeight } from '../channel-peers.ts'
+import { waitForHeight } from '../channels/channel-peers.ts'
 import type { ConnectionDeps, NetworkConnection } from './network-connection.ts'
 import { baseConnection, noneRunning } from './network-connection.ts'
 

@@ -4,9 +4,9 @@ import { NodeError } from '@heddle/core/internal/node/errors'
 import { gatewayCalls } from '../../admin/chaincode/gateway-calls.ts'
 import type { ChannelConnection, LifecycleCalls } from '../../admin/connection.ts'
 import type { NetworkDirectory } from '../../directory/network-directory.ts'
-import type { NetworkGateways } from '../network-gateways.ts'
-import type { NodeRegistry } from '../node-registry.ts'
-import type { OrganizationRegistry } from '../organization-registry.ts'
+import type { NodeRegistry } from '../hosting/node-registry.ts'
+import type { OrganizationRegistry } from '../identities/organization-registry.ts'
+import type { NetworkGateways } from './network-gateways.ts'
 
 /** A connection of a `Network` to one of its channels. */
 export interface NetworkConnection extends ChannelConnection {

@@ -12,7 +12,7 @@ import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { loadPlugin } from '../../compose/plugins/builtin-plugins.ts'
 import { nodesOf } from '../../directory/channel-nodes.ts'
 import { findClusterKey, isNodeKey, writeClusterKey } from '../../pki/cluster-key.ts'
-import { nodesIn } from '../channel-registry.ts'
+import { nodesIn } from '../channels/channel-registry.ts'
 import { nodeCertificates } from './export-bundle.ts'
 
 const unsuited = ({ channel }: ChannelConfig, reason: string) =>

@@ -11,7 +11,7 @@ import { findMspMaterial, readCertificate } from '../../pki/existing-material.ts
 import { readMspFolder } from '../../pki/msp-folder.ts'
 import { organizationPath } from '../../pki/organization-path.ts'
 import { readPublic } from '../../pki/prepared-folder.ts'
-import { listedNodes } from '../channel-definition.ts'
+import { listedNodes } from '../channels/channel-definition.ts'
 import { unknownName } from '../unknown-name.ts'
 
 /**

@@ -15,7 +15,7 @@ import { ordererNames } from '../../compose/plugins/ordering-setup.ts'
 import { resolveConfig } from '../../config/resolve-config.ts'
 import { checkBundles, type OrganizationBundle, parseBundle } from '../../pki/bundle.ts'
 import { OrganizationIdentities } from '../../pki/identities.ts'
-import { createGenesis } from '../channel-registry.ts'
+import { createGenesis } from '../channels/channel-registry.ts'
 import { baseUrl } from '../create-network.ts'
 import { validateConfigBlock } from './config-block.ts'
 

@@ -15,7 +15,7 @@ import { openIdentity } from '../../compose/plugins/open-identity.ts'
 import { nodesOnChannel } from '../../config/channel-nodes.ts'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import { fabricSettings } from '../../rpc/shared-channel.ts'
-import { channelAddresses, listedNodes } from '../channel-definition.ts'
+import { channelAddresses, listedNodes } from '../channels/channel-definition.ts'
 import { chooseOrganization, nodeCertificates } from './export-bundle.ts'
 
 /**

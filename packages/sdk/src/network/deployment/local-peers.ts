@@ -3,7 +3,7 @@ import type { ChaincodeConfig } from '@heddle/core/internal/config/definition'
 import type { PeerChannel } from '@heddle/core/internal/node/peer/peer-channel'
 import type { DeploymentPeers } from '../../admin/chaincode/deploy-chaincode.ts'
 import type { LifecycleClient } from '../../admin/chaincode/lifecycle-client.ts'
-import { committedDefinition, mostAdvancedPeer, waitForHeight } from '../channel-peers.ts'
+import { committedDefinition, mostAdvancedPeer, waitForHeight } from '../channels/channel-peers.ts'
 
 /**
  * Deploys through the peers of this process. Their heights are known, so it waits for commits instead of retrying: it fails fast and

@@ -8,7 +8,7 @@ import type { OrderingSetup } from '../../compose/plugins/ordering-setup.ts'
 import { resolveOrdering } from '../../config/resolve-config.ts'
 import type { LedgerNode } from '../../directory/channel-nodes.ts'
 import { nodesOf } from '../../directory/channel-nodes.ts'
-import { consensusOf } from '../channel-definition.ts'
+import { consensusOf } from '../channels/channel-definition.ts'
 import type { MigrationDeps, MigrationScheme } from './scheme.ts'
 
 /** No configuration of a consortium lists all orderers, so a migration changes the plugin and keeps the nodes that the ledger names. */

@@ -1,0 +1,44 @@
+// What a channel config says about an organization that is known by its bundle.
+
+import { parseAddress } from '@heddle/api/internal/model/address'
+import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
+import type { GenesisNode } from '@heddle/api/internal/ports/plugin'
+import type { ListedNode } from '@heddle/core/internal/channel/config/channel-config'
+import type {
+  ApplicationOrganizationDefinition,
+  OrdererOrganizationDefinition,
+} from '@heddle/core/internal/channel/genesis/definition'
+import { mspConfig } from '@heddle/identity-x509/internal/ca/msp-definition'
+import type { BundleNode, OrganizationBundle } from '../../pki/bundle.ts'
+
+/** Returns an organization's entry in the Application section, for `configEdits.addOrganization`. */
+export function applicationOrganizationOf(bundle: OrganizationBundle): ApplicationOrganizationDefinition {
+  return { name: bundle.group, mspConfig: mspConfig(bundle.msp), nodes: nodesOf(bundle, 'peer') }
+}
+
+/** Returns an organization's entry in the Orderer section. */
+export function ordererOrganizationOf(bundle: OrganizationBundle): OrdererOrganizationDefinition {
+  return { name: bundle.group, mspConfig: mspConfig(bundle.msp), nodes: nodesOf(bundle, 'orderer') }
+}
+
+/** Returns an organization's orderers in the form from which consenters are made. */
+export function genesisNodesOf(bundle: OrganizationBundle): readonly GenesisNode[] {
+  const { mspId } = bundle.msp
+  return nodesOf(bundle, 'orderer').map(({ name, address, certificate }) => ({
+    name,
+    mspId,
+    identity: serializeIdentity(mspId, certificate),
+    address,
+  }))
+}
+
+function nodesOf({ nodes }: OrganizationBundle, wanted: BundleNode['role']): readonly ListedNode[] {
+  return nodes
+    .filter(({ role }) => role === wanted)
+    .map(({ name, address, service, certificate }) => ({
+      name,
+      address: parseAddress(address),
+      certificate,
+      service: service === undefined ? undefined : parseAddress(service),
+    }))
+}
