@@ -11,13 +11,13 @@ async function orderOf(costMs: Record<string, number>, steps: string, late = '',
   onTestFinished(() => clock.mockRestore())
   const order: string[] = []
   const inbox = new Inbox(() => order.at(-1) === '|' || order.push('|'))
+  const step = async (name: string): Promise<void> => {
+    for (let i = 0; i < 5; i++) await undefined
+    now += costMs[name] ?? 0
+    order.push(name)
+  }
   const add = (names: string): void => {
-    for (const name of names)
-      inbox.add(name, async () => {
-        for (let i = 0; i < 5; i++) await undefined
-        now += costMs[name] ?? 0
-        order.push(name)
-      })
+    for (const name of names) inbox.add(name, () => void step(name))
   }
   add(earlier)
   await inbox.drained
