@@ -360,6 +360,7 @@ describe('targets', () => {
     const { mspId, certificate, privateKey } = user()
     const identity = { mspId, certificate, privateKey }
     const roots = await readFile(join(folder, root('org1')), 'utf8')
+    await writeFile(join(folder, 'broken.yaml'), 'key: | secret')
     const withTls = (tls: object) => ({ address: 'localhost:1', tls })
     const damaged = (pem: string) => pem.replace(/\n.{64}\n/, '\n')
     const encrypted = createPrivateKey(privateKey).export({
@@ -387,6 +388,9 @@ describe('targets', () => {
         { identity },
         /^CONNECT_BAD_ARGUMENT address/,
       ]),
+      [JSON.stringify({ privateKey }), {}, /^CONNECT_BAD_ARGUMENT target: expected a path, not the content of a file$/],
+      [proxied, { identity: { mspId, mspFolder: privateKey } }, /^CONNECT_BAD_ARGUMENT identity.mspFolder: expected a path/],
+      [join(folder, 'broken.yaml'), {}, /^CONNECT_BAD_ARGUMENT .*cannot be read: \w+ in line 1$/],
       ['localhost:7051', { identity }, /^CONNECT_BAD_ARGUMENT .*pass a peer as/],
       [new URL('grpcs://localhost:7051'), { identity }, /^CONNECT_BAD_ARGUMENT .*pass a peer as/],
       [withTls({ roots: [roots, privateKey] }), { identity }, /^CONNECT_BAD_ARGUMENT TLS roots .*found PRIVATE KEY/],

@@ -43,8 +43,9 @@ async function* blocksOf(
   if (from >= end) return
   const { gateway, channel, peer, askPeer } = client
   let next = from
-  const onReconnecting = (error: Error): never => {
-    throw error
+  const onReconnecting = (error: Error): void => {
+    // A peer that is paused, as in a debugger, is waited for.
+    if (!error.message.includes('no answer to a heartbeat')) throw error
   }
   try {
     for await (const block of gateway

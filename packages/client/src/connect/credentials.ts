@@ -34,7 +34,7 @@ export async function readPem(option: string, given: Pem | undefined): Promise<B
   if (!pem.includes(PEM_START)) throw bad('no PEM block found')
   if (!pem.includes('\n')) throw bad('it has lost its line breaks, as often happens in an environment variable')
   // Editors on Windows add a byte order mark, after which a peer would not find the first block.
-  return Buffer.from(String(pem).replace(/^\uFEFF/, ''))
+  return Buffer.from(String(pem).replace(/\uFEFF/g, ''))
 }
 
 /** @throws ConnectError */
@@ -74,6 +74,7 @@ async function readCredentials(given: Credentials, user: string | undefined) {
     const keys = given.privateKey === undefined ? [] : [await readPem('identity.privateKey', given.privateKey)]
     return { certificate, keys, signer: given.signer }
   }
+  checkPath('identity.mspFolder', String(given.mspFolder))
   const read = async (name: string): Promise<Buffer[]> => {
     const folder = join(String(given.mspFolder), name)
     const files = await filesIn(folder)
@@ -88,6 +89,12 @@ function signerWith(key: KeyObject): Pick<Signer, 'sign'> {
   if (type === 'prime256v1') return { sign: (message) => toLowS(sign('sha256', message, key)) }
   if (type === 'ed25519') return { sign: (message) => sign(null, message, key) }
   throw new Error(`the key has the type ${type}; any but P-256 and Ed25519 needs the option identityProvider`)
+}
+
+/** Errors name paths, so the content of a file, which may have a key, must not pass for one. */
+export function checkPath(option: string, path: string): void {
+  if (/^\s*\{|\n/.test(path) || path.includes(PEM_START))
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', `${option}: expected a path, not the content of a file`)
 }
 
 /** Returns the paths in a folder in order, without hidden ones. A missing folder has none. */

@@ -36,7 +36,6 @@ export async function loadEndpoint(endpoint: PeerEndpoint, clientTls: UserTls | 
     const message = `address ${address}: expected HOST:PORT without a scheme, with a port from 1 to 65535 and an IPv6 host in brackets`
     throw new ConnectError('CONNECT_BAD_ARGUMENT', message)
   }
-  checkNames('endpoint', endpoint, ['address', 'tls'])
   const tls = endpoint.tls === false ? undefined : { ...(await serverTlsOf(address, endpoint.tls)), ...clientTls }
   return { name: address, address, tls, proxy: await proxyFor(address) }
 }

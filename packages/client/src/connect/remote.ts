@@ -64,7 +64,7 @@ export async function connectToTarget(target: RemoteTarget, options: ConnectOpti
 
 function withTrust(peers: readonly GatewayPeer[], { trustedPeers = [] }: ConnectOptions): GatewayPeer[] {
   const names = peers.map(({ name }) => name)
-  const trusted = trustedPeers === 'all' ? names : trustedPeers
+  const trusted = trustedPeers === 'all' ? names : trustedPeers.length > 0 ? [names[0]!, ...trustedPeers] : []
   for (const each of trusted)
     if (!peers.some(({ name, address }) => each === name || each === address)) throw unknownName('trustedPeers', each, names)
   return peers.map((peer) => ({ ...peer, isTrusted: trusted.includes(peer.name) || trusted.includes(peer.address) }))

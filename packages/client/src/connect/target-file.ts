@@ -4,10 +4,9 @@ import { dirname, join } from 'node:path'
 import { checkShape, type Schema } from '@heddle/api/internal/config/check-shape'
 import { expandText } from '@heddle/api/internal/config/variables'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
-import { messageOf } from '@heddle/api/internal/model/errors'
 import { ConnectError } from '../gateway/errors.ts'
 import { type ConnectionProfile, fields, mapOf, readProfile, TEXT } from './connection-profile.ts'
-import { filesIn } from './credentials.ts'
+import { checkPath, filesIn } from './credentials.ts'
 import type { Endpoints } from './endpoint.ts'
 import { findOrganization, unknownName } from './names.ts'
 import type { ConnectOptions } from './options.ts'
@@ -36,6 +35,7 @@ const DEV_NETWORK = fields(DEV_FIELDS, ...Object.keys(DEV_FIELDS))
  * @throws ConnectError
  */
 export async function readTargetFile(path: string, options: ConnectOptions): Promise<Endpoints> {
+  checkPath('target', path)
   const candidates = [path, join(path, 'client.json'), join(path, 'network.yaml')]
   const file = candidates.find((each) => existsSync(each) && !statSync(each).isDirectory())
   if (file === undefined) {
@@ -48,9 +48,11 @@ export async function readTargetFile(path: string, options: ConnectOptions): Pro
     typeof value === 'string' ? expandText(value, process.env, (problem) => problems.push(problem)) : value
   const { parse } = await import('yaml')
   const content = await readFile(file, 'utf8')
-    .then((text) => parse(text, expand, { merge: true }))
-    // The further lines quote the file, which may contain a key.
-    .catch((error) => Promise.reject(bad(`cannot be read: ${messageOf(error).split(':\n')[0]}`)))
+    .then((text) => parse(text, expand, { merge: true, logLevel: 'error' }))
+    // The parser's messages quote the file, which may contain a key.
+    .catch(({ code = 'bad YAML', linePos }) =>
+      Promise.reject(bad(`cannot be read: ${code}${linePos ? ` in line ${linePos[0].line}` : ''}`)),
+    )
   if (file.endsWith('client.json') && checkShape(DEV_NETWORK, content).length === 0)
     return readDevFolder(dirname(file), content, options)
   if (Array.isArray(content?.organizations))

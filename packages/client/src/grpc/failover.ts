@@ -85,7 +85,7 @@ export class Failover {
   constructor(
     endpoints: readonly GatewayPeer[],
     usesSessions: boolean,
-    private readonly onPeerBehind = warnOfLag,
+    private readonly onPeerBehind: (report: LagReport) => unknown = warnOfLag,
   ) {
     this.peers = endpoints.map((endpoint) => {
       const peer = { endpoint, notBefore: usesSessions ? 0 : Number.POSITIVE_INFINITY, failures: 0 }
@@ -263,7 +263,7 @@ export class Failover {
       const peer = own.endpoint.name
       if (claimant === undefined || this.reported.get(channel) === `${peer} ${height}`) return
       this.reported.set(channel, `${peer} ${height}`)
-      this.onPeerBehind({
+      await this.onPeerBehind({
         channel,
         peer,
         height,

@@ -26,6 +26,12 @@ export const ABANDON_AFTER_MS = 10_000
 export const PROBE_AFTER_MS = 1000
 export const PROBE_TIMEOUT_MS = 3000
 
+/** This many bytes show that a download is in progress. The acknowledgments of a proxy are smaller. */
+export const MIN_DOWNLOAD_BYTES = 1024
+
+/** The slowest upload that is not mistaken for a dead connection: 32 kbit/s. */
+export const MIN_UPLOAD_BYTES_PER_MS = 4
+
 /** The shortest time between two attempts to connect to a peer. Calls fail during it. */
 export const MIN_REDIAL_MS = 100
 

@@ -1,6 +1,6 @@
 import { backoffDelay } from '@heddle/api/internal/concurrency/backoff'
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
-import { HEARTBEAT_INTERVAL_MS, MAX_RECORD_BYTES } from '../protocol/limits.ts'
+import { HEARTBEAT_INTERVAL_MS } from '../protocol/limits.ts'
 import { ALLOW_CONFLICTS, IDENTIFY, SESSION, type SessionCall } from '../protocol/session.ts'
 import { Status } from '../protocol/status.ts'
 import { ClientSession, type FollowUp } from './client-session.ts'
@@ -8,7 +8,9 @@ import type { GrpcChannel } from './grpc-channel.ts'
 import {
   ABANDON_AFTER_MS,
   MAX_SESSION_BACKOFF_MS,
+  MIN_DOWNLOAD_BYTES,
   MIN_REDIAL_MS,
+  MIN_UPLOAD_BYTES_PER_MS,
   PROBE_AFTER_MS,
   PROBE_TIMEOUT_MS,
   SLOW_PEER_MS,
@@ -38,12 +40,13 @@ const HEARTBEAT = { path: IDENTIFY, request: new Uint8Array(0), timeoutMs: 2 * A
 class Silence {
   private quietMs = 0
   /** Undefined unless a heartbeat has been requested. */
-  private unansweredMs: number | undefined
+  unansweredMs: number | undefined
 
   constructor(private readonly requestHeartbeat: () => void) {}
 
-  get isWaiting(): boolean {
-    return this.unansweredMs !== undefined
+  /** Begins the wait for a heartbeat again. */
+  extend(): void {
+    if (this.unansweredMs !== undefined) this.unansweredMs = 0
   }
 
   end(): void {
@@ -88,10 +91,12 @@ export class PeerLink {
   /** What the first calls wait for, so that they need not be ordinary ones. */
   private opening: Promise<unknown> | undefined
   private calls = 0
-  /** The number of open calls with large requests. */
-  private uploads = 0
+  /** The size of the requests of the open calls, which may not have arrived yet. */
+  private requestBytes = 0
+  /** What the channel had read when the wait for a heartbeat began. */
   private bytesReadAtHeartbeat = 0
   private probe: GrpcChannel | undefined
+  private answersElsewhere = false
   private readonly peerSilence = new Silence(() => this.askPeer())
   /** A session can stall although its peer answers. nginx does that to a stream that exceeds its limit. */
   private sessionSilence: Silence | undefined
@@ -139,16 +144,15 @@ export class PeerLink {
   /** Makes a unary call, in the session if that accepts it. A follow-up is sent only in the session. */
   async call(call: SessionCall, cancellation?: Cancellation, followUp?: FollowUp): Promise<Uint8Array> {
     const { path, request, timeoutMs, allowsConflicts } = call
-    if (this.session?.accepts(request)) return this.session.call(call, cancellation, followUp)
-    const isUpload = request.length > MAX_RECORD_BYTES
-    if (isUpload) this.uploads++
+    this.requestBytes += request.length
     try {
+      if (this.session?.accepts(request)) return await this.session.call(call, cancellation, followUp)
       const flag = allowsConflicts ? ALLOW_CONFLICTS : undefined
       const response = await this.channel.unary(path, request, timeoutMs, cancellation, flag)
       this.heard()
       return response
     } finally {
-      if (isUpload) this.uploads--
+      this.requestBytes -= request.length
     }
   }
 
@@ -192,12 +196,19 @@ export class PeerLink {
 
   private tick(): void {
     if (this.users.size === 0) this.rest()
+    // On a slow link, the heartbeat waits behind a large block or result.
+    if (this.peerSilence.unansweredMs !== undefined && this.channel.bytesRead - this.bytesReadAtHeartbeat >= MIN_DOWNLOAD_BYTES) {
+      this.bytesReadAtHeartbeat = this.channel.bytesRead
+      this.peerSilence.extend()
+      this.sessionSilence?.extend()
+    }
     const heartbeatAfterMs = this.calls > 0 ? TICK_MS : HEARTBEAT_INTERVAL_MS
     const unansweredMs = this.peerSilence.tick(heartbeatAfterMs)
     const isSessionSlow = (this.sessionSilence?.tick(heartbeatAfterMs) ?? 0) >= SLOW_PEER_MS
     if (isSessionSlow && unansweredMs === 0) this.session?.end(new Error('it has stalled'))
     if (unansweredMs >= PROBE_AFTER_MS) void this.checkConnection()
-    if (unansweredMs < SLOW_PEER_MS) return
+    // Another peer must not take over from one that is known to work.
+    if (unansweredMs < (this.answersElsewhere ? ABANDON_AFTER_MS : SLOW_PEER_MS)) return
     const problem = `no answer to a heartbeat for ${unansweredMs} ms${this.channel.route}`
     for (const user of this.users) user.onSlow(problem)
     if (unansweredMs < ABANDON_AFTER_MS) return
@@ -206,25 +217,26 @@ export class PeerLink {
   }
 
   /**
-   * A connection can die without a sound, as when a laptop sleeps or a NAT forgets it. If the peer answers on a new connection while not a byte
-   * arrives on this one, this one is broken off, and its users repeat their calls. A busy peer or a slow download causes no repetition.
+   * A connection can die without a sound, as when a laptop sleeps or a NAT forgets it. If the peer answers on a new connection while nothing
+   * arrives on this one, this one is broken off, and its users repeat their calls.
    */
   private async checkConnection(): Promise<void> {
-    const isSilent = (): boolean => this.peerSilence.isWaiting && this.channel.bytesRead === this.bytesReadAtHeartbeat
-    if (this.probe !== undefined || this.users.size === 0 || !isSilent()) return
-    this.probe = this.dial()
-    const answers = await this.probe.unary(IDENTIFY, HEARTBEAT.request, PROBE_TIMEOUT_MS).then(
-      () => true,
-      ({ code }) => code === Status.UNIMPLEMENTED,
-    )
-    this.probe.destroy()
-    if (!answers || !isSilent()) {
+    if (this.users.size === 0) return this.retire()
+    if (!this.answersElsewhere) {
+      if (this.probe !== undefined) return
+      this.probe = this.dial()
+      const answers = await this.probe.unary(IDENTIFY, HEARTBEAT.request, PROBE_TIMEOUT_MS).then(
+        () => true,
+        ({ code }) => code === Status.UNIMPLEMENTED,
+      )
+      this.probe.destroy()
       this.probe = undefined
-      return
+      if (!answers || (this.peerSilence.unansweredMs ?? 0) < PROBE_AFTER_MS) return
+      this.answersElsewhere = true
+      this.retire()
     }
-    this.retire()
-    // On a slow link, the heartbeat may only be waiting behind an upload.
-    if (this.uploads === 0) this.channel.disconnect()
+    // The heartbeat may only be waiting behind an upload, and the system does not tell how far that has come.
+    if (this.peerSilence.unansweredMs! * MIN_UPLOAD_BYTES_PER_MS >= this.requestBytes) this.channel.disconnect()
   }
 
   private askPeer(): void {
