@@ -4,8 +4,11 @@ import { expect, it, vi } from 'vitest'
 import { twoPeers, withStuckCopy } from './two-peers.fixture.ts'
 
 // The real intervals would make this test take a minute.
-vi.mock('../src/grpc/limits.ts', async (original) => ({ ...(await original<object>()), HEARTBEAT_INTERVAL_MS: 500 }))
-vi.mock('../src/client/limits.ts', async (original) => ({ ...(await original<object>()), ABANDON_AFTER_MS: 3000 }))
+vi.mock('../../client/src/protocol/limits.ts', async (original) => ({
+  ...(await original<object>()),
+  HEARTBEAT_INTERVAL_MS: 500,
+}))
+vi.mock('../../client/src/grpc/limits.ts', async (original) => ({ ...(await original<object>()), ABANDON_AFTER_MS: 3000 }))
 
 it('keeps a quiet connection in use', async () => {
   await using peers = await twoPeers()
