@@ -5,7 +5,7 @@ import type { Clock, Logger } from '@heddle/api/utilities'
 import type { DirectoryNode, NetworkDirectory } from '../directory/network-directory.ts'
 import { pullConfigs } from './config-history.ts'
 import { CLIENT_REFRESH_TIMEOUT_MS, DIRECTORY_REFRESH_MS } from './limits.ts'
-import type { GatewayPeer } from './remote-gateway.ts'
+import type { TransportPeer } from './remote-gateway.ts'
 
 export interface ClientDirectoryDeps {
   readonly directory: NetworkDirectory
@@ -22,7 +22,7 @@ export class ClientDirectory {
   constructor(private readonly deps: ClientDirectoryDeps) {}
 
   /** Returns the peers of a channel, those of `mspId` first. If the list may be out of date, it is refreshed in the background. */
-  peers(channel: string, mspId: string, transport: () => Promise<Transport>): readonly GatewayPeer[] {
+  peers(channel: string, mspId: string, transport: () => Promise<Transport>): readonly TransportPeer[] {
     const { directory } = this.deps
     if (directory.config(channel) !== undefined) void this.pullUnlessRecent(channel, mspId, transport, DIRECTORY_REFRESH_MS)
     return ownFirst(directory.peers(channel), mspId).map((peer) => ({ node: peer.name, mspId: peer.mspId }))

@@ -43,7 +43,7 @@ import { GATEWAY } from './gateway-over-transport.ts'
 import { Reachability } from './reachability.ts'
 
 /** A peer that serves as a gateway. */
-export interface GatewayPeer {
+export interface TransportPeer {
   readonly node: string
   readonly mspId: string
 }
@@ -55,7 +55,7 @@ export interface RemoteGatewayDeps {
   readonly transport: () => Promise<Transport>
   readonly channels: () => readonly string[]
   /** Returns a channel's peers in order of preference, with those of the client's organization first. */
-  readonly peers: (channel: string) => readonly GatewayPeer[]
+  readonly peers: (channel: string) => readonly TransportPeer[]
   /** Called when no peer is available, since they may have moved. Resolves with whether it has found a newer channel config. */
   readonly refresh?: (channel: string) => Promise<boolean>
   readonly clock: Clock
@@ -197,7 +197,7 @@ export class RemoteGateway implements GatewayConnection {
   }
 
   /** Returns the peers that may see a proposal. With transient data, these belong to the client's organization or to one that it names. */
-  private trustedPeers(call: ProposalCall, step: 'evaluate' | 'endorse'): readonly GatewayPeer[] {
+  private trustedPeers(call: ProposalCall, step: 'evaluate' | 'endorse'): readonly TransportPeer[] {
     const { channel, transactionId, proposalBytes, organizations } = call
     this.checkChannel(channel)
     const peers = this.peers(channel)
@@ -214,7 +214,7 @@ export class RemoteGateway implements GatewayConnection {
   /** Sends a request and returns the first response, failing over if a peer is down or unresponsive. */
   private async request(
     channel: string,
-    peers: () => readonly GatewayPeer[],
+    peers: () => readonly TransportPeer[],
     request: Uint8Array,
     signal: AbortSignal | undefined,
     unavailable: (details: readonly ErrorDetail[], cause: unknown, isUnknown: boolean) => HeddleError,
@@ -227,7 +227,7 @@ export class RemoteGateway implements GatewayConnection {
     let cause: unknown
     let isUnknown = false
     let rejection: HeddleError | undefined
-    const answer = await firstResponse<GatewayPeer, GatewayMessage>({
+    const answer = await firstResponse<TransportPeer, GatewayMessage>({
       nodes,
       request: async ({ node }, onUnresponsive) => {
         const reachability = this.reachabilityOf(node)
@@ -303,8 +303,8 @@ export class RemoteGateway implements GatewayConnection {
   }
 
   /** Returns the peers in order of preference. Those that were recently down or unresponsive come last. */
-  private peers(channel: string): readonly GatewayPeer[] {
-    const isAvailable = ({ node }: GatewayPeer): boolean =>
+  private peers(channel: string): readonly TransportPeer[] {
+    const isAvailable = ({ node }: TransportPeer): boolean =>
       this.reachabilityOf(node).alive && !this.reachabilityOf(node).isUnresponsive
     const all = this.deps.peers(channel)
     return [...all.filter(isAvailable), ...all.filter((peer) => !isAvailable(peer))]
