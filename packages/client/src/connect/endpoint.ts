@@ -22,9 +22,9 @@ export interface PeerEndpoint {
 export interface Endpoints {
   /** A peer without an MSP ID belongs to the client's organization. */
   readonly peers: readonly { readonly endpoint: PeerEndpoint; readonly name?: string; readonly mspId?: string | undefined }[]
-  /** The client's. */
+  /** The MSP ID of the client's organization. */
   readonly mspId?: string
-  /** The user's, if the target has users. */
+  /** The MSP folder of the selected user, if the target has users. */
   readonly mspFolder?: string
   readonly channels?: readonly string[]
 }

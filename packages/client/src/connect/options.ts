@@ -32,7 +32,7 @@ export interface ConnectOptions extends GatewayOptions {
    * blocks that the current peer lacks. Any other peer takes over only after a failure. Default: none.
    */
   readonly trustedPeers?: 'all' | readonly string[]
-  /** Called if a listener's peer stays behind what a peer claims that is not in `trustedPeers`. Default: a process warning. */
+  /** Called if a peer outside `trustedPeers` keeps claiming blocks that a listener's peer lacks. Default: a process warning. */
   readonly onPeerBehind?: (report: LagReport) => void
   /** Whether the calls to a Heddle peer share one stream, which saves most of the client's CPU time. Default: true. */
   readonly session?: boolean

@@ -22,8 +22,10 @@ export const SLOW_PEER_MS = 1500
 /** How long a peer may take to answer a heartbeat before new calls and listeners get another connection, or to commit before the next is asked. */
 export const ABANDON_AFTER_MS = 10_000
 
-/** After how long without a heartbeat the peer is dialed again, which is before the next one is tried, and how long it then has to answer. */
+/** How long a heartbeat may go unanswered before the client dials the peer again. It is below SLOW_PEER_MS, so that this precedes a failover. */
 export const PROBE_AFTER_MS = 1000
+
+/** How long the peer has to answer on that new connection. */
 export const PROBE_TIMEOUT_MS = 3000
 
 /** This many bytes show that a download is in progress. The acknowledgments of a proxy are smaller. */

@@ -65,8 +65,8 @@ export interface RemoteGatewayDeps {
  * A client for the gateway service of peers in other processes. It fails over to the next peer if one is down or
  * unresponsive.
  *
- * Applications use the gRPC client of @heddle/fabric instead. That cannot serve a process with `only: []`, since peers need not have a gRPC
- * listener and the SDK cannot import that package.
+ * Applications use `connect` of @heddle/client instead. That cannot serve a process with `only: []`, since peers need not have a gRPC
+ * listener.
  */
 export class RemoteGateway implements GatewayConnection {
   private readonly deps: RemoteGatewayDeps

@@ -58,7 +58,7 @@ export function markStarted(progress: Int32Array, id: number): void {
   if (!mayHaveStarted(progress, id)) Atomics.store(progress, RING_START + (id % RING_SIZE), id)
 }
 
-/** It errs only for an invocation that thousands of later ones have passed, which is then not run again. */
+/** Returns whether an invocation has started. One that thousands of later ones have passed also counts, and is then not run again. */
 export function mayHaveStarted(progress: Int32Array, id: number): boolean {
   return Atomics.load(progress, RING_START + (id % RING_SIZE)) >= id
 }
