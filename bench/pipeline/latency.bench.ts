@@ -12,7 +12,7 @@ await runBenchmark('latency', async (log) => {
   for (let index = 0; index < WARM_UP; index++) await bench.write(`warm${index}`)
   log(`measuring ${TRANSACTIONS} transactions, one at a time`)
   const written = bench.disk
-  const work = bench.network.signatureWork
+  const work = bench.network.status().signatureWork
   const latencies = new Float64Array(TRANSACTIONS)
   for (let index = 0; index < TRANSACTIONS; index++) {
     const from = performance.now()
@@ -20,7 +20,7 @@ await runBenchmark('latency', async (log) => {
     latencies[index] = performance.now() - from
   }
   await settled(bench.network)
-  const done = bench.network.signatureWork
+  const done = bench.network.status().signatureWork
   const stored = bench.disk
   const perTransaction = {
     // Block signatures are included, because each transaction has its own block.

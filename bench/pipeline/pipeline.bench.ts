@@ -27,7 +27,7 @@ await runBenchmark('pipeline', async (log) => {
     peakMemory = Math.max(peakMemory, process.memoryUsage.rss())
   }, 100)
   const heights = network.peers[0]!.height('main')
-  const work = network.signatureWork
+  const work = network.status().signatureWork
   const written = bench.disk
   const started = performance.now()
   await inFlight(TRANSACTIONS, IN_FLIGHT, async (index) => {
@@ -38,7 +38,7 @@ await runBenchmark('pipeline', async (log) => {
   await settled(network)
   const seconds = (performance.now() - started) / 1000
   clearInterval(sampler)
-  const done = network.signatureWork
+  const done = network.status().signatureWork
   const stored = bench.disk
   const blocks = network.peers[0]!.height('main') - heights
   log('measuring the crypto ceiling again')

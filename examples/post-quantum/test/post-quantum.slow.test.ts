@@ -7,6 +7,7 @@ import process from 'node:process'
 import { promisify } from 'node:util'
 import { SerializedIdentity } from '@heddle/api/model'
 import { createNetwork, defineChaincode, serializeIdentity, systemClock } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { conformance, freePorts } from '@heddle/testkit'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import mlDsa from '../src/ml-dsa.ts'
@@ -48,7 +49,7 @@ it('runs BFT and gossip over TLS, also with renewed certificates', async () => {
   await first.stop()
 
   await using network = await start(0)
-  await network.certificates!.settled()
+  await hostOf(network).certificates!.settled()
   expect(network.organization('Org1').identity('peer0.org1').certificate).not.toBe(old)
   await network.gateway('Org1').contract('notes').submit('put', 'a')
   const height = Math.max(...['peer0.org1', 'peer1.org1'].map((name) => network.peer(name).height('main')))

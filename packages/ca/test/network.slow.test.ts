@@ -14,7 +14,7 @@ import {
   serializeIdentity,
   systemClock,
 } from '@heddle/sdk'
-import { openStoredCas, readMspFolder, replaceMspIdentity, type StoredCa } from '@heddle/sdk/host'
+import { hostOf, openStoredCas, readMspFolder, replaceMspIdentity, type StoredCa } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { parseRevocationList } from '../../identity-x509/src/msp/revocation-list.ts'
@@ -135,7 +135,7 @@ describe('a network with a CA service', () => {
     await cp(authoritys, join(folder, 'first'), { recursive: true })
     const after = (days: number) => ({ ...systemClock, now: () => Date.now() + days * 24 * 3600 * 1000 })
     const network = await createNetwork({ ...options, clock: after(250), log: { level: 'silent' } })
-    await network.certificates?.settled()
+    await hostOf(network).certificates?.settled()
     await network.stop()
     const renewed = await readMspFolder(folderOf, 'Org1MSP')
     expect(renewed.certificate).not.toBe(certificate)
@@ -191,7 +191,7 @@ describe('a network with a CA service', () => {
       }),
     })
     const network = await start({ ...(await definition()), certificateAuthority, operations: { port: 0 } })
-    const health = async () => (await fetch(`http://127.0.0.1:${network.operationsPort}/healthz`)).status
+    const health = async () => (await fetch(`http://127.0.0.1:${hostOf(network).operationsPort}/healthz`)).status
     expect(await health()).toBe(200)
     down.reject(new Error('the disk failed'))
     await down.promise.catch(() => {})

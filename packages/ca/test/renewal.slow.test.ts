@@ -13,7 +13,7 @@ import {
   type Network,
   type NetworkOptions,
 } from '@heddle/sdk'
-import { readMspFolder } from '@heddle/sdk/host'
+import { hostOf, readMspFolder } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import ca from '../src/index.ts'
@@ -75,7 +75,7 @@ const certificateOf = async (node: string): Promise<string> =>
 async function pass(days: number): Promise<void> {
   for (let i = 0; i < days; i++) {
     clock.advance(DAY)
-    await Promise.all(running.map((network) => network.certificates?.settled()))
+    await Promise.all(running.map((network) => hostOf(network).certificates?.settled()))
   }
 }
 

@@ -17,7 +17,7 @@ import {
   resolveConfig,
   systemClock,
 } from '@heddle/sdk'
-import { applicationOrganizationOf, readMspFolder } from '@heddle/sdk/host'
+import { applicationOrganizationOf, hostOf, readMspFolder } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { expect, it, onTestFinished } from 'vitest'
 
@@ -62,7 +62,10 @@ it.each([
 
   const services = await serveConfigured(network)
   onTestFinished(() => services.stop())
-  const target = { address: services.address('peer0.org1')!, tls: { roots: (await network.certificates!.tlsRoot('Org1'))! } }
+  const target = {
+    address: services.address('peer0.org1')!,
+    tls: { roots: (await hostOf(network).certificates!.tlsRoot('Org1'))! },
+  }
   const { certificate, privateKey } = network.organization('Org1').identity('client')
   using online = await connect(target, { channel: 'main', identity: { mspId: 'Org1MSP', certificate, privateKey } })
   await online.contract('store').submit('put', 'online')
@@ -96,7 +99,7 @@ it('renewal keeps the type of each key, whatever new members get', async () => {
   const before = await certificates()
 
   await using network = await start(0, 'p256')
-  await network.certificates!.settled()
+  await hostOf(network).certificates!.settled()
   for (const [index, renewed] of (await certificates()).entries()) {
     expect(renewed.serialNumber).not.toBe(before[index]!.serialNumber)
     expect(renewed.publicKey.asymmetricKeyType).toBe(keyType)

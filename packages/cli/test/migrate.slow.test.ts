@@ -72,9 +72,10 @@ test('migrates nodes in separate processes from Raft to BFT under load, with kil
   timeout: 900_000,
 }, async () => {
   const { file, configure, run, start } = await project()
-  const ports = await freePorts(6)
+  const ports = await freePorts(7)
   const layout = (numbers: readonly number[]) => ({
     orderers: { nodes: numbers.map((i) => `orderer${i}`) },
+    services: { 'peer0.org1': `127.0.0.1:${ports[6]}` },
     nodes: Object.fromEntries([
       ['peer0.org1', `127.0.0.1:${ports[5]}`],
       ...numbers.map((i) => [`orderer${i}.orderer`, `127.0.0.1:${ports[i]}`]),

@@ -1,4 +1,5 @@
 // Every way of renewing certificates, for an organization from cryptogen and under wrong clocks.
+
 import { X509Certificate } from 'node:crypto'
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,7 +7,7 @@ import { dirname, join } from 'node:path'
 import { serveConfigured } from '@heddle/fabric'
 import { newKeyFor, presentedCertificate } from '@heddle/identity-x509'
 import { adoptMspFolder, pinoLogger, prepareNetwork, resolveConfig, startNetwork, systemClock } from '@heddle/sdk'
-import { openStoredCas } from '@heddle/sdk/host'
+import { hostOf, openStoredCas } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
@@ -46,7 +47,7 @@ type Config = Awaited<ReturnType<typeof configure>>
 async function run(config: Config, only?: string[], meanwhile?: () => Promise<unknown>): Promise<void> {
   await using network = await startNetwork(config, { clock, ...(only && { only }) })
   await using _ = await serveConfigured(network)
-  await network.certificates!.settled()
+  await hostOf(network).certificates!.settled()
   await meanwhile?.()
 }
 
@@ -210,7 +211,7 @@ describe('one start under a wrong clock', () => {
     const lines: string[] = []
     const logger = await pinoLogger({ level: 'error', destination: { write: (line) => void lines.push(line) } })
     await using network = await startNetwork(config, { clock, logger })
-    await network.certificates!.settled()
+    await hostOf(network).certificates!.settled()
     expect(lines.join()).toMatch(/if it is right, create the organization again; .*Recover from a wrong clock/)
   })
 

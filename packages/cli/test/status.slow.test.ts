@@ -7,6 +7,7 @@ import process from 'node:process'
 import { fileURLToPath } from 'node:url'
 import { serveConfigured } from '@heddle/fabric'
 import { loadConfigFile, type Network, pinoLogger, prepareNetwork, startNetwork, systemClock } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { editEndpoints } from '../../core/test/support/channel/fabric-tools.fixture.ts'
@@ -43,7 +44,7 @@ async function states(): Promise<Record<string, string | null>> {
   return Object.fromEntries(found.map(({ name, problem }) => [name, problem]))
 }
 
-const get = (node: string, path: string) => fetch(`http://127.0.0.1:${nodes.get(node)!.operationsPort}${path}`)
+const get = (node: string, path: string) => fetch(`http://127.0.0.1:${hostOf(nodes.get(node)!).operationsPort}${path}`)
 
 /** Waits for the log line, and then checks the metric and the health responses. */
 async function expectProblem(node: string, problem: string, message: RegExp, reason: RegExp): Promise<void> {

@@ -4,10 +4,11 @@ import { join } from 'node:path'
 import { SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
 import { OrderError, type Ordered } from '@heddle/consensus-kit'
 import gossip from '@heddle/gossip'
-import { createNetwork, defineChaincode, type Network, type Overrides, prepareNetwork, startNetwork, Tokens } from '@heddle/sdk'
-import { freePorts, until } from '@heddle/testkit'
+import { createNetwork, defineChaincode, type Network, type Overrides, prepareNetwork, Tokens } from '@heddle/sdk'
+import { until } from '@heddle/testkit'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { resolveConfig } from '../../sdk/src/config/resolve-config.ts'
+import { freeAddresses, startServing } from '../../sdk/test/support/network/processes.fixture.ts'
 import bft from '../src/index.ts'
 
 const WAIT_TIMEOUT_MS = 60_000
@@ -113,14 +114,13 @@ describe.each([
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'heddle-lying-orderer-'))
     const names = [...ORDERERS, 'peer0.org1', READER]
-    const ports = await freePorts(names.length)
-    const nodes = Object.fromEntries(names.map((name, i) => [name, `127.0.0.1:${ports[i]}`]))
+    const addresses = await freeAddresses(names)
     const config = resolveConfig(
-      { ...definition, ...options, storage: { folder }, nodes },
+      { ...definition, ...options, storage: { folder }, ...addresses },
       { from: 'code', base: import.meta.url },
     )
     await prepareNetwork(config)
-    for (const only of [ORDERERS, ['peer0.org1'], [READER], []]) running.push(await startNetwork(config, { only, overrides }))
+    for (const only of [ORDERERS, ['peer0.org1'], [READER], []]) running.push(await startServing(config, { only, overrides }))
     writer = running[1]!
     reader = running[2]!
     client = running[3]!

@@ -1,4 +1,5 @@
 import { createNetwork, type ManualClock, manualClock, type Network } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { until } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'
 import raft, { addConsenter, removeConsenter } from '../src/index.ts'
@@ -81,7 +82,7 @@ describe('a network on Raft', () => {
     await two!.kill()
     await three!.kill()
     const asked = async (path: string) => {
-      const answer = await fetch(`http://127.0.0.1:${network.operationsPort}${path}`)
+      const answer = await fetch(`http://127.0.0.1:${hostOf(network).operationsPort}${path}`)
       return { code: answer.status, failed: ((await answer.json()) as { failed_checks?: object[] }).failed_checks }
     }
     await until(WAIT_TIMEOUT_MS, () => statusOf(one!.name).leader === 0, 'the last node to lose its leader')

@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { isRenewalDue, newKeyFor, presentedCertificate } from '@heddle/identity-x509'
 import { type Network, NetworkError } from '@heddle/sdk'
-import { advertisedHosts, type NetworkCertificates, readTlsPair, serviceHosts } from '@heddle/sdk/host'
+import { advertisedHosts, hostOf, type NetworkCertificates, readTlsPair, serviceHosts } from '@heddle/sdk/host'
 import { ServiceError } from './errors.ts'
 import { type FabricServices, type ServeOptions, serveFabric } from './serve.ts'
 import { CertificateFiles } from './tls/certificate-files.ts'
@@ -12,7 +12,7 @@ type Service = Network['config']['services'][number]
 
 /**
  * Starts the services that the network config defines for the nodes of this process. If the network has a key folder,
- * they use TLS with certificates that are renewed before they expire, and mutual TLS where it is configured.
+ * they use TLS with certificates that are renewed before they expire, and mutual TLS where it is configured. They stop with the network.
  *
  * @param options `nodes` limits it to some nodes, such as the orderers that a migration has added
  * @throws ServiceError SERVICE_BAD_CERTIFICATE, SERVICE_LISTEN_FAILED
@@ -23,8 +23,8 @@ export async function serveConfigured(
 ): Promise<FabricServices> {
   const serviceOf = (node: string): Service | undefined =>
     options.nodes?.includes(node) === false ? undefined : network.config.services.find(({ name }) => name === node)
-  using _ = network.markUnready('starting', 'starting its gRPC services')
-  const { certificates } = network
+  using _ = hostOf(network).markUnready('starting', 'starting its gRPC services')
+  const { certificates } = hostOf(network)
   const listeners = new Map<string, ServiceCertificate>()
   for (const { name, mspId } of [...network.peers, ...network.orderers]) {
     const service = serviceOf(name)
@@ -44,6 +44,7 @@ export async function serveConfigured(
       return { ...service.listen, advertised: service.address, ...(tls === undefined ? {} : { tls }) }
     },
   })
+  hostOf(network).own('gRPC services', () => services.stop())
   for (const [node, listener] of listeners) {
     if (listener.tls.clientAuthorities !== undefined)
       certificates?.followMemberTlsRoots(node, (roots) => {
@@ -133,7 +134,7 @@ class ServiceCertificate {
         if (!fits && !(isOutOfReach && files.fits(stored.certificate, [service.address.host], undefined))) throw error
       })
     if (stored !== undefined && found.tls.certificate !== stored.certificate)
-      network.logger.warn(
+      hostOf(network).logger.warn(
         { node: name, folder },
         "replaced a TLS certificate that was not valid now, lacked a host name or was not from the organization's TLS CA",
       )

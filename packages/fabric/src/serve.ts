@@ -1,6 +1,6 @@
 import type { Logger } from '@heddle/api/utilities'
 import type { Network, Orderer, Peer } from '@heddle/sdk'
-import { formatAddress, isLoopbackAddress, isWildcardAddress, type PublicEndpoint } from '@heddle/sdk/host'
+import { formatAddress, hostOf, isLoopbackAddress, isWildcardAddress, type PublicEndpoint } from '@heddle/sdk/host'
 import type { Address } from '@heddle/sdk/types'
 import { BridgeSlot } from './bridge/bridge-slot.ts'
 import { type DiscoveryOptions, discoveryService, type ServedOrderers } from './discovery/discovery.ts'
@@ -103,7 +103,7 @@ export class FabricServices {
  * @throws ServiceError if any node cannot listen, in which case all listeners are closed
  */
 export async function serveFabric(network: Network, options: ServeOptions = {}): Promise<FabricServices> {
-  const { endpoint = defaultEndpoint, now = Date.now, logger = network.logger, limits = {} } = options
+  const { endpoint = defaultEndpoint, now = Date.now, logger = hostOf(network).logger, limits = {} } = options
   const servers = new Map<string, { host: string; server: GrpcServer }>()
   const admins = new Map<string, { host: string; server: AdminServer }>()
   const bridges = new Map<string, BridgeSlot>()
@@ -122,7 +122,7 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
       const message = `${node} would listen on ${host}, but 'seed' produces keys that anyone can compute; use a loopback address`
       throw new ServiceError('SERVICE_OPEN_TO_ALL', message, { address: formatAddress({ host, port }) })
     }
-    const transport = network.bridgeHost(node)
+    const transport = hostOf(network).bridgeHost(node)
     const bridge = transport && tls && new BridgeSlot(transport, tls)
     const methods = { ...methodsOf(tls?.clientAuthorities !== undefined), ...bridge?.methods() }
     const server = await GrpcServer.listen({
@@ -133,7 +133,7 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
       logger,
       transport,
       requestsCertificate: bridge !== undefined && role === 'peer',
-      metrics: network.metricsOf(node),
+      metrics: hostOf(network).metricsOf(node),
       ...(tls === undefined ? {} : { tls }),
     })
     servers.set(node, { host, server })
@@ -212,7 +212,7 @@ function ordererEndpoints({ config }: Network, here: readonly ServedEndpoint[]):
 
 /** Returns the `host:port` of a node that is not served here. A node that listens nowhere has only its name. */
 function remoteAddress(network: Network, node: string): string {
-  const address = network.nodeAddress(node)
+  const address = hostOf(network).nodeAddress(node)
   return address === undefined ? node : advertisedAddress(node, address)
 }
 

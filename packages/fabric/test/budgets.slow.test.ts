@@ -11,7 +11,7 @@ import {
 } from '@heddle/api/model'
 import { type FabricServices, serveFabric } from '@heddle/fabric'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
-import { signedEnvelope } from '@heddle/sdk/host'
+import { hostOf, signedEnvelope } from '@heddle/sdk/host'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 
 const PROPOSE = '/protos.Endorser/ProcessProposal'
@@ -85,7 +85,7 @@ async function proposal(
 }
 
 async function refusals(limit: string): Promise<number> {
-  const lines = (await (await fetch(`http://127.0.0.1:${network.operationsPort}/metrics`)).text()).split('\n')
+  const lines = (await (await fetch(`http://127.0.0.1:${hostOf(network).operationsPort}/metrics`)).text()).split('\n')
   return Number(
     lines.find((line) => line.startsWith('heddle_requests_refused_total') && line.includes(limit))?.split(' ')[1] ?? 0,
   )

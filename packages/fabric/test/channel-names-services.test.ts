@@ -6,6 +6,7 @@ import { connect } from 'node:tls'
 import { FabricMSPConfig, MSPConfig } from '@heddle/api/model'
 import { serveConfigured } from '@heddle/fabric'
 import { createNetwork, type Network } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { expect, it } from 'vitest'
 
@@ -42,7 +43,7 @@ it("lists the orderers' endpoints and TLS root certificates in the channel confi
     await reach(peer!, tlsRootsOf(network, 'Application', 'Org1'))
 
     await network.channel('main').addOrganization('Org2')
-    expect(tlsRootsOf(network, 'Application', 'Org2')).toEqual([await network.certificates!.tlsRoot('Org2')])
+    expect(tlsRootsOf(network, 'Application', 'Org2')).toEqual([await hostOf(network).certificates!.tlsRoot('Org2')])
   } finally {
     await services.stop()
     await network.stop()

@@ -17,7 +17,7 @@ import {
   systemClock,
   systemRandom,
 } from '@heddle/sdk'
-import { openTlsAuthority } from '@heddle/sdk/host'
+import { hostOf, openTlsAuthority } from '@heddle/sdk/host'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 
 let folder: string
@@ -180,7 +180,7 @@ describe('the certificate of a listener', () => {
     await deliver(standing, own.certificate)
     for (let day = 0; day < 260; day++) {
       clock.advance(DAY)
-      await network.certificates?.settled()
+      await hostOf(network).certificates?.settled()
     }
     const labels = { node: 'peer0.org1', kind: 'tls' }
     expect(metrics.value('heddle_certificate_renewals_total', { ...labels, outcome: 'renewed' })).toBe(1)

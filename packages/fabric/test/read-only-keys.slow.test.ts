@@ -7,6 +7,7 @@ import { connect } from 'node:tls'
 import type { Clock, Logger } from '@heddle/api/utilities'
 import { serveConfigured } from '@heddle/fabric'
 import { createNetwork, prepareNetwork, resolveConfig, silentLogger, startNetwork, systemClock } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { expect, it, vi } from 'vitest'
 import { TlsFolder } from '../src/tls/tls-folder.ts'
@@ -97,7 +98,9 @@ it.each([
   await using network = await createNetwork({ organizations: ['Org1'], services, storage: { folder: root.path } })
   const { certificate } = await (await TlsFolder.open(root.path, 'peer', 'Org1')).certificateOf(PEER, hosts)
   await using _ = await serveConfigured(network)
-  expect(readFileSync(join(await network.certificates!.tlsFolder(PEER), 'server.crt'), 'utf8') === certificate).toBe(isKept)
+  expect(readFileSync(join(await hostOf(network).certificates!.tlsFolder(PEER), 'server.crt'), 'utf8') === certificate).toBe(
+    isKept,
+  )
 })
 
 it('a node sets a pair from another CA aside instead of overwriting it', async () => {
@@ -107,7 +110,7 @@ it('a node sets a pair from another CA aside instead of overwriting it', async (
   await using other = await start('other')
   await (await serveConfigured(other))[Symbol.asyncDispose]()
   await using network = await start('own')
-  const [foreign, own] = [await other.certificates!.tlsFolder(PEER), await network.certificates!.tlsFolder(PEER)]
+  const [foreign, own] = [await hostOf(other).certificates!.tlsFolder(PEER), await hostOf(network).certificates!.tlsFolder(PEER)]
   cpSync(foreign, own, { recursive: true })
   await using _ = await serveConfigured(network)
   for (const file of ['server.key', 'server.crt']) {

@@ -1,3 +1,4 @@
+import { serveConfigured } from '@heddle/fabric'
 import { createNetworkFromFile, defineChaincode } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import { Project } from './project.ts'
@@ -9,6 +10,7 @@ async function start(stack: AsyncDisposableStack) {
   await (await createNetworkFromFile(project.file)).stop()
   await project.configure('raft', 1)
   const nodes = stack.use(await createNetworkFromFile(project.file, { allowMigration: true }))
+  await serveConfigured(nodes)
   const client = async () => stack.use(await createNetworkFromFile(project.file, { only: [] })).channel('main')
   return { nodes: nodes.channel('main'), first: await client(), second: await client() }
 }

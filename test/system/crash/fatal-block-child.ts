@@ -2,6 +2,7 @@
 
 import type { Block } from '@heddle/api/model'
 import { createNetwork, defineChaincode, Tokens } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 
 export interface FatalBlockPlan {
   readonly folder: string
@@ -66,7 +67,7 @@ if (submits === true) {
 if (status().halted === undefined) await contract('bad').submit('put', 'after')
 await contract('good').submit('put', 'key')
 
-const get = (path: string) => fetch(`http://127.0.0.1:${network.operationsPort}${path}`)
+const get = (path: string) => fetch(`http://127.0.0.1:${hostOf(network).operationsPort}${path}`)
 const probes: Record<string, number> = {}
 for (const path of ['/healthz', '/readyz', '/readyz?partial']) probes[path] = (await get(path)).status
 const report: FatalBlockReport = {

@@ -55,7 +55,7 @@ describe('a network with three Raft consenters', { timeout: 0 }, () => {
     const attackers = await Promise.all([
       network.flood(hellos),
       network.flood(hellos, network.transportPorts.get(restarted)),
-      network.flood(byOutsider('peer-transport', 'evaluate', { connections: 32 })),
+      network.flood(byOutsider('peer-transport', 'propose', { connections: 32 })),
       network.flood(
         byOutsider('orderer-grpc', 'broadcast-calls', { connections: 16, bytes: MIB, content: 'replayed', manner: 'pipeline' }),
       ),

@@ -127,7 +127,7 @@ export class FloodNetwork extends NodeProcesses {
   }
 
   private async writeConfig(): Promise<void> {
-    const { nodes } = await this.assignAddresses()
+    const { nodes, services } = await this.assignAddresses()
     const free = await freePorts(Object.keys(LISTENERS).length + 1)
     const ports = Object.fromEntries(Object.keys(LISTENERS).map((name) => [name, free.pop()])) as Record<Listener, number>
     this.ports = { ...ports, operations: this.operationsPorts.get(PEER)! }
@@ -169,7 +169,7 @@ export class FloodNetwork extends NodeProcesses {
       peerServices: { rest: service('rest'), explorer: service('explorer') },
       storage: { folder: './data' },
       nodes,
-      services: { [PEER]: at('peer-grpc'), [ORDERER]: { address: at('orderer-grpc'), admin: at('admin') } },
+      services: { ...services, [PEER]: at('peer-grpc'), [ORDERER]: { address: at('orderer-grpc'), admin: at('admin') } },
     }
     writeFileSync(this.config, JSON.stringify(definition))
   }

@@ -1,8 +1,7 @@
 import type { Socket } from 'node:net'
-import { Envelope, SeekInfo } from '@heddle/api/model'
+import { SeekInfo } from '@heddle/api/model'
 import { field } from '../../../bench/gateway/transaction-bytes.ts'
 import { encodeBatch } from '../../../packages/sdk/src/rpc/broadcast-codec.ts'
-import { encodeGatewayMessage, GatewayCall } from '../../../packages/sdk/src/rpc/gateway-codec.ts'
 import {
   CHUNK_BYTES,
   encodeFrame,
@@ -17,7 +16,6 @@ import {
 import {
   type Approach,
   type Attack,
-  CHAINCODE,
   CHANNEL,
   type Connection,
   closeOf,
@@ -98,17 +96,11 @@ function to(service: string, type: number): Attack['connect'] {
   }
 }
 
-const toGateway = (call: number, make: typeof envelope) => (key: Key, size: number) => {
-  const { txId, bytes } = make(key, size)
-  // A signed proposal has the same two fields as an envelope.
-  const { payload, signature } = Envelope.decode(bytes)
-  return encodeGatewayMessage(call, { transactionId: txId, chaincode: CHAINCODE }, payload, signature)
-}
-
-const withFields = (call: number, fields: object) => (_: Key, bytes: number) => encodeGatewayMessage(call, fields, padding(bytes))
-
 /** A request to the endorser starts with its type and a height, for which zeros mean "endorse at any height". */
-const toEndorser = (key: Key, bytes: number): Buffer => Buffer.concat([Buffer.alloc(9), paddedProposal(key, bytes).bytes])
+const toEndorser =
+  (make: typeof envelope) =>
+  (key: Key, bytes: number): Buffer =>
+    Buffer.concat([Buffer.alloc(9), make(key, bytes).bytes])
 
 const unknownField = (_: Key, bytes: number): Buffer => field(15, padding(bytes))
 
@@ -117,26 +109,16 @@ const SEEK_ALL = SeekInfo.encode({ start: { oldest: {} }, stop: { specified: { n
 /** Only a node may send more than 32 MiB. */
 const peer = { listeners: ['peer-transport'], serves: MEMBERS, refusal: /^bye /, maxBytes: 31 * MIB } as const
 const orderer = { ...peer, listeners: ['orderer-transport'] } as const
-const gateway = { ...peer, connect: to('gateway', REQUEST) }
 
 export const TRANSPORT_ATTACKS: readonly Attack[] = [
-  { name: 'evaluate', ...gateway, request: toGateway(GatewayCall.EVALUATE, paddedProposal) },
-  { name: 'responses', ...gateway, request: toGateway(GatewayCall.EVALUATE, fillProposal), maxBytes: MAX_RESPONSE_BYTES },
-  { name: 'submit', ...gateway, request: toGateway(GatewayCall.SUBMIT, envelope), maxBytes: MAX_ENVELOPE_BYTES },
   {
-    name: 'status',
-    ...gateway,
-    request: withFields(GatewayCall.COMMIT_STATUS, { transactionId: '0'.repeat(64) }),
-    isNeverAnswered: true,
-  },
-  { name: 'deliver', ...peer, connect: to('gateway', STREAM), request: withFields(GatewayCall.BLOCKS, { startBlock: 0 }) },
-  {
-    name: 'private-blocks',
+    name: 'responses',
     ...peer,
-    connect: to('gateway', STREAM),
-    request: withFields(GatewayCall.PRIVATE_BLOCKS, { startBlock: 0 }),
+    connect: to('endorse', REQUEST),
+    request: toEndorser(fillProposal),
+    maxBytes: MAX_RESPONSE_BYTES,
   },
-  { name: 'propose', ...peer, connect: to('endorse', REQUEST), request: toEndorser, maxBytes: 99 * MIB },
+  { name: 'propose', ...peer, connect: to('endorse', REQUEST), request: toEndorser(paddedProposal), maxBytes: 99 * MIB },
   {
     name: 'private-data',
     ...peer,

@@ -3,24 +3,25 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Config } from '@heddle/api/model'
 import { connect } from '@heddle/client'
-import { configEdits, startNetwork } from '@heddle/sdk'
+import { configEdits } from '@heddle/sdk'
 import { eventually } from '../support/halt.ts'
 import { type Arena, keyOf } from './attacker.ts'
 import { resistRemoval } from './config-attacks.ts'
 import { broadcast, signUpdate, updateOf } from './config-updates.ts'
 import { CHAINCODE, CHANNELS, PRIVATE, SHARED } from './consortium.ts'
 
-/** An honest client, in a process of its own, commits on both channels. It also writes the secret where Mallory must not see it. */
+/** An honest client commits, with one gRPC call for each step, on both channels. It also writes the secret where Mallory must not see it. */
 export async function checkCommits(arena: Arena, secret: string, when: string): Promise<void> {
-  const { name, config } = arena.rng.pick(arena.honest)
-  await using client = await startNetwork(config, { only: [] })
+  const { name, network, services, peer } = arena.rng.pick(arena.honest)
+  const identity = network.organization(name).identity('client')
+  using gateway = await connect({ address: services.address(peer.name)!, tls: false }, { identity, session: false })
   const transient = { value: Buffer.from(secret) }
   for (const [channel, call, options] of [
     [SHARED, 'put', { arguments: ['note'] }],
     [SHARED, 'hide', { arguments: ['secret'], transient }],
     [PRIVATE, 'put', { arguments: ['secret'], transient }],
   ] as const) {
-    const contract = client.gateway(name).channel(channel).contract(CHAINCODE)
+    const contract = gateway.channel(channel).contract(CHAINCODE)
     await eventually('liveness', `${name} cannot commit on channel ${channel} ${when}`, () =>
       contract.submit(call, options).catch((error: Error & { code?: string }) => {
         arena.count(`honest retry after ${error.code}`)

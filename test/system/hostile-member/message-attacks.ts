@@ -10,7 +10,6 @@ const SERVICES = [
   'chain-position',
   'directory',
   'endorse',
-  'gateway',
   'gossip',
   'newest-block',
   'orderer-progress',

@@ -14,7 +14,7 @@ import {
   SignedDiscoveryRequest,
   SignedProposal,
 } from '@heddle/api/model'
-import { encodeGatewayMessage, GatewayCall } from '../../../packages/sdk/src/rpc/gateway-codec.ts'
+import { field as bytesField } from '../../../bench/gateway/transaction-bytes.ts'
 import { RawClient } from '../../../packages/transport-tcp/test/support/raw-client.fixture.ts'
 import { type Arena, type Attack, ROLES } from './attacker.ts'
 import { broadcast } from './config-updates.ts'
@@ -178,7 +178,7 @@ const transportRequests: Attack = async (arena) => {
     const raw = await RawClient.connect(address, { certificates: user.certificate, privateKey: user.privateKey })
     raw.hello(to, { mspId: user.mspId, [field]: rng.pick(odd) })
     if (await raw.handshakeSucceeded()) {
-      raw.route('gateway', SHARED)
+      raw.route('endorse', SHARED)
       for (let i = 0; i < 1000; i++) raw.send(rng.int(0, 16), rng.int(0, 8), rng.int(0, 4), rng.bytes(rng.pick([0, 2, 6, 64])))
     }
     raw.socket.end()
@@ -189,8 +189,12 @@ const transportRequests: Attack = async (arena) => {
   const transport = await attacker.transport(user, user.mspId)
   // Large blocks of earlier attacks would use up the attacker's share of unread blocks, and its next stream would never get one.
   const startBlock = honest[0].peer.height(SHARED) - 1
-  const request = encodeGatewayMessage(GatewayCall.BLOCKS, { startBlock }, new Uint8Array(WAITING_STREAM_BYTES))
-  const route = { to: honest[0].peer.name, service: 'gateway', channel: SHARED }
+  const seek = SeekInfo.encode({
+    start: { specified: { number: startBlock } },
+    stop: { specified: { number: Number.MAX_SAFE_INTEGER } },
+  })
+  const request = Buffer.concat([seek, bytesField(15, new Uint8Array(WAITING_STREAM_BYTES))])
+  const route = { to: honest.flatMap(({ network }) => network.orderers)[0]!.name, service: 'deliver', channel: SHARED }
   const before = heldBytes()
   for (let i = 0; i < WAITING_STREAMS; i++) {
     // The first block shows that the node has the whole request. The stream then stays open.

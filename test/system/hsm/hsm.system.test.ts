@@ -10,11 +10,12 @@ import { batchedFormat, batchedSignatures } from '@heddle/batched-signatures'
 import ca from '@heddle/ca'
 import { bft } from '@heddle/consensus-bft'
 import { raft } from '@heddle/consensus-raft'
+import { serveConfigured } from '@heddle/fabric'
 import { gossip } from '@heddle/gossip'
 import { presentedCertificate } from '@heddle/identity-x509'
 import { type Pkcs11Options, pkcs11 } from '@heddle/pkcs11'
 import { createNetwork, defineChaincode, loadConfigFile, type Network, type NetworkOptions, systemClock } from '@heddle/sdk'
-import { openStoredCas } from '@heddle/sdk/host'
+import { hostOf, openStoredCas } from '@heddle/sdk/host'
 import { conformance, freePorts } from '@heddle/testkit'
 import { afterEach, beforeAll, beforeEach, describe, it } from 'vitest'
 import { batchedIn } from '../../batched-signatures/signatures.fixture.ts'
@@ -140,24 +141,30 @@ it('BFT orderers recognize each other behind delegated TLS keys, also after rene
   await foundLongAgo(options)
   const before = certificateIn(join(folder, PEER_MSP))
   const network = await start(options)
-  await network.certificates?.settled()
+  await hostOf(network).certificates?.settled()
   await write(network, TRANSACTIONS)
   assert.ok(certificateIn(join(folder, PEER_MSP)).notAfter > before.notAfter)
   assert.deepEqual(signingKeys(folder), [])
 })
 
 it('a separate peer renews its certificate at a CA service, and both sign in the token', async () => {
-  const { service, ...nodes } = await addresses(['service', 'orderer0.orderer', 'peer0.org1'])
-  const options = definition({ organizations: [{ name: 'Org1', ca: service! }], certificateAuthority: ca, nodes })
+  const { service, grpc, ...nodes } = await addresses(['service', 'grpc', 'orderer0.orderer', 'peer0.org1'])
+  const options = definition({
+    organizations: [{ name: 'Org1', ca: service! }],
+    certificateAuthority: ca,
+    nodes,
+    services: { 'peer0.org1': grpc! },
+  })
   await foundLongAgo(options)
   const msp = join(folder, 'nodes/peer0.org1/msp')
   const before = certificateIn(msp)
   await start({ ...options, only: ['ca.org1'] })
   await start({ ...options, only: ['orderer0.orderer'] })
   const peer = await start({ ...options, only: ['peer0.org1'] })
-  await peer.certificates?.settled()
+  await hostOf(peer).certificates?.settled()
   assert.notEqual(certificateIn(msp).serialNumber, before.serialNumber)
   assert.equal(certificateIn(msp).publicKey, before.publicKey)
+  await serveConfigured(peer)
   await write(await start({ ...options, only: [] }))
   assert.deepEqual(signingKeys(folder), [])
 })

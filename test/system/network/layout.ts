@@ -1,7 +1,7 @@
 import { mkdtemp, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { freePorts } from '@heddle/testkit'
+import { freeAddresses } from '../../../packages/sdk/test/support/network/processes.fixture.ts'
 
 /** The folder, config file and nodes that all processes of the test share. */
 export interface Layout {
@@ -55,7 +55,6 @@ async function createLayout(organizations: readonly string[], ordererCount: numb
   const orderers = ordererNames(ordererCount)
   const peers = organizations.map((name) => `peer0.${name.toLowerCase()}`)
   const nodes = [...orderers, ...peers]
-  const ports = await freePorts(nodes.length)
   const config = join(folder, 'network.json')
   await writeFile(
     config,
@@ -64,7 +63,7 @@ async function createLayout(organizations: readonly string[], ordererCount: numb
       orderers: ordererCount,
       ...definition,
       storage: { folder: './data' },
-      nodes: Object.fromEntries(nodes.map((name, i) => [name, `127.0.0.1:${ports[i]}`])),
+      ...(await freeAddresses(nodes)),
       log: { level: 'error' },
     }),
   )

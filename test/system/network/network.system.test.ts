@@ -149,15 +149,11 @@ function faultSequence({ ordering, ordererCount, isThorough }: (typeof NETWORKS)
           .submit('put', 'outsider', 'value')
           .then(
             () => undefined,
-            (error: { code: string; data: { details: { code: string }[] } }) => error,
+            (error: Error & { code: string }) => error,
           )
-        const codes = new Set(outcome?.data.details.map(({ code }) => code))
         assert.ok(outcome?.code === 'ENDORSE_UNAVAILABLE', `it received ${outcome?.code}`)
-        assert.ok(
-          [...codes].every((code) => code === 'TRANSPORT_PEER_REFUSED' || code === 'TRANSPORT_REFUSED'),
-          `it received ${[...codes]}`,
-        )
-        return [...codes].join()
+        assert.match(outcome.message, /certificate/)
+        return outcome.code
       } finally {
         await outsider.stop()
       }

@@ -1,6 +1,8 @@
 // Runs some nodes of a network: `node.ts CONFIG NODE...`. It answers requests on standard input, one JSON line each.
+
 import process from 'node:process'
 import { createInterface } from 'node:readline'
+import { serveConfigured } from '@heddle/fabric'
 import { loadConfigFile, type Peer, startNetwork } from '@heddle/sdk'
 import type { NodeRequest, NodeResponse } from './protocol.ts'
 
@@ -9,6 +11,7 @@ const respond = (response: NodeResponse): boolean => process.stdout.write(`${JSO
 
 try {
   const network = await startNetwork(await loadConfigFile(config!), { only })
+  await serveConfigured(network)
   respond({ id: 0, started: true })
   for await (const line of createInterface({ input: process.stdin })) {
     const request = JSON.parse(line) as NodeRequest

@@ -1,6 +1,8 @@
 // Three organizations, each with its own configuration and data folder. Each node is a network of its own, like a process: it has its own
 // clock, reaches the others over TCP, and remembers nothing across a restart that is not on its disk.
+
 import { join } from 'node:path'
+import { serveConfigured } from '@heddle/fabric'
 import {
   type ClientIdentity,
   type CodeOptions,
@@ -33,7 +35,7 @@ class NodeProcess implements Node {
   readonly config: NetworkConfig
   readonly folder: string
   private readonly options: CodeOptions
-  private network: Network | undefined
+  network: Network | undefined
   /** The last start or stop. Each waits for the one before, because both need the node's port and folder. */
   private last: Promise<void> = Promise.resolve()
 
@@ -75,7 +77,7 @@ class NodeProcess implements Node {
 }
 
 export class Consortium implements Layout {
-  readonly nodes: Node[] = []
+  readonly nodes: NodeProcess[] = []
   private readonly plan: Plan
   private readonly folder: string
   private readonly optionsOf: OptionsOf
@@ -97,6 +99,9 @@ export class Consortium implements Layout {
     const setUp = (work: () => Promise<unknown>) => eventually('start', 'the consortium cannot be set up', work)
     // Without Fabric's gossip, which these peers do not run, they find each other only through their lists.
     if (plan.layout === 'configtxgen') for (const name of MEMBERS) await setUp(() => consortium.publish(name))
+    // Only the deployment calls the peers from another process. The load uses each peer's own gateway.
+    await using listeners = new AsyncDisposableStack()
+    for (const { network } of consortium.nodes) listeners.use(await serveConfigured(network!))
     for (const name of MEMBERS) await setUp(() => consortium.administer(name, (network) => network.deploy()))
     return consortium
   }
@@ -167,6 +172,7 @@ export class Consortium implements Layout {
         : { organizations: [{ name, peers: labels }], chaincodes: CHAINCODES, dissemination: DISSEMINATION }),
       ordering: this.plan.ordering,
       nodes: Object.fromEntries(nodes),
+      services: labels[0] === 'peer0' ? { [nodes[0]![0]]: `127.0.0.1:${firstPort + labels.length}` } : {},
       storage: { folder: join(this.folder, name) },
       log: { level: this.plan.logLevel },
     }

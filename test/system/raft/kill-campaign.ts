@@ -1,4 +1,5 @@
 // Three orderer processes over TCP with mutual TLS, on disks that lose unsynced data, with clients and two peers in this process.
+
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -7,6 +8,7 @@ import { fileURLToPath } from 'node:url'
 import type { Block } from '@heddle/api/model'
 import type { Random } from '@heddle/api/utilities'
 import { createNetworkFromFile, type Network, seededRandom } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { within } from '@heddle/testkit'
 import {
   chainOnDisk,
@@ -117,7 +119,7 @@ async function runKills({ orderers, load, random }: Context, total: number): Pro
 /** Resolves when an orderer delivers the block with this number. */
 async function delivers({ clients }: Context, orderer: string, number: number): Promise<void> {
   const identity = clients.organization(ORGANIZATIONS[0]!).identity('client')
-  const remote = await clients.remoteOrderer(orderer, CHANNEL, identity)
+  const remote = await hostOf(clients).remoteOrderer(orderer, CHANNEL, identity)
   for (const end = performance.now() + STALL_TIMEOUT_MS; performance.now() < end; ) {
     const reading = new AbortController()
     try {

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { noMetrics, silentLogger } from '@heddle/api/utilities'
 import { type FabricServices, serveConfigured } from '@heddle/fabric'
 import { type Network, type NetworkConfig, NetworkError, prepareNetwork, startNetwork } from '@heddle/sdk'
-import { DataFolder, formatAddress, monitorOverload, openSnapshotFolder, organizationPath } from '@heddle/sdk/host'
+import { DataFolder, formatAddress, hostOf, monitorOverload, openSnapshotFolder, organizationPath } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import { DRAIN_TIMEOUT_MS } from '../limits.ts'
@@ -70,7 +70,7 @@ export async function up(
   }
   await using network = await starting
   startMonitor[Symbol.dispose]()
-  using _monitor = monitorOverload(network.logger, network.metricsOf(only?.join() ?? network.name))
+  using _monitor = monitorOverload(hostOf(network).logger, hostOf(network).metricsOf(only?.join() ?? network.name))
   await using services = await serveConfigured(network, only && { limits: { drain: DRAIN_TIMEOUT_MS } })
   // The members of a consortium migrate together, through their nodes' addresses.
   await using _control = only === undefined && !config.consortium ? await acceptMigrations(network, services, output) : undefined
@@ -93,7 +93,7 @@ export async function up(
       network: network.name,
       nodes,
       urls: serviceUrls(network),
-      operationsPort: network.operationsPort ?? null,
+      operationsPort: hostOf(network).operationsPort ?? null,
     })
   else output.print(description(network, nodes, milliseconds))
   if (options.migrate === true) {
@@ -101,13 +101,13 @@ export async function up(
     await (await import('./migrate.ts')).migrateChannels(network.channels, migrate, { ...options, yes: true }, output)
   }
   using _task = whileRunning?.(network)
-  using _collection = shrinkHeapWhenIdle(network.logger)
+  using _collection = shrinkHeapWhenIdle(hostOf(network).logger)
   // Nodes without addresses have no socket to keep the process alive.
   const keepAlive = setInterval(() => {}, 2 ** 30)
   await stopped
   clearInterval(keepAlive)
   output.log('stopping')
-  network.markUnready('stopped', 'stopping')
+  hostOf(network).markUnready('stopped', 'stopping')
   await sleep(shutdownDelay * 1_000)
 }
 

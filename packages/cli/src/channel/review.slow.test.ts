@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Config, ConfigUpdate } from '@heddle/api/model'
 import { configEdits, createNetwork, type Network } from '@heddle/sdk'
-import { computeConfigUpdate } from '@heddle/sdk/host'
+import { computeConfigUpdate, hostOf } from '@heddle/sdk/host'
 import type { MigrationUpdate } from '@heddle/sdk/types'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { readMigrationFile, writeMigrationFile } from './migration-file.ts'
@@ -75,7 +75,12 @@ describe('a migration file', () => {
 
 describe('the review of an update', () => {
   it('names an element that is written without a change', async () => {
-    const { text } = await reviewUpdate('', { update: rewriteMsp(1), signatures: [] }, current(), network.identityProvider)
+    const { text } = await reviewUpdate(
+      '',
+      { update: rewriteMsp(1), signatures: [] },
+      current(),
+      hostOf(network).identityProvider,
+    )
     expect(text).toContain('! /Channel/Application/Org2/MSP is written without a change')
   })
 
@@ -91,7 +96,7 @@ describe('the review of an update', () => {
           '',
           { update: ConfigUpdate.encode(update), signatures: [] },
           known ? current() : undefined,
-          network.identityProvider,
+          hostOf(network).identityProvider,
         )
       ).text
     expect(await review()).toMatch(/unverified.*! \/Channel\/Application keeps only group Org1, (?!.*group Org2)/s)

@@ -62,12 +62,21 @@ export function assignAddresses(project: Project): void {
   }
 
   const names = [...project.orderers, ...project.peers]
-  const served = source.services.length === 0 && !keepsNames ? names : source.services.map(({ name }) => name)
+  const listed = source.services.length === 0 && !keepsNames ? names : source.services.map(({ name }) => name)
+  // The containers that deploy chaincode are clients of the peers. A member of a consortium deploys from its own machine.
+  const called = source.consortium ? [] : project.peers
+  const served = [...new Set([...listed, ...called])]
   definition.services = Object.fromEntries(
     served.map((name) => {
       const given = source.services.find((each) => each.name === name)
       const written = definition.services?.[name]
-      const listener = add(name, given, 'client', FIRST_PORTS.service)
+      const listener = add(
+        name,
+        given,
+        listed.includes(name) ? 'client' : 'internal',
+        FIRST_PORTS.service,
+        !keepsNames || called.includes(name),
+      )
       const admin = given?.admin && { admin: add(name, given.admin, 'client', FIRST_PORTS.service) }
       return [name, { ...(typeof written === 'object' ? written : {}), ...listener, ...admin }]
     }),

@@ -3,6 +3,7 @@
 
 import type { Network } from '@heddle/sdk'
 import type { StoredCa } from '@heddle/sdk/host'
+import { hostOf } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { connectControl, serveControl } from '../network/control-socket.ts'
 
@@ -24,7 +25,7 @@ interface Request {
 /** Serves the CAs of a network to commands, until the result is disposed of. */
 export function serveCas(folder: string, network: Network): Promise<AsyncDisposable> {
   return serveControl(folder, async ({ organization, method, args = [] }: Request) => {
-    const ca = await network.storedCa(organization)
+    const ca = await hostOf(network).storedCa(organization)
     if (method !== undefined) return Reflect.apply(ca[method], ca, args)
     const { commonName, certificate } = ca.authority
     const members = ca.members.map(({ name, role, certificate }) => ({ name, role, certificate }))

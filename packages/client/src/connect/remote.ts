@@ -41,11 +41,14 @@ export function connectToPeers(remote: RemotePeers, identity: ClientIdentity, op
 
 /** @throws ConnectError; GatewayError GATEWAY_BAD_ARGUMENT */
 export function grpcGateway(remote: RemotePeers, identity: ClientIdentity, options: ConnectOptions): Gateway {
+  return createGateway(grpcConnection(remote, options), identity, gatewayOptionsOf(options))
+}
+
+/** @throws ConnectError */
+export function grpcConnection(remote: RemotePeers, options: ConnectOptions): GrpcGateway {
   const { peers, channels, hasUnlistedChannels, onClosed = () => {} } = remote
-  const common = gatewayOptionsOf(options)
   const failover = new Failover(withTrust(peers, options), options.session ?? true, options.onPeerBehind)
-  const timeouts = { ...DEFAULT_TIMEOUTS, ...options.timeouts }
-  return createGateway(new GrpcGateway(failover, channels, hasUnlistedChannels, timeouts, onClosed), identity, common)
+  return new GrpcGateway(failover, channels, hasUnlistedChannels, { ...DEFAULT_TIMEOUTS, ...options.timeouts }, onClosed)
 }
 
 /** @throws ConnectError; GatewayError GATEWAY_BAD_ARGUMENT */

@@ -5,7 +5,7 @@ import { definePlugin } from '@heddle/api/certificate-authority'
 import { SerializedIdentity } from '@heddle/api/model'
 import { presentedCertificate } from '@heddle/identity-x509'
 import { createNetwork, defineChaincode, type Network, systemClock } from '@heddle/sdk'
-import { readMspFolder } from '@heddle/sdk/host'
+import { hostOf, readMspFolder } from '@heddle/sdk/host'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import raft from '../index.ts'
 
@@ -41,7 +41,7 @@ it('a consenter renews its certificate with the key that the channel configurati
   await (await after(0)).stop()
   const [orderer, peer] = await certificates()
   const network = await after(250)
-  await network.certificates?.settled()
+  await hostOf(network).certificates?.settled()
   const renewed = await certificates()
   const [before, now] = [orderer, renewed[0]].map((pem) => presentedCertificate(pem!))
   expect(now!.notAfter).toBeGreaterThan(before!.notAfter + 200 * DAY)
@@ -66,7 +66,7 @@ it('an orderer keeps its certificate if the consensus plugin would not recognize
   await (await after(0, strict)).stop()
   const [orderer, peer] = await certificates()
   await using network = await after(250, strict)
-  await network.certificates?.settled()
+  await hostOf(network).certificates?.settled()
   const [same, other] = await certificates()
   expect(same).toBe(orderer)
   expect(other).not.toBe(peer)

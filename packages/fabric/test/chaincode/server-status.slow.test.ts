@@ -2,8 +2,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { prepareNetwork, resolveConfig, startNetwork } from '@heddle/sdk'
-import { freePorts } from '@heddle/testkit'
 import { expect, it, onTestFinished } from 'vitest'
+import { freeAddresses, startServing } from '../../../sdk/test/support/network/processes.fixture.ts'
 import { ChaincodeProcess } from './chaincode-process.ts'
 
 const [ORDERER, A, B] = ['orderer0.orderer', 'peer0.a', 'peer0.b'] as const
@@ -13,18 +13,17 @@ it('status follows the chaincode servers of the peers, and agrees with transacti
   onTestFinished(() => rm(folder, { recursive: true }))
   const [ofA, ofB] = await Promise.all([ChaincodeProcess.start({ ID: 'specimen' }), ChaincodeProcess.start({ ID: 'specimen' })])
   onTestFinished(async () => void (await Promise.all([ofA.stop(), ofB.stop()])))
-  const ports = await freePorts(3)
-  const nodes = Object.fromEntries([ORDERER, A, B].map((name, i) => [name, `127.0.0.1:${ports[i]}`]))
+  const addresses = await freeAddresses([ORDERER, A, B])
   const configWith = ({ address }: ChaincodeProcess) => {
     const specimen = { server: { address, dialTimeout: 2000 }, endorsement: "OR('AMSP.peer', 'BMSP.peer')", timeout: 20_000 }
     return resolveConfig(
-      { organizations: ['A', 'B'], nodes, chaincodes: { specimen }, storage: { folder }, log: { level: 'silent' } },
+      { organizations: ['A', 'B'], ...addresses, chaincodes: { specimen }, storage: { folder }, log: { level: 'silent' } },
       { from: 'code', base: import.meta.url },
     )
   }
   await prepareNetwork(configWith(ofA))
-  await using own = await startNetwork(configWith(ofA), { only: [ORDERER, A] })
-  await using other = await startNetwork(configWith(ofB), { only: [B] })
+  await using own = await startServing(configWith(ofA), { only: [ORDERER, A] })
+  await using other = await startServing(configWith(ofB), { only: [B] })
   await using client = await startNetwork(configWith(ofA), { only: [] })
   await client.deploy()
   const submit = () => client.gateway('A').contract('specimen').submit('put', 'k', 'v')

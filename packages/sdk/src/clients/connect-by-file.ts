@@ -5,20 +5,24 @@ import type { ConnectOptions, Gateway } from '@heddle/client'
 import { identityOf } from '@heddle/client/internal/connect/credentials'
 import { clientTlsOf } from '@heddle/client/internal/connect/endpoint'
 import { connectToPeers } from '@heddle/client/internal/connect/remote'
+import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { openIdentity } from '../compose/plugins/open-identity.ts'
 import { loadConfigFile } from '../config/load-file.ts'
 import { organizationOf, peerOf } from './peers-and-users.ts'
+import { servingPeers } from './serving-peers.ts'
 
 export async function connectByFile(file: string | URL, options: ConnectOptions): Promise<Gateway> {
   const path = file instanceof URL ? fileURLToPath(file) : file
   const config = await loadConfigFile(
     statSync(path, { throwIfNoEntry: false })?.isDirectory() ? join(path, 'network.yaml') : path,
   )
+  return connectByConfig(config, options)
+}
+
+export async function connectByConfig(config: NetworkConfig, options: ConnectOptions): Promise<Gateway> {
   const organization = organizationOf(config, options)
   const tls = await clientTlsOf(options)
-  const serving = organization.peers.filter((name) => config.services.some((service) => service.name === name))
-  // Without any, `peerOf` says what is missing.
-  const names = new Set([options.peer ?? (serving.length > 0 ? serving : undefined)].flat())
+  const names = new Set([options.peer ?? servingPeers(config, organization)].flat())
   const found = await Promise.all([...names].map((peer) => peerOf(config, organization, { ...options, peer, tls })))
   const opened = options.identityProvider === undefined ? await openIdentity(config) : undefined
   const onClosed = () => opened?.[Symbol.dispose]()

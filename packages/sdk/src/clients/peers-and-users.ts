@@ -19,6 +19,7 @@ import { readMspFolder } from '../pki/msp-folder.ts'
 import { memberPath, type OrganizationKind, organizationPath } from '../pki/organization-path.ts'
 import { readTlsRoot } from '../pki/tls-root.ts'
 import { nodeIdentityCheck, reachableAddress, userTls } from './listener.ts'
+import { listenerAdvice, servingPeers } from './serving-peers.ts'
 
 /** Returns whether the data folder has users of an organization. */
 export function hasUsers({ folder = '' }: NetworkConfig, kind: OrganizationKind, organization: string): boolean {
@@ -62,15 +63,14 @@ export async function peerOf(
   organization: OrganizationConfig,
   options: { readonly peer?: string | undefined; readonly user?: string | undefined; readonly tls?: UserTls | undefined },
 ): Promise<{ readonly endpoint: GatewayPeer; readUser(provider: IdentityProvider): Promise<Signer> }> {
-  const peer = options.peer ?? organization.peers.find((name) => services.some((each) => each.name === name))
-  const owner = organizations.find(({ peers }) => peers.includes(peer ?? ''))
+  const peer = options.peer ?? servingPeers({ services }, organization)[0]!
+  const owner = organizations.find(({ peers }) => peers.includes(peer))
   const allPeers = organizations.flatMap((each) => each.peers)
-  if (options.peer !== undefined && owner === undefined) throw unknownName('peer', options.peer, allPeers)
+  if (owner === undefined) throw unknownName('peer', peer, allPeers)
   const service = services.find(({ name }) => name === peer)
-  if (folder === undefined || peer === undefined || owner === undefined || service === undefined) {
-    const problem = options.peer === undefined ? `no peer of ${organization.name} serves clients` : `${peer} serves no clients`
-    const message = `${problem}: give one an address under 'services', and the network a folder under 'storage'`
-    throw new ConnectError('CONNECT_NO_SERVICE', message, { organization: organization.name })
+  if (folder === undefined || service === undefined) {
+    const remedy = service === undefined ? listenerAdvice(peer) : "give the network a folder for its keys under 'storage'"
+    throw new ConnectError('CONNECT_NO_SERVICE', `${peer} serves no clients: ${remedy}`, { organization: organization.name })
   }
   const user = options.user ?? organization.clients[0] ?? 'admin'
   const roots = await tlsRootIn(folder, 'peer', owner.name, peer)

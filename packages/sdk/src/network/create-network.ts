@@ -24,7 +24,8 @@ import { resolveConfig } from '../config/resolve-config.ts'
 import type { NetworkComponents } from './components.ts'
 import type { HealthMonitor } from './health/health-monitor.ts'
 import { Topology } from './hosting/topology.ts'
-import { Network, type NetworkServices } from './network.ts'
+import { Network } from './network.ts'
+import type { NetworkServices } from './network-host.ts'
 
 /** The options of a network that cannot be written in a configuration file. */
 export interface CodeOptions {

@@ -1,36 +1,24 @@
-import type { IdentityProvider } from '@heddle/api'
 import type { AuthorityEndpoint } from '@heddle/api/certificate-authority'
-import type { DeliverEndpoint } from '@heddle/api/dissemination'
 import type { SignaturePool } from '@heddle/api/identity'
-import type { Address } from '@heddle/api/internal/model/address'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Block } from '@heddle/api/model'
-import { withLabels } from '@heddle/api/transport'
-import type { Logger, Metrics } from '@heddle/api/utilities'
 import type { ConnectOptions } from '@heddle/client'
 import { identityOf } from '@heddle/client/internal/connect/credentials'
 import { gatewayOptionsOf } from '@heddle/client/internal/connect/options'
 import { GatewayError } from '@heddle/client/internal/gateway/errors'
 import type { Gateway } from '@heddle/client/internal/gateway/gateway'
 import type { KnownName, NetworkNames } from '@heddle/client/internal/gateway/names'
-import type { ClientIdentity, GatewayOptions, UserIdentity } from '@heddle/client/internal/gateway/options'
+import type { ClientIdentity, GatewayOptions } from '@heddle/client/internal/gateway/options'
 import { Tokens } from '@heddle/core'
-import type { BroadcastEndpoint } from '@heddle/core/internal/broadcast/broadcast-endpoint'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
-import type { CertificateExpiry } from '../pki/certificate-renewal.ts'
-import type { BridgeHost } from '../rpc/bridge.ts'
-import { RemoteOrderer } from '../rpc/orderer-over-transport.ts'
 import type { NetworkComponents } from './components.ts'
 import type { JoinChannelOptions, JoinedChannel } from './consortium/join-channel.ts'
 import type { DeployedChaincode } from './deployment/network-chaincodes.ts'
 import { NetworkChannel } from './handles/channel-handle.ts'
 import { Orderer, type OrdererStatus, Peer, type PeerStatus } from './handles/node-handles.ts'
 import { Organization } from './handles/organization-handle.ts'
-import { bridgeHost } from './hosting/bridge-host.ts'
-import type { ServedAuthority } from './identities/authority-services.ts'
-import type { NetworkCertificates } from './identities/network-certificates.ts'
-import type { StoredCa } from './identities/stored-ca.ts'
+import { HOST, NetworkHost, type NetworkServices } from './network-host.ts'
 import type { NetworkImage } from './revert/snapshots.ts'
 import { unknownName } from './unknown-name.ts'
 
@@ -59,15 +47,8 @@ export interface NetworkStatus {
   readonly orderers: readonly OrdererStatus[]
   /** The certificate authorities that this process serves. `failed` is the error that stopped one. */
   readonly authorities: readonly { readonly name: string; readonly failed: Error | undefined }[]
-}
-
-/** The services that a process runs in addition to its nodes. */
-export interface NetworkServices {
-  authorities: ReadonlyMap<string, ServedAuthority>
-  renewals?: NetworkCertificates & { readonly expiries: readonly CertificateExpiry[] }
-  /** What keeps the whole process from being ready. */
-  readonly activities: Set<{ readonly kind: 'starting' | 'stopped'; readonly activity: string }>
-  operations?: { readonly port: number; readonly url: string }
+  /** Counters of the signature work in this process since the network was created. */
+  readonly signatureWork: SignaturePool['work']
 }
 
 /**
@@ -79,6 +60,8 @@ export interface NetworkServices {
  * The compiler accepts only the names that `createNetwork` was given. To use names that are added later, declare it as a plain `Network`.
  */
 export class Network<out N extends NetworkNames = NetworkNames> {
+  /** @internal */
+  readonly [HOST]: NetworkHost
   private readonly components: NetworkComponents
   private readonly services: NetworkServices
   private stopping: Promise<void> | undefined
@@ -89,6 +72,7 @@ export class Network<out N extends NetworkNames = NetworkNames> {
   constructor(components: NetworkComponents, services: NetworkServices) {
     this.services = services
     this.components = components
+    this[HOST] = new NetworkHost(components, services)
   }
 
   get name(): string {
@@ -100,17 +84,13 @@ export class Network<out N extends NetworkNames = NetworkNames> {
     return this.components.config
   }
 
-  /** The product of the identity plugin that signs for the clients of this process. The network closes it. */
-  get identityProvider(): IdentityProvider {
-    return this.components.organizations.provider
-  }
-
   /**
    * Returns a gateway through which a client evaluates and submits transactions and listens for events.
    *
    * @param identityOrOrganization the client's identity, or the name of an organization. For an organization, the
    * client is the identity named by `options.as`, or else its first configured client, or else its administrator.
    * @throws NetworkError NETWORK_UNKNOWN_NAME
+   * @throws ConnectError CONNECT_NO_SERVICE if the peers run in other processes, and none of the organization's has an address under `services`
    */
   gateway<Name extends string, Channel extends string>(
     identityOrOrganization: KnownName<Name, N['organization']> | ClientIdentity,
@@ -130,10 +110,13 @@ export class Network<out N extends NetworkNames = NetworkNames> {
 
   /** Makes the network a target for `connect` of `@heddle/client`. */
   async openGateway(options: ConnectOptions): Promise<Gateway<N>> {
-    const { identity, user, identityProvider = this.identityProvider } = options
+    const { identity, user, identityProvider = this[HOST].identityProvider } = options
     const { name, mspId } = (await import('../clients/peers-and-users.ts')).organizationOf(this.config, options)
     const client = identity === undefined ? this.client(name, user) : await identityOf(identity, { identityProvider }, mspId)
-    return this.components.gateways.connect(client, gatewayOptionsOf(options)) as Gateway<N>
+    const { gateways } = this.components
+    if (!gateways.isRemote) return gateways.connect(client, gatewayOptionsOf(options)) as Gateway<N>
+    const { connectByConfig } = await import('../clients/connect-by-file.ts')
+    return (await connectByConfig(this.config, { ...options, identity: client, identityProvider })) as Gateway<N>
   }
 
   /**
@@ -216,17 +199,6 @@ export class Network<out N extends NetworkNames = NetworkNames> {
   }
 
   /**
-   * Returns the address at which a node of any organization serves Fabric's gRPC protocols, or else the one at which other nodes reach
-   * it. Undefined if neither a channel nor the configuration has one.
-   */
-  nodeAddress(name: string): Address | undefined {
-    const { config, directory } = this.components
-    return (
-      directory.serviceOf(name) ?? config.services.find((each) => each.name === name)?.address ?? directory.addressesOf(name)[0]
-    )
-  }
-
-  /**
    * Approves and commits the definitions of the configured chaincodes. A definition that is already committed stays as
    * it is and is returned with `isNew: false`.
    *
@@ -242,27 +214,6 @@ export class Network<out N extends NetworkNames = NetworkNames> {
     return this.components.chaincodes.deployConfigured()
   }
 
-  /**
-   * Returns a client of the broadcast and deliver services of an orderer in another process. The orderer checks the
-   * given identity against the channel's Writers and Readers policies.
-   *
-   * @throws NetworkError NETWORK_UNKNOWN_NAME, NETWORK_NOT_HERE
-   */
-  async remoteOrderer(
-    name: string,
-    channel: string,
-    identityOrOrganization: UserIdentity,
-  ): Promise<BroadcastEndpoint & DeliverEndpoint> {
-    const { config, directory, gateways, environment } = this.components
-    const { role, mspId = '' } = directory.get(name) ?? {}
-    if (role !== 'orderer')
-      throw unknownName('orderer', name, [
-        ...new Set([...config.orderers.flatMap(({ nodes }) => nodes), ...directory.orderers(channel).map((each) => each.name)]),
-      ])
-    const transport = await gateways.clients.of(identityOrOrganization)
-    return new RemoteOrderer({ node: name, mspId, channel, via: () => transport, clock: environment.clock })
-  }
-
   /** Returns the plugins in use and the current state of each node in this process. */
   status(): NetworkStatus {
     const { plugins, setups, config } = this.components
@@ -276,27 +227,8 @@ export class Network<out N extends NetworkNames = NetworkNames> {
       peers: this.peers.map((peer) => peer.status()),
       orderers: this.orderers.map((orderer) => orderer.status()),
       authorities: [...this.services.authorities].map(([name, { failed }]) => ({ name, failed: failed() })),
+      signatureWork: { ...this.components.scope.get(Tokens.SignaturePool).work },
     }
-  }
-
-  /** Returns what `@heddle/fabric` needs to connect a node to Fabric's nodes; undefined if the nodes have no addresses. */
-  bridgeHost(node: string): BridgeHost | undefined {
-    return bridgeHost(this.components, node)
-  }
-
-  /**
-   * Returns an organization's CA as `openStoredCas` does, which cannot open the data folder while the network runs. It renews neither
-   * nodes nor itself.
-   *
-   * @throws NetworkError NETWORK_UNKNOWN_NAME; NETWORK_NOT_PREPARED for an in-memory network
-   */
-  async storedCa(organization: string): Promise<StoredCa> {
-    return (await import('./identities/stored-ca.ts')).runningCa(this.config, this.components.organizations, organization)
-  }
-
-  /** The service that renews the certificates of this process's nodes before they expire; undefined for an in-memory network. */
-  get certificates(): NetworkCertificates | undefined {
-    return this.services.renewals
   }
 
   /**
@@ -307,40 +239,9 @@ export class Network<out N extends NetworkNames = NetworkNames> {
     return [...this.services.authorities].map(([name, { address, tlsRoot }]) => ({ name, address, tlsRoot }))
   }
 
-  /** The port of the operations endpoint (/metrics, /healthz, /readyz); undefined if none is configured. */
-  get operationsPort(): number | undefined {
-    return this.services.operations?.port
-  }
-
   /** The advertised URL of the operations endpoint, such as `http://127.0.0.1:9443`, if this process serves one. */
   get operationsUrl(): string | undefined {
     return this.services.operations?.url
-  }
-
-  /**
-   * Makes `/readyz` fail until the result is disposed of, for services that run alongside the network.
-   *
-   * @param activity what the process is doing, such as `stopping`
-   */
-  markUnready(kind: 'starting' | 'stopped', activity: string): Disposable {
-    const mark = { kind, activity }
-    this.services.activities.add(mark)
-    return { [Symbol.dispose]: () => void this.services.activities.delete(mark) }
-  }
-
-  /** The network's logger, for services that run alongside it. */
-  get logger(): Logger {
-    return this.components.environment.logger
-  }
-
-  /** Returns a node's metrics registry, for services that run alongside it. */
-  metricsOf(node: string): Metrics {
-    return withLabels(this.components.environment.metrics, { node })
-  }
-
-  /** Counters of the signature work in this process since the network was created. */
-  get signatureWork(): SignaturePool['work'] {
-    return { ...this.components.scope.get(Tokens.SignaturePool).work }
   }
 
   /**

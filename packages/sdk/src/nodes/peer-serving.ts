@@ -4,7 +4,6 @@ import type { DeliverEndpoint, NodeDirectory } from '@heddle/api/dissemination'
 import type { Address } from '@heddle/api/internal/model/address'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Transport } from '@heddle/api/transport'
-import type { GatewayConnection } from '@heddle/client/internal/gateway/connection'
 import { Tokens } from '@heddle/core'
 import type { ConsenterLookup } from '@heddle/core/internal/broadcast/broadcast-endpoint'
 import type { ConfigChain } from '@heddle/core/internal/channel/config/config-history'
@@ -24,7 +23,6 @@ import { PeerNodeToken } from '@heddle/core/internal/node/peer/peer-node'
 import { REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
 import { peerAddress } from '../config/node-address.ts'
 import { serveEndorser, withdrawEndorser } from '../rpc/endorser-over-transport.ts'
-import { serveGateway, withdrawGateway } from '../rpc/gateway-over-transport.ts'
 import { chaincodeAsker, progressAsker, serveProgress } from '../rpc/progress-over-transport.ts'
 import type { RemoteNodes } from '../rpc/remote-nodes.ts'
 import { ChannelObserver, ChannelObserverToken } from '../status/channel-observer.ts'
@@ -44,8 +42,6 @@ export interface OtherNodes {
 
 export const OtherNodesToken = coreToken<OtherNodes>('OtherNodes')
 export const HostedServicesToken = coreToken<readonly HostedService[]>('HostedServices')
-/** Returns the gateway that the peer offers to clients in other processes. */
-export const PeerGatewayToken = coreToken<() => GatewayConnection>('PeerGateway')
 
 const { NodeName, ChannelName, IdentityProvider } = Tokens
 const { Config } = Context
@@ -109,10 +105,6 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
   useStep('ServeEndorser', [Tokens.Transport, ChannelName, PeerNodeToken], (transport, name, node) => {
     serveEndorser(transport, name, node)
     return () => withdrawEndorser(transport, name)
-  }),
-  useStep('ServeGateway', [Tokens.Transport, ChannelName, PeerGatewayToken], (transport, name, gateway) => {
-    serveGateway(transport, name, gateway())
-    return () => withdrawGateway(transport, name)
   }),
   useStep(
     'ServeOrderers',

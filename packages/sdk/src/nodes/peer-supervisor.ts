@@ -39,13 +39,7 @@ import type { NodeDeps } from './node-deps.ts'
 import { NodeSupervisor } from './node-supervisor.ts'
 import { PeerChaincodes } from './peer-chaincodes.ts'
 import type { OtherNodes } from './peer-serving.ts'
-import {
-  HostedServicesToken,
-  OtherNodesToken,
-  PEER_CHANNEL_INPUTS,
-  PEER_CHANNEL_SERVING,
-  PeerGatewayToken,
-} from './peer-serving.ts'
+import { HostedServicesToken, OtherNodesToken, PEER_CHANNEL_INPUTS, PEER_CHANNEL_SERVING } from './peer-serving.ts'
 import { continueInBackground, SnapshotJoins } from './snapshot-joins.ts'
 
 /** What a peer needs from its network beyond what every node does. */
@@ -148,7 +142,6 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
       this.services = plugins.map((plugin) => new HostedService(plugin))
     }
     scope.set(OtherNodesToken, this.deps).set(HostedServicesToken, this.services)
-    scope.set(PeerGatewayToken, () => this.deps.hostOf(this).gateway)
     await this.openScope(scope, [...PEER_PROVIDERS, ...PEER_DEFAULTS])
     this.localMembership = localMembership
     this.preloader = scope.get(ChaincodePreloaderToken)

@@ -9,13 +9,6 @@ export const MAX_BATCH_BYTES = 1 << 20
 /** An envelope of this size is sent alone. Batching would save little, and a config update would delay the rest of its batch. */
 export const UNBATCHED_ENVELOPE_BYTES = 32 * 1024
 
-/** Maximum JSON size and number of binary parts in a gateway message. Both are far above those of any real call. */
-export const MAX_FIELDS_BYTES = 1 << 20
-export const MAX_BINARY_PARTS = 8
-
-/** Maximum number of items in a list field of a gateway message. */
-export const MAX_LIST_ITEMS = 1000
-
 /** How long an unreachable or unresponsive node is avoided. It matches the transport's reconnect backoff. */
 export const AVOID_NODE_MS = 1000
 
@@ -41,6 +34,3 @@ export const DIRECTORY_INITIAL_BACKOFF_MS = 250
 /** The timeout of one such request, and how many are in flight to the nodes of one organization. */
 export const DIRECTORY_REQUEST_TIMEOUT_MS = 15_000
 export const MAX_DIRECTORY_REQUESTS_PER_ORGANIZATION = 4
-
-/** How long a client that finds no peer waits for a node's config, and before it asks again. */
-export const CLIENT_REFRESH_TIMEOUT_MS = 2_000

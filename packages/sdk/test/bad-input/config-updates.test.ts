@@ -198,10 +198,10 @@ describe('rejects a config update', () => {
     const signatures = Array.from({ length: 100 }, (_, i) =>
       i % 2 === 0 ? one : { signatureHeader: i % 3 === 0 ? header : other, signature: one.signature },
     )
-    const before = network.signatureWork.verifications
+    const before = network.status().signatureWork.verifications
     const envelope = envelopeOf(ConfigUpdateEnvelope.encode({ configUpdate: update, signatures }))
     expect(await refused(envelope)).toBe('CONFIG_UPDATE_NOT_AUTHORIZED')
-    expect(network.signatureWork.verifications - before).toBeLessThan(20)
+    expect(network.status().signatureWork.verifications - before).toBeLessThan(20)
   })
 
   it('of 5 MB with a hundred thousand signatures of unknown signers, without processing 5 MB for each', async () => {

@@ -168,13 +168,13 @@ describe('signatures that are expensive to verify', () => {
   })
 
   it('refuses a transaction with a hundred thousand endorsements before verifying them', async () => {
-    const before = network.signatureWork.verifications
+    const before = network.status().signatureWork.verifications
     const envelope = await heavy(100_000, Array(100_000).fill(Uint8Array.of(9)))
     await expect(orderingOf(network).broadcast(envelope)).rejects.toMatchObject({
       code: 'ORDER_TOO_LARGE',
       data: { largestPart: 'certificates' },
     })
-    expect(network.signatureWork.verifications - before).toBeLessThan(20)
+    expect(network.status().signatureWork.verifications - before).toBeLessThan(20)
   })
 
   it('leaves a ledger that verifies', async () => {

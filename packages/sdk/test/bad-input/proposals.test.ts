@@ -209,11 +209,11 @@ describe('through a gateway', () => {
 
   it('requests one endorsement from an organization that is listed a thousand times', async () => {
     const organizations = Array.from({ length: 1000 }, (_, i) => (i % 2 === 0 ? 'Org1MSP' : 'Org2MSP'))
-    const before = network.signatureWork.signatures
+    const before = network.status().signatureWork.signatures
     const proposal = gateway().newProposal(proposedTransaction(proposalBytes(mallory.identity), organizations))
     const transaction = await proposal.endorse()
     expect(transaction.getEndorsers()).toEqual(['Org1MSP', 'Org2MSP'])
-    expect(network.signatureWork.signatures - before).toBe(2)
+    expect(network.status().signatureWork.signatures - before).toBe(2)
   })
 
   it('names an organization that is not on the channel in the error', async () => {

@@ -1,6 +1,7 @@
 import type { Membership } from '@heddle/api/identity'
 import { errorFamily } from '@heddle/api/utilities'
 import { createNetwork, defineChaincode, HeddleError, manualClock, type Network, type Overrides, Tokens } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { describe, expect, it, vi } from 'vitest'
 
 const RemoteError = errorFamily('TestRemoteError', {
@@ -180,7 +181,7 @@ describe('an outage', () => {
       await using network = await start((site, call) => (isDown && site === failing ? busy() : call()), {
         operations: { port: 0 },
       })
-      const ready = () => fetch(`http://127.0.0.1:${network.operationsPort}/readyz`)
+      const ready = () => fetch(`http://127.0.0.1:${hostOf(network).operationsPort}/readyz`)
       isDown = true
       const added = add(network)
       await vi.waitFor(async () => expect(await (await ready()).text()).toMatch(/retrying .*busy/), WAIT)

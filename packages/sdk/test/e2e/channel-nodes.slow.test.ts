@@ -1,11 +1,11 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetwork, type Network, prepareNetwork, startNetwork } from '@heddle/sdk'
-import { freePorts } from '@heddle/testkit'
+import { createNetwork, type Network, prepareNetwork } from '@heddle/sdk'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
 import { asset, text } from '../support/network/asset.fixture.ts'
+import { freeAddresses, startServing } from '../support/network/processes.fixture.ts'
 
 const definition = {
   organizations: [{ name: 'Bank', peers: 2 }],
@@ -49,11 +49,10 @@ describe('a channel that names its peers and orderers', () => {
       await rm(folder, { recursive: true })
     })
     const names = Object.keys(SERVED)
-    const ports = await freePorts(names.length)
-    const nodes = Object.fromEntries(names.map((name, i) => [name, `127.0.0.1:${ports[i]}`]))
-    const config = resolveConfig({ ...definition, nodes, storage: { folder } }, { from: 'code', base: import.meta.url })
+    const addresses = await freeAddresses(names)
+    const config = resolveConfig({ ...definition, ...addresses, storage: { folder } }, { from: 'code', base: import.meta.url })
     await prepareNetwork(config)
-    for (const only of [...names.toReversed().map((name) => [name]), []]) processes.push(await startNetwork(config, { only }))
+    for (const only of [...names.toReversed().map((name) => [name]), []]) processes.push(await startServing(config, { only }))
     await processes.at(-1)!.deploy()
     await check(processes.at(-1)!, processes)
   })

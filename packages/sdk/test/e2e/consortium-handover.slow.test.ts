@@ -2,6 +2,7 @@ import { type Config, ConfigEnvelope } from '@heddle/api/model'
 import { seededRandom } from '@heddle/api/utilities'
 import { definePlugin, orderingFromLog } from '@heddle/consensus-kit'
 import { configEdits, EnvelopeView } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { MemoryLogs } from '@heddle/testkit'
 import { expect, it } from 'vitest'
 import { CHANNEL, Consortium, eventually, signedUpdate } from '../support/network/consortium.fixture.ts'
@@ -26,7 +27,7 @@ it.each([
   await eventually(() => buyer.contract.submit('put', 'before'))
 
   const { network } = buyer
-  const orderer = await network.remoteOrderer('orderer0.buyer', CHANNEL, network.organization('Buyer').identity('admin'))
+  const orderer = await hostOf(network).remoteOrderer('orderer0.buyer', CHANNEL, network.organization('Buyer').identity('admin'))
   let { config } = network.channel(CHANNEL).config
   const update = async (edit: (config: Config) => Config): Promise<void> => {
     const { blockNumber } = await orderer.broadcast(new EnvelopeView(await signedUpdate(config, edit, [buyer, seller])))

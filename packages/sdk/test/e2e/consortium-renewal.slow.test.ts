@@ -10,12 +10,13 @@ import {
   type NetworkConfig,
   prepareNetwork,
   resolveConfig,
-  startNetwork,
   systemClock,
 } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { asset } from '../support/network/asset.fixture.ts'
+import { startServing } from '../support/network/processes.fixture.ts'
 
 const MONTH_MS = 30 * 86_400_000
 const inMonths = (months: number) => ({ clock: { ...systemClock, now: () => systemClock.now() + months * MONTH_MS } })
@@ -33,7 +34,7 @@ afterEach(async () => {
 
 /** Returns two organizations that were founded nine months ago, each with a peer and two orderers. */
 async function found(ordering: string): Promise<NetworkConfig[]> {
-  const ports = await freePorts(6)
+  const ports = await freePorts(8)
   const loaders = ['Buyer', 'Seller'].map((name) => {
     const nodes = ['peer0', 'orderer0', 'orderer1'].map((label) => [`${label}.${name.toLowerCase()}`, `127.0.0.1:${ports.pop()}`])
     const definition = {
@@ -42,6 +43,7 @@ async function found(ordering: string): Promise<NetworkConfig[]> {
       orderers: { organization: name, nodes: 2 },
       ordering,
       nodes: Object.fromEntries(nodes),
+      services: { [nodes[0]![0]!]: `127.0.0.1:${ports.pop()}` },
       chaincodes: { asset: { chaincode: asset } },
       storage: { folder: join(root, name) },
       log: { level: 'silent' as const },
@@ -57,9 +59,9 @@ async function found(ordering: string): Promise<NetworkConfig[]> {
 }
 
 async function start(config: NetworkConfig, only: readonly string[], months: number): Promise<Network> {
-  const network = await startNetwork(config, { only, ...inMonths(months) })
+  const network = await startServing(config, { only, ...inMonths(months) })
   running.push(network)
-  await network.certificates?.settled()
+  await hostOf(network).certificates?.settled()
   return network
 }
 

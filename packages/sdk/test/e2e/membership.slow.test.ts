@@ -1,6 +1,6 @@
 import { Block, MSPPrincipalClassification } from '@heddle/api/model'
 import { addConsenter, removeConsenter } from '@heddle/consensus-raft'
-import { configEdits, foundChannel, inspectConfigBlock, joinChannel, startNetwork } from '@heddle/sdk'
+import { configEdits, foundChannel, inspectConfigBlock, joinChannel } from '@heddle/sdk'
 import { applicationOrganizationOf, genesisNodesOf, ordererOrganizationOf } from '@heddle/sdk/host'
 import type { ListedNode } from '@heddle/sdk/types'
 import { expect, it } from 'vitest'
@@ -47,16 +47,6 @@ it('organizations that know only themselves work together while their nodes are 
   await consortium.publish(seller)
   await buyer.start()
   await commit(buyer, 'b', seller)
-
-  // A client has only the genesis block, and its own peer is down, so it needs the current config to find another.
-  await seller.network.peers[0]!.stop()
-  await using client = await startNetwork(seller.config, { only: [] })
-  await buyer.stop()
-  await buyer.place('peer0')
-  await buyer.start()
-  await eventually(() => consortium.publish(buyer))
-  const contract = client.gateway('Seller').channel(CHANNEL).contract('notes')
-  expect(text(await eventually(() => contract.evaluate('get', 'b')))).toBe('set')
 })
 
 it('an organization takes over the ordering, and one that slept through it or replays it finds the way', {

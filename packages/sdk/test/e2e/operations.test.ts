@@ -4,6 +4,7 @@ import type { Server } from 'node:http'
 import { type AddressInfo, createServer } from 'node:net'
 import { DeliverDissemination } from '@heddle/core/internal/node/peer/dissemination/deliver-dissemination'
 import { createNetwork, pinoLogger, silentLogger } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { expect, it, vi } from 'vitest'
 import { asset, BOTH } from '../support/network/asset.fixture.ts'
 
@@ -15,7 +16,7 @@ it('serves metrics, health and readiness on a separate port', async () => {
     chaincodes: { asset: { chaincode: asset, endorsement: BOTH } },
   })
   await network.gateway('Org1').contract('asset').submit('put', 'a', '1')
-  const get = (path: string) => fetch(`http://127.0.0.1:${network.operationsPort}${path}`)
+  const get = (path: string) => fetch(`http://127.0.0.1:${hostOf(network).operationsPort}${path}`)
   const metrics = await (await get('/metrics')).text()
   expect(metrics).toMatch(/heddle_peer_transactions_total\{node="peer0\.org1",channel="main",code="VALID"\} \d+/)
   // Metrics are labeled by node, because one process may run several orderers.
@@ -39,7 +40,7 @@ it('serves metrics, health and readiness on a separate port', async () => {
 
 it('keeps serving when the system runs out of file descriptors', async () => {
   await using network = await createNetwork({ organizations: ['Org1'], operations: { port: 0 }, logger: silentLogger })
-  const healthz = () => fetch(`http://127.0.0.1:${network.operationsPort}/healthz`)
+  const healthz = () => fetch(`http://127.0.0.1:${hostOf(network).operationsPort}/healthz`)
   let server: Server | undefined
   const started = (message: unknown): void => {
     server = (message as { server: Server }).server
@@ -74,7 +75,7 @@ it('reports why the start failed, even if the cleanup fails too', async () => {
 
 it("reports a channel's height before any new block arrives", async () => {
   await using network = await createNetwork({ organizations: ['Org1'], operations: { port: 0 } })
-  const metrics = await (await fetch(`http://127.0.0.1:${network.operationsPort}/metrics`)).text()
+  const metrics = await (await fetch(`http://127.0.0.1:${hostOf(network).operationsPort}/metrics`)).text()
   expect(metrics).toMatch(/heddle_peer_height\{node="peer0\.org1",channel="main"\} 1\n/)
   expect(metrics).toMatch(/heddle_order_height\{node="orderer0\.orderer",channel="main"\} 1\n/)
 })
@@ -87,7 +88,7 @@ it("changes log levels at run time, using Fabric's logspec syntax", async () => 
   })
   const chaincodes = { asset: { chaincode: asset } }
   await using network = await createNetwork({ organizations: ['Org1'], operations: { port: 0 }, logger, chaincodes })
-  const url = `http://127.0.0.1:${network.operationsPort}/logspec`
+  const url = `http://127.0.0.1:${hostOf(network).operationsPort}/logspec`
   const spec = async (): Promise<string> => ((await (await fetch(url)).json()) as { spec: string }).spec
   const put = (body: string) => fetch(url, { method: 'PUT', body })
   const submit = (key: string) => network.gateway('Org1').contract('asset').submit('put', key, '1')
@@ -113,5 +114,5 @@ it("changes log levels at run time, using Fabric's logspec syntax", async () => 
 
 it('has no /logspec endpoint if the application supplies its own logger', async () => {
   await using network = await createNetwork({ organizations: ['Org1'], operations: { port: 0 }, logger: silentLogger })
-  expect((await fetch(`http://127.0.0.1:${network.operationsPort}/logspec`)).status).toBe(404)
+  expect((await fetch(`http://127.0.0.1:${hostOf(network).operationsPort}/logspec`)).status).toBe(404)
 })

@@ -1,4 +1,5 @@
 import { createNetwork, type Network } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { expect, it } from 'vitest'
 import { asset, text } from '../support/network/asset.fixture.ts'
 import { lateState } from '../support/network/late-state.fixture.ts'
@@ -13,7 +14,7 @@ it('a new peer reports to clients and load balancers that it is catching up, and
     operations: { port: 0 },
     chaincodes: { asset: { chaincode: asset } },
   })
-  const ready = () => fetch(`http://127.0.0.1:${network.operationsPort}/readyz`)
+  const ready = () => fetch(`http://127.0.0.1:${hostOf(network).operationsPort}/readyz`)
   const contract = network.gateway('Org1').contract('asset')
   for (let i = 0; i < 120; i++) await contract.submit('put', 'a', String(i))
   await network.organization('Org1').addPeer('peer1.org1')

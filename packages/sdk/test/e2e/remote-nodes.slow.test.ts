@@ -5,6 +5,7 @@ import { definePlugin } from '@heddle/api/chaincode-runtime'
 import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
 import { type Logger, silentLogger } from '@heddle/api/utilities'
 import { InlineRuntime } from '@heddle/chaincode-node/internal/runtimes/inline/inline-runtime'
+import { connect } from '@heddle/client'
 import {
   createNetwork,
   defineChaincode,
@@ -15,12 +16,13 @@ import {
   startNetwork,
   systemClock,
 } from '@heddle/sdk'
-import { readMspFolder } from '@heddle/sdk/host'
+import { hostOf, readMspFolder } from '@heddle/sdk/host'
 import type { UserIdentity } from '@heddle/sdk/types'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
+import { freeAddresses, startServing } from '../support/network/processes.fixture.ts'
 
 let folder: string
 const running: Network[] = []
@@ -35,18 +37,17 @@ afterEach(async () => {
 const NODES = ['orderer0.orderer', 'peer0.org1', 'peer0.org2']
 
 async function definition(options: Partial<NetworkOptions> = {}) {
-  const ports = await freePorts(NODES.length)
   return {
     organizations: ['Org1', 'Org2'],
     chaincodes: { asset: { chaincode: asset, endorsement: BOTH } },
     storage: { folder },
-    nodes: Object.fromEntries(NODES.map((name, i) => [name, `127.0.0.1:${ports[i]}`])),
+    ...(await freeAddresses(NODES)),
     ...options,
   }
 }
 
 async function start(config: ReturnType<typeof resolveConfig>, only?: readonly string[]): Promise<Network> {
-  const network = await startNetwork(config, only === undefined ? {} : { only })
+  const network = await startServing(config, only === undefined ? {} : { only })
   running.push(network)
   return network
 }
@@ -85,12 +86,11 @@ describe('a network whose nodes have addresses', () => {
   })
 
   it('deploys chaincode when an organization has no peer here, and approves on its own or is not needed', async () => {
-    const { 'peer0.org2': _none, ...nodes } = (await definition()).nodes
     const given = await definition({
       organizations: ['Org1', { name: 'Org2', peers: 0 }],
       channels: { main: { policies: { LifecycleEndorsement: 'ANY Endorsement' } } },
       chaincodes: { asset: { chaincode: asset, endorsement: "OR('Org1MSP.peer')" } },
-      nodes,
+      ...(await freeAddresses(NODES.slice(0, 2))),
     })
     const config = resolveConfig(given, { from: 'code', base: import.meta.url })
     await prepareNetwork(config)
@@ -104,8 +104,8 @@ describe('a network whose nodes have addresses', () => {
   })
 
   it("asks an idle peer of the organization when the chaincode refuses on the gateway's", async () => {
-    const { 'peer0.org2': spare, ...nodes } = (await definition()).nodes
-    const given = await definition({ organizations: [{ name: 'Org1', peers: 2 }], nodes: { ...nodes, 'peer1.org1': spare! } })
+    const addresses = await freeAddresses([...NODES.slice(0, 2), 'peer1.org1'])
+    const given = await definition({ organizations: [{ name: 'Org1', peers: 2 }], ...addresses })
     const config = (answer: () => Promise<string>) => {
       const chaincode = defineChaincode({ put: (stub) => stub.putState('k', 'v'), answer })
       return resolveConfig({ ...given, chaincodes: { store: { chaincode } } }, { from: 'code', base: import.meta.url })
@@ -154,12 +154,12 @@ describe('a network whose nodes have addresses', () => {
     const orderer = await start(config, ['orderer0.orderer'])
     const peer = await start(config, ['peer0.org1'])
     await peer.peer('peer0.org1').reach('main', 1)
-    expect(orderer.operationsPort).toBeUndefined()
-    const metrics = async () => (await fetch(`http://127.0.0.1:${peer.operationsPort}/metrics`)).text()
+    expect(hostOf(orderer).operationsPort).toBeUndefined()
+    const metrics = async () => (await fetch(`http://127.0.0.1:${hostOf(peer).operationsPort}/metrics`)).text()
     // The metrics appear once the nodes have connected.
     while (!(await metrics()).includes('heddle_transport_received_bytes_total{node="peer0.org1"}'))
       await new Promise((resolve) => setImmediate(resolve))
-    const health = await fetch(`http://127.0.0.1:${peer.operationsPort}/readyz`)
+    const health = await fetch(`http://127.0.0.1:${hostOf(peer).operationsPort}/readyz`)
     expect(health.status).toBe(200)
   })
 
@@ -427,13 +427,32 @@ describe('a network whose nodes have addresses', () => {
     await operator.gateway('Org1').contract('asset').submit('put', 'a', '1')
   })
 
+  it("names the key to add if the organization's peers have no listener, and never uses another's instead", async () => {
+    const given = await definition()
+    const services = { 'peer0.org1': given.services['peer0.org1']! }
+    const config = resolveConfig({ ...given, services }, { from: 'code', base: import.meta.url })
+    await prepareNetwork(config)
+    const nodes = await start(config, NODES)
+    const client = await start(config, [])
+    const refusal = { code: 'CONNECT_NO_SERVICE', message: expect.stringContaining("`peer0.org2: HOST:PORT` under 'services'") }
+    expect(() => client.gateway('Org2')).toThrow(expect.objectContaining(refusal))
+    await expect(connect(client, { organization: 'Org2' })).rejects.toMatchObject(refusal)
+    const { height } = nodes.channel('main')
+    await expect(client.deploy()).rejects.toMatchObject(refusal)
+    expect(await client.channel('main').setBatchTimeout(250)).toMatchObject({ blockNumber: height })
+    using chosen = await connect(client, { organization: 'Org2', peer: 'peer0.org1' })
+    for await (const block of await chosen.channel('main').getBlockEvents({ startBlock: height }))
+      return expect(block.number).toBe(height)
+    expect.unreachable()
+  })
+
   it('serves envelopes and blocks to a client that runs no node', async () => {
     const config = resolveConfig(await definition(), { from: 'code', base: import.meta.url })
     await prepareNetwork(config)
     const orderer = await start(config, ['orderer0.orderer'])
     const client = await start(config, [])
     const sender = client.organization('Org1').identity('client')
-    const remote = await client.remoteOrderer('orderer0.orderer', 'main', sender)
+    const remote = await hostOf(client).remoteOrderer('orderer0.orderer', 'main', sender)
     const reading = new AbortController()
     const numbers: number[] = []
     for await (const block of remote.deliver(0, reading.signal)) {

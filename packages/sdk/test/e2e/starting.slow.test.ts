@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, definePlugin } from '@heddle/sdk'
+import { hostOf } from '@heddle/sdk/host'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { asset } from '../support/network/asset.fixture.ts'
@@ -36,7 +37,7 @@ function start(pause: (step: 'open' | number) => Promise<void> | void, port = 0)
 
 it('answers the probes while a peer waits for its database and replays its blocks, and says how far it is', async () => {
   const first = await start(() => {})
-  const { operationsPort } = first
+  const { operationsPort } = hostOf(first)
   await first.gateway('Org1').contract('asset').submit('put', 'a', '1')
   const { height } = first.channel('main')
   await first.stop()

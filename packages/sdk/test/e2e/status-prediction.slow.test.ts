@@ -18,9 +18,9 @@ import {
 } from '@heddle/sdk'
 import { recoverChannel } from '@heddle/sdk/host'
 import type { RemedyStep } from '@heddle/sdk/types'
-import { freePorts } from '@heddle/testkit'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
+import { freeAddresses, startServing } from '../support/network/processes.fixture.ts'
 import { componentsOf } from '../support/network-components.ts'
 
 const [A, B, C] = ['peer0.a', 'peer0.b', 'peer0.c'] as const
@@ -60,11 +60,10 @@ class Cluster {
 
   async open(ordering: string, orderers: number): Promise<void> {
     const names = [...ORDERERS.slice(0, orderers), A, B, C]
-    const ports = await freePorts(names.length)
     this.folder = await mkdtemp(join(tmpdir(), 'heddle-prediction-'))
-    const nodes = Object.fromEntries(names.map((name, i) => [name, `127.0.0.1:${ports[i]}`]))
+    const addresses = await freeAddresses(names)
     const storage = { folder: this.folder }
-    this.definition = { organizations: ['A', 'B', 'C'], ordering, orderers, nodes, storage, log: { level: 'silent' } }
+    this.definition = { organizations: ['A', 'B', 'C'], ordering, orderers, ...addresses, storage, log: { level: 'silent' } }
     this.config = this.configWith(CHAINCODES)
     await prepareNetwork(this.config)
     await Promise.all(names.map((name) => this.start(name)))
@@ -87,7 +86,7 @@ class Cluster {
     if (this.nodes.has(name)) return
     const isCut = (to: string): boolean => this.cuts.has(`${name}>${to}`)
     const unreachable = () => new TransportError('TRANSPORT_UNREACHABLE', 'the link is cut')
-    const network = await startNetwork(config, {
+    const network = await startServing(config, {
       only: [name],
       clock: { ...systemClock, now: () => systemClock.now() + (this.skews.get(name) ?? 0) },
       overrides: {

@@ -2,7 +2,6 @@ import type { Transport } from '@heddle/api/transport'
 import type { Environment } from '@heddle/api/utilities'
 import type { GatewayConnection } from '@heddle/client/internal/gateway/connection'
 import { createGateway, type Gateway } from '@heddle/client/internal/gateway/gateway'
-import type { UserIdentity } from '@heddle/client/internal/gateway/options'
 import { type ClientIdentity, checkGateway, type GatewayOptions } from '@heddle/client/internal/gateway/options'
 import type { Semaphore } from '@heddle/client/internal/gateway/semaphore'
 import { createStepSemaphores, type StepSemaphores } from '@heddle/client/internal/gateway/semaphore'
@@ -18,12 +17,11 @@ import type { ChannelDirectory, EndorserEndpoint } from '@heddle/core/internal/n
 import { NodeError } from '@heddle/core/internal/node/errors'
 import { ChannelDirectoryToken, GatewayPeersToken } from '@heddle/core/internal/node/peer/gateway/gateway-service'
 import { RetryingGateway } from '@heddle/core/internal/node/peer/gateway/retrying-gateway'
+import { RemoteConnections } from '../../clients/remote-connections.ts'
 import type { NetworkDirectory } from '../../directory/network-directory.ts'
 import type { PeerSupervisor } from '../../nodes/peer-supervisor.ts'
 import type { Member } from '../../pki/identities.ts'
-import { ClientDirectory } from '../../rpc/client-directory.ts'
 import { ClientTransports } from '../../rpc/client-transports.ts'
-import { RemoteGateway } from '../../rpc/remote-gateway.ts'
 import { RemoteNodes } from '../../rpc/remote-nodes.ts'
 import type { Wire } from '../../rpc/wire.ts'
 import type { ChannelRegistry } from '../channels/channel-registry.ts'
@@ -49,9 +47,9 @@ export interface NetworkGatewaysDeps {
   readonly consentersOf: ConsenterLookup
 }
 
-/** Connects clients to a network: through the peers of this process if it has any, otherwise through the transport plugin. */
+/** Connects clients to a network: through the peers of this process if it has any, otherwise over gRPC. */
 export class NetworkGateways {
-  /** The connections of this process's clients to nodes in other processes. */
+  /** The connections over which administrators read configs from the nodes of other processes, update them and migrate. */
   readonly clients: ClientTransports
   private readonly byOrganization = new Map<string, GatewayConnection>()
   private readonly byPeer = new WeakMap<PeerSupervisor, GatewayConnection>()
@@ -59,7 +57,7 @@ export class NetworkGateways {
   private readonly admins = new Map<string, { readonly member: Member; readonly gateway: Gateway }>()
   /** By channel. */
   private readonly quorums = new Map<string, QuorumBroadcaster>()
-  private readonly clientDirectory: ClientDirectory
+  private readonly remote: RemoteConnections
   private readonly stopped = new AbortController()
   /** Shared by all clients of this process, because they use the same peers. */
   private readonly semaphores: StepSemaphores
@@ -67,23 +65,25 @@ export class NetworkGateways {
   constructor(private readonly deps: NetworkGatewaysDeps) {
     this.semaphores = createStepSemaphores(deps.config.limits.concurrentEndorsements)
     this.clients = new ClientTransports(deps.wire, deps.scope, deps.environment)
-    this.clientDirectory = new ClientDirectory({
-      ...deps.environment,
-      directory: deps.directory,
-      provider: deps.organizations.provider,
-    })
+    this.remote = new RemoteConnections(deps.config, () => [...deps.channels.records.keys()])
+  }
+
+  /** Whether the clients of this process call peers in other processes. */
+  get isRemote(): boolean {
+    return !this.deps.topology.hasAllNodes && this.deps.nodes.peers.size === 0
   }
 
   /** Returns a client's gateway, which prefers the peers of the client's organization. */
   connect(identity: ClientIdentity, options: GatewayOptions): Gateway {
     checkGateway(identity, options)
-    const { config, generation, nodes, environment, topology } = this.deps
+    const { config, generation, environment } = this.deps
     const { clock = environment.clock, random = environment.random } = options
-    const connection =
-      !topology.hasAllNodes && nodes.peers.size === 0 ? this.remoteGateway(identity) : this.ofOrganization(identity.mspId)
+    const connection = this.isRemote
+      ? this.remote.of(identity, options)
+      : this.retrying(this.ofOrganization(identity.mspId), options.timeouts?.submit)
     const settings = { identityProvider: this.deps.organizations.provider, ...options, clock, random, ended: this.stopped.signal }
     const signer = config.folder === undefined ? revertibleSigner(identity, generation) : identity.signer
-    return createGateway(this.retrying(connection, options.timeouts?.submit), identity, settings, this.semaphores, signer)
+    return createGateway(connection, identity, settings, this.semaphores, signer)
   }
 
   /** Returns the gateway of an organization's administrator. */
@@ -172,20 +172,7 @@ export class NetworkGateways {
   /** Fails the calls that are waiting, and all later ones. */
   stop(): void {
     this.stopped.abort()
-  }
-
-  /** Returns a connection to the gateway service of remote peers, which prefers the peers of the client's organization. */
-  private remoteGateway(identity: ClientIdentity): RemoteGateway {
-    const { channels, environment } = this.deps
-    const transport = async () => this.clients.of(identity as UserIdentity)
-    return new RemoteGateway({
-      mspId: identity.mspId,
-      transport,
-      channels: () => [...channels.records.keys()],
-      peers: (channel) => this.clientDirectory.peers(channel, identity.mspId, transport),
-      refresh: (channel) => this.clientDirectory.refresh(channel, identity.mspId, transport),
-      clock: environment.clock,
-    })
+    this.remote.close()
   }
 
   private openService(mspId: string, peer: PeerSupervisor | undefined): GatewayConnection {

@@ -278,6 +278,8 @@ export class NetworkChaincodes {
     const own = organizations.configs.filter(
       ({ name, mspId }) => names.includes(name) && hasPeers(mspId) && organizations.get(name).hasAdminKey,
     )
+    // A missing listener is a mistake in the configuration, which must not be retried as an outage.
+    for (const { mspId } of own) connection.lifecycle(mspId)
     const runners = own.filter(({ name }) => chaincode.organizations?.includes(name) ?? true).map(({ mspId }) => mspId)
     const peers = remotePeers(channel, chaincode, own.map(clientOf), runners, environment)
     if (topology.isConsortium) peers.readiness = (committer, parameters) => readinessAt(connection, committer, parameters)

@@ -16,7 +16,7 @@ import {
   type Signer,
   startNetwork,
 } from '@heddle/sdk'
-import { computeConfigUpdate, configUpdateEnvelope, signConfigUpdate } from '@heddle/sdk/host'
+import { computeConfigUpdate, configUpdateEnvelope, hostOf, signConfigUpdate } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { vi } from 'vitest'
 import { resolveConfig } from '../../../src/config/resolve-config.ts'
@@ -165,7 +165,7 @@ export class Consortium implements AsyncDisposable {
       if (channel.config.sequence > sequence) return
       const nodes = await peer.host.nodes(CHANNEL)
       const { name } = nodes.find(({ isLeader }) => isLeader) ?? nodes.find(({ role }) => role === 'orderer')!
-      const orderer = await through.network.remoteOrderer(
+      const orderer = await hostOf(through.network).remoteOrderer(
         name,
         CHANNEL,
         through.network.organization(through.name).identity('admin'),
