@@ -441,7 +441,7 @@ describe('a network whose nodes have addresses', () => {
     await expect(client.deploy()).rejects.toMatchObject(refusal)
     expect(await client.channel('main').setBatchTimeout(250)).toMatchObject({ blockNumber: height })
     using chosen = await connect(client, { organization: 'Org2', peer: 'peer0.org1' })
-    for await (const block of await chosen.channel('main').getBlockEvents({ startBlock: height }))
+    for await (const block of chosen.channel('main').blockEvents({ startBlock: height }))
       return expect(block.number).toBe(height)
     expect.unreachable()
   })
