@@ -168,7 +168,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'rpc',
     'compose nodes',
     'network',
-    'ledger-tools',
+    'governance ledger-tools',
     'entries',
     'index.ts',
   ],

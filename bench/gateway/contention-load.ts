@@ -1,6 +1,6 @@
 // The clients of `bench contention`. They use only Fabric's Gateway service.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { TxValidationCode } from '@heddle/api/model'
+import { TxValidationCode } from '@heddle/api/ledger'
 import { backoffDelay, withJitter } from '../../packages/api/src/concurrency/backoff.ts'
 import { GatewayRoute } from './gateway-route.ts'
 import { Http2Client } from './http2-client.ts'

@@ -1,9 +1,10 @@
 import { createPrivateKey, createPublicKey, randomFillSync, sign, verify } from 'node:crypto'
 import type { DeliverEndpoint, Dissemination, PeerChannelHost, VerificationResult } from '@heddle/api/dissemination'
-import { Block, sha256 } from '@heddle/api/model'
-import { noMetrics, silentLogger } from '@heddle/api/utilities'
+import { Block } from '@heddle/api/ledger'
+import { sha256 } from '@heddle/api/model'
+import { noMetrics, silentLogger, systemRandom } from '@heddle/api/utilities'
 import gossip from '@heddle/gossip'
-import { systemClock, systemRandom } from '@heddle/sdk'
+import { systemClock } from '@heddle/sdk'
 import { memoryDisk } from '@heddle/sdk/testing'
 import { type Arrived, type Participant, type Start, sharedNow } from './participant.ts'
 

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 
 /** How many parties compute each of the hashes that Fabric's formats prescribe. */
 export interface Hashers {

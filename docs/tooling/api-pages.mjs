@@ -8,11 +8,11 @@ import { unpublishedTypes } from './published-types.mjs'
 const root = resolve(import.meta.dirname, '../..')
 
 /** These entries serve Heddle's own packages. */
-const PRIVATE = /\/(internal\/\*|testing|version-check|client\/(host|protocol))$/
+const PRIVATE = /\/(internal\/\*|testing|version-check|client\/(host|protocol)|sdk\/(host|cli))$/
 /** These are Fabric's own messages, which its .proto files document. */
 const MODEL = '@heddle/api/model'
 /** These entries let users look into structures whose types are not all exported. */
-const EXPOSES_INTERNALS = [MODEL, '@heddle/sdk/inspect', '@heddle/testkit/simulator']
+const EXPOSES_INTERNALS = [MODEL, '@heddle/api/ledger', '@heddle/sdk/inspect', '@heddle/testkit/simulator']
 /** A plugin must be able to name the types of these packages without core or the SDK. */
 const FOR_PLUGINS = ['api', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node']
 

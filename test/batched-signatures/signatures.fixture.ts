@@ -1,5 +1,6 @@
 import type { MessageSigner } from '@heddle/api/identity'
-import { type Block, ChaincodeActionPayload, Transaction } from '@heddle/api/model'
+import { type Block } from '@heddle/api/ledger'
+import { ChaincodeActionPayload, Transaction } from '@heddle/api/model'
 import { batchedFormat } from '@heddle/batched-signatures'
 
 export const isBatched = (signature: Uint8Array): boolean => Buffer.from(signature).includes('heddle-batch-v1')

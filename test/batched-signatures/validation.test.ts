@@ -1,7 +1,8 @@
 // What peers make of blocks that honest orderers would not have cut.
 import type { IdentityProvider } from '@heddle/api'
 import { IdentityError } from '@heddle/api/identity'
-import { ChannelHeader, type Config, EnvelopeView, HeaderType, SignatureHeader, validationCodeName } from '@heddle/api/model'
+import { EnvelopeView, validationCodeName } from '@heddle/api/ledger'
+import { ChannelHeader, type Config, HeaderType, SignatureHeader } from '@heddle/api/model'
 import { type Awaitable, wrapPort } from '@heddle/api/utilities'
 import { batchedFormat } from '@heddle/batched-signatures'
 import { expect, it } from 'vitest'

@@ -2,22 +2,12 @@ import { generateKeyPairSync, X509Certificate } from 'node:crypto'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Block, type Config, ConfigEnvelope, Envelope, FabricMSPConfig, MSPConfig, Payload } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { type Config, ConfigEnvelope, Envelope, FabricMSPConfig, MSPConfig, Payload } from '@heddle/api/model'
 import { bft } from '@heddle/consensus-bft'
 import { solo } from '@heddle/consensus-solo'
-import {
-  configEdits,
-  exportBundle,
-  foundChannel,
-  inspectConfigBlock,
-  joinChannel,
-  type NetworkConfig,
-  type NetworkDefinition,
-  parseBundle,
-  prepareNetwork,
-  resolveConfig,
-  startNetwork,
-} from '@heddle/sdk'
+import { type NetworkConfig, type NetworkDefinition, prepareNetwork, resolveConfig, startNetwork } from '@heddle/sdk'
+import { configEdits, exportBundle, foundChannel, inspectConfigBlock, joinChannel, parseBundle } from '@heddle/sdk/admin'
 import { openStoredCas } from '@heddle/sdk/host'
 import type { OrganizationBundle } from '@heddle/sdk/types'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'

@@ -2,18 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import {
-  defineChaincode,
-  exportBundle,
-  foundChannel,
-  joinChannel,
-  type Network,
-  type NetworkDefinition,
-  parseBundle,
-  prepareNetwork,
-  resolveConfig,
-  startNetwork,
-} from '@heddle/sdk'
+import { defineChaincode, type Network, type NetworkDefinition, prepareNetwork, resolveConfig, startNetwork } from '@heddle/sdk'
+import { exportBundle, foundChannel, joinChannel, parseBundle } from '@heddle/sdk/admin'
 import type { PluginChoice } from '@heddle/sdk/types'
 import { freePorts } from '@heddle/testkit'
 

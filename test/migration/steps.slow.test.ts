@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { Block } from '@heddle/api/ledger'
 import {
-  Block,
   BlockMetadataIndex,
   ConfigEnvelope,
   ConfigUpdate,
@@ -11,10 +11,13 @@ import {
   Payload,
 } from '@heddle/api/model'
 import type { Logger } from '@heddle/api/utilities'
+import { silentLogger } from '@heddle/api/utilities'
 import kafka from '@heddle/consensus-kafka'
 import { type ChannelHost, definePlugin } from '@heddle/consensus-kit'
 import solo from '@heddle/consensus-solo'
-import { configEdits, type MigrateOptions, type Network, silentLogger, verifyFolder } from '@heddle/sdk'
+import { type Network } from '@heddle/sdk'
+import { configEdits, verifyFolder } from '@heddle/sdk/admin'
+import { type MigrateOptions } from '@heddle/sdk/types'
 import { freePorts } from '@heddle/testkit'
 import { describe, expect, test } from 'vitest'
 import fileLog from '../../examples/own-ordering/src/index.ts'

@@ -14,7 +14,8 @@ import {
   orderingFromLeader,
 } from '@heddle/consensus-kit'
 import { orderingFromQuorum, type QuorumHost } from '@heddle/consensus-kit/quorum'
-import { configEdits, type Network } from '@heddle/sdk'
+import { type Network } from '@heddle/sdk'
+import { configEdits } from '@heddle/sdk/admin'
 import { describe, expect, test } from 'vitest'
 import fileLog from '../../examples/own-ordering/src/index.ts'
 import paxos from '../../examples/replicated-ordering/src/index.ts'

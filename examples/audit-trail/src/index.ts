@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { TxValidationCode } from '@heddle/api/model'
+import { TxValidationCode } from '@heddle/api/ledger'
 import { definePlugin } from '@heddle/api/service'
 
 /** Writes the outcome of every transaction to FOLDER/PEER/CHANNEL/BLOCK-HASH.json. */

@@ -1,6 +1,6 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { takeLock } from '@heddle/sdk/host'
+import { takeLock } from '@heddle/storage'
 
 /** The entries that a network creates in its data folder. Other entries are left alone. */
 const DATA = ['channels', 'common', 'nodes', 'organizations', 'public']

@@ -10,9 +10,8 @@ import {
   type NetworkConfig,
   type Peer,
   startNetwork,
-  type VerifyReport,
-  verifyFolder,
 } from '@heddle/sdk'
+import { type VerifyReport, verifyFolder } from '@heddle/sdk/admin'
 import { LETTERS } from './client.ts'
 import { clearDataFolder } from './data-folder.ts'
 import { LeaderKiller, NoLeaderError } from './leader-killer.ts'

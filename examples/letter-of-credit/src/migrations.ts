@@ -1,5 +1,6 @@
 import { ConfigEnvelope, ConsensusType, HeaderType } from '@heddle/api/model'
-import { loadPlugin, type Network, type NetworkConfig, type OrdererDefinition } from '@heddle/sdk'
+import { loadPlugin, type Network, type NetworkConfig } from '@heddle/sdk'
+import { type OrdererDefinition } from '@heddle/sdk/types'
 import type { Reporter } from './reporter.ts'
 
 /** The number of orderers needed to tolerate one fault, by fault model. */

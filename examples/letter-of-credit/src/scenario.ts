@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
+import type { Commit, CommitStatus, Proposal, Transaction } from '@heddle/client'
 import { canonicalJson } from '@heddle/contract'
-import type { Commit, CommitStatus, Gateway, Proposal, Transaction } from '@heddle/sdk'
+import type { Gateway } from '@heddle/sdk'
 import { LETTERS, type Letters } from './client.ts'
 import type { LettersFile } from './letters-file.ts'
 import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from './organizations.ts'

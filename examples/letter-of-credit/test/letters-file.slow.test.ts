@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork } from '@heddle/sdk'
-import { takeLock } from '@heddle/sdk/host'
+import { takeLock } from '@heddle/storage'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import chaincode from '../src/chaincode.ts'
 import { clearDataFolder } from '../src/data-folder.ts'

@@ -1,8 +1,10 @@
-import { memoryDisk } from '@heddle/sdk/testing'
-import { orderedLogConformance, orderingConformance } from '@heddle/testkit'
+import { seededRandom } from '@heddle/api/utilities'
+import { faultyDisk, orderedLogConformance, orderingConformance } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
 import { FileLog } from '../src/file-log.ts'
 import fileLog from '../src/index.ts'
+
+const memoryDisk = () => faultyDisk({ random: seededRandom(1) })
 
 const logsOn = (disk: ReturnType<typeof memoryDisk>) => {
   // Open each log only once, because a second writer would overwrite the first.

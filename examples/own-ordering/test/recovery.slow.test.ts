@@ -1,8 +1,9 @@
+import { randomUUID } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { defineChaincode, definePlugin, type NetworkConfig, resolveConfig, startNetwork } from '@heddle/sdk'
-import { type BackupFile, captureNode, DataFolder, recoverChannel, restoreNode } from '@heddle/sdk/host'
+import { backUpNode, recoverChannel, restoreNode } from '@heddle/sdk/admin'
 import { expect, it, onTestFinished } from 'vitest'
 import fileLog from '../src/index.ts'
 
@@ -26,23 +27,12 @@ async function run(config: NetworkConfig, ...keys: string[]): Promise<string[]> 
 }
 
 async function backUp(config: NetworkConfig) {
-  const { info, files, unknown } = await captureNode(config, ORDERER)
-  const copies: { path: string; bytes: Buffer }[] = []
-  for await (const { path, content } of files) {
-    const chunks: Buffer[] = []
-    for await (const chunk of content) chunks.push(Buffer.from(chunk))
-    copies.push({ path, bytes: Buffer.concat(chunks) })
-  }
-  async function* once(bytes: Buffer) {
-    yield bytes
-  }
-  async function* stored(): AsyncIterable<BackupFile> {
-    for (const { path, bytes } of copies) yield { path, size: bytes.length, content: once(bytes) }
-  }
-  return { unknown, restore: () => restoreNode(config, info, stored()) }
+  const file = join(config.folder!, `${randomUUID()}.tar`)
+  const { notIncluded: unknown } = await backUpNode(config, ORDERER, file)
+  return { unknown, restore: () => restoreNode(config, file) }
 }
 
-const loseOrderer = (config: NetworkConfig) => rm(new DataFolder(config.folder!).node(ORDERER), { recursive: true })
+const loseOrderer = (config: NetworkConfig) => rm(join(config.folder!, 'nodes', ORDERER), { recursive: true })
 const recover = (config: NetworkConfig) =>
   recoverChannel(config, 'main', { orderers: [ORDERER], lost: [], confirm: async () => {} })
 

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
+import { Block, TxValidationCode, validationCodeName } from '@heddle/api/ledger'
 import {
-  Block,
   BlockMetadataIndex,
   blockDataHash,
   ChaincodeAction,
@@ -14,9 +14,7 @@ import {
   isCanonicalEnvelope,
   isWellFormedBlockEntry,
   proposalHash,
-  TxValidationCode,
   transactionId,
-  validationCodeName,
 } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { checkEnvelope, genericOutcome, viewOutcome } from '../../sdk/test/fuzz/checks.ts'

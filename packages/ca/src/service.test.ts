@@ -1,6 +1,7 @@
 import { connect } from 'node:tls'
+import { type ManualClock } from '@heddle/api/utilities'
 import { newKeyFor, presentedCertificate } from '@heddle/identity-x509'
-import { type ManualClock, manualClock, seededRandom } from '@heddle/sdk'
+import { manualClock, seededRandom } from '@heddle/sdk'
 import { faultyDisk } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'
 import { certificateIn, organizationKeys, TestService, type TestServiceOptions } from '../test/support/service.fixture.ts'

@@ -1,5 +1,6 @@
 import { type BlockStore, BlockStoreError, definePlugin, type TransactionLocation } from '@heddle/api/block-store'
-import { type Block, BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
+import { type Block, TxValidationCode } from '@heddle/api/ledger'
+import { BlockMetadataIndex } from '@heddle/api/model'
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 

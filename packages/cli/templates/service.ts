@@ -1,4 +1,4 @@
-import { TxValidationCode } from '@heddle/api/model'
+import { TxValidationCode } from '@heddle/api/ledger'
 import { definePlugin, type Service } from '@heddle/api/service'
 
 /** Counts the valid and invalid transactions of each channel. */

@@ -1,4 +1,4 @@
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import {
   definePlugin,
   type Height,

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import type { BroadcastEndpoint } from '@heddle/sdk/host'
 import { expect, it } from 'vitest'
 import { CommandError } from '../src/errors.ts'

@@ -2,21 +2,11 @@ import { createPrivateKey, sign, X509Certificate } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { connect } from '@heddle/client'
 import { serveConfigured } from '@heddle/fabric'
-import {
-  configEdits,
-  createNetwork,
-  defineChaincode,
-  exportBundle,
-  foundChannel,
-  joinChannel,
-  type NetworkDefinition,
-  prepareNetwork,
-  resolveConfig,
-  systemClock,
-} from '@heddle/sdk'
+import { createNetwork, defineChaincode, type NetworkDefinition, prepareNetwork, resolveConfig, systemClock } from '@heddle/sdk'
+import { configEdits, exportBundle, foundChannel, joinChannel } from '@heddle/sdk/admin'
 import { applicationOrganizationOf, hostOf, readMspFolder } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { expect, it, onTestFinished } from 'vitest'

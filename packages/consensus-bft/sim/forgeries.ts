@@ -1,6 +1,7 @@
 // The attacks that need this protocol's message format. A faulty node signs only with its own key.
 
-import { blockDataHash, Envelope, EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { blockDataHash, Envelope } from '@heddle/api/model'
 import type { ChannelHost } from '@heddle/consensus-kit'
 import { findConsenter } from '@heddle/consensus-kit'
 import { type Attack, type Behavior, type Behaviors, othersOf } from '@heddle/testkit/simulator'

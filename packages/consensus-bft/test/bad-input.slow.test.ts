@@ -1,4 +1,4 @@
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { seededRandom } from '@heddle/api/utilities'
 import { UNSIGNED } from '@heddle/consensus-kit/quorum'
 import { until } from '@heddle/testkit'

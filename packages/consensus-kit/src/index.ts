@@ -14,6 +14,7 @@ export {
 export { bftQuorum, consenterMapping, findConsenter } from '@heddle/api/internal/channel/consenters'
 export { parseDuration } from '@heddle/api/internal/channel/duration'
 export { addBlockSigners } from '@heddle/api/internal/channel/edit-block-signers'
+export { addRaftConsenter, raftConsenterOf, removeRaftConsenter } from '@heddle/api/internal/channel/edit-raft-consenters'
 export { BatchCutter } from '@heddle/api/internal/ordering/block-cutter'
 export { LogError } from '@heddle/api/internal/ordering/errors'
 export { MAX_CONFIG_SIZE_FACTOR } from '@heddle/api/internal/ordering/limits'

@@ -1,7 +1,13 @@
-import { type Consenter, definePlugin, etcdraftMetadata, orderingFromLeader, type PluginContext } from '@heddle/consensus-kit'
+import {
+  type Consenter,
+  raftConsenterOf as consenterOf,
+  definePlugin,
+  etcdraftMetadata,
+  orderingFromLeader,
+  type PluginContext,
+} from '@heddle/consensus-kit'
 import { WriteAheadLog } from './log/write-ahead-log.ts'
 import { certificateKey, certificateOf, metadataOf } from './membership/consenters.ts'
-import { consenterOf } from './membership/edit-consenters.ts'
 import { checkMetadata } from './membership/metadata-rules.ts'
 import { decodeMessage } from './messages/message.ts'
 import { DEFAULTS, optionsSchema, type RaftOptions, type ResolvedRaftOptions } from './options.ts'
@@ -9,8 +15,9 @@ import { RaftError } from './ordering/errors.ts'
 import { RaftOrdering } from './ordering/raft-ordering.ts'
 import { generationOf } from './recovery/exclusion.ts'
 
+export { addRaftConsenter as addConsenter } from '@heddle/consensus-kit'
 export { RaftLogError } from './errors.ts'
-export { addConsenter, removeConsenter, replaceCertificate } from './membership/edit-consenters.ts'
+export { removeConsenter, replaceCertificate } from './membership/edit-consenters.ts'
 export type { RaftOptions } from './options.ts'
 export { RaftError } from './ordering/errors.ts'
 

@@ -1,4 +1,5 @@
-import { type Block, ConfigUpdate, type EtcdRaftConsenter, type EtcdRaftOptions, SerializedIdentity } from '@heddle/api/model'
+import { type Block } from '@heddle/api/ledger'
+import { ConfigUpdate, type EtcdRaftConsenter, type EtcdRaftOptions, SerializedIdentity } from '@heddle/api/model'
 import type { Clock, Plugin } from '@heddle/api/utilities'
 import { seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
 import type { Consenter, OrderError, Ordered, Recovery } from '@heddle/consensus-kit'

@@ -1,4 +1,5 @@
-import { createNetwork, type ManualClock, manualClock, type Network } from '@heddle/sdk'
+import { type ManualClock } from '@heddle/api/utilities'
+import { createNetwork, manualClock, type Network } from '@heddle/sdk'
 import { hostOf } from '@heddle/sdk/host'
 import { until } from '@heddle/testkit'
 import { afterEach, describe, expect, it } from 'vitest'

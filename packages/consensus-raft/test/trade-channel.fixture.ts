@@ -1,12 +1,11 @@
+import { Block, EnvelopeView } from '@heddle/api/ledger'
 import {
-  Block,
   ChannelHeader,
   type Config,
   ConfigEnvelope,
   ConfigUpdate,
   ConsensusType,
   Envelope,
-  EnvelopeView,
   EtcdRaftConfigMetadata,
   HeaderType,
   Payload,

@@ -1,7 +1,7 @@
 // The tables of typed contracts. They are read from the raw state and under its access rules, because a contract has no function that lists
 // them. Both the metadata and the state are hostile.
 
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import type { StateReader } from '@heddle/api/state-db'
 import { type IndexDefinition, type IndexValue, indexedKey, indexRange } from '@heddle/contract'
 

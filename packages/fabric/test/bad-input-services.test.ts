@@ -1,15 +1,9 @@
 import { X509Certificate } from 'node:crypto'
 import * as grpc from '@grpc/grpc-js'
+import { systemRandom } from '@heddle/api/utilities'
 import { type Endpoint, type FabricServices, serveFabric } from '@heddle/fabric'
-import {
-  CertificateAuthority,
-  createNetwork,
-  defineChaincode,
-  manualClock,
-  type Network,
-  systemClock,
-  systemRandom,
-} from '@heddle/sdk'
+import { CertificateAuthority } from '@heddle/identity-x509'
+import { createNetwork, defineChaincode, manualClock, type Network, systemClock } from '@heddle/sdk'
 import { discovery, peer } from '@hyperledger/fabric-protos'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { discoveryRequest, memberOf, ProtosClient, type SigningIdentity, signedProposal } from './protos-client.fixture.ts'

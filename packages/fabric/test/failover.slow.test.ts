@@ -1,4 +1,5 @@
-import { BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
+import { TxValidationCode } from '@heddle/api/ledger'
+import { BlockMetadataIndex } from '@heddle/api/model'
 import { connect } from '@heddle/client'
 import { Status } from '@heddle/client/protocol'
 import { serveFabric } from '@heddle/fabric'

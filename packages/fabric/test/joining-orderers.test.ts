@@ -1,4 +1,5 @@
-import { ChannelHeader, Envelope, EnvelopeView, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
 import { createNetwork, type Network, systemClock } from '@heddle/sdk'
 import type { UserIdentity } from '@heddle/sdk/types'
 import { expect, it } from 'vitest'

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
+import { type ChannelClient } from '@heddle/client'
 import { Status } from '@heddle/client/protocol'
-import { type ChannelClient, type HeddleError, inMemoryCheckpointer } from '@heddle/sdk'
+import { type HeddleError, inMemoryCheckpointer } from '@heddle/sdk'
 import type { EventOptions } from '@heddle/sdk/types'
 import { describe, expect, it, vi } from 'vitest'
 import { text, twoPeers, withStuckCopy } from './two-peers.fixture.ts'

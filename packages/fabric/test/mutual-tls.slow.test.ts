@@ -5,18 +5,10 @@ import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import * as grpc from '@grpc/grpc-js'
 import { ChannelHeader, DeliverResponse, Envelope, HeaderType, Payload, SeekInfo, SignatureHeader } from '@heddle/api/model'
+import { type ManualClock, systemRandom } from '@heddle/api/utilities'
 import { type FabricServices, serveConfigured } from '@heddle/fabric'
-import {
-  CertificateAuthority,
-  createNetwork,
-  type ManualClock,
-  MemoryMetrics,
-  manualClock,
-  type Network,
-  type NetworkOptions,
-  systemClock,
-  systemRandom,
-} from '@heddle/sdk'
+import { CertificateAuthority } from '@heddle/identity-x509'
+import { createNetwork, MemoryMetrics, manualClock, type Network, type NetworkOptions, systemClock } from '@heddle/sdk'
 import { hostOf, openTlsAuthority } from '@heddle/sdk/host'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 

@@ -1,5 +1,6 @@
 import type { DeliverEndpoint, NodeDirectory } from '@heddle/api/dissemination'
-import { Block, sha256 } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { sha256 } from '@heddle/api/model'
 import { HeddleError } from '@heddle/api/utilities'
 import type { VirtualTime } from './virtual-time.ts'
 

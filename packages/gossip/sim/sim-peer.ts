@@ -6,7 +6,7 @@ import type {
   VerifyBlockOptions,
 } from '@heddle/api/dissemination'
 import type { Signer } from '@heddle/api/identity'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { type Environment, noMetrics, type Random, silentLogger } from '@heddle/api/utilities'
 import { memoryDisk } from '@heddle/sdk/testing'
 import { GossipDissemination } from '../src/gossip-dissemination.ts'

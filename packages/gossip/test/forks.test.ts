@@ -1,5 +1,6 @@
+import { Block } from '@heddle/api/ledger'
 import { Metadata } from '@heddle/api/model'
-import { Block, createNetwork, type Network } from '@heddle/sdk'
+import { createNetwork, type Network } from '@heddle/sdk'
 import { afterEach, expect, it } from 'vitest'
 import { PULL_PROTOCOL } from '../src/anti-entropy/pull-protocol.ts'
 import gossip from '../src/index.ts'

@@ -1,4 +1,5 @@
-import { Block, createNetwork, defineChaincode } from '@heddle/sdk'
+import { Block } from '@heddle/api/ledger'
+import { createNetwork, defineChaincode } from '@heddle/sdk'
 import { expect, it } from 'vitest'
 import { PULL_PROTOCOL } from '../src/anti-entropy/pull-protocol.ts'
 import gossip from '../src/index.ts'

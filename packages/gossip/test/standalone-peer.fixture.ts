@@ -5,7 +5,8 @@ import type {
   PeerChannelHost,
   VerificationResult,
 } from '@heddle/api/dissemination'
-import { Block, sha256 } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { sha256 } from '@heddle/api/model'
 import { type Environment, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
 import { MemoryMetrics, memoryDisk } from '@heddle/sdk/testing'
 import { GossipDissemination } from '../src/gossip-dissemination.ts'

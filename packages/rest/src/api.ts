@@ -1,4 +1,5 @@
-import type { ClientIdentity, PeerHost } from '@heddle/sdk'
+import type { ClientIdentity } from '@heddle/client'
+import type { PeerHost } from '@heddle/sdk'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { shareCapacity } from './budgets.ts'
 import { type Caller, type CallerOf, MemberCaller } from './caller.ts'

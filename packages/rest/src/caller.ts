@@ -1,7 +1,8 @@
 import type { Identity } from '@heddle/api/identity'
 import { sha256Hex } from '@heddle/api/model'
 import { anonymous, type Tenant } from '@heddle/api/utilities'
-import { type ClientIdentity, type Gateway, HeddleError, type PeerHost } from '@heddle/sdk'
+import { type ClientIdentity } from '@heddle/client'
+import { type Gateway, HeddleError, type PeerHost } from '@heddle/sdk'
 import {
   checkAccess,
   type InspectedLedger,

@@ -1,6 +1,6 @@
 import { definePlugin, type PluginContext, type Service } from '@heddle/api/service'
 import type { PluginFactory } from '@heddle/api/utilities'
-import type { PeerServiceHost } from '@heddle/sdk/host'
+import type { PeerServiceHost } from '@heddle/sdk'
 import { addRoutes } from './api.ts'
 import { RestError } from './errors.ts'
 import { SERVER_OPTIONS, type ServerOptions } from './options.ts'

@@ -1,6 +1,7 @@
 import { STATUS_CODES } from 'node:http'
 import type { Duplex } from 'node:stream'
-import { type Duty, HeddleError } from '@heddle/sdk'
+import { type Duty } from '@heddle/api/utilities'
+import { HeddleError } from '@heddle/sdk'
 import type { ErrorDetail } from '@heddle/sdk/types'
 import type { FastifyError, FastifyReply } from 'fastify'
 import { RestError } from './errors.ts'

@@ -1,5 +1,6 @@
 import { connect } from 'node:net'
-import { createNetwork, Transaction } from '@heddle/sdk'
+import { Transaction } from '@heddle/client'
+import { createNetwork } from '@heddle/sdk'
 import { expect, it, vi } from 'vitest'
 import { call, definition, hooks, tokenOf } from './network.fixture.ts'
 

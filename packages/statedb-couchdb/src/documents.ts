@@ -1,7 +1,8 @@
 // The documents of a state database. README.md describes them for the reader of a database.
 
 import { isUtf8 } from 'node:buffer'
-import { compareUtf8, plainBytes } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
+import { plainBytes } from '@heddle/api/model'
 import type { Height, StateWrite } from '@heddle/api/state-db'
 import { asBuffer, ByteReader, ByteWriter } from '@heddle/api/utilities'
 import { documentOf, type Json, type StateEntry, splitStatePath, statePath, valueChecksum } from '@heddle/storage'

@@ -3,6 +3,7 @@
 
 // `@heddle/storage`: what state database plugins can build on: rich queries, indexes, snapshots, and the parts of a database in a server.
 
+export { takeLock } from './disk/folder-lock.ts'
 export { ConnectionShare } from './state-db/remote/connection-share.ts'
 export { type RowPage, readPages } from './state-db/remote/read-pages.ts'
 export { RemoteStateDB, type StateEntry } from './state-db/remote/remote-state-db.ts'

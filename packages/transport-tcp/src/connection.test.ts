@@ -1,6 +1,6 @@
 import net from 'node:net'
+import type { ManualClock } from '@heddle/api/utilities'
 import { manualClock } from '@heddle/api/utilities'
-import type { ManualClock } from '@heddle/sdk'
 import { MemoryMetrics } from '@heddle/sdk'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { blackHoleProxy, pausingClock, TestNetwork } from '../test/support/tcp.fixture.ts'

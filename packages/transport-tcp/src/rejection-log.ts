@@ -1,5 +1,4 @@
-import { errorCatalog } from '@heddle/api/model'
-import { BoundedMap, type Clock } from '@heddle/api/utilities'
+import { BoundedMap, type Clock, errorCatalog } from '@heddle/api/utilities'
 import { MAX_TRACKED_REJECTIONS, REJECTION_LOG_INTERVAL_MS } from './limits.ts'
 
 /**

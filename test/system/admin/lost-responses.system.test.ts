@@ -1,8 +1,9 @@
 // One suite for all three connections. The orderer orders every envelope, and then loses the first response to each.
 
 import { createHash } from 'node:crypto'
+import { OrderError } from '@heddle/api/ordering-service'
 import type { Ordered } from '@heddle/consensus-kit'
-import { type Container, createNetworkFromFile, type Network, OrderError, Tokens } from '@heddle/sdk'
+import { type Container, createNetworkFromFile, type Network, Tokens } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Project } from './project.ts'
 

@@ -1,8 +1,9 @@
 // Runs `connect()` against peer processes that are killed, stopped and suspended. Each step has one client with a session and one without.
 // @module-tag extended
 import assert from 'node:assert/strict'
-import { BlockMetadataIndex, validationCodeName } from '@heddle/api/model'
-import { type Block, type Contract, type Gateway, HeddleError } from '@heddle/sdk'
+import { type Block, validationCodeName } from '@heddle/api/ledger'
+import { BlockMetadataIndex } from '@heddle/api/model'
+import { type Contract, type Gateway, HeddleError } from '@heddle/sdk'
 import { within } from '@heddle/testkit'
 import { beforeAll, describe } from 'vitest'
 import { Child } from '../../../packages/testkit/src/child.ts'

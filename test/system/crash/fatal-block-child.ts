@@ -1,6 +1,6 @@
 // Runs a network with the channels `bad` and `good`, whose peer is killed by the block that writes the key `poison`.
 
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { createNetwork, defineChaincode, Tokens } from '@heddle/sdk'
 import { hostOf } from '@heddle/sdk/host'
 

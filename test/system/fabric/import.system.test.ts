@@ -1,7 +1,7 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { Block } from '@heddle/api/ledger'
 import {
-  Block,
   BlockMetadataIndex,
   ConfigEnvelope,
   type ConfigGroup,

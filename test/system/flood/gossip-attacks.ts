@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
-import { Block, sha256 } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { sha256 } from '@heddle/api/model'
 import { Mutex } from '@heddle/api/utilities'
 import { field, signLow } from '../../../bench/gateway/transaction-bytes.ts'
 import { PULL_PROTOCOL } from '../../../packages/gossip/src/anti-entropy/pull-protocol.ts'

@@ -1,7 +1,7 @@
 // The chaincode of random histories. It runs the steps in its argument and returns what it observed. It also runs in
 // worker threads.
-import type { ChaincodeStub, KeyValue } from '@heddle/sdk'
-import type { PageResult, QueryPromise } from '@heddle/sdk/types'
+import type { ChaincodeStub } from '@heddle/sdk'
+import type { KeyValue, PageResult, QueryPromise } from '@heddle/sdk/types'
 import { digest, expand, MAX_PAGES, NOT_DEPLOYED_YET, numberIn, type Step, show } from './script.ts'
 
 /** Aborts the transaction. Any other error is recorded as an observation. */

@@ -1,5 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Checkpointer, Gateway } from '@heddle/sdk'
+import type { Checkpointer } from '@heddle/client'
+import type { Gateway } from '@heddle/sdk'
 import type { SeenEvent } from './check-chain.ts'
 
 /** A client that follows a chaincode's events, repeatedly disconnects, and resumes from its checkpoint. */

@@ -1,8 +1,10 @@
 // The keys and connections of the hostile organization. It records every byte that it receives.
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type Settings } from 'node:http2'
 import { type AddressInfo, createServer } from 'node:net'
+import { type Signer } from '@heddle/api/identity'
 import { ProposedTransaction, SignedProposal } from '@heddle/api/model'
-import { noMetrics, type Signer, serializeIdentity, silentLogger, systemClock } from '@heddle/sdk'
+import { noMetrics, silentLogger } from '@heddle/api/utilities'
+import { serializeIdentity, systemClock } from '@heddle/sdk'
 import { signedEnvelope } from '@heddle/sdk/host'
 import { MspAdmission } from '@heddle/sdk/testing'
 import type { UserIdentity } from '@heddle/sdk/types'

@@ -9,7 +9,7 @@ import {
   MSPConfig,
   OrdererAddresses,
 } from '@heddle/api/model'
-import { configEdits } from '@heddle/sdk'
+import { configEdits } from '@heddle/sdk/admin'
 import type { ListedNode } from '@heddle/sdk/types'
 import { type Arena, type Attack, ROLES } from './attacker.ts'
 import { broadcast, currentConfig, signUpdate, updateOf } from './config-updates.ts'

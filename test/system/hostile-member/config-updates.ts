@@ -1,7 +1,7 @@
 // Config updates as any member can submit them, without the checks that Heddle's own tools make before they sign.
 import { randomBytes } from 'node:crypto'
+import type { Signer } from '@heddle/api/identity'
 import { BroadcastResponse, Config, ConfigUpdate, Status } from '@heddle/api/model'
-import type { Signer } from '@heddle/sdk'
 import { computeConfigUpdate, configUpdateEnvelope, signConfigUpdate } from '@heddle/sdk/host'
 import { eventually } from '../support/halt.ts'
 import type { Arena } from './attacker.ts'

@@ -5,9 +5,6 @@ import { type FabricServices, serveFabric } from '@heddle/fabric'
 import {
   type ChaincodeStub,
   defineChaincode,
-  exportBundle,
-  foundChannel,
-  joinChannel,
   type Network,
   type NetworkConfig,
   type Peer,
@@ -16,6 +13,7 @@ import {
   startNetwork,
   Tokens,
 } from '@heddle/sdk'
+import { exportBundle, foundChannel, joinChannel } from '@heddle/sdk/admin'
 import { freePorts } from '@heddle/testkit'
 import type { Plan } from './plan.ts'
 

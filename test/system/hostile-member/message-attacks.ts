@@ -1,7 +1,8 @@
 // Blocks and messages signed by each of Mallory's roles, and by certificates that its CA issues in the names of other members' nodes.
 
+import { type Signer } from '@heddle/api/identity'
+import { Block } from '@heddle/api/ledger'
 import { HeaderType, Metadata, SeekBehavior, SeekInfo, SignatureHeader } from '@heddle/api/model'
-import { Block, type Signer } from '@heddle/sdk'
 import { type Arena, type Attack, type Key, ROLES, roleOf } from './attacker.ts'
 import { CHAINCODE, CHANNELS, COLLECTION, PRIVATE, SHARED } from './consortium.ts'
 

@@ -4,7 +4,8 @@
 import assert from 'node:assert/strict'
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { loadConfigFile, type Network, prepareNetwork, seededRandom, startNetwork, verifyFolder } from '@heddle/sdk'
+import { loadConfigFile, type Network, prepareNetwork, seededRandom, startNetwork } from '@heddle/sdk'
+import { verifyFolder } from '@heddle/sdk/admin'
 import { beforeAll, describe, it } from 'vitest'
 import { Child } from '../../../packages/testkit/src/child.ts'
 import { sequence } from '../support/sequence.ts'
@@ -243,7 +244,8 @@ async function prepared({ folder: root, config: path, orderers: some, peers: oth
   const keys = new Set<string>()
   for (const name of [...some, ...others]) {
     const own = await keysIn(join(root, 'data', 'nodes', name))
-    assert.ok(own.length === 1, `${name} holds ${own.length} keys`)
+    // A peer has a second key, for its listener for clients.
+    assert.ok(own.length === (name.startsWith('peer') ? 2 : 1), `${name} holds ${own.length} keys`)
     keys.add(await readFile(own[0]!, 'utf8'))
   }
   assert.ok(keys.size === some.length + others.length, 'two nodes share a key')

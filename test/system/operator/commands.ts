@@ -2,7 +2,7 @@
 // actions call the library directly, because those of `heddle` need a network.yaml and Fabric's gRPC services.
 import { addConsenter, removeConsenter } from '@heddle/consensus-raft'
 import { HeddleError, prepareNetwork } from '@heddle/sdk'
-import { recoverChannel } from '@heddle/sdk/host'
+import { recoverChannel } from '@heddle/sdk/admin'
 import { commandLine } from '../../../packages/cli/src/program.ts'
 import { Halt } from '../support/halt.ts'
 import type { Consortium } from './consortium.ts'

@@ -1,6 +1,6 @@
 // Checks that status predicts what a client experiences, for each chaincode and collection.
 import { setTimeout as pause } from 'node:timers/promises'
-import type { ChannelStatus } from '@heddle/sdk'
+import type { ChannelStatus } from '@heddle/sdk/types'
 import type { Rng } from '@heddle/testkit/simulator'
 import { HALT_TIMEOUT_MS, Halt } from '../support/halt.ts'
 import { CHAINCODES } from './layout.ts'

@@ -2,22 +2,19 @@
 // clock, reaches the others over TCP, and remembers nothing across a restart that is not on its disk.
 
 import { join } from 'node:path'
+import { type ClientIdentity } from '@heddle/client'
 import { serveConfigured } from '@heddle/fabric'
 import {
-  type ClientIdentity,
   type CodeOptions,
-  configEdits,
-  exportBundle,
-  foundChannel,
-  joinChannel,
   type Network,
   type NetworkConfig,
-  nodeListEdit,
+  openIdentity,
   prepareNetwork,
   resolveConfig,
   startNetwork,
 } from '@heddle/sdk'
-import { openIdentity, readChannelConfig } from '@heddle/sdk/host'
+import { configEdits, exportBundle, foundChannel, joinChannel, nodeListEdit } from '@heddle/sdk/admin'
+import { readChannelConfig } from '@heddle/sdk/host'
 import { eventually } from '../support/halt.ts'
 import { freePortRange } from '../support/ports.ts'
 import { asFromConfigtxgen } from './fabric-tools.ts'

@@ -1,9 +1,10 @@
 // A client that sends its transaction straight to the orderers. A gateway would tell them its peer's height, which protects the chain.
 import { randomUUID } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { Envelope } from '@heddle/api/model'
 import { createGateway } from '@heddle/client/host'
-import { EnvelopeView, HeddleError } from '@heddle/sdk'
+import { HeddleError } from '@heddle/sdk'
 import { CHANNEL, type Node } from './layout.ts'
 import type { World } from './world.ts'
 

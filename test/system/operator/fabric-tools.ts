@@ -1,5 +1,7 @@
 // What Fabric's tools make of a channel config. They decode each value as Fabric defines it, and so drop Heddle's lists of nodes.
-import { AnchorPeers, Block, type Config, ConfigEnvelope, Envelope, OrdererAddresses, Payload } from '@heddle/api/model'
+
+import { Block } from '@heddle/api/ledger'
+import { AnchorPeers, type Config, ConfigEnvelope, Envelope, OrdererAddresses, Payload } from '@heddle/api/model'
 
 /** Encodes an organization's anchor peers and endpoints again, as configtxlator does in any edit of them. */
 export function dropLists(config: Config, organization: string): Config {

@@ -1,6 +1,6 @@
 // Where the nodes run. The operator's other modules reach nodes and administrators only through these interfaces.
+import { type ClientIdentity } from '@heddle/client'
 import {
-  type ClientIdentity,
   type CodeOptions,
   createNetwork,
   defineChaincode,

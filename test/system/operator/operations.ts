@@ -1,7 +1,8 @@
 // What the random operator does. An operation may be refused with a typed error, in whatever state it finds the network.
 import { setTimeout as pause } from 'node:timers/promises'
-import { configEdits, HeddleError } from '@heddle/sdk'
-import { type BackupInfo, captureNode, rebuildState, recoverChannel, restoreNode } from '@heddle/sdk/host'
+import { HeddleError } from '@heddle/sdk'
+import { type BackupInfo, configEdits, rebuildState, recoverChannel } from '@heddle/sdk/admin'
+import { captureNode, restoreFiles } from '@heddle/sdk/host'
 import type { Rng } from '@heddle/testkit/simulator'
 import { eventually } from '../support/halt.ts'
 import { changeConsenter, peerHeightFor } from './commands.ts'
@@ -165,8 +166,8 @@ export const OPERATIONS: Record<OperationName, Operation> = {
     }
     return world.offline([node], async () => {
       await world.wipe(node)
-      if (rng.chance(0.3)) await restoreNode(node.config, info, contents(rng.int(0, files.length - 1))).catch(() => {})
-      await restoreNode(node.config, info, contents(-1))
+      if (rng.chance(0.3)) await restoreFiles(node.config, info, contents(rng.int(0, files.length - 1))).catch(() => {})
+      await restoreFiles(node.config, info, contents(-1))
       world.record.replace(node.name, blocks)
     })
   },

@@ -1,7 +1,6 @@
 // Brings the network back to health by doing only what its status says, and checks that the status is true.
 import { setTimeout as pause } from 'node:timers/promises'
-import type { ChannelStatus } from '@heddle/sdk'
-import type { ChannelFinding } from '@heddle/sdk/types'
+import type { ChannelFinding, ChannelStatus } from '@heddle/sdk/types'
 import { HALT_TIMEOUT_MS, Halt } from '../support/halt.ts'
 import { checkAdvice, follow } from './advice.ts'
 import { summaryOf, TARGETS } from './compare-verdict.ts'

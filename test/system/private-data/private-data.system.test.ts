@@ -1,8 +1,10 @@
 // Runs three organizations as processes, with direct deliver, and in the long form also with gossip. Org1 and Org2 share collections, and Org3 becomes
 // a member at the end. Every value is a random marker, which is searched for in each node's files, log and decrypted messages.
 // @module-tag extended
+
 import assert from 'node:assert/strict'
 import { createHash, randomBytes } from 'node:crypto'
+import { connect } from '@heddle/client'
 import type { PrivateDataWrite } from '@heddle/sdk/types'
 import { beforeAll, describe } from 'vitest'
 import { eventually } from '../support/eventually.ts'
@@ -129,7 +131,8 @@ describe.for(isFull ? ['deliver', 'gossip'] : ['deliver'])('private data among t
       const transaction = await eventually('it is endorsed', () => endorse('pushed', 'endorsed', value))
       await net.kill(...members)
       await net.start(...org2)
-      await commit(transaction)
+      using throughOrg2 = await connect(net.network, { organization: 'Org1', peer: org2 })
+      await commit(throughOrg2.newTransaction(transaction.getBytes()))
       live.set('pushed/endorsed', value)
       await hasAll('Org2')
       await net.start(...org1)

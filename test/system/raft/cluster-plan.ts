@@ -1,4 +1,7 @@
-import { CertificateAuthority, mspConfig, serializeIdentity, systemClock, systemRandom } from '@heddle/sdk'
+import { systemRandom } from '@heddle/api/utilities'
+import { CertificateAuthority } from '@heddle/identity-x509'
+import { serializeIdentity, systemClock } from '@heddle/sdk'
+import { mspConfig } from '@heddle/sdk/admin'
 import { genesisBlock } from '@heddle/sdk/testing'
 import { freePorts } from '@heddle/testkit'
 import raft, { type RaftOptions } from '../../../packages/consensus-raft/src/index.ts'

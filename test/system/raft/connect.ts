@@ -1,5 +1,7 @@
+import { noMetrics, silentLogger, systemRandom } from '@heddle/api/utilities'
 import { X509IdentityProvider } from '@heddle/identity-x509'
-import { mspConfig, noMetrics, serializeIdentity, silentLogger, systemClock, systemRandom } from '@heddle/sdk'
+import { serializeIdentity, systemClock } from '@heddle/sdk'
+import { mspConfig } from '@heddle/sdk/admin'
 import { createSignaturePool, MspAdmission } from '@heddle/sdk/testing'
 import { TcpTransport } from '@heddle/transport-tcp'
 import type { ClusterPlan, Credentials } from './cluster-plan.ts'

@@ -1,7 +1,7 @@
 // Small plugins on PostgreSQL. Each is correct unless it is given a bug, which only a fault of its connection reveals.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BlockStoreError } from '@heddle/api/block-store'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { StateDB } from '@heddle/api/state-db'
 import type { Plugin } from '@heddle/api/utilities'
 import { definePlugin, LogError, type OrderedLog, orderingFromLog } from '@heddle/consensus-kit'

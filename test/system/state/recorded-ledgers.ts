@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
-import { Block, BlockMetadataIndex } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { BlockMetadataIndex } from '@heddle/api/model'
 import type { StateDB } from '@heddle/api/state-db'
 import { X509IdentityProvider } from '@heddle/identity-x509'
 import { BlockFileStore, MemoryHistory, openPeerChannel } from '@heddle/sdk/testing'

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import type { Proposal } from '@heddle/sdk'
+import type { Proposal } from '@heddle/client'
 import type { Letters } from '../client.ts'
 import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from '../organizations.ts'
 import { type Action, type ActionRequest, CURRENCY, ID_PATTERN, MAX_AMOUNT, MAX_TEXT_LENGTH } from './protocol.ts'

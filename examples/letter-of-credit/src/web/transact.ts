@@ -1,4 +1,5 @@
-import { type CommitStatus, HeddleError, type Proposal } from '@heddle/sdk'
+import { type CommitStatus, type Proposal } from '@heddle/client'
+import { HeddleError } from '@heddle/sdk'
 import type { Letters } from '../client.ts'
 import { type PhaseResult, ROLES } from './protocol.ts'
 

@@ -42,7 +42,10 @@ export class ChannelError extends errorFamily('ChannelError', {
 
 /** A rejected config update or config transaction. */
 export class ConfigUpdateError extends errorFamily('ConfigUpdateError', {
-  CONFIG_UPDATE_MALFORMED: { duty: 'fix-input', meaning: 'The envelope does not contain a decodable config update.' },
+  CONFIG_UPDATE_MALFORMED: {
+    duty: 'fix-input',
+    meaning: 'The envelope or the document does not contain a decodable config update.',
+  },
   CONFIG_UPDATE_WRONG_CHANNEL: { duty: 'fix-input', meaning: 'The config update is for another channel.' },
   CONFIG_UPDATE_NO_CHANGE: { duty: 'fix-input', meaning: 'The config update changes nothing.' },
   CONFIG_UPDATE_STALE: {

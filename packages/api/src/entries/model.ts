@@ -1,23 +1,12 @@
 // The declarations use Node's types, which TypeScript 6 and later do not load by default.
 /// <reference types="node" preserve="true" />
 
-// `@heddle/api/model`: Fabric's data types and their codecs.
+// `@heddle/api/model`: Fabric's raw messages, with their codecs and hashes. Most plugins need only `@heddle/api/ledger`.
 
-export { Block, type BlockHeaderFields, blockDataHash } from '../model/block.ts'
+export { Block, blockDataHash } from '../model/block.ts'
 export { blockHeaderBytes } from '../model/block-header.ts'
 export { isCanonicalEnvelope, isWellFormedBlockEntry } from '../model/canonical-envelope.ts'
-export { ContentHasher, isContentNamespace } from '../model/content-hash.ts'
-export { ActionView, EndorserTransactionView } from '../model/endorser-transaction-view.ts'
 export { EnvelopeView } from '../model/envelope-view.ts'
-export {
-  type Duty,
-  type ErrorData,
-  type ErrorEntry,
-  type ErrorFamily,
-  errorCatalog,
-  errorFamily,
-  HeddleError,
-} from '../model/errors.ts'
 export { encodeProposalResponsePayload, encodeTransactionPayload, type ProposalBytes } from '../model/hot-encoder.ts'
 export { ApplicationPolicy } from '../model/messages/application-policy.ts'
 export {
@@ -313,7 +302,6 @@ export {
   TransactionAction,
 } from '../model/messages/transaction.ts'
 export { Any, Empty, RpcStatus, Timestamp } from '../model/messages/well-known.ts'
-export { calledChaincode, implicitCollectionOwner, isLocalNamespace, privateNamespace } from '../model/namespace.ts'
 export { proposalHash, withoutTransient } from '../model/proposal-hash.ts'
 export { DecodeError, decoded, EncodeError } from '../model/protobuf/errors.ts'
 export {
@@ -335,10 +323,7 @@ export { type DecodeLimits, defaultDecodeLimits, requestDecodeLimits } from '../
 export { type Field, type FieldKind, type Infer, type Input, type MessageType, message } from '../model/protobuf/message.ts'
 export { type Long, plainBytes } from '../model/protobuf/reader.ts'
 export { varint } from '../model/protobuf/varint.ts'
-export { type CollectionRwSet, decodeTxRwSet, type NsRwSet, type TxRwSet } from '../model/rwset-view.ts'
+export { decodeTxRwSet } from '../model/rwset-view.ts'
 export { sha256, sha256Hex } from '../model/sha256.ts'
 export { decodeTrace } from '../model/trace.ts'
-export { type Cost, MAX_BLOCK_COST, MAX_TRANSACTION_COST } from '../model/transaction-cost.ts'
 export { transactionId } from '../model/transaction-id.ts'
-export { compareUtf8, utf8Bytes } from '../model/utf8.ts'
-export { TxValidationCode, type TxValidationCodeName, validationCodeName } from '../model/validation-code.ts'

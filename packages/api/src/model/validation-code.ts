@@ -30,6 +30,7 @@ export const TxValidationCode = {
   INVALID_OTHER_REASON: 255,
 } as const
 
+/** The name of a validation code, such as `MVCC_READ_CONFLICT`. */
 export type TxValidationCodeName = keyof typeof TxValidationCode
 export type TxValidationCode = (typeof TxValidationCode)[TxValidationCodeName]
 

@@ -1,14 +1,8 @@
+import { HeddleError } from '@heddle/api'
 import type { ChaincodeResponse, Invocation, LedgerAccess } from '@heddle/api/chaincode-runtime'
 import { InFlightMap } from '@heddle/api/internal/concurrency/in-flight'
 import { ChaincodeError, interrupted } from '@heddle/api/internal/ports/chaincode-errors'
-import {
-  ChaincodeAdditionalParams,
-  ChaincodeID,
-  ChaincodeMessage,
-  ChaincodeMessageType,
-  DecodeError,
-  HeddleError,
-} from '@heddle/api/model'
+import { ChaincodeAdditionalParams, ChaincodeID, ChaincodeMessage, ChaincodeMessageType, DecodeError } from '@heddle/api/model'
 import type { Clock, Timer } from '@heddle/api/utilities'
 import { isLedgerRequest } from './ledger-request.ts'
 import { MAX_BATCH_RECORDS, type ProtocolLimits } from './limits.ts'

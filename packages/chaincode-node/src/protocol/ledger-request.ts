@@ -1,11 +1,11 @@
 import type { HistoryPage, LedgerAccess, QueryPage } from '@heddle/api/chaincode-runtime'
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { ChaincodeError } from '@heddle/api/internal/ports/chaincode-errors'
+import { calledChaincode } from '@heddle/api/ledger'
 import {
   ChaincodeMessage,
   ChaincodeMessageType,
   ChaincodeSpec,
-  calledChaincode,
   DelState,
   GetHistoryForKey,
   GetQueryResult,

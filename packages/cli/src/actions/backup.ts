@@ -1,11 +1,5 @@
-import { randomUUID } from 'node:crypto'
-import { createReadStream, createWriteStream, existsSync } from 'node:fs'
-import { link, open, rename, rm } from 'node:fs/promises'
-import { dirname } from 'node:path'
 import process from 'node:process'
-import type { Writable } from 'node:stream'
-import { BackupError, type BackupInfo, captureNode, restoreNode } from '@heddle/sdk/host'
-import { openArchive, writeArchive } from '../backup/archive.ts'
+import { type BackupInfo, backUpNode, checkBackup, restoreNode } from '@heddle/sdk/admin'
 import { CommandError } from '../errors.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
@@ -37,18 +31,14 @@ export async function backup({ config, node, output: file, withKeys, json }: Bac
       'COMMAND_BAD_ARGUMENT',
       '--output - writes the archive to standard output: redirect it, and omit --json',
     )
-  if (!isPiped) refuseExisting(file)
-  const capture = await captureNode(await loadNetwork(config), node, { withKeys })
-  const { info, unknown } = capture
   const progress = progressLine()
-  let bytes = 0
-  const write = (to: Writable): Promise<void> =>
-    writeArchive(to, capture, (done) => {
-      bytes = done
-      progress.show(`${formatBytes(done)} of about ${formatBytes(capture.bytes)}`)
-    })
-  await (isPiped ? write(process.stdout) : writeDurably(file, write)).finally(progress.clear)
-  if (json === true) return output.json({ event: 'backed-up', file, bytes, ...info, notIncluded: unknown })
+  const onProgress = (done: number, total: number) => progress.show(`${formatBytes(done)} of about ${formatBytes(total)}`)
+  const info = await backUpNode(await loadNetwork(config), node, isPiped ? process.stdout : file, {
+    withKeys,
+    onProgress,
+  }).finally(progress.clear)
+  if (json === true) return output.json({ event: 'backed-up', file, ...info })
+  const { bytes, notIncluded: unknown } = info
   const lines = [
     `backed up ${describe(info)}`,
     `${isPiped ? 'the archive' : file} has ${formatBytes(bytes)}${info.role === 'peer' ? ", including the peer's private data" : ''}`,
@@ -63,62 +53,27 @@ export async function backup({ config, node, output: file, withKeys, json }: Bac
 
 /** `heddle restore`. */
 export async function restore(file: string, { config, node, check, json }: RestoreOptions, output: Output): Promise<void> {
-  const input = file === STANDARD_STREAM ? process.stdin : createReadStream(file, { highWaterMark: 1 << 20 })
+  const [input, source] = file === STANDARD_STREAM ? [process.stdin, 'the input'] : [file, file]
   const progress = progressLine()
-  try {
-    const source = file === STANDARD_STREAM ? 'the input' : file
-    const { info, files } = await openArchive(input, source, (done) => progress.show(`${formatBytes(done)} read`))
-    if (node !== undefined && node !== info.node)
-      throw new BackupError('BACKUP_FOREIGN', `the backup is of ${info.node}, not of ${node}`, { node: info.node })
-    if (check === true) {
-      for await (const { content } of files) for await (const _ of content);
-      progress.clear()
-      if (json === true) return output.json({ event: 'checked', ...info })
-      return output.print(
-        `${source} is an intact backup of ${describe(info)}\nit contains ${info.hasKeys ? 'PRIVATE KEYS' : 'no keys'}\n`,
-      )
-    }
-    const report = await restoreNode(await loadNetwork(config), info, files)
-    progress.clear()
-    if (json === true) return output.json({ event: 'restored', ...info, ...report })
-    const lines = [
-      `restored ${describe(info)}`,
-      report.restoredKeys ? "the node's keys were restored too" : 'no keys were written',
-      ...(report.hasRemoteState ? [`its state is in a server, so first run \`heddle node rebuild --node ${info.node}\``] : []),
-      info.role === 'peer'
-        ? 'when the peer starts, it replays these blocks and then fetches the later ones'
-        : 'when the orderer starts, it catches up with the other nodes before it orders again; they must be running',
-    ]
-    output.print(`${lines.join('\n')}\n`)
-  } finally {
-    progress.clear()
-    input.destroy()
+  const options = { node, onProgress: (done: number) => progress.show(`${formatBytes(done)} read`) }
+  if (check === true) {
+    const info = await checkBackup(input, options).finally(progress.clear)
+    if (json === true) return output.json({ event: 'checked', ...info })
+    return output.print(
+      `${source} is an intact backup of ${describe(info)}\nit contains ${info.hasKeys ? 'PRIVATE KEYS' : 'no keys'}\n`,
+    )
   }
-}
-
-function refuseExisting(file: string): void {
-  if (!existsSync(file)) return
-  const message = `${file} exists, and a backup never replaces a file; choose another name`
-  throw new BackupError('BACKUP_NOT_POSSIBLE', message, { file })
-}
-
-/** Gives the file its name only when it is complete and on stable storage. Only its owner can read it. */
-async function writeDurably(file: string, write: (to: Writable) => Promise<void>): Promise<void> {
-  // In a shared folder, another user could put a file or a link at a predictable name.
-  const partial = `${file}.${randomUUID()}.partial`
-  try {
-    await write(createWriteStream(partial, { flags: 'wx', mode: 0o600, flush: true }))
-    // Unlike a rename, a hard link cannot replace a file that appeared meanwhile. Some file systems have no hard links.
-    await link(partial, file).catch(() => {
-      refuseExisting(file)
-      return rename(partial, file)
-    })
-  } finally {
-    await rm(partial, { force: true })
-  }
-  if (process.platform === 'win32') return
-  await using folder = await open(dirname(file), 'r')
-  await folder.sync()
+  const info = await restoreNode(await loadNetwork(config), input, options).finally(progress.clear)
+  if (json === true) return output.json({ event: 'restored', ...info })
+  const lines = [
+    `restored ${describe(info)}`,
+    info.restoredKeys ? "the node's keys were restored too" : 'no keys were written',
+    ...(info.hasRemoteState ? [`its state is in a server, so first run \`heddle node rebuild --node ${info.node}\``] : []),
+    info.role === 'peer'
+      ? 'when the peer starts, it replays these blocks and then fetches the later ones'
+      : 'when the orderer starts, it catches up with the other nodes before it orders again; they must be running',
+  ]
+  output.print(`${lines.join('\n')}\n`)
 }
 
 function describe({ node, network, createdAt, channels }: BackupInfo): string {

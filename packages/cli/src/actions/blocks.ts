@@ -1,3 +1,4 @@
+import { type Block } from '@heddle/api/ledger'
 import {
   BlockMetadataIndex,
   DecodeError,
@@ -7,7 +8,7 @@ import {
   SerializedIdentity,
   SignatureHeader,
 } from '@heddle/api/model'
-import { type Block, validationCodeName } from '@heddle/sdk'
+import { validationCodeName } from '@heddle/sdk'
 import { CommandError } from '../errors.ts'
 import { blockAt } from '../network/chain.ts'
 import { withCommandErrors } from '../network/client.ts'

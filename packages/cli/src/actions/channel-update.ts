@@ -1,39 +1,33 @@
-import { ConfigSignature, ConfigUpdate } from '@heddle/api/model'
-import type { NetworkConfig, Signer } from '@heddle/sdk'
-import { loadConfigFile, systemRandom } from '@heddle/sdk'
-import type { SignedUpdate } from '@heddle/sdk/host'
+import { readFile } from 'node:fs/promises'
+import process from 'node:process'
+import { text as readText } from 'node:stream/consumers'
+import { systemRandom } from '@heddle/api/utilities'
+import type { NetworkConfig } from '@heddle/sdk'
+import { loadConfigFile } from '@heddle/sdk'
+import type { Edits, Inspected } from '@heddle/sdk/cli'
 import {
-  checkConfigEdit,
-  computeConfigUpdate,
-  describeMissing,
-  findUpdate,
-  forced,
-  isForced,
-  maintenanceRemedy,
-  previewConfigUpdate,
-  readChannelConfig,
-  signUpdate,
-  submitUpdate,
-  updateEnvelope,
-} from '@heddle/sdk/host'
-import { configDocument } from '@heddle/sdk/inspect'
-import type { SignatureSummary } from '../channel/administrators.ts'
-import { administrators, mspIdOf, ordererIdentities, signedText } from '../channel/administrators.ts'
-import { configDiff, exactYaml } from '../channel/config-diff.ts'
-import { confirm } from '../channel/confirm.ts'
-import type { Edits, Inspected } from '../channel/edited-config.ts'
-import { countEdits, editedConfig, isInspected, readDocument, signaturesIn } from '../channel/edited-config.ts'
-import type { KnownChannel } from '../channel/known-channel.ts'
-import { lastKnownChannel, liveChannel } from '../channel/known-channel.ts'
-import { joinNewMembers, newMembers } from '../channel/new-members.ts'
-import { nextSteps } from '../channel/next-steps.ts'
-import { reviewUpdate, writesOf } from '../channel/review.ts'
-import { warningsOf } from '../channel/warnings.ts'
+  countEdits,
+  draftUpdate,
+  isInspected,
+  mspIdOf,
+  parseUpdateFile,
+  reviewUpdate,
+  signedUpdateIn,
+  updateFileText,
+} from '@heddle/sdk/cli'
+import { describeMissing, maintenanceRemedy, readChannelConfig, signUpdate } from '@heddle/sdk/host'
+import { confirm } from '../confirm.ts'
 import { CommandError } from '../errors.ts'
+import type { SignatureSummary } from '../network/administrators.ts'
+import { administrators, signedText } from '../network/administrators.ts'
 import { withNodeLists } from '../network/chain.ts'
-import { withCommandErrors } from '../network/client.ts'
+import { asCommandError, withCommandErrors } from '../network/client.ts'
 import { grpcConnection, toCommandError } from '../network/grpc-connection.ts'
 import { printJoined } from '../network/join-running.ts'
+import type { KnownChannel } from '../network/known-channel.ts'
+import { lastKnownChannel, liveChannel } from '../network/known-channel.ts'
+import { joinNewMembers, newMembers } from '../network/new-members.ts'
+import { nextSteps } from '../network/next-steps.ts'
 import type { ChainOptions } from '../network/open-chain.ts'
 import { isInMaintenance } from '../network/peer-status.ts'
 import type { Output } from '../output.ts'
@@ -42,6 +36,8 @@ import { progressLine } from '../progress.ts'
 import { writeOutput } from '../write-output.ts'
 
 export interface UpdateOptions extends ChainOptions, Edits {
+  readonly file?: string
+  readonly add?: readonly string[]
   readonly signedBy?: string
   readonly output?: string
   readonly dryRun?: true
@@ -51,11 +47,15 @@ export interface UpdateOptions extends ChainOptions, Edits {
 }
 
 /**
- * Computes and signs a config update, and then either writes it for the next organization or submits it and waits for its block. The
- * changes are always derived from the bytes that are signed, and shown against what this organization itself knows of the ledger.
+ * Computes and signs a config update, and then either writes it for the next organization or submits it and waits for its block.
  */
 export function update(given: UpdateOptions, output: Output): Promise<void> {
   return withCommandErrors(async () => {
+    if (given.file === undefined && countEdits(given) === 0)
+      throw new CommandError(
+        'COMMAND_BAD_ARGUMENT',
+        'specify a change: --file FILE, --set path=value, --add BUNDLE or NAME, --remove NAME, --recertify NAME, --capability NAME, --block-signers, or --crl, --authority or --addresses ORGANIZATION',
+      )
     const document = given.file === undefined ? undefined : await readDocument(given.file)
     const file = isInspected(document) ? document : undefined
     const channel = given.channel ?? file?.channel
@@ -66,7 +66,19 @@ export function update(given: UpdateOptions, output: Output): Promise<void> {
     if (known.chain === undefined && !(await hasBase(known, file!)))
       return signWithoutBase(network, known, file!, options, output)
     await editAndSign(network, known, options, output)
+  }).catch(asCommandError)
+}
+
+/**
+ * Reads a YAML file, or standard input for `-`.
+ *
+ * @throws CommandError
+ */
+async function readDocument(file: string): Promise<unknown> {
+  const text = await (file === '-' ? readText(process.stdin) : readFile(file, 'utf8')).catch((cause: Error) => {
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `--file ${file}: ${cause.message}`, { file }, { cause })
   })
+  return parseUpdateFile(text, file)
 }
 
 async function hasBase({ newest, configAt }: KnownChannel, { block, sequence }: Inspected): Promise<boolean> {
@@ -83,45 +95,25 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
     output.log(
       `channel ${channel} is in maintenance mode, so ${chain.node} may have an old configuration; use --organization with an orderer organization, or ${maintenanceRemedy(channel)}`,
     )
-  const edited = await editedConfig(channel, config, options, known.configAt, current)
-  const computed = computeConfigUpdate(channel, edited.base, edited.config)
-  const update = ConfigUpdate.encode(isToBeForced(options, channel) ? forced(computed) : computed)
   using connection = chain && grpcConnection(chain)
-  if (connection !== undefined && edited.base !== config) {
-    const blockNumber = await findUpdate(connection, readChannelConfig(channel, edited.base, provider), update)
-    if (blockNumber !== undefined) {
-      if (options.json === true) return output.json({ event: 'updated', channel, blockNumber, wasApplied: true })
-      return output.print(`channel ${channel} already has this update, since block ${blockNumber}\n`)
-    }
+  const signers = () => administrators(network, provider, config, options.signedBy)
+  const draft = await draftUpdate({ network, provider, current, configAt: known.configAt, connection, signers }, options)
+  if ('appliedIn' in draft) {
+    if (options.json === true) return output.json({ event: 'updated', channel, blockNumber: draft.appliedIn, wasApplied: true })
+    return output.print(`channel ${channel} already has this update, since block ${draft.appliedIn}\n`)
   }
-  // A file may be older than the configuration. This fails only if something that its update reads has changed.
-  const { next: updated } = await previewConfigUpdate(current, update, [], provider)
-  const changes = configDiff(config, updated)
-  if (options.json !== true) output.print(`${changes.join('\n')}\n`)
-  checkConfigEdit(channel, config, updated, provider, await ordererIdentities(network, current))
-  const next = readChannelConfig(channel, updated, provider, current)
-  const warnings = warningsOf(update, [current, next])
-  if (options.json !== true) for (const warning of warnings) output.print(`${warning}\n`)
-  const diff = [...changes, ...warnings]
-  const signers = await administrators(network, provider, config, options.signedBy)
-  const signed = await signUpdate({ update, signatures: edited.signatures }, signers, systemRandom())
-  const { signedBy, missing } = await previewConfigUpdate(current, update, signed.signatures, provider)
+  const { diff, next, signedBy, missing } = draft
+  if (options.json !== true) output.print(`${diff.join('\n')}\n`)
   const summary = { channel, diff, signedBy, ...(chain === undefined ? { missing: undefined, unverified } : { missing }) }
-  if (options.dryRun === true || options.output !== undefined) {
-    const base = { channel, block: edited.baseBlock ?? block, sequence: Number(edited.base.sequence) }
-    return report({ ...base, config: configDocument(edited.config) }, signed, summary, options, output)
-  }
+  if (options.dryRun === true || options.output !== undefined) return report(draft.fileText(block), summary, options, output)
   if (missing.length > 0)
     throw new CommandError('COMMAND_SIGNATURES_MISSING', `nothing was sent: ${describeMissing(missing)}`, { signedBy, missing })
   await confirm(options, `change channel ${channel}, signed by ${signedBy.join(', ')}?`)
-  // Only orderer organizations may submit during maintenance.
-  const isOfOrderers = ({ mspId }: Signer): boolean => current.organizations.orderer.some((each) => each.mspId === mspId)
-  const submitter = (isPeerCutOff || current.ordering.maintenance ? signers.find(isOfOrderers) : undefined) ?? signers[0]!
-  const envelope = await updateEnvelope(signed, submitter, connection!)
   const progress = progressLine()
   progress.show('waiting for the config block')
   const isBlockWithheld = isPeerCutOff || (next.ordering.maintenance && chain!.peer !== undefined)
-  const blockNumber = await submitUpdate(connection!, current, envelope, isBlockWithheld)
+  const blockNumber = await draft
+    .submit(isPeerCutOff, isBlockWithheld)
     .catch((error: unknown) => Promise.reject(toCommandError(error)))
     .finally(() => progress.clear())
   if (isBlockWithheld) {
@@ -135,7 +127,7 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
     output.log(`${what}: ${error.message}`)
     return []
   }
-  const added = newMembers(network, config, updated)
+  const added = newMembers(network, config, next.config)
   const joined = await joinNewMembers(chain!, options.config, added).catch(logFailure('the new peers were not joined'))
   if (options.json === true) output.json({ event: 'updated', blockNumber, ...summary, joined })
   else {
@@ -144,15 +136,6 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
   }
   const steps = nextSteps(chain!, options, current, next)
   for (const step of await steps.catch(logFailure('the next steps are not known'))) output.log(step)
-}
-
-/** The signatures in a file cover whether its update is forced, so the first signer decides. */
-function isToBeForced({ force, document }: UpdateOptions, channel: string): boolean {
-  if (!isInspected(document) || document.update === undefined) return force === true
-  const wasForced = isForced(ConfigUpdate.decode(signedUpdateIn(document, channel).update))
-  if (force && !wasForced)
-    throw new CommandError('COMMAND_BAD_ARGUMENT', 'the file was signed without --force; write it again with that option')
-  return wasForced
 }
 
 /** Signs the update in a file whose base this machine lacks. The file's `config` cannot be checked, so it is ignored. */
@@ -173,31 +156,11 @@ async function signWithoutBase(
   if (options.json !== true) output.print(text)
   const signedBy = [...new Set(signed.signatures.map(mspIdOf))].map(printable)
   const summary = { channel, diff: text.trimEnd().split('\n'), signedBy, missing: undefined, unverified }
-  await report(file, signed, summary, options, output)
-}
-
-/** @throws CommandError COMMAND_BAD_CHANNEL_CONFIG */
-function signedUpdateIn(file: Inspected, channel: string): SignedUpdate {
-  const signatures = signaturesIn(file)
-  try {
-    const update = Buffer.from(file.update!, 'base64')
-    // Decoding everything now reports a damaged file as such.
-    writesOf(update)
-    if (ConfigUpdate.decode(update).channelId === channel) return { update, signatures }
-  } catch (cause) {
-    throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', "the file's update is damaged", {}, { cause })
-  }
-  throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', `the file's update is not for channel ${channel}`, { channel })
+  await report(updateFileText(file, signed), summary, options, output)
 }
 
 /** Ends a dry run, or writes the file for the next organization. */
-async function report(
-  change: Inspected,
-  { update, signatures }: SignedUpdate,
-  summary: SignatureSummary,
-  options: UpdateOptions,
-  output: Output,
-): Promise<void> {
+async function report(text: string, summary: SignatureSummary, options: UpdateOptions, output: Output): Promise<void> {
   const { dryRun, output: file, json } = options
   const fields = { ...summary, missing: summary.missing ?? null }
   if (dryRun === true)
@@ -206,9 +169,7 @@ async function report(
       : output.print(signedText('the update would be', summary))
   // A file may come from another organization, and a signature cannot be withdrawn.
   if (options.file !== undefined) await confirm(options, 'sign this update?')
-  const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
-  const signed = { ...change, signatures: signatures.map((each) => base64(ConfigSignature.encode(each))), update: base64(update) }
-  await writeOutput(file!, exactYaml(signed), true)
+  await writeOutput(file!, text, true)
   if (json === true) output.json({ event: 'signed', file, ...fields })
   else output.print(signedText(`${file} is`, summary))
 }

@@ -1,21 +1,32 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { type MigrateOptions, type NetworkConfig, startNetwork, systemRandom } from '@heddle/sdk'
+import { systemRandom } from '@heddle/api/utilities'
+import { type NetworkConfig, startNetwork } from '@heddle/sdk'
+import {
+  type ChannelUpdates,
+  migrationFileText,
+  parseMigrationFile,
+  type ReviewedStep,
+  reviewSteps,
+  signersOf,
+} from '@heddle/sdk/cli'
 import { describeMissing, missingInAny, readChannelConfig, signUpdate } from '@heddle/sdk/host'
 import type { MigrationPlan } from '@heddle/sdk/types'
-import type { SignatureSummary } from '../channel/administrators.ts'
-import { administrators, signedText } from '../channel/administrators.ts'
-import { confirm } from '../channel/confirm.ts'
-import { lastKnownChannel } from '../channel/known-channel.ts'
-import { type ChannelUpdates, readMigrationFile, signersOf, writeMigrationFile } from '../channel/migration-file.ts'
-import { type ReviewedStep, reviewSteps } from '../channel/review.ts'
+import { type MigrateOptions } from '@heddle/sdk/types'
+import { confirm } from '../confirm.ts'
 import { CommandError } from '../errors.ts'
+import type { SignatureSummary } from '../network/administrators.ts'
+import { administrators, signedText } from '../network/administrators.ts'
+import { asCommandError } from '../network/client.ts'
 import type { Migrate } from '../network/control-socket.ts'
 import { runningMigrations } from '../network/control-socket.ts'
 import { setUpEngine } from '../network/engine.ts'
 import { openIdentityOf } from '../network/identity.ts'
+import { lastKnownChannel } from '../network/known-channel.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
+import { readInput } from '../read-input.ts'
+import { writeOutput } from '../write-output.ts'
 
 export interface MigrateCommandOptions {
   readonly config: string
@@ -166,6 +177,12 @@ async function addSignatures(config: NetworkConfig, options: MigrateCommandOptio
   await save(options.output!, signed, { missing, ...(unverified.size > 0 && { unverified: [...unverified] }) }, options, output)
 }
 
+function readMigrationFile(file: string): Promise<readonly ChannelUpdates[]> {
+  return readInput(file)
+    .then((bytes) => parseMigrationFile(String(bytes), file))
+    .catch(asCommandError)
+}
+
 async function save(
   file: string,
   channels: readonly ChannelUpdates[],
@@ -173,7 +190,7 @@ async function save(
   { json }: MigrateCommandOptions,
   output: Output,
 ): Promise<void> {
-  await writeMigrationFile(file, channels)
+  await writeOutput(file, migrationFileText(channels), true)
   const signedBy = signersOf(channels)
   if (json === true) output.json({ event: 'signed', file, signedBy, ...summary, missing: summary.missing ?? null })
   else output.print(signedText(`${file} is`, { signedBy, ...summary }))

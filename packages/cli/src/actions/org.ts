@@ -2,7 +2,8 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import process from 'node:process'
-import { adoptMspFolder, exportBundle, loadConfigFile, parseBundle, prepareNetwork } from '@heddle/sdk'
+import { loadConfigFile, prepareNetwork } from '@heddle/sdk'
+import { adoptMspFolder, exportBundle, parseBundle } from '@heddle/sdk/admin'
 import {
   createFileAtomic,
   isLoopbackAddress,

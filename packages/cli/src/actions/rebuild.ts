@@ -1,4 +1,4 @@
-import { rebuildState } from '@heddle/sdk/host'
+import { rebuildState } from '@heddle/sdk/admin'
 import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
 import { progressLine } from '../progress.ts'

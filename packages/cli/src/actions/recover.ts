@@ -1,5 +1,5 @@
-import { type RecoveryPlan, recoverChannel } from '@heddle/sdk/host'
-import { confirm } from '../channel/confirm.ts'
+import { type RecoveryPlan, recoverChannel } from '@heddle/sdk/admin'
+import { confirm } from '../confirm.ts'
 import { CommandError } from '../errors.ts'
 import { MAX_LISTED_TRANSACTIONS } from '../limits.ts'
 import { loadNetwork } from '../network/load-network.ts'

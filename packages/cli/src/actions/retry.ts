@@ -1,4 +1,4 @@
-import { retryFatalBlock } from '@heddle/sdk/host'
+import { retryFatalBlock } from '@heddle/sdk/admin'
 import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
 

@@ -1,7 +1,6 @@
 import process from 'node:process'
-import type { ChannelStatus } from '@heddle/sdk'
 import { blockSignerProblems, commandStep, consenterStep, describeAdvice, whileStopped } from '@heddle/sdk/host'
-import type { Advice, AssessedNode, ChannelFinding, RemedyStep } from '@heddle/sdk/types'
+import type { Advice, AssessedNode, ChannelFinding, ChannelStatus, RemedyStep } from '@heddle/sdk/types'
 import { CONFIG } from '../commands/options.ts'
 import { Exit } from '../exit.ts'
 import type { ClientOptions } from '../network/client.ts'

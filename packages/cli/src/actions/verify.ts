@@ -1,6 +1,6 @@
 import process from 'node:process'
-import { HeddleError, verifyFolder } from '@heddle/sdk'
-import { verifyPeer } from '@heddle/sdk/host'
+import { HeddleError } from '@heddle/sdk'
+import { verifyFolder, verifyPeer } from '@heddle/sdk/admin'
 import type { VerifyFolderOptions } from '@heddle/sdk/types'
 import { VerificationFailed } from '../errors.ts'
 import { Exit } from '../exit.ts'

@@ -1,5 +1,5 @@
 import { ApplicationPolicy, DecodeError } from '@heddle/api/model'
-import { PolicyError, signaturePolicyToString } from '@heddle/sdk'
+import { PolicyError, signaturePolicyToString } from '@heddle/sdk/admin'
 import type { DefinitionParameters } from '@heddle/sdk/host'
 import { describeChange } from '@heddle/sdk/host'
 import type { SettingChange } from '@heddle/sdk/types'

@@ -1,7 +1,6 @@
 // Recognizes, by their content, the files that other commands leave in a project and that do not belong in its package.
 import { constants, gunzipSync } from 'node:zlib'
-import { hasPrivateKey } from '@heddle/sdk/host'
-import { isBackup } from '../backup/archive.ts'
+import { hasPrivateKey, isBackup } from '@heddle/sdk/host'
 
 /** The start of a peer's file of private data. */
 const PRIVATE_DATA = 'HDLPRIVD\0'

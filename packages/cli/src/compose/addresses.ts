@@ -3,7 +3,8 @@
 
 import { isIP } from 'node:net'
 import type { NetworkConfig } from '@heddle/sdk'
-import { formatAddress, isLoopbackAddress, isWildcardAddress, type Listener, parseAddress } from '@heddle/sdk/host'
+import { formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/sdk/host'
+import { type Listener } from '@heddle/sdk/types'
 import { CommandError } from '../errors.ts'
 import { isPlugin, type Project } from './project.ts'
 

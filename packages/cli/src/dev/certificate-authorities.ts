@@ -1,6 +1,7 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
+import { type Plugin } from '@heddle/api'
 import type { AuthorityHost, AuthorityServer } from '@heddle/api/certificate-authority'
-import { definePlugin, type Plugin } from '@heddle/sdk'
+import { definePlugin } from '@heddle/sdk'
 import { CommandError } from '../errors.ts'
 import { HOST, PORT_HINT, type TestOrganization } from './test-network.ts'
 

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Capabilities, type Config, OrdererAddresses } from '@heddle/api/model'
-import { type ChannelConfig, configEdits, type Network } from '@heddle/sdk'
+import { type ChannelConfig, type Network } from '@heddle/sdk'
+import { configEdits } from '@heddle/sdk/admin'
 import { formatAddress, tlsAuthoritiesOf } from '@heddle/sdk/host'
 import type { Address } from '@heddle/sdk/types'
 

@@ -1,7 +1,7 @@
 import { existsSync, globSync } from 'node:fs'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { takeLock } from '@heddle/sdk/host'
+import { takeLock } from '@heddle/storage'
 import { CommandError } from '../errors.ts'
 
 /** What a network leaves in its folder. Nothing else is touched, because the folder may be the user's own, such as a clone of Fabric's samples. */

@@ -1,4 +1,4 @@
-import type { OrganizationDefinition } from '@heddle/sdk'
+import type { OrganizationDefinition } from '@heddle/sdk/types'
 
 /** The default listen address. The CAs never listen on another, because their secrets are public. */
 export const HOST = '127.0.0.1'

@@ -1,4 +1,5 @@
-import { formatTrace, HeddleError, type Overrides, Tokens } from '@heddle/sdk'
+import { HeddleError, type Overrides, Tokens } from '@heddle/sdk'
+import { formatTrace } from '@heddle/sdk/host'
 import type { StepErrorData } from '@heddle/sdk/types'
 import { printable } from '../output.ts'
 

@@ -1,6 +1,7 @@
 import type { IdentityProvider } from '@heddle/api'
+import type { Block } from '@heddle/api/ledger'
 import { Config, ConfigEnvelope, HeaderType } from '@heddle/api/model'
-import type { Block, ChannelConfig, NetworkConfig } from '@heddle/sdk'
+import type { ChannelConfig, NetworkConfig } from '@heddle/sdk'
 import { hasAllLists, lastConfigOf, listsIn, readChannelConfig, withEarlierLists, withListsFromChain } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { BLOCK_TIMEOUT_MS } from '../limits.ts'

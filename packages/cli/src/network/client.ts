@@ -1,4 +1,5 @@
 import type { IdentityProvider } from '@heddle/api'
+import { type Signer } from '@heddle/api/identity'
 import { ProposalResponse, SignedProposal } from '@heddle/api/model'
 import {
   CommitError,
@@ -15,8 +16,8 @@ import {
 } from '@heddle/client'
 import { detailsOf, exactCodeOf, GrpcChannel, grpcGateway } from '@heddle/client/host'
 import { Status } from '@heddle/client/protocol'
-import { loadConfigFile, type NetworkConfig, type Signer } from '@heddle/sdk'
-import { certificateIn, mspFolderOf, peerOf, signerIn, tlsRootIn } from '@heddle/sdk/host'
+import { loadConfigFile, type NetworkConfig } from '@heddle/sdk'
+import { mspFolderOf, peerOf, signerIn, tlsRootIn } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { EVALUATE_TIMEOUT_MS, MAX_BLOCK_BYTES, NODE_REQUEST_TIMEOUT_MS } from '../limits.ts'
 import { openIdentityOf } from './identity.ts'
@@ -183,22 +184,12 @@ export async function signerOf(
   return signerIn(provider, mspFolderOf(folder, kind, name, 'user', user), mspId, user).catch(asCommandError)
 }
 
-/**
- * Reads a node's certificate.
- *
- * @throws CommandError COMMAND_NO_IDENTITY
- */
-export async function certificateOf(
-  folder: string,
-  kind: 'peer' | 'orderer',
-  organization: string,
-  node: string,
-): Promise<Buffer> {
-  const { certificate } = await certificateIn(mspFolderOf(folder, kind, organization, kind, node), node).catch(asCommandError)
-  return Buffer.from(certificate)
-}
-
-function asCommandError(cause: unknown): never {
+/** Throws the command's form of an error about the user's input, or else the error itself. */
+export function asCommandError(cause: unknown): never {
+  const { code, data, message: text } = cause as HeddleError
+  if (code === 'NETWORK_BAD_ARGUMENT')
+    throw new CommandError('COMMAND_BAD_ARGUMENT', 'option' in data ? `--${text}` : text, data, { cause })
+  if (code === 'CONFIG_UPDATE_MALFORMED') throw new CommandError('COMMAND_BAD_CHANNEL_CONFIG', text, data, { cause })
   if (!(cause instanceof ConnectError)) throw cause
   // The message of a bad argument starts with the name of the option.
   const message = cause.code === 'CONNECT_BAD_ARGUMENT' ? `--${cause.message}` : cause.message

@@ -11,9 +11,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import process from 'node:process'
 import { createInterface } from 'node:readline'
-import type { MigrateOptions } from '@heddle/sdk'
 import { DataFolder, decodeError, encodeError, writeFileAtomic } from '@heddle/sdk/host'
-import type { MigrationResult } from '@heddle/sdk/types'
+import type { MigrateOptions, MigrationResult } from '@heddle/sdk/types'
 import { CommandError } from '../errors.ts'
 
 /** Runs the migration of one channel. */

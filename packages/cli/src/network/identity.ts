@@ -1,5 +1,5 @@
-import { loadConfigFile } from '@heddle/sdk'
-import { type IdentitySource, type OpenIdentity, openIdentity } from '@heddle/sdk/host'
+import { loadConfigFile, openIdentity } from '@heddle/sdk'
+import { type IdentitySource, type OpenIdentity } from '@heddle/sdk/types'
 import { orBundled } from './load-network.ts'
 
 /** Opens the identity plugin of a network, or the one that `identityOption` has found. */

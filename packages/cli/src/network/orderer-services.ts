@@ -1,8 +1,7 @@
 // Where the orderers of a channel serve clients.
 
 import type { ChannelConfig, NetworkConfig } from '@heddle/sdk'
-import { parseAddress, reachableAddress, type UserTls } from '@heddle/sdk/host'
-import { mspOf } from '../channel/channel-members.ts'
+import { mspOf, parseAddress, reachableAddress, type UserTls } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import type { OrdererService } from './broadcast-call.ts'
 import { tlsRootOf } from './client.ts'

@@ -1,6 +1,6 @@
+import type { Block } from '@heddle/api/ledger'
 import { BlockchainInfo, ChannelQueryResponse } from '@heddle/api/model'
 import { EventsError } from '@heddle/client'
-import type { Block } from '@heddle/sdk'
 import type { ChannelNode } from '@heddle/sdk/types'
 import { CommandError } from '../errors.ts'
 import { type Chain, deliverError } from './chain.ts'

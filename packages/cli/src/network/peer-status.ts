@@ -1,4 +1,4 @@
-import type { ChannelStatus } from '@heddle/sdk'
+import type { ChannelStatus } from '@heddle/sdk/types'
 import { STATUS_TIMEOUT_MS } from '../limits.ts'
 import type { NetworkClient } from './client.ts'
 

@@ -1,8 +1,9 @@
 // How `heddle status` gets the view of one node, although the node that it would ask first may hang.
 
 import { Config } from '@heddle/api/model'
-import { type ChannelConfig, type ChannelStatus, loadConfigFile, type NetworkConfig } from '@heddle/sdk'
+import { type ChannelConfig, loadConfigFile, type NetworkConfig } from '@heddle/sdk'
 import { describeOrderers, hasUsers, isWildcardAddress, readChannelConfig } from '@heddle/sdk/host'
+import { type ChannelStatus } from '@heddle/sdk/types'
 import { CommandError } from '../errors.ts'
 import { MAX_STATUS_PEERS, STATUS_FIRST_ANSWER_TIMEOUT_MS, STATUS_TIMEOUT_MS } from '../limits.ts'
 import { withPeerLists } from './chain.ts'

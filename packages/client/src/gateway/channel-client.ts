@@ -1,6 +1,6 @@
 import { KVRWSet } from '@heddle/api/internal/model/messages/kv-rwset'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { ChaincodeEvent } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { Contract } from './contract.ts'

@@ -1,7 +1,7 @@
 import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 
 /** What the calls of all steps have. */
 export interface StepCall {

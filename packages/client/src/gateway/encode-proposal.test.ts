@@ -1,3 +1,4 @@
+import { utf8Bytes } from '@heddle/api/ledger'
 import {
   ChaincodeHeaderExtension,
   ChaincodeInvocationSpec,
@@ -8,7 +9,6 @@ import {
   HeaderType,
   Proposal,
   SignatureHeader,
-  utf8Bytes,
 } from '@heddle/api/model'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'

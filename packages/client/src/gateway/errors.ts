@@ -1,6 +1,6 @@
 import { errorFamily } from '@heddle/api/internal/model/errors'
 import type { Trace } from '@heddle/api/internal/model/trace'
-import type { ErrorData } from '@heddle/api/model'
+import type { ErrorData } from '@heddle/api/utilities'
 import type { Conflict } from './connection.ts'
 
 /** The error of one node that rejected or failed a request, as listed in `data.details` of the errors below. */

@@ -1,4 +1,5 @@
-import { ProcessedTransaction, TxValidationCode } from '@heddle/api/model'
+import { TxValidationCode } from '@heddle/api/ledger'
+import { ProcessedTransaction } from '@heddle/api/model'
 import { expect, it } from 'vitest'
 import type { GatewayConnection, ProposalCall } from './connection.ts'
 import { createGateway } from './gateway.ts'

@@ -1,4 +1,4 @@
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { type Logger, silentLogger } from '@heddle/api/utilities'
 import { type ChannelHost, definePlugin, type OrderingService } from '@heddle/consensus-kit'
 import { createNetwork, type Network } from '@heddle/sdk'

@@ -1,9 +1,9 @@
 import { ManualClock } from '@heddle/api/internal/environment/clock'
+import { EnvelopeView } from '@heddle/api/ledger'
 import {
   ChaincodeAction,
   ChaincodeActionPayload,
   Envelope,
-  EnvelopeView,
   Payload,
   ProposalResponsePayload,
   Transaction,

@@ -1,5 +1,5 @@
 import type { OrderingLoad } from '@heddle/api/internal/ports/ordering-service'
-import type { EnvelopeView } from '@heddle/api/model'
+import type { EnvelopeView } from '@heddle/api/ledger'
 import type { Clock, OptionsSchema, Timer } from '@heddle/api/utilities'
 import { microtask } from '@heddle/api/utilities'
 import { BatchTarget } from './batch-target.ts'

@@ -1,6 +1,6 @@
 // The lower half of `orderingFromLeader`, for a protocol that has its own formats for batches and messages.
 
-import type { EnvelopeView } from '@heddle/api/model'
+import type { EnvelopeView } from '@heddle/api/ledger'
 import type { ChannelHost, ConfigSubmission, Decided, Decision, Tip } from '@heddle/api/ordering-service'
 import type { Timers } from '@heddle/api/utilities'
 import type { BlockFollower } from './block-follower.ts'

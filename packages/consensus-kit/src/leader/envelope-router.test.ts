@@ -1,5 +1,5 @@
 import { Timers } from '@heddle/api/internal/concurrency/timers'
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import type { ChannelHost } from '@heddle/api/ordering-service'
 import { manualClock, seededRandom } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'

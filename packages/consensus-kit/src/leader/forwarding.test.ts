@@ -1,4 +1,4 @@
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { seededRandom } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
 import { ForwardReceiver, type Origin } from './forward-receiver.ts'

@@ -1,7 +1,7 @@
 import { HeddleError } from '@heddle/api'
 import { MAX_QUEUED_CONFIG_UPDATES } from '@heddle/api/internal/ordering/limits'
 import { forwardedWeight } from '@heddle/api/internal/ordering/submission'
-import type { EnvelopeView } from '@heddle/api/model'
+import type { EnvelopeView } from '@heddle/api/ledger'
 import type { BlockCutter, ChannelHost, ConfigSubmission, Submission } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Clock } from '@heddle/api/utilities'

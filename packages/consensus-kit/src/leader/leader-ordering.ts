@@ -1,7 +1,7 @@
 import type { OrderingService } from '@heddle/api'
 import { handled } from '@heddle/api/internal/concurrency/handled'
 import { Timers } from '@heddle/api/internal/concurrency/timers'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { ChannelHost, ConfigSubmission, Decided, Decision, Ordered, Submission, Tip } from '@heddle/api/ordering-service'
 import type { Clock } from '@heddle/api/utilities'
 import { BlockFollower } from './block-follower.ts'

@@ -1,5 +1,5 @@
 import { envelopeBytes } from '@heddle/api/internal/ordering/submission'
-import type { EnvelopeView } from '@heddle/api/model'
+import type { EnvelopeView } from '@heddle/api/ledger'
 import type { Ordered, Submission } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import { type InFlightHandle, InFlightMap, InFlightSet } from '@heddle/api/utilities'

@@ -7,7 +7,7 @@ import {
   LOG_APPEND_WARN_AFTER_MS,
 } from '@heddle/api/internal/ordering/limits'
 import type { OrderedLog, Position } from '@heddle/api/internal/ports/ordered-log'
-import type { Cost } from '@heddle/api/model'
+import type { Cost } from '@heddle/api/ledger'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Clock, Logger } from '@heddle/api/utilities'
 import { backoffDelay, messageOf, microtask, sleep } from '@heddle/api/utilities'

@@ -1,4 +1,4 @@
-import type { Cost, EnvelopeView } from '@heddle/api/model'
+import type { Cost, EnvelopeView } from '@heddle/api/ledger'
 import type { Ordered, Submission } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { InFlightMap } from '@heddle/api/utilities'

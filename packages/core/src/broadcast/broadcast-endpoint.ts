@@ -1,5 +1,5 @@
 import type { HeddleError } from '@heddle/api'
-import type { EnvelopeView } from '@heddle/api/model'
+import type { EnvelopeView } from '@heddle/api/ledger'
 import type { Ordered, OrderingConfig } from '@heddle/api/ordering-service'
 
 /** An orderer that accepts envelopes for a channel. */

@@ -1,6 +1,6 @@
 import type { HeddleError } from '@heddle/api'
 import { bftQuorum } from '@heddle/api/internal/channel/consenters'
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { OrderError } from '@heddle/api/ordering-service'
 import { TransportError } from '@heddle/api/transport'
 import { manualClock } from '@heddle/api/utilities'

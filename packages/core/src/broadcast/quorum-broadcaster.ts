@@ -1,5 +1,5 @@
 import { HeddleError } from '@heddle/api'
-import type { EnvelopeView } from '@heddle/api/model'
+import type { EnvelopeView } from '@heddle/api/ledger'
 import type { Ordered } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Clock, Timer } from '@heddle/api/utilities'

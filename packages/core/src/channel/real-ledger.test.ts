@@ -1,5 +1,6 @@
 import { extractConfigUpdate } from '@heddle/api/internal/channel/config-envelope'
 import { readEtcdraftMetadata } from '@heddle/api/internal/channel/consensus-metadata'
+import { EnvelopeView } from '@heddle/api/ledger'
 import type { ConfigGroup } from '@heddle/api/model'
 import {
   BlockMetadataIndex,
@@ -8,7 +9,6 @@ import {
   ConfigUpdate,
   ConfigUpdateEnvelope,
   Envelope,
-  EnvelopeView,
   ImplicitMetaPolicy,
   Metadata,
   PolicyType,

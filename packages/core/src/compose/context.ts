@@ -1,6 +1,6 @@
 import type { PluginContext } from '@heddle/api'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Environment, LocalNodes } from '@heddle/api/utilities'
 import type { NetworkConfig } from '../config/definition.ts'
 import type { NodeScope } from './container.ts'

@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 
 /** A channel that is known in this process, and the configured nodes on it. `NetworkDirectory` adds those that its config lists. */
 export interface ChannelRecord {

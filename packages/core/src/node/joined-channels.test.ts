@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { expect, it } from 'vitest'
 import { JoinedChannels } from './joined-channels.ts'

@@ -1,6 +1,6 @@
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import type { Disk } from '@heddle/api/utilities'
 
 const FOLDER = 'joined'

@@ -1,4 +1,4 @@
-import { Block, TxValidationCode } from '@heddle/api/model'
+import { Block, TxValidationCode } from '@heddle/api/ledger'
 import { expect, it } from 'vitest'
 import { checkJoinBlock } from './open-chain.ts'
 

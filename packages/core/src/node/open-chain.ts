@@ -1,6 +1,7 @@
 import type { BlockStore } from '@heddle/api/block-store'
-import type { Block } from '@heddle/api/model'
-import { BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { TxValidationCode } from '@heddle/api/ledger'
+import { BlockMetadataIndex } from '@heddle/api/model'
 import { ConsortiumError } from './consortium-errors.ts'
 import { NodeError } from './errors.ts'
 

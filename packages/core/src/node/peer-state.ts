@@ -1,4 +1,5 @@
 import type { Signer } from '@heddle/api/identity'
+import { utf8Bytes } from '@heddle/api/ledger'
 import {
   AliveMessage,
   bool,
@@ -14,7 +15,6 @@ import {
   sha256,
   string,
   uint64,
-  utf8Bytes,
 } from '@heddle/api/model'
 
 /** The state that a peer reports on a channel for endorsement planning. Clients receive it as signed Fabric gossip messages. */

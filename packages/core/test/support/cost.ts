@@ -1,5 +1,5 @@
 import { payloadCost } from '@heddle/api/internal/model/transaction-cost'
-import type { Cost } from '@heddle/api/model'
+import type { Cost } from '@heddle/api/ledger'
 
 /** Returns the cost of a transaction that adds `units` to its block, and the certificates of its endorsers if they are new there. */
 export function costOfUnits(units: number, endorsers: readonly Uint8Array[] = []): Cost {

@@ -1,4 +1,4 @@
-import type { ChannelStatus } from '@heddle/sdk'
+import type { ChannelStatus } from '@heddle/sdk/types'
 import { Alert, Code, Text } from '@mantine/core'
 
 /** What is wrong with a channel, and what to do about it. It shows nothing for a channel without findings or caveats. */

@@ -1,6 +1,6 @@
 import type { ChannelView } from '@heddle/rest'
-import type { ChannelStatus } from '@heddle/sdk'
 import type { BlockSummary } from '@heddle/sdk/inspect'
+import type { ChannelStatus } from '@heddle/sdk/types'
 import { SimpleGrid, Skeleton } from '@mantine/core'
 import { lazy, Suspense } from 'react'
 import type { Activity } from '../../src/activity.ts'

@@ -4,8 +4,8 @@
 import { constants, existsSync } from 'node:fs'
 import { chmod, copyFile, mkdtemp, readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { Block } from '@heddle/api/ledger'
 import {
-  Block,
   CollectionPvtReadWriteSet,
   decoded,
   embed,

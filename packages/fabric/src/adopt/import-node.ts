@@ -4,9 +4,10 @@ import { existsSync, readdirSync } from 'node:fs'
 import { mkdir, rm } from 'node:fs/promises'
 import { join, relative, resolve } from 'node:path'
 import { connect } from 'node:tls'
-import { type HeddleError, SerializedIdentity, sha256Hex } from '@heddle/api/model'
+import { type HeddleError } from '@heddle/api'
+import { SerializedIdentity, sha256Hex } from '@heddle/api/model'
 import { serverNameOf } from '@heddle/api/utilities'
-import { builtin } from '@heddle/sdk'
+import { builtin, openIdentity } from '@heddle/sdk'
 import {
   type CheckedChain,
   checkChain,
@@ -21,7 +22,6 @@ import {
   keyFingerprint,
   type LedgerNode,
   nodesOf,
-  openIdentity,
   parseAddress,
   parseChaincodePackage,
   privateKeyFingerprint,

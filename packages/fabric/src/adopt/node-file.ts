@@ -1,11 +1,10 @@
 import { existsSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { type ChannelConfig, loadConfigFile, type NetworkConfig, prepareNetwork } from '@heddle/sdk'
 import {
   commonNameOf,
-  type FabricChannelConfig,
   keyFingerprint,
   memberPath,
   organizationPath,
@@ -15,6 +14,7 @@ import {
   writeFileAtomic,
   writeMspFolder,
 } from '@heddle/sdk/host'
+import { type FabricChannelConfig } from '@heddle/sdk/types'
 import { Document, parseDocument } from 'yaml'
 import { AdoptionError } from '../errors.ts'
 import { type AdoptedCredentials, writeCredentials } from './credentials.ts'

@@ -1,4 +1,5 @@
-import { Status as FabricStatus, HeddleError } from '@heddle/api/model'
+import { HeddleError } from '@heddle/api'
+import { Status as FabricStatus } from '@heddle/api/model'
 import {
   type Bridge,
   type BridgeHost,

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
+import { type Signer } from '@heddle/api/identity'
+import { Block } from '@heddle/api/ledger'
 import {
-  Block,
   BroadcastResponse,
   bytes,
   embed,
@@ -19,11 +20,12 @@ import {
   TxPvtReadWriteSet,
   uint64,
 } from '@heddle/api/model'
+import { OrderError } from '@heddle/api/ordering-service'
 import { TransportError } from '@heddle/api/transport'
 import { messageOf } from '@heddle/api/utilities'
 import { Status } from '@heddle/client/protocol'
 import type { PrivateWriteSet } from '@heddle/core'
-import { ChaincodeError, OrderError, type Signer } from '@heddle/sdk'
+import { ChaincodeError } from '@heddle/sdk'
 import { type ForeignNode, type PeerState, signedEnvelope, type WriteSetDigest } from '@heddle/sdk/host'
 import type { GrpcStatus } from '../grpc/status.ts'
 import type { NodeConnection } from './connections.ts'

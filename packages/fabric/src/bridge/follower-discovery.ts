@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { Endorsement, type HeddleError, SerializedIdentity, SignedProposal, transactionId } from '@heddle/api/model'
+import { type HeddleError } from '@heddle/api'
+import { Endorsement, SerializedIdentity, SignedProposal, transactionId } from '@heddle/api/model'
 import { Status } from '@heddle/client/protocol'
 import { type BridgeHost, encodeProposal, formatAddress, type LedgerNode, nodesOf, type SharedChannel } from '@heddle/sdk/host'
 import { type Connections, type Target, targetOf } from './connections.ts'

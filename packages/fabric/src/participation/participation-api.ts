@@ -1,5 +1,7 @@
 import type { IncomingMessage } from 'node:http'
-import { Block, ChannelHeader, EnvelopeView, HeaderType, HeddleError, Payload } from '@heddle/api/model'
+import { HeddleError } from '@heddle/api'
+import { Block, EnvelopeView } from '@heddle/api/ledger'
+import { ChannelHeader, HeaderType, Payload } from '@heddle/api/model'
 import type { Orderer } from '@heddle/sdk'
 import { fileOf } from './form.ts'
 import { HttpError, type HttpResponse } from './http-response.ts'

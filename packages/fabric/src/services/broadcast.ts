@@ -1,11 +1,5 @@
-import {
-  BroadcastResponse,
-  DecodeError,
-  EnvelopeView,
-  Status as FabricStatus,
-  SerializedIdentity,
-  sha256Hex,
-} from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { BroadcastResponse, DecodeError, Status as FabricStatus, SerializedIdentity, sha256Hex } from '@heddle/api/model'
 import { HeddleError } from '@heddle/sdk'
 import type { OrdererApi } from '@heddle/sdk/host'
 import type { Methods, StreamCall, StreamReceiver } from '../grpc/method.ts'

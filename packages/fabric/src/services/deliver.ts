@@ -1,10 +1,9 @@
 import type { Identity } from '@heddle/api/identity'
+import { type Block, EnvelopeView, TxValidationCode } from '@heddle/api/ledger'
 import {
-  type Block,
   BlockMetadataIndex,
   DecodeError,
   DeliverResponse,
-  EnvelopeView,
   Status as FabricStatus,
   FilteredBlock,
   HeaderType,
@@ -13,7 +12,6 @@ import {
   sha256,
   Transaction,
   TxPvtReadWriteSet,
-  TxValidationCode,
   varint,
 } from '@heddle/api/model'
 import type { BlockWriteSet } from '@heddle/core'

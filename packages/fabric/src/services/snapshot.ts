@@ -1,6 +1,7 @@
 import { QueryPendingSnapshotsResponse, SignedSnapshotRequest, SnapshotRequest } from '@heddle/api/model'
 import { Status } from '@heddle/client/protocol'
-import { HeddleError, SnapshotError } from '@heddle/sdk'
+import { HeddleError } from '@heddle/sdk'
+import { SnapshotError } from '@heddle/sdk/admin'
 import type { PeerApi, SnapshotAdministration } from '@heddle/sdk/host'
 import type { Method, Methods } from '../grpc/method.ts'
 import { GrpcStatus } from '../grpc/status.ts'

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
-import { NetworkError, systemClock, systemRandom } from '@heddle/sdk'
+import { systemRandom } from '@heddle/api/utilities'
+import { NetworkError, systemClock } from '@heddle/sdk'
 import { openTlsAuthority, type TlsAuthority } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
 import { CertificateFiles } from './certificate-files.ts'

@@ -1,4 +1,4 @@
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { type Logger, manualClock, seededRandom, silentLogger, sleep } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { GossipError } from '../errors.ts'

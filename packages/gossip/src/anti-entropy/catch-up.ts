@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { type Clock, HeddleError, type Logger, type Random, type Timer } from '@heddle/api/utilities'
 import { CATCH_UP_STALL_MS, MAX_BUFFERED_LARGE_BYTES, STUCK_WARNING_MS, VERIFY_AHEAD_BLOCKS } from '../limits/limits.ts'
 import type { Chain } from '../relay/chain.ts'

@@ -1,4 +1,4 @@
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { manualClock } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
 import type { FrameStream } from '../network.ts'

@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { type Clock, FairPool, type Tenant } from '@heddle/api/utilities'
 import { GossipError } from '../errors.ts'
 import { MIN_PULL_BYTES } from '../limits/limits.ts'

@@ -1,4 +1,4 @@
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import type { Disk } from '@heddle/api/utilities'
 import { GOSSIP_FOLDER } from '../folder.ts'
 

@@ -1,5 +1,5 @@
 import { DeliverClient, type PeerChannelHost } from '@heddle/api/dissemination'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { BoundedMap, type Logger, type Random } from '@heddle/api/utilities'
 import { CatchUp } from '../anti-entropy/catch-up.ts'
 import type { Pull } from '../anti-entropy/pull-plan.ts'

@@ -1,5 +1,5 @@
 import type { BlockVerdict, VerificationResult, VerifyBlockOptions } from '@heddle/api/dissemination'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { silentLogger } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { Chain, type ChainHost, type OfferResult } from './chain.ts'

@@ -1,5 +1,5 @@
 import type { BlockReceiver, CommittedBlocks, DeliverSink, VerificationResult } from '@heddle/api/dissemination'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { BoundedMap, type Logger, Mutex } from '@heddle/api/utilities'
 import { CACHED_HEADER_HASHES } from '../limits/limits.ts'
 import { sizeOf } from '../wire/received-block.ts'

@@ -1,4 +1,4 @@
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { expect, it } from 'vitest'
 import { MessageReader } from './message-reader.ts'
 import { blockMessage } from './relay.ts'

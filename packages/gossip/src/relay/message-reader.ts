@@ -1,4 +1,5 @@
-import { type Block, sha256 } from '@heddle/api/model'
+import { type Block } from '@heddle/api/ledger'
+import { sha256 } from '@heddle/api/model'
 import { TopicMessage } from '../wire/messages.ts'
 import { decodeBlock } from '../wire/received-block.ts'
 

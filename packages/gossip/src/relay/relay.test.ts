@@ -1,4 +1,4 @@
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { manualClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { MAX_WAITING_ANNOUNCEMENTS } from '../limits/limits.ts'

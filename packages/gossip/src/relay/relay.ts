@@ -1,4 +1,4 @@
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import type { Clock } from '@heddle/api/utilities'
 import type { ClaimVerdict } from '../election/leadership.ts'
 import { MAX_CLAIM_MESSAGE_BYTES } from '../limits/limits.ts'

@@ -1,4 +1,5 @@
-import { Block, defaultDecodeLimits } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { defaultDecodeLimits } from '@heddle/api/model'
 import { MIN_BYTES_PER_ELEMENT, SPARE_BLOCK_ELEMENTS, SPARE_BUFFER_BYTES } from '../limits/limits.ts'
 
 /**

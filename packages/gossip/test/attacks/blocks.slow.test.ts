@@ -1,4 +1,4 @@
-import { Block } from '@heddle/sdk'
+import { Block } from '@heddle/api/ledger'
 import { afterEach, expect, it } from 'vitest'
 import { PULL_PROTOCOL } from '../../src/anti-entropy/pull-protocol.ts'
 import { blockMessage } from '../../src/relay/relay.ts'

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net'
 import { domainToASCII } from 'node:url'
-import { utf8Bytes } from '@heddle/api/model'
+import { utf8Bytes } from '@heddle/api/ledger'
 import { CertificationRequest, CertificationRequestInfo } from '@peculiar/asn1-csr'
 import { OctetString } from '@peculiar/asn1-schema'
 import {

@@ -1,5 +1,6 @@
 import { splitRevocationLists } from '@heddle/api/internal/model/revocation-lists'
-import { FabricMSPConfig, MSPConfig, utf8Bytes } from '@heddle/api/model'
+import { utf8Bytes } from '@heddle/api/ledger'
+import { FabricMSPConfig, MSPConfig } from '@heddle/api/model'
 import { CaError } from './errors.ts'
 
 /** The organizational units that identify the four roles. No identity can have a role whose unit is omitted. */

@@ -1,4 +1,4 @@
-import { PrunedError } from '@heddle/sdk'
+import { PrunedError } from '@heddle/api/block-store'
 import type { InspectedLedger, TransactionSummary } from '@heddle/sdk/inspect'
 import type { FastifyInstance } from 'fastify'
 import type { CallerOf } from '../caller.ts'

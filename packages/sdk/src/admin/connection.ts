@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Clock, Random } from '@heddle/api/utilities'
 import type { BroadcastEndpoint } from '@heddle/core/internal/broadcast/broadcast-endpoint'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'

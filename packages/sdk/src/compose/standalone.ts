@@ -3,7 +3,7 @@
 import type { StateDB } from '@heddle/api'
 import { Retrier, RetrierToken } from '@heddle/api/internal/concurrency/retrier'
 import type { HistoryStore } from '@heddle/api/internal/ports/history'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { OrderError } from '@heddle/api/ordering-service'
 import { scaledToMemory } from '@heddle/api/utilities'
 import { Tokens } from '@heddle/core'

@@ -4,7 +4,7 @@
 // `@heddle/sdk/inspect`: readable views of a ledger for explorers and other tools, with the reasons why transactions failed.
 
 export type { RuleView } from '@heddle/api/internal/channel/policy-failure'
-export { privateNamespace } from '@heddle/api/model'
+export { privateNamespace } from '@heddle/api/ledger'
 export { commitError } from '@heddle/client/internal/gateway/commit'
 export { describeSignaturePolicy } from '@heddle/core/internal/channel/policy/policy-text'
 export { checkAccess, validMember } from '@heddle/core/internal/flow/endorse/access-control'

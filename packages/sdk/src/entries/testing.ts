@@ -1,7 +1,7 @@
 // The declarations use Node's types, which TypeScript 6 and later do not load by default.
 /// <reference types="node" preserve="true" />
 
-// `@heddle/sdk/testing`: what conformance suites and simulators build nodes from. It has no stability guarantee.
+// `@heddle/sdk/testing` is internal. It has what the testkit's conformance suites and simulators build nodes from.
 
 export { setConsensusMetadata } from '@heddle/api/internal/channel/consensus-metadata'
 export { pemBlock } from '@heddle/api/internal/model/pem'
@@ -16,7 +16,7 @@ export { QuorumBroadcaster } from '@heddle/core/internal/broadcast/quorum-broadc
 export { verifyBlockAfter } from '@heddle/core/internal/channel/block/block-acceptance'
 export type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 export { channelConfigFrom, channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
-export type { BatchLimits, GenesisDefinition } from '@heddle/core/internal/channel/genesis/definition'
+export type { BatchLimits } from '@heddle/core/internal/channel/genesis/definition'
 export { genesisBlock } from '@heddle/core/internal/channel/genesis/genesis-block'
 export { computeConfigUpdate } from '@heddle/core/internal/channel/update/compute-update'
 export { applyConfigUpdate } from '@heddle/core/internal/channel/update/config-transaction'
@@ -41,7 +41,8 @@ export { createSignaturePool } from '@heddle/identity-x509/internal/signature-po
 export { BlockFileStore } from '@heddle/storage/internal/block-store/block-file-store'
 export type { BlockIndex, IndexEntry } from '@heddle/storage/internal/block-store/block-index'
 export { fileDisk } from '@heddle/storage/internal/disk/file-disk'
-export { type MemoryDisk, memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
+export type { MemoryDisk } from '@heddle/storage/internal/disk/memory-disk'
+export { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
 export { MemoryHistory } from '@heddle/storage/internal/history/memory-history'
 export { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 export { openOrdererChannel, openPeerChannel } from '../compose/standalone.ts'

@@ -4,14 +4,17 @@
 // `@heddle/sdk/types`: the other types that the signatures of `@heddle/sdk` mention. The compiler usually infers them.
 
 export type { PluginFactory } from '@heddle/api'
+export type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 export type { Trace, TracedCall } from '@heddle/api/internal/model/trace'
 export type { HistoryEntry, HistoryOptions } from '@heddle/api/internal/ports/history'
 export type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
-export type { ErrorData } from '@heddle/api/model'
+export type { Token } from '@heddle/api/internal/ports/tokens'
 export type { CommitEvent } from '@heddle/api/service'
+export type { ErrorData } from '@heddle/api/utilities'
 export type {
   HistoryQueryIterator,
   KeyChange,
+  KeyValue,
   PageResult,
   QueryIterator,
   QueryPromise,
@@ -25,7 +28,18 @@ export type {
   PrivateDataWrite,
 } from '@heddle/client/internal/gateway/channel-client'
 export type { Checkpoint } from '@heddle/client/internal/gateway/checkpointer'
-export type { BlockWithWriteSets, Conflict, EventPosition, GatewayConnection } from '@heddle/client/internal/gateway/connection'
+export type {
+  BlockWithWriteSets,
+  CommitOutcome,
+  Conflict,
+  EventPosition,
+  EventsCall,
+  GatewayConnection,
+  PreparedTransaction,
+  ProposalCall,
+  StatusCall,
+  SubmitCall,
+} from '@heddle/client/internal/gateway/connection'
 export type { CommitErrorData, EndorseStage, ErrorDetail, StepErrorData } from '@heddle/client/internal/gateway/errors'
 export type { KnownName } from '@heddle/client/internal/gateway/names'
 export type { CallArguments, StepTimeouts, UserIdentity } from '@heddle/client/internal/gateway/options'
@@ -38,6 +52,7 @@ export type {
   ListingOrganization,
   OrdererOrganization,
 } from '@heddle/core/internal/channel/config/channel-config'
+export type { NodeLists } from '@heddle/core/internal/channel/config/listed-nodes'
 export type {
   ApplicationOrganizationDefinition,
   BatchLimits,
@@ -55,27 +70,44 @@ export type {
 } from '@heddle/core/internal/compose/container'
 export type { LoadedPlugin } from '@heddle/core/internal/compose/plugins/load-plugin'
 export type { ChaincodeValue } from '@heddle/core/internal/config/chaincode-value'
+export type { CollectionDefinition } from '@heddle/core/internal/config/collections'
 export type {
   Address,
+  AuthorityConfig,
+  BatchConfig,
   BatchDefinition,
+  ChaincodeConfig,
   ChaincodeMode,
+  ChaincodeServerConfig,
   ChaincodeServerDefinition,
+  ChannelDefinition,
+  ChannelMembers,
+  Listener,
   ListenerDefinition,
   LogLevelName,
+  NodeAddressConfig,
   NodeDefinition,
+  OrdererDefinition,
+  OrdererOrganizationConfig,
   OrderingChoice,
   OrderingDefinition,
+  OrganizationConfig,
+  OrganizationDefinition,
   PeerServiceConfig,
   PeerServiceDefinition,
   PluginChoice,
   PluginReference,
   PluginWithOptions,
+  ServiceConfig,
   ServiceDefinition,
   StorageDefinition,
 } from '@heddle/core/internal/config/definition'
+export type { FabricChannelConfig } from '@heddle/core/internal/config/fabric-channel'
+export type { CollectionRecord } from '@heddle/core/internal/flow/commit/collection-history'
 export type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
 export type { RecoveryStatus } from '@heddle/core/internal/flow/order/recovery/channel-recovery'
-export type { SnapshotInfo } from '@heddle/core/internal/flow/snapshot/format'
+export type { SnapshotInfo, StateEntry } from '@heddle/core/internal/flow/snapshot/format'
+export type { SnapshotReader, SnapshotSource } from '@heddle/core/internal/flow/snapshot/snapshot-reader'
 export type { ParticipationInfo } from '@heddle/core/internal/node/orderer/participation'
 export type { DeliverOptions } from '@heddle/core/internal/node/peer/dissemination/deliver-dissemination'
 export type { HotKey, KeyView } from '@heddle/core/internal/node/peer/holds/hot-key'
@@ -96,6 +128,7 @@ export type {
   ChaincodeStatus,
   ChannelFinding,
   ChannelNode,
+  ChannelStatus,
   FindingKind,
   MspChange,
   NodeDetails,
@@ -109,12 +142,27 @@ export type { MspDefinition, NodeOus } from '@heddle/identity-x509/internal/ca/m
 export type { BlockFilesOptions } from '@heddle/storage/files'
 export type { LevelStateOptions } from '@heddle/storage/level'
 export type { SettingChange } from '../admin/chaincode/upgrade.ts'
-export type { MigrationEnd, MigrationPlan, MigrationResult, MigrationStep, MigrationUpdate } from '../admin/migration/types.ts'
+export type {
+  MigrateOptions,
+  MigrationEnd,
+  MigrationPlan,
+  MigrationResult,
+  MigrationStep,
+  MigrationUpdate,
+} from '../admin/migration/types.ts'
+export type { IdentitySource, OpenIdentity } from '../compose/plugins/open-identity.ts'
 export type { ConfigOrigin } from '../config/resolve-config.ts'
 export type { InspectedLedger } from '../inspect/inspected-ledger.ts'
 export type { ReplayDifference } from '../inspect/replay/differences.ts'
 export type { ReplayResult } from '../inspect/replay/replay-transaction.ts'
 export type { MissingSignatures } from '../inspect/update-preview.ts'
+export type { BackupOptions, RestoreOptions } from '../ledger-tools/backup/backup.ts'
+export type { BackedUpChannel } from '../ledger-tools/backup/contents.ts'
+export type { RecoverOptions } from '../ledger-tools/backup/recover-channel.ts'
+export type { RestoreReport } from '../ledger-tools/backup/restore-node.ts'
+export type { SetAside } from '../ledger-tools/backup/set-aside.ts'
+export type { RebuildProgress, RebuiltChannel } from '../ledger-tools/rebuild/rebuild-channel.ts'
+export type { RebuildOptions, RebuildReport } from '../ledger-tools/rebuild/rebuild-state.ts'
 export type { ExportSnapshotOptions } from '../ledger-tools/verify/export-snapshot.ts'
 export type { Difference, DifferenceKind } from '../ledger-tools/verify/report.ts'
 export type { StoredState } from '../ledger-tools/verify/stored-state.ts'
@@ -129,7 +177,7 @@ export type { UpdateOptions, UpdateResult } from '../network/handles/channel-han
 export type { NodeStatus, OrdererStatus, PeerStatus } from '../network/handles/node-handles.ts'
 export type { ReplayOptions } from '../network/handles/replay.ts'
 export type { AddPeerOptions } from '../network/hosting/node-launcher.ts'
-export type { NetworkSnapshot } from '../network/network.ts'
+export type { NetworkSnapshot, NetworkStatus } from '../network/network.ts'
 export type { PrometheusMetrics } from '../observability/metrics.ts'
 export type { LogOptions } from '../observability/pino-logger.ts'
 export type { BundleNode, OrganizationBundle } from '../pki/bundle.ts'

@@ -1,11 +1,11 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { utf8Bytes } from '@heddle/api/ledger'
 import {
   BlockMetadataIndex,
   ChaincodeInvocationSpec,
   ChaincodeProposalPayload,
   CommitChaincodeDefinitionArgs,
   LifecycleStateData,
-  utf8Bytes,
 } from '@heddle/api/model'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { plainProvider } from '../../../core/test/support/channel/plain-identity.fixture.ts'

@@ -1,6 +1,6 @@
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import { isConflict } from '@heddle/api/internal/model/validation-code'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Height } from '@heddle/api/state-db'
 import { BoundedMap } from '@heddle/api/utilities'
 import { listState } from '@heddle/core/internal/flow/endorse/state-pages'

@@ -1,6 +1,6 @@
 import type { Identity, IdentityProvider } from '@heddle/api'
 import { isVerdict } from '@heddle/api/internal/model/errors'
-import type { ActionView } from '@heddle/api/model'
+import type { ActionView } from '@heddle/api/ledger'
 import type { Height } from '@heddle/api/state-db'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import { type Policy, RejectPolicy } from '@heddle/core/internal/channel/policy/policy'

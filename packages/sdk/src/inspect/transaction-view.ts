@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isVerdict } from '@heddle/api/internal/model/errors'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
-import type { ActionView, Block, EnvelopeView, NsRwSet } from '@heddle/api/model'
+import type { ActionView, Block, EnvelopeView, NsRwSet } from '@heddle/api/ledger'
 import { ConfigEnvelope, DecodeError, decoded, HeaderType, type KVMetadataEntry, KVMetadataWrite } from '@heddle/api/model'
 import type { Height } from '@heddle/api/state-db'
 import { signaturePolicyToString } from '@heddle/core/internal/channel/policy/policy-text'

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { isConfigBlock } from '@heddle/core/internal/channel/block/block-acceptance'
 import { lastConfigOf } from '@heddle/core/internal/channel/block/block-metadata'
 import { checkChannelName } from '@heddle/core/internal/channel/config/names'

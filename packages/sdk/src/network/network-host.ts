@@ -35,7 +35,7 @@ export function hostOf(network: { readonly [HOST]: NetworkHost }): NetworkHost {
 /** What the CLI and Fabric's gRPC services need of a network, beyond what applications do. */
 export class NetworkHost {
   constructor(
-    private readonly components: NetworkComponents,
+    readonly components: NetworkComponents,
     private readonly services: NetworkServices,
   ) {}
 

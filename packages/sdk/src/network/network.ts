@@ -1,7 +1,7 @@
 import type { AuthorityEndpoint } from '@heddle/api/certificate-authority'
 import type { SignaturePool } from '@heddle/api/identity'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { ConnectOptions } from '@heddle/client'
 import { identityOf } from '@heddle/client/internal/connect/credentials'
 import { gatewayOptionsOf } from '@heddle/client/internal/connect/options'

@@ -1,6 +1,6 @@
 import type { IdentityProvider } from '@heddle/api'
 import { TAKEOVER_CHECK_TIMEOUT_MS } from '@heddle/api/internal/ordering/limits'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Environment } from '@heddle/api/utilities'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'

@@ -1,7 +1,7 @@
 import { consenterKey } from '@heddle/api/internal/channel/consenters'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { SerializedIdentity } from '@heddle/api/model'
 import type { OrderingConfig } from '@heddle/api/ordering-service'
 import { Mutex } from '@heddle/api/utilities'

@@ -1,5 +1,5 @@
 import type { RegistryEntry } from '@heddle/api/certificate-authority'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Environment } from '@heddle/api/utilities'
 import type { NetworkConfig, OrdererOrganizationConfig, OrganizationConfig } from '@heddle/core/internal/config/definition'
 import type { Member, OrganizationIdentities } from './identities.ts'

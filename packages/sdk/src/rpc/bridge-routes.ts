@@ -1,5 +1,6 @@
 import { costRefusal } from '@heddle/api/internal/ordering/submission'
-import { EnvelopeView, SeekInfo, StaticCollectionConfig, sha256 } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { SeekInfo, StaticCollectionConfig, sha256 } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { RemoteNode, Route, Transport } from '@heddle/api/transport'
 import { TransportError } from '@heddle/api/transport'

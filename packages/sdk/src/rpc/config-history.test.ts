@@ -1,4 +1,4 @@
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import type { Transport } from '@heddle/api/transport'
 import { silentLogger } from '@heddle/api/utilities'
 import { ConfigHistory } from '@heddle/core/internal/channel/config/config-history'

@@ -3,7 +3,8 @@
 
 import type { IdentityProvider } from '@heddle/api'
 import type { Address } from '@heddle/api/internal/model/address'
-import { AnchorPeer, Block, embed, message, requestDecodeLimits, uint64 } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { AnchorPeer, embed, message, requestDecodeLimits, uint64 } from '@heddle/api/model'
 import type { Transport } from '@heddle/api/transport'
 import { checkBlockSignatures, isConfigBlock } from '@heddle/core/internal/channel/block/block-acceptance'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'

@@ -20,21 +20,14 @@ import {
   SignedProposal,
   transactionId,
 } from '@heddle/api/model'
+import { type ClientIdentity } from '@heddle/client'
 import type { Endorser } from '@heddle/core'
 import type { OrderingHost } from '@heddle/core/internal/flow/order/ordering-host'
+import { CertificateAuthority } from '@heddle/identity-x509'
 import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
 import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
-import {
-  CertificateAuthority,
-  type ClientIdentity,
-  createNetwork,
-  type Network,
-  type NetworkOptions,
-  seededRandom,
-  serializeIdentity,
-  systemClock,
-  verifyFolder,
-} from '@heddle/sdk'
+import { createNetwork, type Network, type NetworkOptions, seededRandom, serializeIdentity, systemClock } from '@heddle/sdk'
+import { verifyFolder } from '@heddle/sdk/admin'
 import { expect } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
 import { componentsOf } from '../support/network-components.ts'

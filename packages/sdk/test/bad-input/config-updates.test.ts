@@ -9,9 +9,11 @@ import {
   HeaderType,
   SignatureHeader,
 } from '@heddle/api/model'
+import { OrderError } from '@heddle/api/ordering-service'
 import { computeConfigUpdate } from '@heddle/core/internal/channel/update/compute-update'
 import { signConfigUpdate } from '@heddle/core/internal/channel/update/sign-update'
-import { configEdits, type Network, OrderError } from '@heddle/sdk'
+import { type Network } from '@heddle/sdk'
+import { configEdits } from '@heddle/sdk/admin'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {
   type Actor,

@@ -1,4 +1,4 @@
-import { MAX_BLOCK_COST, MAX_TRANSACTION_COST } from '@heddle/api/model'
+import { MAX_BLOCK_COST, MAX_TRANSACTION_COST } from '@heddle/api/ledger'
 import { OrderingMetrics } from '@heddle/core/internal/flow/order/ordering-metrics'
 import { defineChaincode, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'

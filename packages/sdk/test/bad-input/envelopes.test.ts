@@ -1,9 +1,9 @@
+import { EnvelopeView } from '@heddle/api/ledger'
 import {
   ChaincodeAction,
   ChaincodeActionPayload,
   type ChaincodeEndorsedAction,
   Envelope,
-  EnvelopeView,
   HeaderType,
   KVRWSet,
   Payload,
@@ -14,7 +14,8 @@ import {
   Transaction,
   TxReadWriteSet,
 } from '@heddle/api/model'
-import { type Network, OrderError, TxValidationCode } from '@heddle/sdk'
+import { OrderError } from '@heddle/api/ordering-service'
+import { type Network, TxValidationCode } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import {
   type Actor,

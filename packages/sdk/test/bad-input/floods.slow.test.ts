@@ -1,9 +1,9 @@
 import { finish } from '@heddle/api/internal/model/steps'
+import { EnvelopeView } from '@heddle/api/ledger'
 import {
   ChaincodeAction,
   ChaincodeActionPayload,
   Envelope,
-  EnvelopeView,
   Payload,
   PreparedTransaction,
   ProposalResponsePayload,

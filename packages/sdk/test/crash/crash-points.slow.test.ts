@@ -1,4 +1,5 @@
-import { HeddleError, type Transaction, TxValidationCode } from '@heddle/sdk'
+import { type Transaction } from '@heddle/client'
+import { HeddleError, TxValidationCode } from '@heddle/sdk'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { CHANNEL, type Fault, MachineNetwork, ORDERER, PEERS, type Trap } from './crash-network.fixture.ts'
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { readMark } from '@heddle/api/internal/files/durable-mark'
 import { createNetwork, defineChaincode, resolveConfig } from '@heddle/sdk'
-import { captureNode, restoreNode } from '@heddle/sdk/host'
+import { captureNode, restoreFiles } from '@heddle/sdk/host'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 const PEER = 'peer0.org1'
@@ -113,7 +113,7 @@ it('reports damage to a restored file that the node has not opened yet', async (
   async function* files() {
     for (const { chunks, ...file } of copied) yield { ...file, content: Readable.from(chunks) }
   }
-  await restoreNode(resolveConfig(definition(folder, 'solo'), { from: 'code' }), info, files())
+  await restoreFiles(resolveConfig(definition(folder, 'solo'), { from: 'code' }), info, files())
   await damage(folder, PRIVATE_FILE, DAMAGE['a flipped bit']!)
   await expect(use(folder, 'solo')).rejects.toMatchObject({ code: 'PRIVATE_STORE_CORRUPT' })
 })

@@ -1,4 +1,5 @@
-import { configEdits, createNetwork, definePlugin, type Network } from '@heddle/sdk'
+import { createNetwork, definePlugin, type Network } from '@heddle/sdk'
+import { configEdits } from '@heddle/sdk/admin'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { asset, text } from '../support/network/asset.fixture.ts'

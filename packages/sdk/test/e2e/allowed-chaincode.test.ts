@@ -1,7 +1,8 @@
 import { gzipSync } from 'node:zlib'
 import { InstallChaincodeArgs } from '@heddle/api/model'
+import { silentLogger } from '@heddle/api/utilities'
 import { codeFiles } from '@heddle/core/internal/flow/lifecycle/packages/chaincode-package'
-import { createNetwork, type NetworkOptions, silentLogger } from '@heddle/sdk'
+import { createNetwork, type NetworkOptions } from '@heddle/sdk'
 import { describe, expect, it } from 'vitest'
 import { chaincodePackage, tar } from '../../../core/test/support/lifecycle/packages/package.fixture.ts'
 

@@ -2,14 +2,11 @@ import { listedBlockSigners } from '@heddle/api/internal/channel/edit-block-sign
 import { FabricMSPConfig, MSPConfig, MSPPrincipalClassification, SerializedIdentity } from '@heddle/api/model'
 import { blockSignatures } from '@heddle/core/internal/channel/block/block-acceptance'
 import { acceptsBlocksOf } from '@heddle/core/internal/channel/block/block-signers'
-import { type ChannelConfig, configEdits, createNetwork, type Network } from '@heddle/sdk'
-import {
-  blockSignerProblems,
-  checkConfigEdit,
-  openIdentity,
-  readChannelConfig,
-  withOrderersAsBlockSigners,
-} from '@heddle/sdk/host'
+import { channelConfigFrom } from '@heddle/core/internal/channel/config/load-config'
+import { checkEditedConfig } from '@heddle/core/internal/channel/update/check-lock-out'
+import { type ChannelConfig, createNetwork, type Network, openIdentity } from '@heddle/sdk'
+import { configEdits } from '@heddle/sdk/admin'
+import { blockSignerProblems, readChannelConfig, withOrderersAsBlockSigners } from '@heddle/sdk/host'
 import { expect, it } from 'vitest'
 
 const { provider } = await openIdentity({})
@@ -107,7 +104,9 @@ it.each(['solo', 'raft'])('names the certificates of an MSP without NodeOUs unde
   if (ordering === 'raft') expect(withOrderersAsBlockSigners(readChannelConfig('main', current, provider), [])).toEqual(current)
   const foreign = SerializedIdentity.decode(network.organization('Seller').identity('admin').identity)
   const unusable = configEdits.setBlockSigners(current, [SerializedIdentity.encode({ ...foreign, mspid })])
-  expect(() => checkConfigEdit('main', current, unusable, provider)).toThrow('no one could sign blocks')
+  expect(() => checkEditedConfig(channelConfigFrom('main', current, provider), unusable, provider, [])).toThrow(
+    'no one could sign blocks',
+  )
 })
 
 it('signs under the certificate that the policy names for its key', async () => {

@@ -7,14 +7,8 @@ import {
   QueryChaincodeDefinitionArgs,
   QueryChaincodeDefinitionResult,
 } from '@heddle/api/model'
-import {
-  createNetwork,
-  defineChaincode,
-  KeyEndorsementPolicy,
-  type Network,
-  type NetworkOptions,
-  parseSignaturePolicy,
-} from '@heddle/sdk'
+import { createNetwork, defineChaincode, KeyEndorsementPolicy, type Network, type NetworkOptions } from '@heddle/sdk'
+import { parseSignaturePolicy } from '@heddle/sdk/admin'
 import { afterEach, describe, expect, it } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
 

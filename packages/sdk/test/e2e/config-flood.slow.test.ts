@@ -1,5 +1,6 @@
-import { EnvelopeView } from '@heddle/api/model'
-import { configEdits, createNetwork, defineChaincode } from '@heddle/sdk'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { createNetwork, defineChaincode } from '@heddle/sdk'
+import { configEdits } from '@heddle/sdk/admin'
 import { expect, it } from 'vitest'
 import { updateTo } from '../../../core/test/support/channel/plain-channel.fixture.ts'
 import { componentsOf } from '../support/network-components.ts'

@@ -1,5 +1,6 @@
 import { Contract } from '@heddle/client/internal/gateway/contract'
-import { configEdits, createNetwork, type Network, type NetworkOptions } from '@heddle/sdk'
+import { createNetwork, type Network, type NetworkOptions } from '@heddle/sdk'
+import { configEdits } from '@heddle/sdk/admin'
 import type { UserIdentity } from '@heddle/sdk/types'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'

@@ -2,16 +2,8 @@ import { X509Certificate } from 'node:crypto'
 import { mkdtemp, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import {
-  exportBundle,
-  foundChannel,
-  joinChannel,
-  type Network,
-  type NetworkConfig,
-  prepareNetwork,
-  resolveConfig,
-  systemClock,
-} from '@heddle/sdk'
+import { type Network, type NetworkConfig, prepareNetwork, resolveConfig, systemClock } from '@heddle/sdk'
+import { exportBundle, foundChannel, joinChannel } from '@heddle/sdk/admin'
 import { hostOf } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, expect, it } from 'vitest'

@@ -10,10 +10,10 @@ import {
   injectable,
   type LedgerReader,
   type Overrides,
-  type Token,
   Tokens,
 } from '@heddle/sdk'
 import type { Resolver } from '@heddle/sdk/types'
+import { type Token } from '@heddle/sdk/types'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { delay, injectAll, singleton } from 'tsyringe'
 import { describe, expect, expectTypeOf, it } from 'vitest'

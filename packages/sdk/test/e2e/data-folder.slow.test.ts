@@ -3,16 +3,8 @@ import { mkdir, mkdtemp, rename, rm, rmdir } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ApplicationPolicy, ApproveChaincodeDefinitionForMyOrgArgs } from '@heddle/api/model'
-import {
-  createNetwork,
-  defineChaincode,
-  definePlugin,
-  fileCheckpointer,
-  type Network,
-  type NetworkOptions,
-  parseSignaturePolicy,
-  verifyFolder,
-} from '@heddle/sdk'
+import { createNetwork, defineChaincode, definePlugin, fileCheckpointer, type Network, type NetworkOptions } from '@heddle/sdk'
+import { parseSignaturePolicy, verifyFolder } from '@heddle/sdk/admin'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
 

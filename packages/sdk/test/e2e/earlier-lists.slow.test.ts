@@ -3,8 +3,9 @@ import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { NODE_LISTS } from '@heddle/core/internal/flow/snapshot/format'
-import { configEdits, createNetwork, joinChannel, nodeListEdit, resolveConfig, startNetwork } from '@heddle/sdk'
-import { applicationOrganizationOf, captureNode, restoreNode } from '@heddle/sdk/host'
+import { createNetwork, resolveConfig, startNetwork } from '@heddle/sdk'
+import { configEdits, joinChannel, nodeListEdit } from '@heddle/sdk/admin'
+import { applicationOrganizationOf, captureNode, restoreFiles } from '@heddle/sdk/host'
 import { expect, it } from 'vitest'
 import { editAnchorPeers, editEndpoints } from '../../../core/test/support/channel/fabric-tools.fixture.ts'
 import { CHANNEL, Consortium, eventually, type Member } from '../support/network/consortium.fixture.ts'
@@ -50,7 +51,7 @@ it('a list stays current for nodes that restart, prune, restore or join later, a
   for await (const file of backup.files)
     files.push({ ...file, content: Readable.from(await Readable.from(file.content).toArray()) })
   await rm(join(buyer.config.folder!, 'nodes', 'peer0.buyer'), { recursive: true })
-  await restoreNode(buyer.config, backup.info, Readable.from(files))
+  await restoreFiles(buyer.config, backup.info, Readable.from(files))
   await buyer.start()
   expect(sellersPeers(buyer)).toEqual(['peer1.seller'])
   await seller.start()

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { PreparedTransaction, ProposedTransaction } from '@heddle/api/model'
+import { type ChaincodeEvent } from '@heddle/client'
 import {
-  type ChaincodeEvent,
   type ChaincodeStub,
   createNetwork,
   EndorseError,

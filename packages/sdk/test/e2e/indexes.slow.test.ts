@@ -9,7 +9,8 @@ import {
   InstallChaincodeArgs,
 } from '@heddle/api/model'
 import type { Logger } from '@heddle/api/utilities'
-import { type ChaincodeDefinition, createNetwork, defineChaincode, type Network, silentLogger } from '@heddle/sdk'
+import { silentLogger } from '@heddle/api/utilities'
+import { type ChaincodeDefinition, createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { STATE_CHAINCODE, type StateResponse } from '@heddle/sdk/host'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { chaincodePackage } from '../../../core/test/support/lifecycle/packages/package.fixture.ts'

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork } from '@heddle/sdk'
-import { recoverChannel } from '@heddle/sdk/host'
+import { recoverChannel } from '@heddle/sdk/admin'
 import { expect, it, onTestFinished } from 'vitest'
 
 it('orderers that cannot begin a channel wait for its peers, although they were told that it is new', async () => {

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { type Consenter, type LogChannel, OrderError, type OrderedLogProvider, orderingFromLog } from '@heddle/consensus-kit'
 import { createNetwork, definePlugin, type Network, seededRandom } from '@heddle/sdk'
 import { MemoryLogs } from '@heddle/testkit'

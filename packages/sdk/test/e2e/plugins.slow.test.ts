@@ -79,7 +79,8 @@ describe('a plugin that brings a second copy of the API', () => {
     expect(network.status().ordering).toBe('second-copy-log')
     await asset1(network).submit('put', 'a', '1')
     const second = (await import(join(folder, 'log-ordering.mjs'))) as { OrderError: new (code: string, text: string) => Error }
-    const { HeddleError, OrderError } = await import('@heddle/sdk')
+    const { HeddleError } = await import('@heddle/sdk')
+    const { OrderError } = await import('@heddle/api/ordering-service')
     const error = new second.OrderError('ORDER_UNAVAILABLE', 'of the other copy')
     expect(second.OrderError).not.toBe(OrderError)
     expect(error instanceof HeddleError && error instanceof OrderError).toBe(true)

@@ -1,5 +1,5 @@
 import type { Dissemination, PeerChannelHost } from '@heddle/api/dissemination'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { createNetwork, definePlugin, type Network } from '@heddle/sdk'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'

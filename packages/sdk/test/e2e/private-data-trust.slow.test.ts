@@ -4,26 +4,20 @@ import { randomBytes } from 'node:crypto'
 import { rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
+import { type Signer } from '@heddle/api/identity'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { Config, ConfigUpdate, type FabricMSPConfig } from '@heddle/api/model'
+import { type ClientIdentity } from '@heddle/client'
 import { createGateway } from '@heddle/client/host'
 import { PeerLedger } from '@heddle/core/internal/flow/commit/peer-ledger'
-import {
-  type ClientIdentity,
-  configEdits,
-  createNetwork,
-  defineChaincode,
-  EnvelopeView,
-  joinChannel,
-  type Network,
-  type Signer,
-} from '@heddle/sdk'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
+import { configEdits, joinChannel, rebuildState } from '@heddle/sdk/admin'
 import {
   applicationOrganizationOf,
   captureNode,
   computeConfigUpdate,
   configUpdateEnvelope,
-  rebuildState,
-  restoreNode,
+  restoreFiles,
   signConfigUpdate,
 } from '@heddle/sdk/host'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -356,7 +350,7 @@ describe('what a peer trusts', () => {
             .toArray(),
         })
       await rm(join(folder, 'nodes', node), { recursive: true })
-      await restoreNode(
+      await restoreFiles(
         config,
         info,
         Readable.from(copies.map(({ chunks, ...file }) => ({ ...file, content: Readable.from(chunks) }))),

@@ -1,5 +1,6 @@
 import { type Config, MSPPrincipalClassification } from '@heddle/api/model'
-import { configEdits, createNetwork, type Network } from '@heddle/sdk'
+import { createNetwork, type Network } from '@heddle/sdk'
+import { configEdits } from '@heddle/sdk/admin'
 import { expect, it } from 'vitest'
 
 const LOSES_QUORUM = { code: 'ORDER_CONFIG_REFUSED', data: { reason: 'CONFIG_UPDATE_LOSES_QUORUM' } }

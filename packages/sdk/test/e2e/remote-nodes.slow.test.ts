@@ -2,6 +2,7 @@ import { cp, mkdtemp, readdir, readFile, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { definePlugin } from '@heddle/api/chaincode-runtime'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
 import { type Logger, silentLogger } from '@heddle/api/utilities'
 import { InlineRuntime } from '@heddle/chaincode-node/internal/runtimes/inline/inline-runtime'
@@ -9,7 +10,6 @@ import { connect } from '@heddle/client'
 import {
   createNetwork,
   defineChaincode,
-  EnvelopeView,
   type Network,
   type NetworkOptions,
   prepareNetwork,
@@ -18,7 +18,6 @@ import {
 } from '@heddle/sdk'
 import { hostOf, readMspFolder } from '@heddle/sdk/host'
 import type { UserIdentity } from '@heddle/sdk/types'
-import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
@@ -360,11 +359,10 @@ describe('a network whose nodes have addresses', () => {
 
   it("deploys from a process that runs no node while one organization's peers are down", async () => {
     const nodes = ['orderer0.orderer', 'peer0.org1', 'peer0.org2', 'peer0.org3']
-    const ports = await freePorts(nodes.length)
     const given = await definition({
       organizations: ['Org1', 'Org2', 'Org3'],
       chaincodes: { asset: { chaincode: asset, endorsement: BOTH } },
-      nodes: Object.fromEntries(nodes.map((name, i) => [name, `127.0.0.1:${ports[i]}`])),
+      ...(await freeAddresses(nodes)),
     })
     const config = resolveConfig(given, { from: 'code', base: import.meta.url })
     await prepareNetwork(config)
@@ -441,8 +439,7 @@ describe('a network whose nodes have addresses', () => {
     await expect(client.deploy()).rejects.toMatchObject(refusal)
     expect(await client.channel('main').setBatchTimeout(250)).toMatchObject({ blockNumber: height })
     using chosen = await connect(client, { organization: 'Org2', peer: 'peer0.org1' })
-    for await (const block of chosen.channel('main').blockEvents({ startBlock: height }))
-      return expect(block.number).toBe(height)
+    for await (const block of chosen.channel('main').blockEvents({ startBlock: height })) return expect(block.number).toBe(height)
     expect.unreachable()
   })
 

@@ -1,4 +1,5 @@
-import { EnvelopeView, SignaturePolicyEnvelope } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { SignaturePolicyEnvelope } from '@heddle/api/model'
 import { QUEUED } from '@heddle/core/internal/broadcast/broadcast-endpoint'
 import { defineChaincode, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'

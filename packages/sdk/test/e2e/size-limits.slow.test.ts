@@ -1,7 +1,8 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createNetwork, silentLogger } from '@heddle/sdk'
+import { silentLogger } from '@heddle/api/utilities'
+import { createNetwork } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 
 const MIB = 1024 * 1024

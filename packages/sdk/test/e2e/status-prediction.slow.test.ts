@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { TransportError } from '@heddle/api/transport'
 import {
-  type ChannelStatus,
   createNetwork,
   defineChaincode,
   type Network,
@@ -16,8 +15,9 @@ import {
   systemClock,
   Tokens,
 } from '@heddle/sdk'
-import { recoverChannel } from '@heddle/sdk/host'
+import { recoverChannel } from '@heddle/sdk/admin'
 import type { RemedyStep } from '@heddle/sdk/types'
+import { type ChannelStatus } from '@heddle/sdk/types'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
 import { freeAddresses, startServing } from '../support/network/processes.fixture.ts'

@@ -1,4 +1,5 @@
 import { CommitStatusRequest, PreparedTransaction, SignedCommitStatusRequest } from '@heddle/api/model'
+import { type ManualClock } from '@heddle/api/utilities'
 import type { Consenter } from '@heddle/consensus-kit'
 import {
   CommitStatusError,
@@ -7,7 +8,6 @@ import {
   definePlugin,
   EndorseError,
   EvaluateError,
-  type ManualClock,
   manualClock,
   type Network,
   SubmitError,

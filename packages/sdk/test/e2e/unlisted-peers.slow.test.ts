@@ -2,8 +2,7 @@
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseAddress } from '@heddle/api/internal/model/address'
-import { configEdits, foundChannel, joinChannel } from '@heddle/sdk'
-import { recoverChannel } from '@heddle/sdk/host'
+import { configEdits, foundChannel, joinChannel, recoverChannel } from '@heddle/sdk/admin'
 import { expect, it } from 'vitest'
 import { CHANNEL, Consortium, eventually, type Member } from '../support/network/consortium.fixture.ts'
 

@@ -1,8 +1,8 @@
 import * as hot from '@heddle/api/internal/model/hot-codec'
 import * as proposals from '@heddle/api/internal/model/proposal-codec'
+import { Block, EnvelopeView, type TxRwSet } from '@heddle/api/ledger'
 import type { MessageType } from '@heddle/api/model'
 import {
-  Block,
   BlockMessage,
   ChaincodeAction,
   ChaincodeActionPayload,
@@ -14,7 +14,6 @@ import {
   DecodeError,
   decodeTxRwSet,
   Envelope,
-  EnvelopeView,
   HashedRWSet,
   Header,
   isCanonicalEnvelope,
@@ -26,7 +25,6 @@ import {
   SignatureHeader,
   Transaction,
   TxReadWriteSet,
-  type TxRwSet,
 } from '@heddle/api/model'
 import type { AnyType } from './corpus.ts'
 

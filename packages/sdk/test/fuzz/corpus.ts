@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
+import { Block } from '@heddle/api/ledger'
 import type { MessageType } from '@heddle/api/model'
 import {
-  Block,
   BlockMessage,
   ChaincodeAction,
   ChaincodeActionPayload,

@@ -3,7 +3,7 @@ import type { ChainStart } from '@heddle/api/block-store'
 import { BlockStoreError } from '@heddle/api/block-store'
 import { readFile } from '@heddle/api/internal/files/read-file'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import type { Disk } from '@heddle/api/utilities'
 import { displayPath, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 

@@ -1,6 +1,6 @@
 // Lets a reader fetch one transaction without its block. The checksum of a frame covers the whole block, so each envelope has its own here.
 import { crc32 } from 'node:zlib'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { FRAME_HEADER_BYTES } from './frame.ts'
 import type { BlockLocation, Segment } from './segment.ts'
 

@@ -1,5 +1,5 @@
 import type { TransactionLocation } from '@heddle/api/block-store'
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
 import type { BlockLocation } from './segment.ts'
 

@@ -1,5 +1,5 @@
 import { BlockStoreError } from '@heddle/api/block-store'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Disk, Logger } from '@heddle/api/utilities'
 import { displayPath, repairTail, SEGMENT_HEADER_BYTES, scanFrames } from '@heddle/api/utilities'
 import type { BlockIndex } from './block-index.ts'

@@ -1,6 +1,7 @@
 import { BlockStoreError } from '@heddle/api/block-store'
 import { decodeFrameHeader } from '@heddle/api/internal/files/frame-scanner'
-import { Block, defaultDecodeLimits } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { defaultDecodeLimits } from '@heddle/api/model'
 import type { Disk, Random } from '@heddle/api/utilities'
 import { asBuffer, createSegmentFile, displayPath, openSegmentFile, type SegmentFile } from '@heddle/api/utilities'
 import { BLOCK_FILE_FORMAT, blockFrames, FRAME_HEADER_BYTES } from './frame.ts'

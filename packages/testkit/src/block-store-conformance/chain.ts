@@ -1,4 +1,5 @@
-import { Block, ChannelHeader, Envelope, Payload } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { ChannelHeader, Envelope, Payload } from '@heddle/api/model'
 
 /** Returns a serialized envelope that a block store can index by transaction ID. `content` is its data, or their size. */
 export function sampleEnvelope(txId: string, content: number | Uint8Array = 100): Uint8Array {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { BlockStore, TransactionLocation } from '@heddle/api/block-store'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { type BackendHooks, duringOutage, retrying } from '../backend.ts'
 import { graceOf } from '../faults/grace.ts'
 import { assertCorrectOrFailing, type Reads } from '../faults/io-errors.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { BlockStore, ChainStart } from '@heddle/api/block-store'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { cutWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { longChain, sampleChain } from './chain.ts'

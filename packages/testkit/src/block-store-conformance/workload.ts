@@ -1,5 +1,5 @@
 import type { BlockStore } from '@heddle/api/block-store'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import type { Workload } from '../faults/store-rules.ts'
 import { observed } from '../intercepted.ts'
 import { RandomData } from '../random-data.ts'

@@ -1,5 +1,5 @@
 import type { DeliverEndpoint } from '@heddle/api/dissemination'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 
 /** How an orderer handles one deliver request. */
 export type OrdererBehavior =

@@ -9,7 +9,7 @@ import type {
   VerifyBlockOptions,
 } from '@heddle/api/dissemination'
 import type { Signer } from '@heddle/api/identity'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Environment } from '@heddle/api/utilities'
 import { turn } from '../wait.ts'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Dissemination } from '@heddle/api/dissemination'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import type { Environment } from '@heddle/api/utilities'
 import { longChain } from '../block-store-conformance/chain.ts'
 import { registerSuite, ruleTimeout, type SuiteOptions, type TestApi } from '../test-api.ts'

@@ -1,6 +1,8 @@
 import { createPrivateKey } from 'node:crypto'
 import type { Role } from '@heddle/api/identity'
-import { CertificateAuthority, mspConfig, seededRandom, serializeIdentity } from '@heddle/sdk'
+import { CertificateAuthority } from '@heddle/identity-x509'
+import { seededRandom, serializeIdentity } from '@heddle/sdk'
+import { mspConfig } from '@heddle/sdk/admin'
 import type { IdentitySubject, RefusedIdentity, TestMember, TestOrganization } from './subject.ts'
 
 const DAY_MS = 86_400_000

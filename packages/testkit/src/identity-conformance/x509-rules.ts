@@ -9,7 +9,8 @@ import {
   MSPPrincipalClassification,
   OrganizationUnit,
 } from '@heddle/api/model'
-import { mspConfig, serializeIdentity } from '@heddle/sdk'
+import { serializeIdentity } from '@heddle/sdk'
+import { mspConfig } from '@heddle/sdk/admin'
 import { MAX_COMBINED_PRINCIPAL_DEPTH, MAX_COMBINED_PRINCIPALS, MAX_IDENTITY_BYTES } from '@heddle/sdk/testing'
 import { NotTested, type Rule, type Rules } from '../test-api.ts'
 import { ED25519_CLIENT, ED25519_ISSUER } from './ed25519-vector.ts'

@@ -1,4 +1,5 @@
-import { type Block, type Config, ConfigUpdate } from '@heddle/api/model'
+import { type Block } from '@heddle/api/ledger'
+import { type Config, ConfigUpdate } from '@heddle/api/model'
 import type { Environment, LocalNodes, Plugin } from '@heddle/api/utilities'
 import { noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
 import type { Consenter, Ordered, OrderingConfig, OrderingService } from '@heddle/consensus-kit'

@@ -1,6 +1,6 @@
+import { errorFamily } from '@heddle/api'
 import type { Identity, IdentityProvider, Membership, Role, Signer } from '@heddle/api/identity'
 import {
-  errorFamily,
   FabricMSPConfig,
   MSPConfig,
   MSPPrincipalClassification,

@@ -1,5 +1,6 @@
 import type { Signer } from '@heddle/api/identity'
-import { type Block, ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
+import { type Block } from '@heddle/api/ledger'
+import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
 
 /**
  * Creates an unendorsed envelope that orderers accept. Its content is `text`, padded to `size` bytes.

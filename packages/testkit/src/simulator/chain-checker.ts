@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto'
-import { type Block, BlockMetadataIndex, HeaderType, Metadata } from '@heddle/api/model'
+import { type Block } from '@heddle/api/ledger'
+import { BlockMetadataIndex, HeaderType, Metadata } from '@heddle/api/model'
 import { type ChannelConfig, channelConfigFromBlock } from '@heddle/sdk/testing'
 import { isSignedBy, keyedHashProvider } from '../ordering-conformance/keyed-hash-identity.ts'
 import type { EnvelopeRecord } from './envelope.ts'

@@ -1,4 +1,5 @@
-import { type Config, ConfigEnvelope, ConfigUpdate, Envelope, EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { type Config, ConfigEnvelope, ConfigUpdate, Envelope } from '@heddle/api/model'
 import { HeddleError } from '@heddle/api/utilities'
 import { computeConfigUpdate, configUpdateEnvelope, signConfigUpdate } from '@heddle/sdk/testing'
 import { keyedHashSigner } from '../ordering-conformance/keyed-hash-identity.ts'

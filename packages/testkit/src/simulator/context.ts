@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { ChainChecker } from './chain-checker.ts'
 import type { Plan } from './plan.ts'
 import type { Rng } from './rng.ts'

@@ -1,4 +1,5 @@
-import { type Block, BlockMetadataIndex, HeaderType, TxValidationCode } from '@heddle/api/model'
+import { type Block, TxValidationCode } from '@heddle/api/ledger'
+import { BlockMetadataIndex, HeaderType } from '@heddle/api/model'
 import type { Clients } from './clients.ts'
 import type { SimContext } from './context.ts'
 import { SimPeer } from './sim-peer.ts'

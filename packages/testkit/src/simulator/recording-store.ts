@@ -1,5 +1,5 @@
 import type { BlockStore } from '@heddle/api/block-store'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 
 /** A block store that reports every durable block to a listener before the append resolves. */
 export class RecordingStore implements BlockStore {

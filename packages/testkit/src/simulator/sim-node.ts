@@ -1,6 +1,6 @@
 import { inspect } from 'node:util'
 import type { IdentityProvider, Signer } from '@heddle/api/identity'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Transport } from '@heddle/api/transport'
 import type { Environment, Logger, LogLevel, Plugin } from '@heddle/api/utilities'
 import { noMetrics } from '@heddle/api/utilities'

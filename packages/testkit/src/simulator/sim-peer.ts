@@ -1,5 +1,5 @@
 import type { NodeDirectory } from '@heddle/api/dissemination'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Environment } from '@heddle/api/utilities'
 import { noMetrics, silentLogger } from '@heddle/api/utilities'
 import {

@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { HeddleError } from '@heddle/api/utilities'
 import { consenterMapping } from '@heddle/consensus-kit'
 import { genesisBlock } from '@heddle/sdk/testing'

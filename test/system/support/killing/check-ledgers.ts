@@ -1,7 +1,9 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { type Block, BlockMetadataIndex, Metadata } from '@heddle/api/model'
-import { type Peer, seededRandom, silentLogger } from '@heddle/sdk'
+import { type Block } from '@heddle/api/ledger'
+import { BlockMetadataIndex, Metadata } from '@heddle/api/model'
+import { silentLogger } from '@heddle/api/utilities'
+import { type Peer, seededRandom } from '@heddle/sdk'
 import { BlockFileStore, fileDisk } from '@heddle/sdk/testing'
 import { CHANNEL, nodeFolder, ORDERERS } from './network.ts'
 

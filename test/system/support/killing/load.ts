@@ -1,5 +1,6 @@
 import type { Random } from '@heddle/api/utilities'
-import type { Gateway, Transaction } from '@heddle/sdk'
+import type { Transaction } from '@heddle/client'
+import type { Gateway } from '@heddle/sdk'
 import { CHANNEL } from './network.ts'
 
 const WORKERS = 16

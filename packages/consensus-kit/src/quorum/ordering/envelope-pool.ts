@@ -1,5 +1,6 @@
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
-import { type Block, type EnvelopeView, HeaderType } from '@heddle/api/model'
+import { type Block, type EnvelopeView } from '@heddle/api/ledger'
+import { HeaderType } from '@heddle/api/model'
 import { type ChannelHost, OrderError, type Ordered, type Submission } from '@heddle/api/ordering-service'
 import { type Clock, type InFlightHandle, InFlightMap, InFlightSet } from '@heddle/api/utilities'
 import type { ViewedBatch } from '../replica/message-signer.ts'

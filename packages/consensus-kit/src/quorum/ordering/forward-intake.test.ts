@@ -1,4 +1,5 @@
-import { ChannelHeader, ConfigEnvelope, Envelope, EnvelopeView, HeaderType, Payload } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { ChannelHeader, ConfigEnvelope, Envelope, HeaderType, Payload } from '@heddle/api/model'
 import { type ChannelHost, OrderError } from '@heddle/api/ordering-service'
 import { manualClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'

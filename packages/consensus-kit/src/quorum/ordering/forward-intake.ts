@@ -1,6 +1,6 @@
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
 import { forwardedWeight } from '@heddle/api/internal/ordering/submission'
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { type ChannelHost, OrderError } from '@heddle/api/ordering-service'
 import { type Clock, KeyedMutex, sleep } from '@heddle/api/utilities'
 import { CONFIG_REST_FACTOR, FORWARDED_WEIGHT, INVALID_FORWARD_MS, MAX_CONFIG_REST_MS } from '../limits.ts'

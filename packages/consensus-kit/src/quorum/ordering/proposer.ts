@@ -1,4 +1,4 @@
-import type { EnvelopeView } from '@heddle/api/model'
+import type { EnvelopeView } from '@heddle/api/ledger'
 import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Clock } from '@heddle/api/utilities'
 import { type BatchingOptions, BatchPacer } from '../../batching/batch-pacer.ts'

@@ -1,5 +1,5 @@
 import { findConsenter } from '@heddle/api/internal/channel/consenters'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import {
   type ChannelHost,
   OrderError,

@@ -1,4 +1,4 @@
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { type Batch, type BlockDraft, OrderError, type QuorumSupport, type Tip } from '@heddle/api/ordering-service'
 import { asBuffer, BoundedMap } from '@heddle/api/utilities'
 import { isSeal } from '../agreement/height.ts'

@@ -1,13 +1,12 @@
 import type { Signer } from '@heddle/api/identity'
+import { Block, utf8Bytes } from '@heddle/api/ledger'
 import {
-  Block,
   BlockMetadataIndex,
   IdentifierHeader,
   Metadata,
   type MetadataSignature,
   OrdererBlockMetadata,
   SignatureHeader,
-  utf8Bytes,
 } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'

@@ -1,7 +1,7 @@
 import type { IdentityProvider } from '@heddle/api'
 import { BlockRefused } from '@heddle/api/dissemination'
 import { bftQuorum } from '@heddle/api/internal/channel/consenters'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import {
   BlockMetadataIndex,
   DecodeError,

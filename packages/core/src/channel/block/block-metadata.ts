@@ -1,6 +1,6 @@
 // No hash covers a block's metadata, and the signatures cover only a part of it. Whoever relays a block can change the rest.
 
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import {
   BlockMetadataIndex,
   decoded,

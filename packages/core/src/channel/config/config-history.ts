@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { lastConfigOf } from '../block/block-metadata.ts'
 import type { ChannelConfig } from './channel-config.ts'
 import { readConfigBlock } from './load-config.ts'

@@ -1,4 +1,5 @@
-import { Config, EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { Config } from '@heddle/api/model'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { editAnchorPeers, editEndpoints } from '../../../test/support/channel/fabric-tools.fixture.ts'

@@ -2,8 +2,9 @@
 // writes another one or leaves the channel, and a config alone does not always say what it is. No rule of validation depends on it.
 
 import { isVerdict } from '@heddle/api/internal/model/errors'
-import type { Block } from '@heddle/api/model'
-import { BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { TxValidationCode } from '@heddle/api/ledger'
+import { BlockMetadataIndex } from '@heddle/api/model'
 import type { ChannelConfig } from './channel-config.ts'
 import { type ConfigChain, ConfigHistory } from './config-history.ts'
 import { hasAllLists, listsIn, type NodeLists, withEarlierLists } from './listed-nodes.ts'

@@ -1,7 +1,8 @@
 import { ChannelError } from '@heddle/api/internal/channel/errors'
 import { formatAddress, isWildcardAddress } from '@heddle/api/internal/model/address'
 import { type NodeEntry, OrdererList, PeerList } from '@heddle/api/internal/model/messages/node-list'
-import { Block, Config, ConfigEnvelope, type ConfigGroup, decoded } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { Config, ConfigEnvelope, type ConfigGroup, decoded } from '@heddle/api/model'
 import type { AnchorPeerAddress, ListedNode, ListingOrganization } from './channel-config.ts'
 
 type ListValue = 'AnchorPeers' | 'Endpoints'

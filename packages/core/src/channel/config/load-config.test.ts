@@ -1,9 +1,9 @@
 import type { IdentityProvider } from '@heddle/api'
+import { Block } from '@heddle/api/ledger'
 import type { Config, ConfigGroup, Input, MessageType } from '@heddle/api/model'
 import {
   BatchSize,
   BatchTimeout,
-  Block,
   Capabilities,
   ConsensusType,
   FabricMSPConfig,

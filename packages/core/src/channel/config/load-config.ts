@@ -4,16 +4,10 @@ import { parseDuration } from '@heddle/api/internal/channel/duration'
 import { channelGroupOf } from '@heddle/api/internal/channel/edit-tree'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
 import { signatureLimit } from '@heddle/api/internal/model/signature-size'
-import type { Block, Capabilities } from '@heddle/api/model'
-import {
-  Config,
-  ConfigEnvelope,
-  type ConfigGroup,
-  ConsensusTypeState,
-  compareUtf8,
-  DecodeError,
-  HeaderType,
-} from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { compareUtf8 } from '@heddle/api/ledger'
+import type { Capabilities } from '@heddle/api/model'
+import { Config, ConfigEnvelope, type ConfigGroup, ConsensusTypeState, DecodeError, HeaderType } from '@heddle/api/model'
 import type { OrderingConfig } from '@heddle/api/ordering-service'
 import { policyManager } from '../policy/policy-manager.ts'
 import { absoluteAcls } from './acls.ts'

@@ -1,11 +1,11 @@
 import { formatDuration } from '@heddle/api/internal/channel/duration'
 import { setBlockSigners } from '@heddle/api/internal/channel/edit-block-signers'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
+import { Block } from '@heddle/api/ledger'
 import {
   ACLs,
   BatchSize,
   BatchTimeout,
-  Block,
   BlockDataHashingStructure,
   BlockMetadataIndex,
   Capabilities,

@@ -1,7 +1,8 @@
 import type { Role } from '@heddle/api/identity'
 import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
+import { compareUtf8 } from '@heddle/api/ledger'
 import type { SignaturePolicy, SignaturePolicyEnvelope } from '@heddle/api/model'
-import { compareUtf8, MSPRoleType } from '@heddle/api/model'
+import { MSPRoleType } from '@heddle/api/model'
 
 /** A signature policy as an expression tree. */
 export type PolicyExpression = PolicyRole | PolicyGate

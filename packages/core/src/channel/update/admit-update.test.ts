@@ -1,7 +1,7 @@
 import type { Signer } from '@heddle/api/identity'
 import { groupAt } from '@heddle/api/internal/channel/edit-tree'
+import { EnvelopeView } from '@heddle/api/ledger'
 import type { Config, ConfigGroup } from '@heddle/api/model'
-import { EnvelopeView } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import {
   admin1,

@@ -2,6 +2,7 @@ import type { Identity, IdentityProvider } from '@heddle/api'
 import { checkType, decodingUpdate, malformed, readConfigEnvelope } from '@heddle/api/internal/channel/config-envelope'
 import { ConfigUpdateError } from '@heddle/api/internal/channel/errors'
 import { MAX_CONFIG_UPDATE_DECODED_ELEMENTS } from '@heddle/api/internal/model/protocol-limits'
+import { EnvelopeView } from '@heddle/api/ledger'
 import {
   Config,
   ConfigEnvelope,
@@ -10,7 +11,6 @@ import {
   ConfigUpdateEnvelope,
   defaultDecodeLimits,
   Envelope,
-  EnvelopeView,
   HeaderType,
 } from '@heddle/api/model'
 import type { ChannelConfig } from '../config/channel-config.ts'

@@ -1,5 +1,6 @@
 import type { Signer } from '@heddle/api/identity'
 import { extractConfigUpdate } from '@heddle/api/internal/channel/config-envelope'
+import { EnvelopeView } from '@heddle/api/ledger'
 import {
   BatchSize,
   ChannelHeader,
@@ -9,7 +10,6 @@ import {
   ConfigUpdate,
   ConfigUpdateEnvelope,
   Envelope,
-  EnvelopeView,
   HeaderType,
   Payload,
 } from '@heddle/api/model'

@@ -1,7 +1,7 @@
 import type { Signer } from '@heddle/api/identity'
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import { pemBlock } from '@heddle/api/internal/model/pem'
-import { EnvelopeView, utf8Bytes } from '@heddle/api/model'
+import { EnvelopeView, utf8Bytes } from '@heddle/api/ledger'
 import { CertificateAuthority } from '@heddle/identity-x509/internal/ca/certificate-authority'
 import type { EnrollmentRole } from '@heddle/identity-x509/internal/ca/certification'
 import { DEFAULT_NODE_OUS, mspConfig } from '@heddle/identity-x509/internal/ca/msp-definition'

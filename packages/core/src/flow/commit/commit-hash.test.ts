@@ -1,5 +1,6 @@
 import { finish } from '@heddle/api/internal/model/steps'
-import { sha256, utf8Bytes } from '@heddle/api/model'
+import { utf8Bytes } from '@heddle/api/ledger'
+import { sha256 } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { UpdateBatch } from '../validate/update-batch.ts'
 import { commitHash, commitHashMetadata, commitHashOf, updateBytes } from './commit-hash.ts'

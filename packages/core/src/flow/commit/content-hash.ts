@@ -1,5 +1,5 @@
 import type { StateDB } from '@heddle/api'
-import { ContentHasher, isContentNamespace } from '@heddle/api/model'
+import { ContentHasher, isContentNamespace } from '@heddle/api/ledger'
 
 /** Hashes the current chaincode state of a channel, without versions; see ContentHasher. It reads the entire state. */
 export async function contentHash(state: StateDB): Promise<string> {

@@ -1,4 +1,4 @@
-import { Block, utf8Bytes } from '@heddle/api/model'
+import { Block, utf8Bytes } from '@heddle/api/ledger'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { describe, expect, it } from 'vitest'
 import { definitionWrites } from '../../../test/support/validate/test-ledger.fixture.ts'

@@ -1,6 +1,6 @@
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
-import { implicitCollectionOwner } from '@heddle/api/model'
+import { implicitCollectionOwner } from '@heddle/api/ledger'
 import type { Height, Namespace, StateReader, StateWrite } from '@heddle/api/state-db'
 import { type LedgerDefinition, readDefinition } from '../lifecycle/definitions.ts'
 import { findCollection } from '../private-data/collections.ts'

@@ -1,5 +1,5 @@
 import type { StateDB } from '@heddle/api'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Height, StateWrite } from '@heddle/api/state-db'
 import type { PrivateLedger } from '../private-data/private-ledger.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream'
 import type { BlockStore } from '@heddle/api/block-store'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { scaledToMemory } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { ChainTail } from './chain-tail.ts'

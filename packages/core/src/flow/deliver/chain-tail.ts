@@ -1,6 +1,6 @@
 import { type BlockStore, PrunedError } from '@heddle/api/block-store'
 import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Tenant } from '@heddle/api/utilities'
 import { FairPool, type Lease, scaledToMemory } from '@heddle/api/utilities'
 import { type BlockHold, HeldBlocks } from './held-blocks.ts'

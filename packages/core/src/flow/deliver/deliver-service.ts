@@ -1,15 +1,7 @@
 import type { Identity, IdentityProvider } from '@heddle/api'
 import { HeddleError } from '@heddle/api'
-import {
-  Block,
-  DecodeError,
-  EnvelopeView,
-  HeaderType,
-  SeekBehavior,
-  SeekContentType,
-  SeekInfo,
-  type SeekPosition,
-} from '@heddle/api/model'
+import { Block, EnvelopeView } from '@heddle/api/ledger'
+import { DecodeError, HeaderType, SeekBehavior, SeekContentType, SeekInfo, type SeekPosition } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { RemoteNode } from '@heddle/api/transport'
 import { nodeTenant } from '@heddle/api/transport'

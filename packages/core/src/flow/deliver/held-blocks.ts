@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { OrderError } from '@heddle/api/ordering-service'
 import { FairPool, type Lease, type Tenant } from '@heddle/api/utilities'
 

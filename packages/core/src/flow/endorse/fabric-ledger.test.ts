@@ -1,6 +1,6 @@
 import type { ChaincodeInstance } from '@heddle/api'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import {
   ChaincodeInvocationSpec,
   ChaincodeProposalPayload,

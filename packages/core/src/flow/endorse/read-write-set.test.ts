@@ -1,4 +1,5 @@
-import { compareUtf8, HashedRWSet, KVRWSet, type RangeQueryInfo, sha256, TxReadWriteSet, utf8Bytes } from '@heddle/api/model'
+import { compareUtf8, utf8Bytes } from '@heddle/api/ledger'
+import { HashedRWSet, KVRWSet, type RangeQueryInfo, sha256, TxReadWriteSet } from '@heddle/api/model'
 import type { Height } from '@heddle/api/state-db'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'

@@ -1,9 +1,9 @@
 import { Writer } from '@heddle/api/internal/model/protobuf/writer'
 import { sortUtf8 } from '@heddle/api/internal/model/utf8'
 import type { PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
+import { compareUtf8, utf8Bytes } from '@heddle/api/ledger'
 import {
   CollectionHashedReadWriteSet,
-  compareUtf8,
   HashedRWSet,
   type KVMetadataEntry,
   KVMetadataWrite,
@@ -11,7 +11,6 @@ import {
   type KVWriteHash,
   RangeQueryInfo,
   sha256,
-  utf8Bytes,
 } from '@heddle/api/model'
 import type { Height } from '@heddle/api/state-db'
 import { encodeWriteSet } from '../private-data/write-set.ts'

@@ -1,6 +1,6 @@
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import type { HistoryEntry, HistoryOptions } from '@heddle/api/internal/ports/history'
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import type { KeyedValue, Namespace, QueryStatistics, StateIterator, StateReader } from '@heddle/api/state-db'
 
 /** Selects a page of entries. */

@@ -1,6 +1,7 @@
 import { envelopeBytes } from '@heddle/api/internal/ordering/submission'
-import type { EnvelopeView } from '@heddle/api/model'
-import { Block, BlockMetadataIndex, LastConfig, Metadata, type MetadataSignature, OrdererBlockMetadata } from '@heddle/api/model'
+import type { EnvelopeView } from '@heddle/api/ledger'
+import { Block } from '@heddle/api/ledger'
+import { BlockMetadataIndex, LastConfig, Metadata, type MetadataSignature, OrdererBlockMetadata } from '@heddle/api/model'
 import type { Batch, Tip } from '@heddle/api/ordering-service'
 
 const EMPTY = new Uint8Array(0)

@@ -1,6 +1,6 @@
 import type { BlockStore } from '@heddle/api/block-store'
 import { MAX_BLOCKS_PER_WRITE } from '@heddle/api/internal/ordering/limits'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 
 /** A block that is not yet durable. */
 interface PendingBlock {

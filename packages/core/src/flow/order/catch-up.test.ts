@@ -1,6 +1,6 @@
 import { ManualClock } from '@heddle/api/internal/environment/clock'
 import { CATCH_UP_SOURCE_TIMEOUT_MS, CATCH_UP_TIMEOUTS_PER_ORGANIZATION } from '@heddle/api/internal/ordering/limits'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import type { Environment } from '@heddle/api/utilities'
 import { silentLogger } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'

@@ -10,7 +10,8 @@ import {
   CATCH_UP_SOURCE_TIMEOUT_MS,
   RECOVERY_PROBE_TIMEOUT_MS,
 } from '@heddle/api/internal/ordering/limits'
-import { Block, DecodeError, SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { DecodeError, SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
 import type { Tip } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Transport } from '@heddle/api/transport'

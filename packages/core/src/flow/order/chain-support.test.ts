@@ -1,4 +1,5 @@
-import { EnvelopeView, MSPPrincipalClassification } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { MSPPrincipalClassification } from '@heddle/api/model'
 import { expect, it } from 'vitest'
 import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'

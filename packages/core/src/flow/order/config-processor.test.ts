@@ -1,4 +1,5 @@
-import { EnvelopeView, HeaderType, LastConfig, Metadata } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { HeaderType, LastConfig, Metadata } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { admin1, admin2, ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider } from '../../../test/support/channel/plain-identity.fixture.ts'

@@ -1,4 +1,5 @@
-import { Block, Metadata, SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { Metadata, SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'

@@ -1,5 +1,5 @@
 import { InProcessHub } from '@heddle/api/internal/transport/in-process-transport'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { systemClock } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'

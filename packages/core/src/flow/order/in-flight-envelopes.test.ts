@@ -1,5 +1,6 @@
 import { DEFAULT_IN_FLIGHT_CAPACITY } from '@heddle/api/internal/ordering/limits'
-import { Envelope, EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { Envelope } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { InFlightEnvelopes } from './in-flight-envelopes.ts'
 

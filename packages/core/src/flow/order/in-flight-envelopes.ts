@@ -1,5 +1,5 @@
 import { queueWeight } from '@heddle/api/internal/ordering/submission'
-import type { EnvelopeView } from '@heddle/api/model'
+import type { EnvelopeView } from '@heddle/api/ledger'
 import type { Ordered } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import {

@@ -1,7 +1,7 @@
 import { ManualClock } from '@heddle/api/internal/environment/clock'
 import { ONBOARDING_MAX_BACKOFF_MS } from '@heddle/api/internal/ordering/limits'
+import { Block } from '@heddle/api/ledger'
 import {
-  Block,
   BlockMetadataIndex,
   ConfigEnvelope,
   Envelope,

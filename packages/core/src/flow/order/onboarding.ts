@@ -8,7 +8,8 @@ import {
   ONBOARDING_INITIAL_BACKOFF_MS,
   ONBOARDING_MAX_BACKOFF_MS,
 } from '@heddle/api/internal/ordering/limits'
-import { type Block, SeekContentType } from '@heddle/api/model'
+import { type Block } from '@heddle/api/ledger'
+import { SeekContentType } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Environment, Logger } from '@heddle/api/utilities'
 import { backoffDelay, sleep } from '@heddle/api/utilities'

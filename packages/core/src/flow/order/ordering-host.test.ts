@@ -1,5 +1,6 @@
-import type { Block } from '@heddle/api/model'
-import { BlockMetadataIndex, EnvelopeView, LastConfig, Metadata, OrdererBlockMetadata, SignatureHeader } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { BlockMetadataIndex, LastConfig, Metadata, OrdererBlockMetadata, SignatureHeader } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
 import {

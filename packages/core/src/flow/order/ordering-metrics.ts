@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Counter, Environment, Gauge, Histogram, Metrics } from '@heddle/api/utilities'
 
 /** The ordering metrics of one channel on one node. */

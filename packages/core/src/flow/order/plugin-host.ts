@@ -4,7 +4,7 @@ import { BatchCutter } from '@heddle/api/internal/ordering/block-cutter'
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
 import { submissionOf } from '@heddle/api/internal/ordering/submission'
 import type { OrderingLoad } from '@heddle/api/internal/ports/ordering-service'
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import type {
   Batch,
   BatchDigest,

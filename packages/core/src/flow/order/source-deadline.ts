@@ -3,7 +3,7 @@ import {
   CATCH_UP_MS_PER_BLOCK,
   CATCH_UP_TIMEOUTS_PER_ORGANIZATION,
 } from '@heddle/api/internal/ordering/limits'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Clock, Timer } from '@heddle/api/utilities'
 
 /**

@@ -2,7 +2,7 @@ import { agreedCost, BlockCost } from '@heddle/api/internal/model/transaction-co
 import { BATCH_CEILING } from '@heddle/api/internal/ordering/block-cutter'
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
 import { submissionOf } from '@heddle/api/internal/ordering/submission'
-import { EnvelopeView, MAX_BLOCK_COST } from '@heddle/api/model'
+import { EnvelopeView, MAX_BLOCK_COST } from '@heddle/api/ledger'
 import type { Batch, Submission } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'

@@ -1,5 +1,7 @@
-import type { Block, HashedRWSet } from '@heddle/api/model'
-import { BlockMetadataIndex, decoded, HeaderType, TxValidationCode } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { TxValidationCode } from '@heddle/api/ledger'
+import type { HashedRWSet } from '@heddle/api/model'
+import { BlockMetadataIndex, decoded, HeaderType } from '@heddle/api/model'
 import { keyOfHash } from '../validate/block-state.ts'
 import type { WantedWriteSet } from './exchange.ts'
 

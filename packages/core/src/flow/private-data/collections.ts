@@ -1,8 +1,8 @@
 import type { Identity } from '@heddle/api'
 import type { Membership } from '@heddle/api/identity'
 import { mspIdOf } from '@heddle/api/internal/channel/roles'
+import { implicitCollectionOwner } from '@heddle/api/ledger'
 import type { SignaturePolicyEnvelope, StaticCollectionConfig } from '@heddle/api/model'
-import { implicitCollectionOwner } from '@heddle/api/model'
 import type { StateReader } from '@heddle/api/state-db'
 import { cachedDefinition } from '../lifecycle/definitions.ts'
 

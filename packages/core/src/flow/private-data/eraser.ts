@@ -1,7 +1,7 @@
 import type { StateDB } from '@heddle/api'
 import { inSlices } from '@heddle/api/internal/concurrency/work-slices'
 import type { BlockWriteSet, PrivateDataStore } from '@heddle/api/internal/ports/private-data'
-import { privateNamespace } from '@heddle/api/model'
+import { privateNamespace } from '@heddle/api/ledger'
 import { isAbove, type StateWrite } from '@heddle/api/state-db'
 import type { Clock, Logger, Mutex, Timer } from '@heddle/api/utilities'
 import {

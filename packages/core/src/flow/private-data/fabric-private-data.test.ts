@@ -1,14 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
 import type { BlockWriteSet, PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
-import {
-  Block,
-  BlockMetadataIndex,
-  implicitCollectionOwner,
-  KVRWSet,
-  privateNamespace,
-  StaticCollectionConfig,
-} from '@heddle/api/model'
+import { Block, implicitCollectionOwner, privateNamespace } from '@heddle/api/ledger'
+import { BlockMetadataIndex, KVRWSet, StaticCollectionConfig } from '@heddle/api/model'
 import { silentLogger as logger, noMetrics, seededRandom } from '@heddle/api/utilities'
 import type { ChaincodeStub } from '@heddle/chaincode-node'
 import { InlineRuntime } from '@heddle/chaincode-node/internal/runtimes/inline/inline-runtime'

@@ -9,7 +9,7 @@
 // No key here is a hex string, so the hashed reads of a crafted transaction cannot reach one.
 
 import type { Steps } from '@heddle/api/internal/model/steps'
-import { privateNamespace } from '@heddle/api/model'
+import { privateNamespace } from '@heddle/api/ledger'
 import type { Height, KeyedValue, StateReader, StateWrite } from '@heddle/api/state-db'
 
 export const INDEX_NAMESPACE = '\u0000private'

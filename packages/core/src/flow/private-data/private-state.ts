@@ -1,6 +1,6 @@
 import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
 import { hashedNamespace } from '@heddle/api/internal/model/namespace'
-import { privateNamespace } from '@heddle/api/model'
+import { privateNamespace } from '@heddle/api/ledger'
 import { type Height, isAbove, type StateReader, type StateWrite } from '@heddle/api/state-db'
 import { BoundedMap } from '@heddle/api/utilities'
 import { keyOfHash } from '../validate/block-state.ts'

@@ -1,7 +1,8 @@
 import { hashedKey } from '@heddle/api/internal/model/namespace'
 import type { Steps } from '@heddle/api/internal/model/steps'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
-import { compareUtf8, decoded, type HashedRWSet, KVRWSet, sha256 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
+import { decoded, type HashedRWSet, KVRWSet, sha256 } from '@heddle/api/model'
 import { keyOfHash } from '../validate/block-state.ts'
 
 /** What a transaction does to one private key, in plaintext. */

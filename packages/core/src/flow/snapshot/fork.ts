@@ -1,6 +1,6 @@
 import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
-import type { Block } from '@heddle/api/model'
-import { isContentNamespace } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { isContentNamespace } from '@heddle/api/ledger'
 import { LEGACY_LIFECYCLE_NAMESPACE } from '../lifecycle/definitions.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from '../validate/config-state.ts'
 import type { StateEntry } from './format.ts'

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
-import { isLocalNamespace, sha256Hex, varint } from '@heddle/api/model'
+import { isLocalNamespace } from '@heddle/api/ledger'
+import { sha256Hex, varint } from '@heddle/api/model'
 import type { Disk, DiskFile } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { encodeLists, hasAllLists, listsIn } from '../../channel/config/listed-nodes.ts'

@@ -1,4 +1,5 @@
 import type { Identity, IdentityProvider } from '@heddle/api'
+import { utf8Bytes, validationCodeName } from '@heddle/api/ledger'
 import type { ChaincodeAction, Input } from '@heddle/api/model'
 import {
   BatchSize,
@@ -9,8 +10,6 @@ import {
   KVMetadataWrite,
   SignatureHeader,
   TxReadWriteSet,
-  utf8Bytes,
-  validationCodeName,
 } from '@heddle/api/model'
 import { STATE_PAGE_BYTES, type StateReader } from '@heddle/api/state-db'
 import { describe, expect, it } from 'vitest'

@@ -1,6 +1,7 @@
 import { MAX_TRANSACTION_RANGE_KEYS, RANGE_QUERY_COST_KEYS } from '@heddle/api/internal/model/protocol-limits'
 import { mostSummarizedKeys } from '@heddle/api/internal/model/range-cost'
-import { compareUtf8, type RangeQueryInfo } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
+import { type RangeQueryInfo } from '@heddle/api/model'
 import type { Height, Namespace, StateIterator } from '@heddle/api/state-db'
 import type { BlockState } from './block-state.ts'
 import type { UpdateBatch } from './update-batch.ts'

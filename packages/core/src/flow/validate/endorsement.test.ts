@@ -1,6 +1,7 @@
 import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
 import { costExcess } from '@heddle/api/internal/model/transaction-cost'
-import { EnvelopeView, MSPPrincipalClassification, MSPRoleType, SignaturePolicyEnvelope, utf8Bytes } from '@heddle/api/model'
+import { EnvelopeView, utf8Bytes } from '@heddle/api/ledger'
+import { MSPPrincipalClassification, MSPRoleType, SignaturePolicyEnvelope } from '@heddle/api/model'
 import { describe, expect, it, vi } from 'vitest'
 import { plainChannel, plainDefinition } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainMsp, plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'

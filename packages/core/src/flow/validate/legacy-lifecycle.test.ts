@@ -1,3 +1,4 @@
+import { utf8Bytes } from '@heddle/api/ledger'
 import {
   ChaincodeData,
   ChaincodeDeploymentSpec,
@@ -5,7 +6,6 @@ import {
   ChaincodeProposalPayload,
   ChaincodeSpecType,
   CollectionConfigPackage,
-  utf8Bytes,
 } from '@heddle/api/model'
 import { beforeEach, describe, expect, it } from 'vitest'
 import { admin1, plainChannel } from '../../../test/support/channel/plain-channel.fixture.ts'

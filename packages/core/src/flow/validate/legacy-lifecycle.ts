@@ -1,4 +1,5 @@
-import { ChaincodeSpecType, TxValidationCode } from '@heddle/api/model'
+import { TxValidationCode } from '@heddle/api/ledger'
+import { ChaincodeSpecType } from '@heddle/api/model'
 import type { StateReader } from '@heddle/api/state-db'
 import { isSystemChaincode } from '../lifecycle/definition-rules.ts'
 import { LEGACY_LIFECYCLE_NAMESPACE } from '../lifecycle/definitions.ts'

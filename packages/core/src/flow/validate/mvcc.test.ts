@@ -1,5 +1,5 @@
+import { privateNamespace } from '@heddle/api/ledger'
 import type { Input, RangeQueryInfo } from '@heddle/api/model'
-import { privateNamespace } from '@heddle/api/model'
 import { describe, expect, it, vi } from 'vitest'
 import { type Plan, TestLedger, transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
 import { RangeMerkle } from '../range-query/merkle.ts'

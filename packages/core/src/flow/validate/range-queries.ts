@@ -6,8 +6,8 @@ import {
   RANGE_VALUE_BYTES_PER_KEY,
 } from '@heddle/api/internal/model/protocol-limits'
 import type { SortedKeys } from '@heddle/api/internal/model/sorted-keys'
+import { compareUtf8 } from '@heddle/api/ledger'
 import type { KVRead, QueryReadsMerkleSummary, RangeQueryInfo } from '@heddle/api/model'
-import { compareUtf8 } from '@heddle/api/model'
 import type { Height, Namespace } from '@heddle/api/state-db'
 import { RangeMerkle } from '../range-query/merkle.ts'
 import { type BlockState, isPublicNamespace } from './block-state.ts'

@@ -1,9 +1,9 @@
 // The limits on read-write sets, endorsements and blocks are tested beside their verdicts.
 
+import { EnvelopeView } from '@heddle/api/ledger'
 import type { Input } from '@heddle/api/model'
 import {
   CombinedPrincipal,
-  EnvelopeView,
   type MSPPrincipal,
   MSPPrincipalClassification,
   MSPRole,

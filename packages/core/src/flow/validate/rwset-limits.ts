@@ -1,6 +1,6 @@
 import { MAX_METADATA_ENTRIES, MAX_PRIVATE_HASH_BYTES, MAX_RWSET_NAME_CHARS } from '@heddle/api/internal/model/protocol-limits'
 import type { Steps } from '@heddle/api/internal/model/steps'
-import type { NsRwSet } from '@heddle/api/model'
+import type { NsRwSet } from '@heddle/api/ledger'
 
 /**
  * Returns the name of a limit if a read-write set has names, hashes or metadata larger than any simulation produces, which would cost

@@ -1,4 +1,5 @@
-import { ChaincodeHeaderExtension, ChannelHeader, Envelope, HeaderType, SignatureHeader, utf8Bytes } from '@heddle/api/model'
+import { utf8Bytes } from '@heddle/api/ledger'
+import { ChaincodeHeaderExtension, ChannelHeader, Envelope, HeaderType, SignatureHeader } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import {
   CHANNEL,

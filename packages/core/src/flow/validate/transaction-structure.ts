@@ -1,7 +1,8 @@
 import { decodeChaincodeHeaderExtension } from '@heddle/api/internal/model/proposal-codec'
 import { finish, type Steps } from '@heddle/api/internal/model/steps'
-import type { ActionView, EnvelopeView, NsRwSet, TxRwSet } from '@heddle/api/model'
-import { DecodeError, HeaderType, proposalHash, TxValidationCode, transactionId } from '@heddle/api/model'
+import type { ActionView, EnvelopeView, NsRwSet, TxRwSet } from '@heddle/api/ledger'
+import { TxValidationCode } from '@heddle/api/ledger'
+import { DecodeError, HeaderType, proposalHash, transactionId } from '@heddle/api/model'
 import { limitBehind } from './errors.ts'
 import { exceededRwSetLimit } from './rwset-limits.ts'
 

@@ -1,7 +1,7 @@
 import { SortedKeys } from '@heddle/api/internal/model/sorted-keys'
 import type { Steps } from '@heddle/api/internal/model/steps'
 import { sortUtf8 } from '@heddle/api/internal/model/utf8'
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import type { Height, Namespace, StateWrite } from '@heddle/api/state-db'
 
 /** Up to this many keys are sorted without interruption. */

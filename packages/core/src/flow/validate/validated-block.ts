@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { DecodeError } from '@heddle/api/model'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { ReadConflict } from './mvcc.ts'

@@ -1,6 +1,6 @@
 import { hashedNamespace } from '@heddle/api/internal/model/namespace'
 import type { Steps } from '@heddle/api/internal/model/steps'
-import type { NsRwSet, TxRwSet } from '@heddle/api/model'
+import type { NsRwSet, TxRwSet } from '@heddle/api/ledger'
 import { type KVMetadataEntry, KVMetadataWrite } from '@heddle/api/model'
 import type { Height, Namespace } from '@heddle/api/state-db'
 import { type BlockState, keyOfHash } from './block-state.ts'

@@ -1,5 +1,5 @@
 import { HeddleError } from '@heddle/api'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { Onboarding } from '../../flow/order/onboarding.ts'
 import type { OrdererComponents, ParticipationInfo } from './participation.ts'
 

@@ -1,5 +1,5 @@
 import type { Identity } from '@heddle/api'
-import type { Block, EnvelopeView } from '@heddle/api/model'
+import type { Block, EnvelopeView } from '@heddle/api/ledger'
 import type { Ordered } from '@heddle/api/ordering-service'
 import type { OrderingHost } from '../../flow/order/ordering-host.ts'
 import { notRunning } from '../errors.ts'

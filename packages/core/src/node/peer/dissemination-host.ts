@@ -11,7 +11,7 @@ import type {
 } from '@heddle/api/dissemination'
 import type { SignatureVerifier, SignedData, Signer } from '@heddle/api/identity'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Environment } from '@heddle/api/utilities'
 import type { ConsenterLookup, ConsenterNodes } from '../../broadcast/broadcast-endpoint.ts'
 import type { AnchorPeerAddress } from '../../channel/config/channel-config.ts'

@@ -1,7 +1,7 @@
 import type { Membership, Signer } from '@heddle/api/identity'
 import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Environment } from '@heddle/api/utilities'
 import { DEFAULTS } from '../../config/defaults.ts'
 import type { NetworkConfig } from '../../config/definition.ts'

@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { PeerLedger } from '../../flow/commit/peer-ledger.ts'
 
 /** Returns undefined if the ledger lacks the block or it is damaged. Damage makes a peer unready, but does not keep it from starting. */

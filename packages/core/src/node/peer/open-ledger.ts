@@ -1,7 +1,7 @@
 import type { IdentityProvider } from '@heddle/api'
 import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { BlockMetadataIndex } from '@heddle/api/model'
 import type { Disk, Environment } from '@heddle/api/utilities'
 import { withListsFromChain } from '../../channel/config/earlier-lists.ts'

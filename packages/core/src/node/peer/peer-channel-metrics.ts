@@ -1,5 +1,5 @@
-import type { Block } from '@heddle/api/model'
-import { validationCodeName } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { validationCodeName } from '@heddle/api/ledger'
 import type { Counter, Gauge, Histogram, Metrics } from '@heddle/api/utilities'
 
 /** The metrics of one channel on one peer. */

@@ -1,4 +1,4 @@
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { expect, it } from 'vitest'
 import { transaction } from '../../../test/support/validate/test-ledger.fixture.ts'
 import { canEnqueue } from './pending-blocks.ts'

@@ -1,5 +1,5 @@
-import type { Block } from '@heddle/api/model'
-import { MAX_BLOCK_COST } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { MAX_BLOCK_COST } from '@heddle/api/ledger'
 import type { PreparedBlock } from '../../flow/validate/block-validation.ts'
 
 /** A block that was accepted and is not committed yet. */

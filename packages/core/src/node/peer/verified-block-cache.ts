@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import type { PreparedBlock } from '../../flow/validate/block-validation.ts'
 import { MAX_VERIFIED_BLOCKS } from '../limits.ts'

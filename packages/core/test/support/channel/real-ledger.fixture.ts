@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import type { IdentityProvider } from '@heddle/api'
-import { Block, HeaderType } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { HeaderType } from '@heddle/api/model'
 import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'
 import { InlineSignaturePool } from '@heddle/identity-x509/internal/signature-pool/inline-signature-pool'
 

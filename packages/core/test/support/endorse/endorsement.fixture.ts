@@ -6,8 +6,8 @@ import { IdentityError } from '@heddle/api/identity'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
 import { hashedKey, hashedNamespace, implicitCollection, LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import type { PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
+import { Block } from '@heddle/api/ledger'
 import {
-  Block,
   ChaincodeAction,
   ChaincodeHeaderExtension,
   ChaincodeInvocationSpec,

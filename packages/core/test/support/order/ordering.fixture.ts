@@ -3,7 +3,7 @@ import type { BlockStore, TransactionLocation } from '@heddle/api/block-store'
 import type { Signer } from '@heddle/api/identity'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
 import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { ChannelHeader, Envelope, HeaderType, Payload, SignatureHeader, transactionId } from '@heddle/api/model'
 import type {
   ChannelHost,

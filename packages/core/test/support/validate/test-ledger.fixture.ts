@@ -1,10 +1,10 @@
 import type { IdentityProvider } from '@heddle/api'
 import type { Signer } from '@heddle/api/identity'
 import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
+import { Block, utf8Bytes, validationCodeName } from '@heddle/api/ledger'
 import type { Input } from '@heddle/api/model'
 import {
   ApplicationPolicy,
-  Block,
   ChaincodeAction,
   ChaincodeActionPayload,
   ChaincodeEndorsementInfo,
@@ -28,8 +28,6 @@ import {
   Transaction,
   TxReadWriteSet,
   transactionId,
-  utf8Bytes,
-  validationCodeName,
 } from '@heddle/api/model'
 import type { StateWrite } from '@heddle/api/state-db'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'

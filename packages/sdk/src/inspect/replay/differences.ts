@@ -1,6 +1,6 @@
 import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
-import type { TxRwSet } from '@heddle/api/model'
+import type { TxRwSet } from '@heddle/api/ledger'
 import { type KVMetadataEntry, KVMetadataWrite, RangeQueryInfo, sha256Hex } from '@heddle/api/model'
 import { textOf } from '@heddle/chaincode-node/internal/debug/ledger-call'
 import { LEGACY_LIFECYCLE_NAMESPACE } from '@heddle/core/internal/flow/lifecycle/definitions'

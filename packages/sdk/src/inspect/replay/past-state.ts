@@ -1,8 +1,9 @@
 import { handled } from '@heddle/api/internal/concurrency/handled'
 import { hashedKey, hashedNamespace, splitPrivateNamespace } from '@heddle/api/internal/model/namespace'
 import type { HistoryEntry } from '@heddle/api/internal/ports/history'
-import type { TxRwSet } from '@heddle/api/model'
-import { compareUtf8, type KVRead, KVRWSet } from '@heddle/api/model'
+import type { TxRwSet } from '@heddle/api/ledger'
+import { compareUtf8 } from '@heddle/api/ledger'
+import { type KVRead, KVRWSet } from '@heddle/api/model'
 import {
   type Height,
   isAbove,

@@ -3,16 +3,9 @@ import { simulationLimits } from '@heddle/api/internal/endorsement/limits'
 import { hashedKey, hashedNamespace, LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import type { Trace } from '@heddle/api/internal/model/trace'
 import type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
-import type { EnvelopeView } from '@heddle/api/model'
-import {
-  ChaincodeProposalPayload,
-  decodeTxRwSet,
-  Header,
-  KVMetadataWrite,
-  Payload,
-  Proposal,
-  validationCodeName,
-} from '@heddle/api/model'
+import type { EnvelopeView } from '@heddle/api/ledger'
+import { validationCodeName } from '@heddle/api/ledger'
+import { ChaincodeProposalPayload, decodeTxRwSet, Header, KVMetadataWrite, Payload, Proposal } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
 import { textOf } from '@heddle/chaincode-node/internal/debug/ledger-call'
 import { Recorder } from '@heddle/chaincode-node/internal/debug/recorder'

@@ -5,7 +5,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DataFolder, LEDGERS_FOLDER, ledgerFolder, trustedMspsFile } from '@heddle/api/internal/files/data-folder'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import type { Disk } from '@heddle/api/utilities'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { CHAINCODE_SETTINGS_FILE } from '@heddle/core/internal/node/peer/chaincode/recorded-settings'

@@ -77,3 +77,12 @@ export function locateNode(
   if (config.folder === undefined) throw new BackupError('BACKUP_NOT_POSSIBLE', `network ${config.name} has no data folder`)
   return { ...found, dataFolder: config.folder, folder: new DataFolder(config.folder).node(node) }
 }
+
+/** The first entry of an archive, and the format that it names. */
+export const MANIFEST = 'manifest.json'
+export const FORMAT = 'heddle-backup'
+
+/** Whether a file begins as a backup does. A tar header has 512 bytes, and starts with the name of its entry. */
+export function isBackup(content: Buffer): boolean {
+  return content.toString('latin1', 0, MANIFEST.length) === MANIFEST && content.subarray(512, 1024).includes(`"${FORMAT}"`)
+}

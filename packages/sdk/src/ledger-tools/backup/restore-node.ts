@@ -39,7 +39,7 @@ export interface RestoreReport {
  * @param files must throw, at the latest after its last file, if the backup is damaged
  * @throws BackupError, DiskError
  */
-export async function restoreNode(
+export async function restoreFiles(
   config: NetworkConfig,
   info: BackupInfo,
   files: AsyncIterable<BackupFile>,

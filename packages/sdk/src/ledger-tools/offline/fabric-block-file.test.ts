@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { openLedgerFolder } from './ledger-folder.ts'
 import type { StoredBlock } from './stored-block.ts'

@@ -1,5 +1,6 @@
 import { Reader } from '@heddle/api/internal/model/protobuf/reader'
-import { Block, DecodeError, decoded, defaultDecodeLimits } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { DecodeError, decoded, defaultDecodeLimits } from '@heddle/api/model'
 import type { StoredBlock } from './stored-block.ts'
 
 /**

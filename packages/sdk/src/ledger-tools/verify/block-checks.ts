@@ -1,6 +1,6 @@
 import { BlockRefused } from '@heddle/api/dissemination'
+import { Block } from '@heddle/api/ledger'
 import {
-  Block,
   BlockMetadataIndex,
   blockDataHash,
   DecodeError,

@@ -1,5 +1,5 @@
 import { ConfigError } from '@heddle/api/internal/config/errors'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { Config } from '@heddle/api/model'
 import type { Clock, Logger } from '@heddle/api/utilities'
 import { KeyedMutex, Mutex } from '@heddle/api/utilities'

@@ -1,7 +1,7 @@
 import { systemRandom } from '@heddle/api/internal/environment/random'
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { systemClock } from '@heddle/api/utilities'
 import { CONSORTIUM_ORDERING } from '@heddle/core/internal/config/defaults'
 import type { ChannelDefinition, NetworkDefinition, PluginChoice } from '@heddle/core/internal/config/definition'

@@ -1,6 +1,6 @@
 import { ChannelError } from '@heddle/api/internal/channel/errors'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { ConsortiumError } from '@heddle/core/internal/node/consortium-errors'
 import { openIdentity } from '../../compose/plugins/open-identity.ts'

@@ -1,8 +1,9 @@
 import { HeddleError } from '@heddle/api'
 import { suggestion } from '@heddle/api/internal/config/nearest'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
-import type { Block } from '@heddle/api/model'
-import { Config, ConfigUpdate, utf8Bytes } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { utf8Bytes } from '@heddle/api/ledger'
+import { Config, ConfigUpdate } from '@heddle/api/model'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import type { BatchLimits, PolicyDefinition } from '@heddle/core/internal/channel/genesis/definition'
 import { checkEditedConfig, checkOrdererRemovable } from '@heddle/core/internal/channel/update/check-lock-out'
@@ -94,7 +95,7 @@ export interface UpdateResult {
  *
  * @throws NetworkError NETWORK_BAD_ARGUMENT
  */
-function checkOptions(options: UpdateOptions, known: readonly string[] = ['signedBy', 'force']): void {
+export function checkOptions(options: UpdateOptions, known: readonly string[] = ['signedBy', 'force']): void {
   const bad = (message: string) => new NetworkError('NETWORK_BAD_ARGUMENT', message)
   if (typeof options !== 'object' || options === null) throw bad(`options must be an object, not ${String(options)}`)
   for (const name of Object.keys(options))

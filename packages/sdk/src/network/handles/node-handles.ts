@@ -1,7 +1,7 @@
 import { suggestion } from '@heddle/api/internal/config/nearest'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { ClientIdentity } from '@heddle/client/internal/gateway/options'
 import type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
 import type { SnapshotInfo } from '@heddle/core/internal/flow/snapshot/format'
@@ -186,7 +186,7 @@ export class Peer {
     return peerHost(this.deps, this.peer)
   }
 
-  /** The calls that the peer answers for remote clients. `@heddle/fabric` exposes them over gRPC. */
+  /** @internal The calls that the peer answers for remote clients. `@heddle/fabric` exposes them over gRPC. */
   get api(): PeerApi {
     const { deps, peer, name, mspId } = this
     // A starting peer serves no clients, because it would report a channel that is not open yet as not joined.
@@ -322,7 +322,7 @@ export class Orderer {
     return this.orderer.participation.leave(channel)
   }
 
-  /** The calls that the orderer answers for remote clients. `@heddle/fabric` exposes them over gRPC. */
+  /** @internal The calls that the orderer answers for remote clients. `@heddle/fabric` exposes them over gRPC. */
   get api(): OrdererApi {
     return new OrdererApi(this.name, this.mspId, () => this.orderer.node)
   }

@@ -1,7 +1,7 @@
 // What a request may use, and how near a measurement comes to that.
 import { MAX_ENDORSEMENTS } from '@heddle/api/internal/model/protocol-limits'
 import { payloadCost } from '@heddle/api/internal/model/transaction-cost'
-import { type Cost, MAX_TRANSACTION_COST } from '@heddle/api/model'
+import { type Cost, MAX_TRANSACTION_COST } from '@heddle/api/ledger'
 import type { Usage } from './meter.ts'
 
 /** What a request may use: a fixed amount, and an amount for each unit of its cost. Times are those of the reference machine. */

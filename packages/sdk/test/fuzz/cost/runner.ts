@@ -2,7 +2,7 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { BOUND, excess, type Finding, isViolation, unitsOf } from './bound.ts'
 import { TooLargeToBuild } from './member.ts'
 import { idle, metered, slowdown } from './meter.ts'

@@ -1,6 +1,6 @@
 // A search for inputs that use more than their cost allows, after SlowFuzz (Petsios et al., CCS 2017) and PerfFuzz (Lemieux et al., ISSTA
 // 2018). As in PerfFuzz, an input is kept if it is the best at anything: here, at one resource for one way in which requests end.
-import { MAX_TRANSACTION_COST } from '@heddle/api/model'
+import { MAX_TRANSACTION_COST } from '@heddle/api/ledger'
 import { Seeded } from '../seeded.ts'
 import { BOUND, excess, type Finding, isViolation, RESOURCES, share } from './bound.ts'
 import { slowdown } from './meter.ts'

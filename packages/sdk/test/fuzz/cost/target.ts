@@ -2,6 +2,7 @@
 
 import type { OrderingService } from '@heddle/api'
 import { submissionOf } from '@heddle/api/internal/ordering/submission'
+import { validationCodeName } from '@heddle/api/ledger'
 import * as model from '@heddle/api/model'
 import type { Endorser } from '@heddle/core'
 import type { OrderingHost } from '@heddle/core/internal/flow/order/ordering-host'
@@ -148,7 +149,7 @@ export class Target {
     if (!this.channel.running) throw this.channel.committer.failure
     const block = (await this.network.channel(CHANNEL).block(number))!
     this.stored += block.data[0]!.length
-    return model.validationCodeName(block.metadataAt(model.BlockMetadataIndex.TRANSACTIONS_FILTER)[0]!)
+    return validationCodeName(block.metadataAt(model.BlockMetadataIndex.TRANSACTIONS_FILTER)[0]!)
   }
 
   /** Returns the update that gives the member's group its current content. */

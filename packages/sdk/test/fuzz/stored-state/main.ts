@@ -10,6 +10,7 @@ import type { OrderingService } from '@heddle/api'
 import type { Signer } from '@heddle/api/identity'
 import { toLowS } from '@heddle/api/internal/model/der-signature'
 import { submissionOf } from '@heddle/api/internal/ordering/submission'
+import { validationCodeName } from '@heddle/api/ledger'
 import * as model from '@heddle/api/model'
 import { createNetwork, defineChaincode } from '@heddle/sdk'
 import { componentsOf } from '../../support/network-components.ts'
@@ -76,7 +77,7 @@ async function measure(attack: (typeof ATTACKS)[string], scale: number, folder: 
     })
     await peer.reach('main', blockNumber + 1)
     const flags = (await network.channel('main').block(blockNumber))!.metadataAt(model.BlockMetadataIndex.TRANSACTIONS_FILTER)
-    return { blockNumber, code: model.validationCodeName(flags[0]!) }
+    return { blockNumber, code: validationCodeName(flags[0]!) }
   }
   const store = async (results: Results): Promise<number> => {
     const { blockNumber, code } = await commit(await envelopeOf(results, signer))

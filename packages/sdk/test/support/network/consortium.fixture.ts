@@ -2,20 +2,11 @@ import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Block, Config, ConfigUpdate } from '@heddle/api/model'
-import {
-  defineChaincode,
-  EnvelopeView,
-  exportBundle,
-  foundChannel,
-  joinChannel,
-  type Network,
-  type NetworkConfig,
-  nodeListEdit,
-  prepareNetwork,
-  type Signer,
-  startNetwork,
-} from '@heddle/sdk'
+import { type Signer } from '@heddle/api/identity'
+import { type Block, EnvelopeView } from '@heddle/api/ledger'
+import { Config, ConfigUpdate } from '@heddle/api/model'
+import { defineChaincode, type Network, type NetworkConfig, prepareNetwork, startNetwork } from '@heddle/sdk'
+import { exportBundle, foundChannel, joinChannel, nodeListEdit } from '@heddle/sdk/admin'
 import { computeConfigUpdate, configUpdateEnvelope, hostOf, signConfigUpdate } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { vi } from 'vitest'

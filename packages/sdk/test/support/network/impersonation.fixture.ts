@@ -1,5 +1,6 @@
 import { type Config, type ConfigGroup, FabricMSPConfig, MSPConfig, SerializedIdentity } from '@heddle/api/model'
-import { type ClientIdentity, configEdits } from '@heddle/sdk'
+import { type ClientIdentity } from '@heddle/client'
+import { configEdits } from '@heddle/sdk/admin'
 
 export type Edit = (config: Config) => Config
 type MspEdit = (msp: FabricMSPConfig, config: Config) => FabricMSPConfig

@@ -1,6 +1,6 @@
 import type { StateDB } from '@heddle/api'
 import { SortedKeys } from '@heddle/api/internal/model/sorted-keys'
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import {
   type Height,
   isAbove,

@@ -1,4 +1,4 @@
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { splitStatePath, statePath, statePathEnd } from './state-path.ts'

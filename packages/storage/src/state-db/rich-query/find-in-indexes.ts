@@ -1,4 +1,4 @@
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import { type KeyedValue, STATE_PAGE_BYTES, type StateIterator, type VersionedValue } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { QueryPosition } from './bookmark.ts'

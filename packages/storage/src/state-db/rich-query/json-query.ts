@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises'
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import type { EarlierValues, KeyedValue, QueryStatistics, StateQueryIterator } from '@heddle/api/state-db'
 import { NO_RESULTS, type QueryPosition, readBookmark, writeBookmark } from './bookmark.ts'
 import { documentOf } from './document.ts'

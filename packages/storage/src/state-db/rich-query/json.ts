@@ -1,4 +1,4 @@
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 
 /** A parsed JSON value. */
 export type Json = null | boolean | number | string | readonly Json[] | JsonObject

@@ -1,6 +1,6 @@
 import { malformed } from '@heddle/api/internal/ports/query-errors'
 import type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import { formatField, parseField } from './field-path.ts'
 import { canonicalJson, isDeeper, isObject, type Json, type JsonObject } from './json.ts'
 import { MAX_DOCUMENT_DEPTH } from './limits.ts'

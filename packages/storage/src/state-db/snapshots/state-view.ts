@@ -1,6 +1,6 @@
 import type { StateDB } from '@heddle/api'
 import { andThen, releaseQuietly } from '@heddle/api/internal/concurrency/awaitable'
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import type { KeyedValue, StateIterator, StateQueryIterator, StateReader, VersionedValue } from '@heddle/api/state-db'
 import { StateError } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'

@@ -1,5 +1,5 @@
 import { SortedKeys } from '@heddle/api/internal/model/sorted-keys'
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import { type EarlierValues, type KeyedValue, STATE_PAGE_BYTES, type StateReader, type StateWrite } from '@heddle/api/state-db'
 import type { StateEntry } from '../remote/remote-state-db.ts'
 import { statePath } from '../remote/state-path.ts'

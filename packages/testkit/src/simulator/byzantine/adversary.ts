@@ -1,5 +1,5 @@
 import type { Signer } from '@heddle/api/identity'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Route, Transport } from '@heddle/api/transport'
 import type { BlockCutter, ChannelHost, Consenter, OrderingService } from '@heddle/consensus-kit'
 import { overlay, override } from '../../overlay.ts'

@@ -2,7 +2,8 @@
 // filters, so the plugin proposes it in its own message format.
 
 import type { Signer } from '@heddle/api/identity'
-import { type Config, ConfigEnvelope, Envelope, EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { type Config, ConfigEnvelope, Envelope } from '@heddle/api/model'
 import type { ChannelHost, Submission } from '@heddle/consensus-kit'
 import { submissionOf as submissionFor } from '@heddle/consensus-kit'
 import { applyConfigUpdate, configEnvelope, setBatchSize, setConsensusType } from '@heddle/sdk/testing'

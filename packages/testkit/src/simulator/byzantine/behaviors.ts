@@ -1,6 +1,7 @@
 // The behaviors that need no knowledge of a protocol's message format.
 
-import { Block, BlockMetadataIndex, Metadata, OrdererBlockMetadata } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { BlockMetadataIndex, Metadata, OrdererBlockMetadata } from '@heddle/api/model'
 import { keyedHashSigner } from '../../ordering-conformance/keyed-hash-identity.ts'
 import { headerBytes } from '../chain-checker.ts'
 import type { EnvelopeRecord } from '../envelope.ts'

@@ -1,4 +1,4 @@
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 
 /** The bytes that a block signature covers, in their three parts. */
 export interface SignedBlock {

@@ -1,6 +1,6 @@
 // Orderers that lie to clients and peers. The lies are put to core's own code for combining answers.
 
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { type Clock, HeddleError } from '@heddle/api/utilities'
 import { bftQuorum, OrderError, type Ordered } from '@heddle/consensus-kit'
 import { OrdererHeightTracker, QuorumBroadcaster } from '@heddle/sdk/testing'

@@ -1,4 +1,5 @@
-import type { Block, Config } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import type { Config } from '@heddle/api/model'
 import { addConsenter, readConsenterMapping, removeConsenter, setConsenterIdentity } from '@heddle/sdk/testing'
 import type { World } from '../hooks.ts'
 import { faultCounter } from '../names.ts'

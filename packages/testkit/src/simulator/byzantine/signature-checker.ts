@@ -1,11 +1,5 @@
-import {
-  type Block,
-  BlockMetadataIndex,
-  IdentifierHeader,
-  Metadata,
-  SerializedIdentity,
-  SignatureHeader,
-} from '@heddle/api/model'
+import { type Block } from '@heddle/api/ledger'
+import { BlockMetadataIndex, IdentifierHeader, Metadata, SerializedIdentity, SignatureHeader } from '@heddle/api/model'
 import type { ChannelConfig } from '@heddle/sdk/testing'
 import { isSignedBy } from '../../ordering-conformance/keyed-hash-identity.ts'
 import { headerBytes } from '../chain-checker.ts'

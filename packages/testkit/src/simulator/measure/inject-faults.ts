@@ -1,4 +1,5 @@
-import { Block, BlockMetadataIndex, Metadata, SignatureHeader } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { BlockMetadataIndex, Metadata, SignatureHeader } from '@heddle/api/model'
 import { verifyBlockAfter } from '@heddle/sdk/testing'
 import { keyedHashProvider } from '../../ordering-conformance/keyed-hash-identity.ts'
 import { toleratedFaults } from '../byzantine/plan.ts'

@@ -1,4 +1,5 @@
-import { sha256Hex, utf8Bytes } from '@heddle/api/model'
+import { utf8Bytes } from '@heddle/api/ledger'
+import { sha256Hex } from '@heddle/api/model'
 
 /** Returns the package ID of a configured chaincode. It has Fabric's `label:hash` form, but hashes the name and version. */
 export function configuredPackageId(name: string, version: string): string {

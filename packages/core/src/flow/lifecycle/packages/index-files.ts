@@ -1,5 +1,5 @@
 import type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import { MAX_DESCRIPTION_BYTES } from './chaincode-package.ts'
 
 /** Where Fabric looks for the indexes of a chaincode, relative to its folder or to the root of its package's code. */

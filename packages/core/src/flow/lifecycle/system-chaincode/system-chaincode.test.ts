@@ -1,7 +1,9 @@
 import { gzipSync } from 'node:zlib'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
 import { hashedNamespace } from '@heddle/api/internal/model/namespace'
-import type { Block, ProposalResponse } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { privateNamespace } from '@heddle/api/ledger'
+import type { ProposalResponse } from '@heddle/api/model'
 import {
   ApproveChaincodeDefinitionForMyOrgArgs,
   BlockchainInfo,
@@ -15,7 +17,6 @@ import {
   InstallChaincodeResult,
   KVRWSet,
   ProcessedTransaction,
-  privateNamespace,
   QueryApprovedChaincodeDefinitionArgs,
   QueryApprovedChaincodeDefinitionResult,
   QueryApprovedChaincodeDefinitionsResult,

@@ -6,7 +6,7 @@ import {
   FOLLOW_INTERVAL_MS,
   TAKEOVER_MAX_BACKOFF_MS,
 } from '@heddle/api/internal/ordering/limits'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { ChannelHost, ConfigSubmission, Consenter, Ordered, Submission, Tip } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'

@@ -1,6 +1,6 @@
 import type { IdentityProvider } from '@heddle/api'
 import type { BlockStore } from '@heddle/api/block-store'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { ConfigEnvelope, ConsensusType } from '@heddle/api/model'
 import type { OrderingConfig } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'

@@ -1,6 +1,6 @@
 import { BlockRefused } from '@heddle/api/dissemination'
 import { RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '@heddle/api/internal/ordering/limits'
-import { Block } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
 import type { Consenter } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import { backoffDelay, sleep } from '@heddle/api/utilities'

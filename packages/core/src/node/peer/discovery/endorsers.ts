@@ -1,7 +1,7 @@
 import type { Identity } from '@heddle/api'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
+import { implicitCollectionOwner } from '@heddle/api/ledger'
 import type { ChaincodeCall, ChaincodeInterest } from '@heddle/api/model'
-import { implicitCollectionOwner } from '@heddle/api/model'
 import type { StateReader } from '@heddle/api/state-db'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import type { PolicyShape } from '../../../channel/policy/policy.ts'

@@ -1,6 +1,6 @@
 import type { BlockVerdict, DeliverEndpoint, PeerChannelHost } from '@heddle/api/dissemination'
 import type { ManualClock } from '@heddle/api/internal/environment/clock'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { manualClock, noMetrics, seededRandom, silentLogger, sleep } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { DeliverDissemination } from './deliver-dissemination.ts'

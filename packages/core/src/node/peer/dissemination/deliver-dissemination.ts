@@ -1,6 +1,6 @@
 import type { BlockReceiver, CommittedBlocks, Dissemination, PeerChannelHost } from '@heddle/api/dissemination'
 import { DeliverClient, type DeliverSink } from '@heddle/api/dissemination'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 
 /** The options of the built-in plugin `deliver`. */
 export interface DeliverOptions {

@@ -1,4 +1,5 @@
-import { type Block, BlockMetadataIndex, HeaderType, sha256Hex, TxValidationCode } from '@heddle/api/model'
+import { type Block, TxValidationCode } from '@heddle/api/ledger'
+import { BlockMetadataIndex, HeaderType, sha256Hex } from '@heddle/api/model'
 import { BoundedMap } from '@heddle/api/utilities'
 import type { ChaincodeEvent } from '@heddle/client/internal/gateway/connection'
 import { MIN_COUNTED_BLOCK_BYTES } from '../../../flow/deliver/limits.ts'

@@ -1,9 +1,8 @@
+import { type CollectionRwSet, type NsRwSet } from '@heddle/api/ledger'
 import {
   ChaincodeAction,
   ChaincodeEvent,
-  type CollectionRwSet,
   decodeTxRwSet,
-  type NsRwSet,
   ProposalResponsePayload,
   SignaturePolicyEnvelope,
 } from '@heddle/api/model'

@@ -2,7 +2,7 @@
 
 import { HeddleError } from '@heddle/api'
 import { describeLack, describeSubject, type PolicySubject, type RuleView } from '@heddle/api/internal/channel/policy-failure'
-import type { ErrorData } from '@heddle/api/model'
+import type { ErrorData } from '@heddle/api/utilities'
 import { messageOf } from '@heddle/api/utilities'
 import type { ProposalCall } from '@heddle/client/internal/gateway/connection'
 import { EndorseError, type EndorseStage, type ErrorDetail } from '@heddle/client/internal/gateway/errors'

@@ -4,8 +4,9 @@ import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation
 import { Deadlines } from '@heddle/api/internal/concurrency/deadlines'
 import { MAX_ID_LENGTH } from '@heddle/api/internal/model/transaction-id'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
-import type { Block } from '@heddle/api/model'
-import { BlockMetadataIndex, decoded, TxValidationCode } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
+import { TxValidationCode } from '@heddle/api/ledger'
+import { BlockMetadataIndex, decoded } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
 import type {
   BlockWithWriteSets,

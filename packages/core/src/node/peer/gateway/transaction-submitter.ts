@@ -1,6 +1,6 @@
 import { HeddleError } from '@heddle/api'
 import { encodeEnvelope } from '@heddle/api/internal/model/hot-encoder'
-import { EnvelopeView } from '@heddle/api/model'
+import { EnvelopeView } from '@heddle/api/ledger'
 import type { Ordered } from '@heddle/api/ordering-service'
 import { messageOf } from '@heddle/api/utilities'
 import type { SubmitCall } from '@heddle/client/internal/gateway/connection'

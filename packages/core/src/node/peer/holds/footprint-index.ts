@@ -1,4 +1,4 @@
-import { compareUtf8 } from '@heddle/api/model'
+import { compareUtf8 } from '@heddle/api/ledger'
 import type { Footprint } from './footprint.ts'
 import { CHARS_PER_STEP } from './limits.ts'
 

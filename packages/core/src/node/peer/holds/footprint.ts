@@ -1,5 +1,5 @@
 import { hashedNamespace } from '@heddle/api/internal/model/namespace'
-import type { NsRwSet, TxRwSet } from '@heddle/api/model'
+import type { NsRwSet, TxRwSet } from '@heddle/api/ledger'
 import { keyOfHash } from '../../../flow/validate/block-state.ts'
 import type { KeyView } from './hot-key.ts'
 import { KEY_BYTES, MAX_FOOTPRINT_KEYS, MAX_KEY_CHARS } from './limits.ts'

@@ -1,6 +1,6 @@
 import { isConflict } from '@heddle/api/internal/model/validation-code'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
-import { TxValidationCode } from '@heddle/api/model'
+import { TxValidationCode } from '@heddle/api/ledger'
 import type { Clock, Environment, Metrics } from '@heddle/api/utilities'
 import { BoundedMap, realClock } from '@heddle/api/utilities'
 import { inject, injectable } from '../../../injection.ts'

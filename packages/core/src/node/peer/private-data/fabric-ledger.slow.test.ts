@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { Block, BlockMetadataIndex, SerializedIdentity } from '@heddle/api/model'
+import { Block } from '@heddle/api/ledger'
+import { BlockMetadataIndex, SerializedIdentity } from '@heddle/api/model'
 import { inProcessHub } from '@heddle/api/transport'
 import { noMetrics, seededRandom, silentLogger, systemClock } from '@heddle/api/utilities'
 import { X509IdentityProvider } from '@heddle/identity-x509/internal/msp/x509-identity-provider'

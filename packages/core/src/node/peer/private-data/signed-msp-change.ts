@@ -5,11 +5,11 @@ import type { IdentityProvider } from '@heddle/api'
 import type { Membership, SignedData } from '@heddle/api/identity'
 import { fabricMspOf } from '@heddle/api/internal/channel/fabric-msp'
 import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
+import { EnvelopeView } from '@heddle/api/ledger'
 import {
   ConfigUpdateEnvelope,
   decoded,
   Envelope,
-  EnvelopeView,
   FabricMSPConfig,
   MSPConfig,
   MSPRoleType,

@@ -1,7 +1,7 @@
 import { readFile } from '@heddle/api/internal/files/read-file'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import { hashedKey, hashedNamespace } from '@heddle/api/internal/model/namespace'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { decoded, KVRWSet } from '@heddle/api/model'
 import type { Environment, Timer } from '@heddle/api/utilities'
 import { Mutex } from '@heddle/api/utilities'

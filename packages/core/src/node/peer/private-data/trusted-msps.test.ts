@@ -1,7 +1,8 @@
 // Chains that only hostile orderers produce. The end-to-end tests cover the others.
 
+import { Block, TxValidationCode } from '@heddle/api/ledger'
 import type { Config } from '@heddle/api/model'
-import { Block, BlockMetadataIndex, TxValidationCode } from '@heddle/api/model'
+import { BlockMetadataIndex } from '@heddle/api/model'
 import { silentLogger } from '@heddle/api/utilities'
 import { memoryDisk } from '@heddle/storage/internal/disk/memory-disk'
 import { expect, it } from 'vitest'

@@ -1,7 +1,7 @@
 import { warnIfSlow } from '@heddle/api/internal/concurrency/warn-if-slow'
 import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import { BlockMetadataIndex, DecodeError } from '@heddle/api/model'
 import type { CommitEvent, Service } from '@heddle/api/service'
 import type { Counter, Environment, Gauge, Logger } from '@heddle/api/utilities'

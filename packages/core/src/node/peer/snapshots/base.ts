@@ -2,7 +2,7 @@
 // that snapshot, because the state and the index of transaction IDs can be rebuilt only from both.
 
 import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
-import type { Block } from '@heddle/api/model'
+import type { Block } from '@heddle/api/ledger'
 import type { Disk } from '@heddle/api/utilities'
 import type { SnapshotReader } from '../../../flow/snapshot/snapshot-reader.ts'
 

@@ -1,0 +1,58 @@
+import { type Config } from '../model/messages/configtx.ts'
+import { EtcdRaftConfigMetadata } from '../model/messages/etcdraft.ts'
+import { SerializedIdentity } from '../model/messages/identities.ts'
+import { ConsensusType } from '../model/messages/orderer-configuration.ts'
+import { OrderError } from '../ordering/errors.ts'
+import { type GenesisNode } from '../ports/plugin.ts'
+import { setConsensusMetadata } from './consensus-metadata.ts'
+import { addBlockSigners } from './edit-block-signers.ts'
+
+/** The port used when a node has no address, as in Fabric's tools. */
+const DEFAULT_PORT = 7050
+
+/** Returns a node's consenter entry: its address (or its name if it has none) and its certificate. */
+export function raftConsenterOf({ name, identity, address }: GenesisNode): EtcdRaftConfigMetadata['consenters'][number] {
+  const certificate = SerializedIdentity.decode(identity).idBytes
+  const { host, port } = address ?? { host: name, port: DEFAULT_PORT }
+  return { host, port, clientTlsCert: certificate, serverTlsCert: certificate }
+}
+
+/**
+ * Returns the configuration with a consenter added, for `channel.update`. The node follows the chain up to this block,
+ * joins as a learner, and becomes a voter once it has caught up. The BlockValidation policy is extended to it if necessary.
+ *
+ * @throws OrderError ORDER_CONFIG_REFUSED if the channel is not ordered by Raft
+ */
+export function addRaftConsenter(config: Config, node: GenesisNode): Config {
+  const edited = editConsenters(config, (consenters) => [...consenters, raftConsenterOf(node)])
+  return addBlockSigners(edited, [node.identity])
+}
+
+/**
+ * Returns the configuration without the consenter whose certificate has a node's key or, if none has, the one at `host` or `host:port`.
+ *
+ * @throws OrderError ORDER_CONFIG_REFUSED unless exactly one consenter matches
+ */
+export function removeRaftConsenter(config: Config, host: string, hasKey: (certificate: Uint8Array) => boolean): Config {
+  return editConsenters(config, (consenters) => {
+    const isKnown = consenters.some(({ clientTlsCert }) => hasKey(clientTlsCert))
+    const matches = (each: Consenters[number]): boolean =>
+      isKnown ? hasKey(each.clientTlsCert) : each.host === host || `${each.host}:${each.port}` === host
+    const found = consenters.filter(matches).length
+    if (found === 1) return consenters.filter((each) => !matches(each))
+    const names = consenters.map((each) => `${each.host}:${each.port}`)
+    throw new OrderError('ORDER_CONFIG_REFUSED', `${found} consenters match ${host}; the consenters are ${names.join(', ')}`, {
+      names,
+    })
+  })
+}
+
+type Consenters = EtcdRaftConfigMetadata['consenters']
+
+function editConsenters(config: Config, edit: (consenters: Consenters) => Consenters): Config {
+  const value = config.channelGroup?.groups.get('Orderer')?.values.get('ConsensusType')
+  const { type, metadata } = ConsensusType.decode(value?.value ?? new Uint8Array(0))
+  if (type !== 'etcdraft') throw new OrderError('ORDER_CONFIG_REFUSED', `the channel is ordered by '${type}', not by etcdraft`)
+  const { consenters, options } = EtcdRaftConfigMetadata.decode(metadata)
+  return setConsensusMetadata(config, EtcdRaftConfigMetadata.encode({ consenters: edit(consenters), options }))
+}
