@@ -21,8 +21,9 @@ it('test/exports has no list of an entry that is gone', () => {
   expect(filesBelow('test/exports').filter((path) => !entries.some(({ list }) => path === `test/${list}`))).toEqual([])
 })
 
-it('the entry for applications has at most 120 names', () => {
-  expect(entries.find(({ specifier }) => specifier === '@heddle/sdk')!.names.length).toBeLessThanOrEqual(120)
+it('the entries for applications and operators have at most 110 names', () => {
+  const names = entries.filter(({ specifier }) => /^@heddle\/sdk(\/admin)?$/.test(specifier)).flatMap((each) => each.names)
+  expect(new Set(names).size).toBeLessThanOrEqual(110)
 })
 
 it('the entry of each kind of plugin has at most 30 names', () => {

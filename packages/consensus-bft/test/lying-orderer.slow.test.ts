@@ -7,8 +7,8 @@ import gossip from '@heddle/gossip'
 import { createNetwork, defineChaincode, type Network, type Overrides, prepareNetwork, Tokens } from '@heddle/sdk'
 import { until } from '@heddle/testkit'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { freeAddresses, startServing } from '../../fabric/test/processes.fixture.ts'
 import { resolveConfig } from '../../sdk/src/config/resolve-config.ts'
-import { freeAddresses, startServing } from '../../sdk/test/support/network/processes.fixture.ts'
 import bft from '../src/index.ts'
 
 const WAIT_TIMEOUT_MS = 60_000

@@ -1,7 +1,7 @@
 import { mkdtemp, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { freeAddresses } from '../../../packages/sdk/test/support/network/processes.fixture.ts'
+import { freeAddresses } from '../../../packages/fabric/test/processes.fixture.ts'
 
 /** The folder, config file and nodes that all processes of the test share. */
 export interface Layout {

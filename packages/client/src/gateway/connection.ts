@@ -4,7 +4,7 @@ import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block } from '@heddle/api/ledger'
 
 /** What the calls of all steps have. */
-export interface StepCall {
+interface StepCall {
   /** A connection to several peers adds a line for each that fails or is slow. If the step times out, its error lists them. */
   readonly problems?: string[]
 }

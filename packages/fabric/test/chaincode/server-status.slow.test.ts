@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { prepareNetwork, resolveConfig, startNetwork } from '@heddle/sdk'
 import { expect, it, onTestFinished } from 'vitest'
-import { freeAddresses, startServing } from '../../../sdk/test/support/network/processes.fixture.ts'
+import { freeAddresses, startServing } from '../processes.fixture.ts'
 import { ChaincodeProcess } from './chaincode-process.ts'
 
 const [ORDERER, A, B] = ['orderer0.orderer', 'peer0.a', 'peer0.b'] as const

@@ -6,7 +6,7 @@ import { servingPeers } from './serving-peers.ts'
 
 /** The gRPC connections of a process that runs no peer. A network's gateways need not be closed, so those of one client share a connection. */
 export class RemoteConnections {
-  readonly #opened = new Map<string, Promise<GrpcGateway>>()
+  private readonly opened = new Map<string, Promise<GrpcGateway>>()
 
   constructor(
     private readonly config: NetworkConfig,
@@ -33,11 +33,11 @@ export class RemoteConnections {
       )
     }
     const open = (): Promise<GrpcGateway> => {
-      let opening = this.#opened.get(key)
+      let opening = this.opened.get(key)
       if (opening === undefined) {
         opening = dial()
-        this.#opened.set(key, opening)
-        opening.catch(() => this.#opened.delete(key))
+        this.opened.set(key, opening)
+        opening.catch(() => this.opened.delete(key))
       }
       return opening
     }
@@ -61,6 +61,6 @@ export class RemoteConnections {
 
   /** Closes each connection once its calls have ended. */
   close(): void {
-    for (const opening of this.#opened.values()) opening.then((connection) => connection.gatewayClosed()).catch(() => {})
+    for (const opening of this.opened.values()) opening.then((connection) => connection.gatewayClosed()).catch(() => {})
   }
 }

@@ -1,4 +1,5 @@
-import { hash, X509Certificate } from 'node:crypto'
+import { hash, type X509Certificate } from 'node:crypto'
+import { readCertificate } from '@heddle/api/internal/model/pem'
 import {
   type Config,
   decoded,
@@ -100,7 +101,7 @@ function shortened(value: string): string {
 
 function parsed(pem: string): X509Certificate | undefined {
   try {
-    return new X509Certificate(pem)
+    return readCertificate(pem)
   } catch {
     return undefined
   }

@@ -47,8 +47,11 @@ const LISTS = ['set', 'crl', 'authority', 'addresses', 'add', 'remove', 'recerti
  */
 export async function prepareUpdate(network: Network, channel: string, options: PrepareUpdateOptions): Promise<PreparedUpdate> {
   checkOptions(options, [...LISTS, 'document', 'blockSigners', 'allowConflicts', 'signedBy', 'force'])
-  for (const name of LISTS)
-    if (!Array.isArray(options[name] ?? [])) throw new NetworkError('NETWORK_BAD_ARGUMENT', `${name} must be an array`)
+  for (const name of LISTS) {
+    const list = options[name] ?? []
+    if (!Array.isArray(list) || !list.every((each) => typeof each === 'string' || (name === 'add' && typeof each === 'object')))
+      throw new NetworkError('NETWORK_BAD_ARGUMENT', `${name} must be an array of strings`)
+  }
   const { config, connect, channels, organizations } = hostOf(network).components
   const { provider } = organizations
   const connection = connect(network.channel(channel).name)

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createNetwork, type Network, prepareNetwork } from '@heddle/sdk'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { freeAddresses, startServing } from '../../../fabric/test/processes.fixture.ts'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
 import { asset, text } from '../support/network/asset.fixture.ts'
-import { freeAddresses, startServing } from '../support/network/processes.fixture.ts'
 
 const definition = {
   organizations: [{ name: 'Bank', peers: 2 }],

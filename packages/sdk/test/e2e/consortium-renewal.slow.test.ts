@@ -7,8 +7,8 @@ import { exportBundle, foundChannel, joinChannel } from '@heddle/sdk/admin'
 import { hostOf } from '@heddle/sdk/host'
 import { freePorts } from '@heddle/testkit'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { startServing } from '../../../fabric/test/processes.fixture.ts'
 import { asset } from '../support/network/asset.fixture.ts'
-import { startServing } from '../support/network/processes.fixture.ts'
 
 const MONTH_MS = 30 * 86_400_000
 const inMonths = (months: number) => ({ clock: { ...systemClock, now: () => systemClock.now() + months * MONTH_MS } })

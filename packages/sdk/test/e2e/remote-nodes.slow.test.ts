@@ -19,9 +19,9 @@ import {
 import { hostOf, readMspFolder } from '@heddle/sdk/host'
 import type { UserIdentity } from '@heddle/sdk/types'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { freeAddresses, startServing } from '../../../fabric/test/processes.fixture.ts'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
 import { asset, BOTH, text } from '../support/network/asset.fixture.ts'
-import { freeAddresses, startServing } from '../support/network/processes.fixture.ts'
 
 let folder: string
 const running: Network[] = []

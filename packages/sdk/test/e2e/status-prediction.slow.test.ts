@@ -19,8 +19,8 @@ import { recoverChannel } from '@heddle/sdk/admin'
 import type { RemedyStep } from '@heddle/sdk/types'
 import { type ChannelStatus } from '@heddle/sdk/types'
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { freeAddresses, startServing } from '../../../fabric/test/processes.fixture.ts'
 import { resolveConfig } from '../../src/config/resolve-config.ts'
-import { freeAddresses, startServing } from '../support/network/processes.fixture.ts'
 import { componentsOf } from '../support/network-components.ts'
 
 const [A, B, C] = ['peer0.a', 'peer0.b', 'peer0.c'] as const

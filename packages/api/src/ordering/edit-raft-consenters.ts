@@ -1,11 +1,11 @@
+import { ETCDRAFT, setConsensusMetadata } from '../channel/consensus-metadata.ts'
+import { addBlockSigners } from '../channel/edit-block-signers.ts'
 import { type Config } from '../model/messages/configtx.ts'
 import { EtcdRaftConfigMetadata } from '../model/messages/etcdraft.ts'
 import { SerializedIdentity } from '../model/messages/identities.ts'
 import { ConsensusType } from '../model/messages/orderer-configuration.ts'
-import { OrderError } from '../ordering/errors.ts'
 import { type GenesisNode } from '../ports/plugin.ts'
-import { setConsensusMetadata } from './consensus-metadata.ts'
-import { addBlockSigners } from './edit-block-signers.ts'
+import { OrderError } from './errors.ts'
 
 /** The port used when a node has no address, as in Fabric's tools. */
 const DEFAULT_PORT = 7050
@@ -52,7 +52,7 @@ type Consenters = EtcdRaftConfigMetadata['consenters']
 function editConsenters(config: Config, edit: (consenters: Consenters) => Consenters): Config {
   const value = config.channelGroup?.groups.get('Orderer')?.values.get('ConsensusType')
   const { type, metadata } = ConsensusType.decode(value?.value ?? new Uint8Array(0))
-  if (type !== 'etcdraft') throw new OrderError('ORDER_CONFIG_REFUSED', `the channel is ordered by '${type}', not by etcdraft`)
+  if (type !== ETCDRAFT) throw new OrderError('ORDER_CONFIG_REFUSED', `the channel is ordered by '${type}', not by etcdraft`)
   const { consenters, options } = EtcdRaftConfigMetadata.decode(metadata)
   return setConsensusMetadata(config, EtcdRaftConfigMetadata.encode({ consenters: edit(consenters), options }))
 }
