@@ -154,6 +154,18 @@ it('tries the next peer if a live one does not know the outcome of a submission'
   expect(peers.second.calls.filter((method) => method !== 'Identify')).toEqual(['Submit', 'CommitStatus'])
 })
 
+it.each([
+  [[], ['Endorse']],
+  ['all', ['Endorse', 'Submit', 'CommitStatus', 'Evaluate']],
+] as const)('leaves a peer that finds no endorser only for a trusted one (%j)', async (trustedPeers, atSpare) => {
+  await using peers = await twoPeers()
+  peers.first.statuses.set('Endorse', Status.UNAVAILABLE)
+  const { contract } = await peers.open({ session: false, trustedPeers })
+  await contract.submit('put', 'a', '1')
+  expect(text(await contract.evaluate('get', 'a'))).toBe('1')
+  expect(peers.second.calls.filter((method) => method !== 'Identify')).toEqual(atSpare)
+})
+
 it('moves without a failed call while its peer drains', async () => {
   await using peers = await twoPeers()
   const direct = ['peer0.org1', 'peer1.org1'].map((peer) => ({ address: peers.services.address(peer)!, tls: false }) as const)

@@ -176,7 +176,10 @@ export class Failover {
       const answered = await answer
       if (answered === undefined) throw noPeerError(step, failures)
       // Calls that began before a move must not undo it.
-      if (answered.peer !== nodes[0] && nodes === this.inOrder(channel)) this.moveTo(channel, answered.peer)
+      if (answered.peer !== nodes[0] && nodes === this.inOrder(channel)) {
+        const own = failures.findLast(({ peer }) => peer === nodes[0]!.endpoint)
+        if (answered.peer.endpoint.isTrusted || !lacksOnlyEndorsers(step, own)) this.moveTo(channel, answered.peer)
+      }
       return answered.value
     } finally {
       isSettled = true
@@ -295,6 +298,12 @@ export class Failover {
     peer.link.isRetired = this.isClosed
     return peer.link
   }
+}
+
+/** A peer that answers a proposal with an error still works. Any organization can cause that error, by withholding its endorsers. */
+function lacksOnlyEndorsers(step: Step, failure: PeerFailure | undefined): boolean {
+  const cause = failure?.error.cause
+  return (step === 'evaluate' || step === 'endorse') && cause !== undefined && !isLost(cause) && !isNotConnected(cause)
 }
 
 function warnOfLag({ channel, peer, height, claimant, claimedHeight }: LagReport): void {
