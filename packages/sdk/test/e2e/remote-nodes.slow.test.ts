@@ -393,7 +393,8 @@ describe('a network whose nodes have addresses', () => {
     await operator.deploy()
     const heights = running.flatMap((network) => network.peers).map((peer) => peer.height('main'))
     await late.peer('peer0.org3').reach('main', Math.max(...heights))
-    expect(text(await contract.evaluate('get', 'a', { endorsingOrganizations: ['Org3MSP'] }))).toBe('1')
+    // The gateway avoids a peer for a moment after it was unreachable.
+    await expect.poll(() => contract.evaluate('get', 'a', { endorsingOrganizations: ['Org3MSP'] }).then(text)).toBe('1')
   })
 
   it('does not deploy a version whose code no peer has, because no peer could run it', async () => {

@@ -51,6 +51,7 @@ export {
   setConsenterIdentity,
   setConsenterMapping,
 } from './edit-consenters.ts'
+/** @public Users reach these through `configEdits`. */
 export { addBlockSigners, editConfig, removeBlockSigner }
 
 /** Adds a peer organization to the channel. */
