@@ -166,6 +166,32 @@ it.each([
   expect(peers.second.calls.filter((method) => method !== 'Identify')).toEqual(atSpare)
 })
 
+it('does not leave a peer that refuses a transaction for its size', async () => {
+  await using peers = await twoPeers()
+  await using strict = await serveFabric(peers.network, { limits: { messageBytes: 64 * 1024 } })
+  const { gateway } = await peers.open({}, [{ address: strict.address('peer0.org1')!, tls: false }, peers.second.endpoint])
+  const large = await peers.local.newProposal('blob', '100000').endorse()
+  await expect(gateway.newTransaction(large.getBytes()).submit()).rejects.toMatchObject({ code: 'SUBMIT_REFUSED' })
+  expect(peers.second.connections).toBe(0)
+})
+
+it('does not move when a spare fails a stream that its own peer cannot serve', async () => {
+  await using peers = await twoPeers()
+  using third = await Relay.to(peers.second.target)
+  peers.first.statuses.set('ChaincodeEvents', Status.NOT_FOUND)
+  peers.second.statuses.set('ChaincodeEvents', Status.UNAVAILABLE)
+  const { channel, contract } = await peers.open({ session: false }, [
+    peers.first.endpoint,
+    peers.second.endpoint,
+    third.endpoint,
+  ])
+  await contract.submit('put', 'a', '1')
+  for await (const _ of channel.chaincodeEvents('records', { startBlock: 0 })) break
+  await contract.evaluate('get', 'a')
+  expect(third.calls).toContain('ChaincodeEvents')
+  expect(third.calls).not.toContain('Evaluate')
+})
+
 it('moves without a failed call while its peer drains', async () => {
   await using peers = await twoPeers()
   const direct = ['peer0.org1', 'peer1.org1'].map((peer) => ({ address: peers.services.address(peer)!, tls: false }) as const)

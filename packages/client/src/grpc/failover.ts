@@ -203,7 +203,7 @@ export class Failover {
   ): AsyncGenerator<T, void, undefined> {
     const nodes = this.inOrder(channel)
     let refusal: HeddleError | undefined
-    for (const [i, peer] of nodes.entries()) {
+    for (const peer of nodes) {
       if (signal.aborted) return
       const link = this.linkTo(peer)
       const stream = { channel, peer, moved: new AbortController(), isCall: false, onSlow() {} }
@@ -234,9 +234,11 @@ export class Failover {
         const error = stepError('events', cause, peer.endpoint.name)
         if (isNotConnected(cause)) link.onNotConnected()
         const isPeerFault = error.code === 'EVENTS_UNAVAILABLE' && !isLost(cause) && !isOverload(error)
-        if (isPeerFault && nodes === this.inOrder(channel)) this.moveTo(channel, nodes[(i + 1) % nodes.length]!)
-        if (hasBegun || error.duty === 'retry') throw error
-        refusal ??= error
+        // What a spare does says nothing about the gateway's own peer.
+        const isOwn = peer === nodes[0]
+        if (isOwn && isPeerFault && nodes === this.inOrder(channel)) this.moveTo(channel, nodes[1] ?? peer)
+        if (hasBegun || (isOwn && error.duty === 'retry')) throw error
+        if (refusal === undefined || error.duty === 'retry') refusal = error
       } finally {
         leave()
       }

@@ -29,6 +29,8 @@ export const NOT_CONNECTED = /^(No connection established|Name resolution failed
 /** The phrases of Fabric and of Heddle for a transaction ID that a chaincode is still working on. */
 const STILL_RUNNING = /txid: \w+\(.*\) exists|is already in flight in chaincode/
 const OVERLOADED = /^(too many requests for|SERVICE_OVERLOADED)/
+/** The phrases of Heddle and of Fabric for a request above their size limit. Whoever endorsed a transaction chose its size. */
+const TOO_LARGE = /^(a message of \d+ bytes is over the limit|grpc: received message larger than max)/
 const REFUSALS: readonly number[] = [
   Status.INVALID_ARGUMENT,
   Status.NOT_FOUND,
@@ -68,7 +70,7 @@ function endorseCode(failure: Failure): EndorseError['code'] {
 }
 
 function submitCode({ status, message }: Failure): SubmitError['code'] {
-  if (isRefusal(status)) return 'SUBMIT_REFUSED'
+  if (isRefusal(status) || TOO_LARGE.test(message)) return 'SUBMIT_REFUSED'
   const isUnsent = NOT_FORWARDED.test(message) || NOT_CONNECTED.test(message) || message.startsWith(SHED)
   return isUnsent ? 'SUBMIT_UNAVAILABLE' : 'OUTCOME_UNKNOWN'
 }
