@@ -21,5 +21,5 @@ export function servingPeers(
 
 /** Tells an operator how to give a peer a listener for clients. */
 export function listenerAdvice(peer: string): string {
-  return `add \`${peer}: HOST:PORT\` under 'services' in the network's configuration, and restart that peer`
+  return `add \`${peer}: HOST:PORT\` under 'services' in the network's configuration, and restart that peer; if it has a process of its own, first run \`heddle node prepare\` and give it the new files`
 }

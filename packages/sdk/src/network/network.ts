@@ -116,7 +116,8 @@ export class Network<out N extends NetworkNames = NetworkNames> {
     const { gateways } = this.components
     if (!gateways.isRemote) return gateways.connect(client, gatewayOptionsOf(options)) as Gateway<N>
     const { connectByConfig } = await import('../clients/connect-by-file.ts')
-    return (await connectByConfig(this.config, { ...options, identity: client, identityProvider })) as Gateway<N>
+    const settings = { ...options, identity: client, identityProvider, ended: gateways.closed }
+    return (await connectByConfig(this.config, settings)) as Gateway<N>
   }
 
   /**

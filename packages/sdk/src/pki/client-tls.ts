@@ -16,9 +16,6 @@ export interface ClientTls {
   readonly key: string
 }
 
-/** The lifetime of a certificate that is not stored. The first hour is used up by backdating for clock skew. */
-const TEMPORARY_LIFETIME_MS = 2 * 3_600_000
-
 /**
  * Returns a user's TLS client certificate. If the data folder has the key of the organization's TLS CA, a certificate that is missing or
  * due for renewal is issued again. Only the administrator's is then stored, because an orderer's admin listener may
@@ -48,10 +45,7 @@ export async function openClientTls(
   }
   const isAdministrator = name === `Admin@${organization.toLowerCase()}`
   // The CA is not saved: a running process may own it, and TLS certificates are not revoked.
-  const issued = authority.issueTls(name, [], {
-    replaces: stored?.certificate,
-    ...(isAdministrator ? {} : { lifetime: TEMPORARY_LIFETIME_MS }),
-  })
+  const issued = authority.issueTls(name, [], { replaces: stored?.certificate })
   if (isAdministrator) {
     await writeFileAtomic(join(path, 'ca.crt'), authority.certificate)
     await writeFileAtomic(join(path, 'client.key'), issued.privateKey!, 0o600)

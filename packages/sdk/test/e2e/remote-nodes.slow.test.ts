@@ -440,8 +440,10 @@ describe('a network whose nodes have addresses', () => {
     await expect(client.deploy()).rejects.toMatchObject(refusal)
     expect(await client.channel('main').setBatchTimeout(250)).toMatchObject({ blockNumber: height })
     using chosen = await connect(client, { organization: 'Org2', peer: 'peer0.org1' })
-    for await (const block of chosen.channel('main').blockEvents({ startBlock: height })) return expect(block.number).toBe(height)
-    expect.unreachable()
+    const blocks = chosen.channel('main').blockEvents({ startBlock: height })[Symbol.asyncIterator]()
+    expect((await blocks.next()).value.number).toBe(height)
+    await client.stop()
+    expect((await blocks.next()).done).toBe(true)
   })
 
   it('serves envelopes and blocks to a client that runs no node', async () => {
