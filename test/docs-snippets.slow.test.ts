@@ -21,6 +21,7 @@ const QUERY = 'docs/guides/query-the-state.md'
 const PRIVATE_DATA = 'docs/guides/use-private-data.md'
 const OPERATE_PRIVATE_DATA = 'docs/guides/operate-private-data.md'
 const RECOVER = 'docs/guides/back-up-and-recover.md'
+const GOVERN = 'docs/guides/govern-a-channel.md'
 const RUN_NODES = 'docs/guides/run-nodes.md'
 const SNAPSHOTS = 'docs/guides/use-snapshots.md'
 const SERVICE = 'docs/guides/plugins/service.md'
@@ -58,7 +59,8 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [PRIVATE_DATA]: ['trade.ts', 'prices.ts'],
   [OPERATE_PRIVATE_DATA]: ['stream.ts'],
   'docs/guides/deploy-a-consortium.md': ['exchange/orders.ts', 'buyer/network.yaml'],
-  [RECOVER]: ['verify.ts'],
+  [RECOVER]: ['verify.ts', 'restore-a-peer.ts'],
+  [GOVERN]: ['sign-in-turn.ts'],
   [SNAPSHOTS]: ['join-by-snapshot.ts'],
   [RUN_NODES]: ['network.yaml', 'regions.yaml', 'behind-a-proxy.yaml'],
   [SERVICE]: ['counter.ts', 'network.yaml'],
@@ -138,6 +140,8 @@ describe('snippets', () => {
     [README, 'compose.ts'],
     ...PACKAGE_EXAMPLES,
     [RECOVER, 'verify.ts'],
+    [RECOVER, 'restore-a-peer.ts'],
+    [GOVERN, 'sign-in-turn.ts'],
     [FOUNDING, 'found.ts'],
     [SNAPSHOTS, 'join-by-snapshot.ts'],
   ])('%s: %s prints what the text says', async (page, name) => {

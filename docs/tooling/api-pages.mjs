@@ -8,7 +8,7 @@ import { unpublishedTypes } from './published-types.mjs'
 const root = resolve(import.meta.dirname, '../..')
 
 /** These entries serve Heddle's own packages. */
-const PRIVATE = /\/(internal\/\*|testing|version-check|client\/(host|protocol)|sdk\/(host|cli))$/
+const PRIVATE = /\/(internal\/\*|testing|version-check|grpc-client|client\/(host|protocol)|sdk\/(host|cli))$/
 /** These are Fabric's own messages, which its .proto files document. */
 const MODEL = '@heddle/api/model'
 /** These entries let users look into structures whose types are not all exported. */

@@ -33,8 +33,7 @@ async function backUp(config: NetworkConfig) {
 }
 
 const loseOrderer = (config: NetworkConfig) => rm(join(config.folder!, 'nodes', ORDERER), { recursive: true })
-const recover = (config: NetworkConfig) =>
-  recoverChannel(config, 'main', { orderers: [ORDERER], lost: [], confirm: async () => {} })
+const recover = (config: NetworkConfig) => recoverChannel(config, 'main', { orderers: [ORDERER], lost: [] })
 
 it('continues the chain of the peers after a restore from an older backup, and after each later restart', async () => {
   const config = await configure(fileLog({ folder: 'my-logs' }))

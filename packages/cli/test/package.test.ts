@@ -122,7 +122,11 @@ describe('a chaincode package', () => {
       'src/src/nodes/bank/ledgers/a.js',
     ])
     const info = { createdAt: new Date(0).toISOString() } as BackupInfo
-    await writeArchive(createWriteStream(join(path, 'peer0.tar')), { info, files: Readable.from([]) }, () => {})
+    await writeArchive(
+      createWriteStream(join(path, 'peer0.tar')),
+      Promise.resolve({ info, bytes: 0, files: Readable.from([]) }),
+      () => {},
+    )
     await expect(packageFolder(path, 'l')).rejects.toThrow(/peer0.tar holds a node's backup/)
     const long = Buffer.concat([await readFile(join(path, 'peer0.tar')), randomBytes(100_000)])
     await writeFile(join(path, 'a.tar.gz'), gzipSync(long))

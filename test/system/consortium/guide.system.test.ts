@@ -1,11 +1,13 @@
 // Executes the commands of docs/guides/deploy-a-consortium.md, each in the folder of one organization, while clients submit transactions.
 // Between the sections of the guide it checks their effects and tries bad input.
 // @module-tag extended
+
 import assert from 'node:assert/strict'
+import { readFile } from 'node:fs/promises'
 import { createNetworkFromFile } from '@heddle/sdk'
+import { parseMigrationFile } from '@heddle/sdk/cli'
 import type { MigrationStep } from '@heddle/sdk/types'
 import { beforeAll, it } from 'vitest'
-import { readMigrationFile } from '../../../packages/cli/dist/channel/migration-file.js'
 import { connectTo } from '../../../packages/cli/dist/network/client.js'
 import { eventually } from '../support/eventually.ts'
 import { type StepBody, sequence } from '../support/sequence.ts'
@@ -61,7 +63,7 @@ async function orderingAt(organization: string) {
 
 /** Runs a signed migration at Notary, and ends it before a step as a crash would. */
 async function interruptMigration(file: string, at: MigrationStep): Promise<void> {
-  const [{ updates } = assert.fail()] = await readMigrationFile(consortium.path('exchange', file))
+  const [{ updates } = assert.fail()] = parseMigrationFile(await readFile(consortium.path('exchange', file), 'utf8'), file)
   await using network = await createNetworkFromFile(configOf('notary'), { only: [] })
   const onProgress = (next: string): void => assert.notEqual(next, at, 'interrupted')
   await assert.rejects(network.channel('main').migrate({ signatures: updates, onProgress }), /interrupted/)

@@ -35,7 +35,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   'channel recover': {
     options: ['channel', 'node', 'lost', 'setAside', 'peerHeight', 'cancel'],
     async run(world, { channel, node, lost = [], setAside, peerHeight, cancel }, { config }) {
-      const options = { orderers: node, lost: cancel ? undefined : lost, setAside, peerHeight, confirm: async () => {} }
+      const options = { orderers: node, cancel, lost: cancel ? undefined : lost, setAside, peerHeight }
       const { orderers } = await recoverChannel(config, channel!, options).catch((error: Error) => {
         throw new Halt('advice', `the advised recovery is refused: ${error.message}`)
       })

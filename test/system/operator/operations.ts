@@ -68,7 +68,12 @@ async function backUp(world: World, { name, config }: Node): Promise<Backup> {
 /** Tells stopped orderers to recover, or with `lost: undefined` to cancel that. */
 async function requestRecovery(world: World, orderers: readonly Node[], lost: readonly string[] | undefined): Promise<void> {
   const peerHeight = world.plan.layout === 'configtxgen' ? peerHeightFor(world) : undefined
-  await recoverChannel(orderers[0]!.config, CHANNEL, { orderers: namesOf(orderers), lost, peerHeight, confirm: async () => {} })
+  await recoverChannel(orderers[0]!.config, CHANNEL, {
+    orderers: namesOf(orderers),
+    lost,
+    cancel: lost === undefined,
+    peerHeight,
+  })
 }
 
 /** Stops orderers, tells them to recover, and starts them in any order. */
@@ -199,7 +204,7 @@ export const OPERATIONS: Record<OperationName, Operation> = {
       const outcome = await world.offline(orderers, async () => {
         await wipeOrderers(world)
         world.record.mayFork = true
-        await recoverChannel(orderers[0]!.config, CHANNEL, { lost: [], peerHeight: 1, confirm: async () => {} })
+        await recoverChannel(orderers[0]!.config, CHANNEL, { lost: [], peerHeight: 1 })
       })
       if (outcome === undefined) await broadcastDirectly(world, envelope, FORK_TIMEOUT_MS)
     })

@@ -26,6 +26,7 @@ export async function recover(options: RecoverCommandOptions, output: Output): P
     throw new CommandError('COMMAND_BAD_ARGUMENT', 'name the channel with --channel; each is recovered separately')
   const plan = await recoverChannel(config, channel, {
     orderers: options.node,
+    cancel,
     lost: cancel ? undefined : (options.lost ?? []).flatMap((names) => names.split(',')),
     setAside: options.setAside,
     peerHeight: options.peerHeight,

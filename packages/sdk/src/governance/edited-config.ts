@@ -102,6 +102,17 @@ export async function editedConfig(known: KnownConfig, edits: Edits): Promise<Ed
   for (const each of set) setField(document as GroupDocument, each)
   let edited = applyDocument(base, document)
   if (steps > set.length) {
+    const stored = [
+      ...add.filter((each) => typeof each === 'string' && !isBundlePath(each, network)),
+      ...recertify,
+      ...authority,
+      ...crl.filter((each) => !each.includes('=')),
+    ]
+    if (network.folder === undefined && stored.length > 0)
+      throw new NetworkError(
+        'NETWORK_BAD_ARGUMENT',
+        `the certificates of ${stored[0]} must be in a data folder; for a network in memory, use the methods of its channel`,
+      )
     const before = readChannelConfig(channel, base, provider, known.current)
     if (edits.blockSigners)
       edited = withOrderersAsBlockSigners(
@@ -164,7 +175,7 @@ async function baseOf(inspected: Inspected, channel: string, current: Config, co
   const remedy =
     sequence > current.sequence
       ? 'retry when this node has caught up'
-      : `this node does not have it in block ${block}; use another node, or redo the edit`
+      : `this node does not have it in block ${JSON.stringify(block)}; use another node, or redo the edit`
   const message = `the file is based on configuration ${sequence}, but channel ${channel} is now at ${current.sequence}; ${remedy}`
   throw new ConfigUpdateError('CONFIG_UPDATE_STALE', message, { channel, read: sequence, current: current.sequence })
 }

@@ -19,7 +19,7 @@ export async function ordererIdentities(
 ): Promise<readonly Uint8Array[]> {
   const others = organizations.orderer.filter(({ mspId }) => !network.orderers.some((each) => each.mspId === mspId))
   const listed = others.flatMap(({ mspId, nodes }) => nodes.map(({ certificate }) => serializeIdentity(mspId, certificate)))
-  const own = network.orderers.flatMap(({ name, mspId, nodes }) =>
+  const own = (network.folder === undefined ? [] : network.orderers).flatMap(({ name, mspId, nodes }) =>
     nodes.map((node) =>
       ordererCertificate(network, name, node).then(
         (certificate) => [serializeIdentity(mspId, certificate)],

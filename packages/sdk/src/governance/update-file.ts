@@ -50,7 +50,8 @@ export function updateFileText(change: Inspected, { update, signatures }: Signed
 }
 
 export function isInspected(document: unknown): document is Inspected {
-  return typeof document === 'object' && document !== null && 'config' in document && 'sequence' in document
+  const { channel, sequence, config } = (document ?? {}) as Partial<Inspected>
+  return typeof channel === 'string' && typeof sequence === 'number' && config !== undefined
 }
 
 /** @throws ConfigUpdateError CONFIG_UPDATE_MALFORMED */

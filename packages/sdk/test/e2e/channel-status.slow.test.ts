@@ -85,7 +85,7 @@ it('reports a fork with its first block everywhere, and the remedy repairs it', 
   )
 
   await orderer.stop()
-  await recoverChannel(network.config, 'main', { lost: [], setAside: height, confirm: async () => {} })
+  await recoverChannel(network.config, 'main', { lost: [], setAside: height })
   await orderer.start()
   await expect.poll(status).toMatchObject(HEALTHY)
   await put('after')

@@ -37,7 +37,7 @@ const nodeFolder = (node: string): string => join(folder, 'nodes', node)
 const statusOf = (node = FIRST) => network.orderer(node).status().channels[0]!
 const startOrderers = () => Promise.all(network.orderers.map((orderer) => orderer.start()))
 const recover = (options: Partial<Parameters<typeof recoverChannel>[2]> = {}) =>
-  recoverChannel(network.config, 'main', { lost: [], confirm: async () => {}, ...options })
+  recoverChannel(network.config, 'main', { lost: [], ...options })
 
 const stopPeers = () => Promise.all(network.peers.map((peer) => peer.stop()))
 const startPeers = () => Promise.all(network.peers.map((peer) => peer.start()))
@@ -132,7 +132,7 @@ describe('an emptied orderer', () => {
     await startOrderers()
     await stopOrderers()
     await recover({ lost: PEERS, peerHeight: 1 })
-    await recover({ lost: undefined })
+    await recover({ lost: undefined, cancel: true })
     await startOrderers()
     await expectToWait({ cause: 'empty', lost: [], waitingFor: PEERS })
   })

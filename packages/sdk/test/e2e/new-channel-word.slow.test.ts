@@ -19,7 +19,7 @@ it('orderers that cannot begin a channel wait for its peers, although they were 
     const own = join(folder, 'nodes', orderer.name)
     for (const entry of await readdir(own)) await rm(join(own, entry), { recursive: true })
   }
-  await recoverChannel(network.config, 'main', { lost: [], peerHeight: 1, confirm: async () => {} })
+  await recoverChannel(network.config, 'main', { lost: [], peerHeight: 1 })
   await Promise.all(network.orderers.map((orderer) => orderer.start()))
   const awaited = () => network.orderers.map((orderer) => orderer.status().channels[0]!.recovery?.waitingFor)
   await expect.poll(awaited).toEqual(network.orderers.map(() => [peer.name]))

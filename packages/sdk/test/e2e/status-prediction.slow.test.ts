@@ -145,7 +145,7 @@ class Cluster {
       else if ('run' in step) {
         expect(step.run.slice(0, 2)).toEqual(['channel', 'recover'])
         const lost = step.run.includes('--cancel') ? undefined : []
-        await recoverChannel(this.config, 'main', { orderers: [step.at!], lost, confirm: async () => {} })
+        await recoverChannel(this.config, 'main', { orderers: [step.at!], lost, cancel: lost === undefined })
       }
     }
   }
@@ -264,7 +264,7 @@ describe('on Raft', () => {
 
   it.each(['steps', 'alternative'] as const)('a half-started recovery ends by its %s', async (choice) => {
     await cluster.stop(...half)
-    await recoverChannel(cluster.config, 'main', { orderers: half, lost: [], confirm: async () => {} })
+    await recoverChannel(cluster.config, 'main', { orderers: half, lost: [] })
     await expect.poll(() => cluster.status(), EVENTUALLY).toMatchObject({ canCommit: false })
     await Promise.all(half.map((name) => cluster.start(name)))
     await expect.poll(recovering, EVENTUALLY).toMatchObject({ nodes: half, remedy: expect.stringMatching(/^cancel/) })
@@ -274,26 +274,26 @@ describe('on Raft', () => {
 
   it('canceling a recovery that has ended meanwhile changes nothing', async () => {
     await cluster.stop(...ORDERERS)
-    await recoverChannel(cluster.config, 'main', { lost: [], confirm: async () => {} })
+    await recoverChannel(cluster.config, 'main', { lost: [] })
     await Promise.all(ORDERERS.map((name) => cluster.start(name)))
     const hasEnded = (name: string) => cluster.nodes.get(name)!.orderer(name).status().channels[0]!.recovery === undefined
     await expect.poll(() => ORDERERS.every(hasEnded), { ...EVENTUALLY, interval: 5 }).toBe(true)
     await cluster.stop(...rest)
-    await recoverChannel(cluster.config, 'main', { orderers: rest, lost: undefined, confirm: async () => {} })
+    await recoverChannel(cluster.config, 'main', { orderers: rest, cancel: true })
     await Promise.all(rest.map((name) => cluster.start(name)))
     await cluster.expectOnly(...ALL)
   })
 
   it('a recovery that is canceled after some orderers have replaced their logs is advised again', async () => {
     await cluster.stop(...ORDERERS)
-    await recoverChannel(cluster.config, 'main', { lost: [], confirm: async () => {} })
+    await recoverChannel(cluster.config, 'main', { lost: [] })
     cluster.lossy.add(`${rest[0]}>${rest[1]}`).add(`${rest[1]}>${rest[0]}`)
     await Promise.all(ORDERERS.map((name) => cluster.start(name)))
     await expect.poll(recovering, EVENTUALLY).toMatchObject({ nodes: rest })
     const hasNewLog = (name: string) => cluster.nodes.get(name)!.orderer(name).status().channels[0]!.recovery === undefined
     await expect.poll(() => half.every(hasNewLog), EVENTUALLY).toBe(true)
     await cluster.stop(...rest)
-    await recoverChannel(cluster.config, 'main', { orderers: rest, lost: undefined, confirm: async () => {} })
+    await recoverChannel(cluster.config, 'main', { orderers: rest, cancel: true })
     cluster.lossy.clear()
     await Promise.all(rest.map((name) => cluster.start(name)))
     const first = async () => (await cluster.status()).findings[0]

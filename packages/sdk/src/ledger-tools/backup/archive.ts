@@ -48,12 +48,17 @@ class Checksums {
   }
 }
 
-/** Streams a backup to `output`, and ends it. */
-export async function writeArchive(output: Writable, { info, files }: OpenArchive, onProgress: OnProgress): Promise<void> {
+/** Streams a backup to `output`, and ends it. It takes charge of the stream at once, which may fail before the capture is ready. */
+export async function writeArchive(
+  output: Writable,
+  capturing: Promise<OpenArchive & { readonly bytes: number }>,
+  onProgress: (bytes: number, total: number) => void,
+): Promise<void> {
   const archive = pack()
-  const checksums = new Checksums(onProgress)
-  const entry = (name: string, size: number) => archive.entry({ name, size, mode: 0o600, mtime: new Date(info.createdAt) })
   const fill = async (): Promise<void> => {
+    const { info, files, bytes } = await capturing
+    const checksums = new Checksums((done) => onProgress(done, bytes))
+    const entry = (name: string, size: number) => archive.entry({ name, size, mode: 0o600, mtime: new Date(info.createdAt) })
     const manifest = Buffer.from(`${JSON.stringify({ format: FORMAT, version: VERSION, ...info }, undefined, 2)}\n`)
     await pipeline(checksums.of(MANIFEST, [manifest]), entry(MANIFEST, manifest.length))
     for await (const { path, size, content } of files)
@@ -76,13 +81,17 @@ export async function openArchive(input: Readable, source: string, onProgress: O
     new BackupError('BACKUP_DAMAGED', `${source} ${reason}`, { source }, { cause })
   const checksums = new Checksums(onProgress)
   const archive = extract()
+  let inputError: unknown
+  input.once('error', (error) => {
+    if (!archive.destroyed) inputError = error
+  })
   // A failure destroys the archive, and so reaches its reader.
   pipeline(input, archive).catch(() => {})
   async function* checked<T>(items: AsyncIterable<T>): AsyncGenerator<T, undefined> {
     try {
       yield* items
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).syscall !== undefined) throw error
+      if (error === inputError) throw error
       throw damaged('is truncated or damaged, or is not an uncompressed Heddle backup', error)
     }
   }

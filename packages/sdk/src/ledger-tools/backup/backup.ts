@@ -1,10 +1,11 @@
 import { randomUUID } from 'node:crypto'
-import { createReadStream, createWriteStream, existsSync } from 'node:fs'
+import { createReadStream, existsSync } from 'node:fs'
 import { link, open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import process from 'node:process'
 import type { Readable, Writable } from 'node:stream'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
+import { checkOptions } from '../../admin/check-options.ts'
 import { type OpenArchive, openArchive, writeArchive } from './archive.ts'
 import { captureNode } from './capture-node.ts'
 import type { BackupInfo } from './contents.ts'
@@ -30,7 +31,7 @@ export interface RestoreOptions {
 /**
  * Writes a backup of a peer or an orderer, which may be running, as a tar archive.
  *
- * @param to a stream, which is ended, or the path of a new file, which appears only when it is complete
+ * @param to a stream, which is ended or destroyed, or the path of a new file, which appears only when it is complete
  * @returns what the backup has, the size of its files, and the entries of the node's folder that were left out because nothing declares them
  * @throws BackupError, BlockStoreError, DiskError
  */
@@ -38,18 +39,20 @@ export async function backUpNode(
   config: NetworkConfig,
   node: string,
   to: string | Writable,
-  { withKeys, onProgress }: BackupOptions = {},
+  options: BackupOptions = {},
 ): Promise<BackupInfo & { readonly bytes: number; readonly notIncluded: readonly string[] }> {
-  if (typeof to === 'string') refuseExisting(to)
-  const capture = await captureNode(config, node, { withKeys: withKeys === true })
-  let bytes = 0
-  const write = (stream: Writable): Promise<void> =>
-    writeArchive(stream, capture, (done) => {
+  checkOptions(options, ['withKeys', 'onProgress'])
+  const write = async (output: Writable) => {
+    let bytes = 0
+    const capturing = captureNode(config, node, { withKeys: options.withKeys === true })
+    await writeArchive(output, capturing, (done, total) => {
       bytes = done
-      onProgress?.(done, capture.bytes)
+      options.onProgress?.(done, total)
     })
-  await (typeof to === 'string' ? writeDurably(to, write) : write(to))
-  return { bytes, ...capture.info, notIncluded: capture.unknown }
+    const { info, unknown } = await capturing
+    return { bytes, ...info, notIncluded: unknown }
+  }
+  return typeof to === 'string' ? writeDurably(to, write) : write(to)
 }
 
 /**
@@ -81,9 +84,11 @@ export function checkBackup(from: string | Readable, options: RestoreOptions = {
 
 async function reading<T>(
   from: string | Readable,
-  { node, onProgress = () => {} }: RestoreOptions,
+  options: RestoreOptions,
   use: (archive: OpenArchive) => Promise<T>,
 ): Promise<T> {
+  checkOptions(options, ['node', 'onProgress'])
+  const { node, onProgress = () => {} } = options
   const input = typeof from === 'string' ? createReadStream(from, { highWaterMark: 1 << 20 }) : from
   try {
     const archive = await openArchive(input, typeof from === 'string' ? from : 'the input', onProgress)
@@ -103,11 +108,13 @@ function refuseExisting(file: string): void {
 }
 
 /** Gives the file its name only when it is complete and on stable storage. Only its owner can read it. */
-async function writeDurably(file: string, write: (to: Writable) => Promise<void>): Promise<void> {
+async function writeDurably<T>(file: string, write: (to: Writable) => Promise<T>): Promise<T> {
+  refuseExisting(file)
+  let result: T
   // In a shared folder, another user could put a file or a link at a predictable name.
   const partial = `${file}.${randomUUID()}.partial`
   try {
-    await write(createWriteStream(partial, { flags: 'wx', mode: 0o600, flush: true }))
+    result = await write((await open(partial, 'wx', 0o600)).createWriteStream({ flush: true }))
     // Unlike a rename, a hard link cannot replace a file that appeared meanwhile. Some file systems have no hard links.
     await link(partial, file).catch(() => {
       refuseExisting(file)
@@ -116,7 +123,8 @@ async function writeDurably(file: string, write: (to: Writable) => Promise<void>
   } finally {
     await rm(partial, { force: true })
   }
-  if (process.platform === 'win32') return
+  if (process.platform === 'win32') return result
   await using folder = await open(dirname(file), 'r')
   await folder.sync()
+  return result
 }

@@ -11,6 +11,7 @@ import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/loa
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { clearRecovery, readRecovery, unmarkFounded, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
+import { checkOptions } from '../../admin/check-options.ts'
 import { openIdentity } from '../../compose/plugins/open-identity.ts'
 import { commonNameOf, nodesOf, qualifiedName } from '../../directory/channel-nodes.ts'
 import { foundOn } from '../../nodes/found-on.ts'
@@ -42,11 +43,10 @@ export interface RecoveryPlan {
 export interface RecoverOptions {
   /** Default: the configured orderers that are not lost and have a folder on this machine. */
   readonly orderers?: readonly string[] | undefined
-  /**
-   * The orderers and peers that are permanently lost. `@MSPID` stands for all nodes of an organization. Undefined cancels a recovery that has
-   * not completed.
-   */
-  readonly lost: readonly string[] | undefined
+  /** The orderers and peers that are permanently lost, or `[]`. `@MSPID` stands for all nodes of an organization. Required without `cancel`. */
+  readonly lost?: readonly string[] | undefined
+  /** Withdraws a recovery that has not completed. */
+  readonly cancel?: boolean | undefined
   /** The number of the first block that the orderers give up, because their chain contradicts the one that is to continue. */
   readonly setAside?: number | undefined
   /**
@@ -55,8 +55,8 @@ export interface RecoverOptions {
    * that the channel is new, and they may then be running.
    */
   readonly peerHeight?: number | undefined
-  /** Called before anything is written. It throws to abort. */
-  readonly confirm: (plan: RecoveryPlan) => Promise<void>
+  /** Called before anything is written. It throws or returns false to abort. */
+  readonly confirm?: (plan: RecoveryPlan) => unknown
 }
 
 /**
@@ -66,8 +66,14 @@ export interface RecoverOptions {
  * @throws BackupError RECOVERY_NOT_POSSIBLE, DiskError DISK_LOCKED if one of the orderers is running
  */
 export async function recoverChannel(config: NetworkConfig, channel: string, options: RecoverOptions): Promise<RecoveryPlan> {
+  checkOptions(options, ['orderers', 'lost', 'cancel', 'setAside', 'peerHeight', 'confirm'])
   const { setAside: from, peerHeight } = options
   const impossible = (reason: string) => new BackupError('RECOVERY_NOT_POSSIBLE', reason, { channel })
+  if (options.cancel === true ? options.lost !== undefined : !Array.isArray(options.lost))
+    throw impossible('pass either `lost`, which may be an empty list, or `cancel: true`')
+  const confirm = async (plan: RecoveryPlan): Promise<void> => {
+    if ((await options.confirm?.(plan)) === false) throw impossible('the recovery was not confirmed, so nothing was written')
+  }
   const configured = config.orderers.flatMap(({ nodes }) => nodes)
   const localName = await localNames(config, configured)
   const lost = options.lost?.map(localName) ?? []
@@ -97,7 +103,7 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     const { consensusType } = configOf(genesis).ordering
     const orderers = names.map((name) => ({ name, height: 1 }))
     const plan = { channel, consensusType, orderers, lost, otherConsenters: [], isNew: true } as const
-    await options.confirm(plan)
+    await confirm(plan)
     await foundOn(config.folder!, names, channel)
     return plan
   }
@@ -153,7 +159,7 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
         isConsenter && !names.includes(localName(name)) && !isLost(name, mspId) ? name : [],
       ),
     }
-    await options.confirm(plan)
+    await confirm(plan)
     for (const { disk, stores, read, setAside } of orderers) {
       const { isRestored: wasRestored = false, wasEmpty = false } = (await readRecovery(disk, channel)) ?? {}
       // The plugin's own log may have the blocks that are set aside, and must be discarded as after a restore.

@@ -26,8 +26,13 @@ export function localConnection(deps: ConnectionDeps, channel: string, hasAllNod
       return deps.directory.withLists(config)
     },
     async *configBlocksAfter({ sequence }) {
-      const [newest] = chains().sort((a, b) => b.height() - a.height())
-      if (newest !== undefined) yield* new ConfigHistory(newest).after(sequence)
+      let reached = sequence
+      // The node that is furthest ahead may have pruned its old blocks.
+      for (const chain of chains().sort((a, b) => b.height() - a.height()))
+        for await (const block of new ConfigHistory(chain).after(reached)) {
+          reached++
+          yield block
+        }
     },
     async orderers() {
       const orderers = gateways.orderers(channel)

@@ -1,5 +1,4 @@
 import { HeddleError } from '@heddle/api'
-import { suggestion } from '@heddle/api/internal/config/nearest'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Block } from '@heddle/api/ledger'
 import { utf8Bytes } from '@heddle/api/ledger'
@@ -26,6 +25,7 @@ import { supersedes } from '@heddle/identity-x509/internal/msp/revocation-list'
 import { parametersOf } from '../../admin/chaincode/definition-parameters.ts'
 import { LifecycleClient } from '../../admin/chaincode/lifecycle-client.ts'
 import type { SettingChange } from '../../admin/chaincode/upgrade.ts'
+import { checkOptions } from '../../admin/check-options.ts'
 import { signUpdate, submitUpdate, updateEnvelope } from '../../admin/config-update.ts'
 import type { MigrateOptions, MigrationResult } from '../../admin/migration/types.ts'
 import { resolveOrganization } from '../../config/resolve-config.ts'
@@ -91,20 +91,6 @@ export interface UpdateResult {
 }
 
 /**
- * Checks options from untyped callers: with a misspelled `signedBy`, every organization would sign.
- *
- * @throws NetworkError NETWORK_BAD_ARGUMENT
- */
-export function checkOptions(options: UpdateOptions, known: readonly string[] = ['signedBy', 'force']): void {
-  const bad = (message: string) => new NetworkError('NETWORK_BAD_ARGUMENT', message)
-  if (typeof options !== 'object' || options === null) throw bad(`options must be an object, not ${String(options)}`)
-  for (const name of Object.keys(options))
-    if (!known.includes(name)) throw bad(`unknown option '${name}'${suggestion(name, known)}`)
-  const { signedBy } = options
-  if (signedBy !== undefined && !Array.isArray(signedBy)) throw bad('signedBy must be an array of organization names')
-}
-
-/**
  * A channel of a running network, returned by `Network.channel`. It reads the channel's blocks and config, updates the
  * config, and deploys chaincode.
  *
@@ -155,7 +141,7 @@ export class NetworkChannel {
    * @throws ReplayError; VerifyError if `ledger` cannot be read; ChaincodeError if the code cannot be loaded
    */
   async replay(transactionId: string, options: ReplayOptions = {}): Promise<ReplayResult> {
-    checkOptions(options as object, ['chaincodes', 'transient', 'ledger', 'peer', 'timeout'])
+    checkOptions(options, ['chaincodes', 'transient', 'ledger', 'peer', 'timeout'])
     if (this.deps.nodes.peers.size === 0)
       throw new NodeError('NODE_STOPPED', 'a replay needs a peer in this process; use `heddle tx replay`', { channel: this.name })
     return (await import('./replay.ts')).replayOnPeer(this.deps, this.peer(), transactionId, options)
@@ -181,7 +167,7 @@ export class NetworkChannel {
    */
   async update(edit: (config: Config, current: ChannelConfig) => Config, options: UpdateOptions = {}): Promise<UpdateResult> {
     const generation = this.deps.generation.current
-    checkOptions(options)
+    checkOptions(options, ['signedBy', 'force'])
     return this.deps.channels.updateMutex.run(this.name, async () => {
       const submit = await this.prepareUpdate(edit, options, generation)
       return this.waitForPeers(await submit())
@@ -297,7 +283,7 @@ export class NetworkChannel {
     const member = identities.find(name)
     if (member === undefined)
       throw new NetworkError('NETWORK_UNKNOWN_NAME', `${organization} has no identity '${name}'`, { name })
-    checkOptions(options)
+    checkOptions(options, ['signedBy', 'force'])
     // All channels share one revocation list, so no other update may read it while this revocation could still be
     // undone.
     const revoke = () =>
