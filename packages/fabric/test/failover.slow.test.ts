@@ -151,7 +151,7 @@ it('tries the next peer if a live one does not know the outcome of a submission'
   await using peers = await twoPeers()
   peers.first.statuses.set('Submit', Status.UNAVAILABLE)
   await (await peers.open({ session: false })).contract.submit('put', 'a', '1')
-  expect(peers.second.calls.filter((method) => method !== 'Identify')).toEqual(['Submit', 'CommitStatus'])
+  expect(peers.second.calls.filter((method) => method !== 'Identify')).toEqual(['Submit'])
 })
 
 it.each([
@@ -175,22 +175,25 @@ it('does not leave a peer that refuses a transaction for its size', async () => 
   expect(peers.second.connections).toBe(0)
 })
 
-it('does not move when a spare fails a stream that its own peer cannot serve', async () => {
-  await using peers = await twoPeers()
-  using third = await Relay.to(peers.second.target)
-  peers.first.statuses.set('ChaincodeEvents', Status.NOT_FOUND)
-  peers.second.statuses.set('ChaincodeEvents', Status.UNAVAILABLE)
-  const { channel, contract } = await peers.open({ session: false }, [
-    peers.first.endpoint,
-    peers.second.endpoint,
-    third.endpoint,
-  ])
-  await contract.submit('put', 'a', '1')
-  for await (const _ of channel.chaincodeEvents('records', { startBlock: 0 })) break
-  await contract.evaluate('get', 'a')
-  expect(third.calls).toContain('ChaincodeEvents')
-  expect(third.calls).not.toContain('Evaluate')
-})
+it.each([Status.NOT_FOUND, Status.RESOURCE_EXHAUSTED])(
+  'does not move if its peer answers a listener with status %i',
+  async (status) => {
+    await using peers = await twoPeers()
+    using third = await Relay.to(peers.second.target)
+    peers.first.statuses.set('ChaincodeEvents', status)
+    peers.second.statuses.set('ChaincodeEvents', Status.UNAVAILABLE)
+    const { channel, contract } = await peers.open({ session: false }, [
+      peers.first.endpoint,
+      peers.second.endpoint,
+      third.endpoint,
+    ])
+    await contract.submit('put', 'a', '1')
+    for await (const _ of channel.chaincodeEvents('records', { startBlock: 0 })) break
+    await contract.evaluate('get', 'a')
+    expect(third.calls).toContain('ChaincodeEvents')
+    expect(third.calls).not.toContain('Evaluate')
+  },
+)
 
 it('moves without a failed call while its peer drains', async () => {
   await using peers = await twoPeers()

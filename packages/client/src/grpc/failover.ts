@@ -12,6 +12,7 @@ import {
   isLost,
   isNotConnected,
   isNotFound,
+  isOutage,
   isOverload,
   isStillRunning,
   noPeerError,
@@ -68,6 +69,8 @@ interface Peer extends SessionSchedule {
 /**
  * Chooses the peer for each call. All calls on a channel go to one peer, because only that peer can hold proposals that conflict. The next
  * peer takes its place when it fails. It stays in that place when the first is back, since each move can cost conflicts.
+ *
+ * A peer that answers with an error has not failed, because others can cause errors. The next peer then serves only that call, unless it is trusted.
  *
  * Every call is safe to repeat. A proposal changes nothing, and the ledger applies an envelope only once.
  */
@@ -177,8 +180,9 @@ export class Failover {
       if (answered === undefined) throw noPeerError(step, failures)
       // Calls that began before a move must not undo it.
       if (answered.peer !== nodes[0] && nodes === this.inOrder(channel)) {
+        // Without a failure, the gateway's peer has stayed silent.
         const own = failures.findLast(({ peer }) => peer === nodes[0]!.endpoint)
-        if (answered.peer.endpoint.isTrusted || !lacksOnlyEndorsers(step, own)) this.moveTo(channel, answered.peer)
+        if (answered.peer.endpoint.isTrusted || own === undefined || isOutage(own.error)) this.moveTo(channel, answered.peer)
       }
       return answered.value
     } finally {
@@ -235,9 +239,10 @@ export class Failover {
         if (isNotConnected(cause)) link.onNotConnected()
         const isPeerFault = error.code === 'EVENTS_UNAVAILABLE' && !isLost(cause) && !isOverload(error)
         // What a spare does says nothing about the gateway's own peer.
-        const isOwn = peer === nodes[0]
-        if (isOwn && isPeerFault && nodes === this.inOrder(channel)) this.moveTo(channel, nodes[1] ?? peer)
-        if (hasBegun || (isOwn && error.duty === 'retry')) throw error
+        const [own, next = peer] = nodes
+        const mayMove = next.endpoint.isTrusted || link.abandoned.signal.aborted || isOutage(error)
+        if (peer === own && isPeerFault && mayMove && nodes === this.inOrder(channel)) this.moveTo(channel, next)
+        if (hasBegun || (error.duty === 'retry' && (!isPeerFault || nodes !== this.inOrder(channel)))) throw error
         if (refusal === undefined || error.duty === 'retry') refusal = error
       } finally {
         leave()
@@ -300,12 +305,6 @@ export class Failover {
     peer.link.isRetired = this.isClosed
     return peer.link
   }
-}
-
-/** A peer that answers a proposal with an error still works. Any organization can cause that error, by withholding its endorsers. */
-function lacksOnlyEndorsers(step: Step, failure: PeerFailure | undefined): boolean {
-  const cause = failure?.error.cause
-  return (step === 'evaluate' || step === 'endorse') && cause !== undefined && !isLost(cause) && !isNotConnected(cause)
 }
 
 function warnOfLag({ channel, peer, height, claimant, claimedHeight }: LagReport): void {

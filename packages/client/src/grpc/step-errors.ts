@@ -31,6 +31,9 @@ const STILL_RUNNING = /txid: \w+\(.*\) exists|is already in flight in chaincode/
 const OVERLOADED = /^(too many requests for|SERVICE_OVERLOADED)/
 /** The phrases of Heddle and of Fabric for a request above their size limit. Whoever endorsed a transaction chose its size. */
 const TOO_LARGE = /^(a message of \d+ bytes is over the limit|grpc: received message larger than max)/
+/** Heddle's codes and Fabric's phrases for an orderer that has not answered a peer. */
+const NOT_REACHED =
+  /^(TRANSPORT_(UNREACHABLE|CLOSED|ABORTED|(PEER_)?REFUSED)|NODE_STOPPED)|rpc error: code = (Unavailable|DeadlineExceeded)/
 const REFUSALS: readonly number[] = [
   Status.INVALID_ARGUMENT,
   Status.NOT_FOUND,
@@ -126,6 +129,17 @@ export function stepError(step: Step, cause: unknown, peer: string, transactionI
 /** Returns whether a call failed before it was sent. */
 export function isNotConnected(cause: unknown): boolean {
   return NOT_CONNECTED.test((cause as Partial<ServiceError>).details ?? '')
+}
+
+/** Returns whether a step failed because the peer is down or reaches no orderer. An orderer that turns a transaction down was reached. */
+export function isOutage({ code, cause, data }: HeddleError): boolean {
+  if (isNotConnected(cause ?? {})) return true
+  const { details = [] } = data as StepErrorData
+  if (code !== 'SUBMIT_UNAVAILABLE' && (code !== 'OUTCOME_UNKNOWN' || details.length === 0)) return false
+  // On a BFT channel, one detail without an MSP stands for all consenters.
+  return details.every((each) =>
+    each.mspId === '' ? each.code !== 'ORDER_MAINTENANCE' : NOT_REACHED.test(each.code ?? each.message),
+  )
 }
 
 /** Returns whether the stream or connection of a call broke. A status that a server has sent comes with headers. */
