@@ -69,6 +69,10 @@ export function assignListeners(project: Project, nodes: readonly string[]): Map
       ...definition.nodes,
       [name]: { ...(isShared ? { address: formatAddress(address) } : bind(name, 'nodes', address)), operations },
     }
+    if (service === undefined && project.peers.includes(name))
+      project.notes.add(
+        `${name} serves no clients, and cannot approve chaincode; add \`${name}: ${formatAddress(address)}\` under 'services'`,
+      )
     if (service === undefined) continue
     const written = definition.services![name]
     const listeners = {
