@@ -173,8 +173,10 @@ describe('replacing and wrapping', () => {
   it('gives each organization and each peer a gateway scope that outlives restarts', async () => {
     const scopes: unknown[] = []
     await using network = await start({ gateway: (_, scope) => void scopes.push(scope) })
+    const { gateway } = network.peer('peer0.org1').host
     await network.peer('peer0.org1').stop()
     await network.peer('peer0.org1').start()
+    expect(network.peer('peer0.org1').host.gateway).toBe(gateway)
     await network.gateway('Org1').contract('asset').submit('put', 'a', '1')
     expect(scopes).toEqual([
       { mspId: 'Org1MSP', peer: undefined },
