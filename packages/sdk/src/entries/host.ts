@@ -41,6 +41,7 @@ export {
   type StateRequest,
   type StateResponse,
 } from '@heddle/core/internal/flow/lifecycle/system-chaincode/state-chaincode'
+export { SnapshotError } from '@heddle/core/internal/flow/snapshot/errors'
 export { isForkedNamespace } from '@heddle/core/internal/flow/snapshot/fork'
 export type { OrdererApi } from '@heddle/core/internal/node/orderer/orderer-api'
 export type { PeerApi, SnapshotAdministration } from '@heddle/core/internal/node/peer/peer-api'
