@@ -5,10 +5,9 @@ import { isOutage } from './step-errors.ts'
 it.each([
   [true, []],
   [true, [{ code: 'TRANSPORT_UNREACHABLE' }]],
-  [true, [{ code: 'ORDER_UNAVAILABLE', mspId: '' }]],
   [true, [{ message: 'rpc error: code = Unavailable desc = connection error' }]],
   [false, [{ code: 'TRANSPORT_UNREACHABLE' }, { code: 'ORDER_MAINTENANCE' }]],
-  [false, [{ code: 'ORDER_MAINTENANCE', mspId: '' }]],
+  [false, [{ code: 'ORDER_UNAVAILABLE', mspId: '' }]],
   [false, [{ code: 'TRANSPORT_TOO_LARGE' }]],
   [false, [{ message: 'received unsuccessful response from orderer: status=SERVICE_UNAVAILABLE' }]],
 ])('a failed submission is an outage of the peer (%s) after %j', (expected, answers) => {

@@ -136,10 +136,7 @@ export function isOutage({ code, cause, data }: HeddleError): boolean {
   if (isNotConnected(cause ?? {})) return true
   const { details = [] } = data as StepErrorData
   if (code !== 'SUBMIT_UNAVAILABLE' && (code !== 'OUTCOME_UNKNOWN' || details.length === 0)) return false
-  // On a BFT channel, one detail without an MSP stands for all consenters.
-  return details.every((each) =>
-    each.mspId === '' ? each.code !== 'ORDER_MAINTENANCE' : NOT_REACHED.test(each.code ?? each.message),
-  )
+  return details.every((each) => NOT_REACHED.test(each.code ?? each.message))
 }
 
 /** Returns whether the stream or connection of a call broke. A status that a server has sent comes with headers. */

@@ -6,6 +6,7 @@ import type { Clock, Timer } from '@heddle/api/utilities'
 import { messageOf } from '@heddle/api/utilities'
 import type { BroadcastEndpoint, ConsenterNodes } from './broadcast-endpoint.ts'
 import { isOutdated } from './broadcast-endpoint.ts'
+import type { BroadcastFailure } from './broadcast-in-turn.ts'
 import { LAST_ANSWERS_TIMEOUT_MS, MAX_UNANSWERED_BYTES, MIN_UNANSWERED_ENVELOPE_BYTES } from './limits.ts'
 
 /** The orderers of a BFT channel under one channel config. */
@@ -88,7 +89,7 @@ export class QuorumBroadcaster {
         const { node } = orderer
         orderer.broadcast(envelope, signal, undefined, height).then(
           (ordered) => answered(node, () => answers.addSuccess(node, ordered)),
-          (error: unknown) => answered(node, () => answers.addFailure(node, error)),
+          (error: unknown) => answered(node, () => answers.addFailure(orderer, error)),
         )
       }
     })
@@ -99,11 +100,21 @@ export class QuorumBroadcaster {
   }
 }
 
+/** The `cause` of the error for an envelope that no consenter has reported as ordered. */
+export class ConsenterFailures {
+  /** The error of each consenter that has answered. */
+  readonly failures: readonly BroadcastFailure[]
+
+  constructor(failures: readonly BroadcastFailure[]) {
+    this.failures = failures
+  }
+}
+
 /** The answers of distinct consenters to one envelope. */
 class Answers {
   private readonly target: QuorumTarget
   private readonly successes: { readonly node: string; readonly blockNumber: number }[] = []
-  private readonly failures: { readonly node: string; readonly error: unknown }[] = []
+  private readonly failures: BroadcastFailure[] = []
   private readonly refusals: HeddleError[] = []
   private inMaintenance = 0
   private isUncertain = false
@@ -124,8 +135,8 @@ class Answers {
     return agreeing.length > this.target.consenters.faults ? { blockNumber } : undefined
   }
 
-  addFailure(node: string, error: unknown): undefined {
-    this.failures.push({ node, error })
+  addFailure(orderer: BroadcastEndpoint, error: unknown): undefined {
+    this.failures.push({ orderer, error })
     if (!(error instanceof HeddleError) || error.duty === 'ask-status') this.isUncertain = true
     else if (error.code === 'ORDER_MAINTENANCE') this.inMaintenance++
     else if (error.duty === 'fix-input' && !isOutdated(error, this.target.configSequence)) this.refusals.push(error)
@@ -136,15 +147,16 @@ class Answers {
     const { faults } = this.target.consenters
     const answers = [
       ...this.successes.map(({ node, blockNumber }) => `${node}: ordered in block ${blockNumber}`),
-      ...this.failures.map(({ node, error }) => `${node}: ${messageOf(error)}`),
+      ...this.failures.map(({ orderer, error }) => `${orderer.node}: ${messageOf(error)}`),
       ...[...silent].map((node) => `${node}: no answer`),
     ]
     const summary = answers.join('; ') || 'none is running'
+    const cause = this.successes.length === 0 && this.failures.length > 0 ? new ConsenterFailures(this.failures) : undefined
     if (!this.isRejectedByQuorum && (this.isUncertain || silent.size > 0))
-      return new OrderError('ORDER_OUTCOME_UNKNOWN', `too few consenters agree (${summary})`, { answers })
+      return new OrderError('ORDER_OUTCOME_UNKNOWN', `too few consenters agree (${summary})`, { answers }, { cause })
     if (this.refusals.length > faults) return mostFrequent(this.refusals)
     const code = this.inMaintenance > faults ? 'ORDER_MAINTENANCE' : 'ORDER_UNAVAILABLE'
-    return new OrderError(code, `no consenter accepted the envelope (${summary})`, { answers })
+    return new OrderError(code, `no consenter accepted the envelope (${summary})`, { answers }, { cause })
   }
 }
 
