@@ -13,6 +13,9 @@ export interface ErrorDetail {
   readonly message: string
 }
 
+/** The codes in an `ErrorDetail` of a node that has not answered, as opposed to one that has turned the request down. */
+export const NOT_REACHED = /^(TRANSPORT_(UNREACHABLE|CLOSED|ABORTED|(PEER_)?REFUSED)|NODE_STOPPED)$/
+
 /** The data attached to the error of a transaction step. Each field is present only if it is known. */
 export interface StepErrorData extends ErrorData {
   readonly transactionId?: string

@@ -6,7 +6,15 @@ import { ErrorDetail as DetailMessage } from '@heddle/api/internal/model/message
 import { RpcStatus } from '@heddle/api/internal/model/messages/well-known'
 import { decoded } from '@heddle/api/internal/model/protobuf/errors'
 import type { ErrorDetail, StepErrorData } from '../gateway/errors.ts'
-import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, SubmitError } from '../gateway/errors.ts'
+import {
+  CommitStatusError,
+  EndorseError,
+  EvaluateError,
+  EventsError,
+  GatewayError,
+  NOT_REACHED,
+  SubmitError,
+} from '../gateway/errors.ts'
 import { readExactError } from '../protocol/exact-error.ts'
 import { DETAIL_TYPE, EXACT_ERROR, SHED, Status } from '../protocol/status.ts'
 
@@ -31,9 +39,8 @@ const STILL_RUNNING = /txid: \w+\(.*\) exists|is already in flight in chaincode/
 const OVERLOADED = /^(too many requests for|SERVICE_OVERLOADED)/
 /** The phrases of Heddle and of Fabric for a request above their size limit. Whoever endorsed a transaction chose its size. */
 const TOO_LARGE = /^(a message of \d+ bytes is over the limit|grpc: received message larger than max)/
-/** Heddle's codes and Fabric's phrases for an orderer that has not answered a peer. */
-const NOT_REACHED =
-  /^(TRANSPORT_(UNREACHABLE|CLOSED|ABORTED|(PEER_)?REFUSED)|NODE_STOPPED)|rpc error: code = (Unavailable|DeadlineExceeded)/
+/** Fabric's phrases for an orderer that has not answered a peer. */
+const NOT_REACHED_BY_FABRIC = /rpc error: code = (Unavailable|DeadlineExceeded)/
 const REFUSALS: readonly number[] = [
   Status.INVALID_ARGUMENT,
   Status.NOT_FOUND,
@@ -132,11 +139,16 @@ export function isNotConnected(cause: unknown): boolean {
 }
 
 /** Returns whether a step failed because the peer is down or reaches no orderer. An orderer that turns a transaction down was reached. */
-export function isOutage({ code, cause, data }: HeddleError): boolean {
+export function isOutage(error: HeddleError): boolean {
+  const { code, cause, data } = error
   if (isNotConnected(cause ?? {})) return true
+  if (isOverload(error) || (cause as Partial<ServiceError> | undefined)?.details?.startsWith(SHED)) return false
   const { details = [] } = data as StepErrorData
   if (code !== 'SUBMIT_UNAVAILABLE' && (code !== 'OUTCOME_UNKNOWN' || details.length === 0)) return false
-  return details.every((each) => NOT_REACHED.test(each.code ?? each.message))
+  // A detail without an MSP stands for all consenters of a BFT channel, and its message has their words, which may be lies.
+  return details.every(({ code, mspId, message }) =>
+    code ? NOT_REACHED.test(code) : mspId !== '' && NOT_REACHED_BY_FABRIC.test(message),
+  )
 }
 
 /** Returns whether the stream or connection of a call broke. A status that a server has sent comes with headers. */

@@ -77,6 +77,10 @@ describe('a broadcast to the consenters of a BFT channel', () => {
     [['forbidden', 'maintenance', 'maintenance', 'silent'], 'ORDER_MAINTENANCE'],
     [['forbidden', 'overloaded', 'down', 'overloaded'], 'ORDER_UNAVAILABLE'],
     [['outdated', 'outdated', 'outdated', 'down'], 'ORDER_UNAVAILABLE'],
+    [['down', 'down', 'down', 'down'], 'TRANSPORT_UNREACHABLE'],
+    [['down', 'down', 'lost', 'silent'], 'TRANSPORT_CLOSED late'],
+    [['down', 'down', 'down', 'overloaded'], 'ORDER_UNAVAILABLE'],
+    [[7, 'down', 'down', 'down'], 'ORDER_OUTCOME_UNKNOWN'],
     [[7, 'overloaded', 'overloaded', 'overloaded'], 'ORDER_OUTCOME_UNKNOWN'],
     [[7, 999, 'down', 'down'], 'ORDER_OUTCOME_UNKNOWN'],
     [['forbidden', 'forbidden', 'lost', 'down'], 'ORDER_OUTCOME_UNKNOWN'],
@@ -84,6 +88,14 @@ describe('a broadcast to the consenters of a BFT channel', () => {
     [['forbidden', 'forbidden', 'forbidden', 'down', 'silent'], 'ORDER_OUTCOME_UNKNOWN late'],
   ])('reports %j as %s', async (answers, expected) => {
     expect(await outcomeOf(answers)).toBe(expected)
+  })
+
+  it('does not report an outage on the word of one consenter', async () => {
+    const clock = manualClock()
+    const consenters = { names: new Set(['liar', 'a', 'b', 'c']), ...bftQuorum(4) }
+    // The others are skipped, as when they owe too many answers.
+    const endpoint = new QuorumBroadcaster(clock).endpoint({ orderers: [orderer('liar', 'down')], consenters, configSequence: 0 })
+    await expect(endpoint.broadcast(envelope)).rejects.toMatchObject({ code: 'ORDER_UNAVAILABLE' })
   })
 
   it('does not count orderers that are not consenters', async () => {

@@ -2,11 +2,12 @@ import { HeddleError } from '@heddle/api'
 import type { EnvelopeView } from '@heddle/api/ledger'
 import type { Ordered } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
+import { TransportError } from '@heddle/api/transport'
 import type { Clock, Timer } from '@heddle/api/utilities'
 import { messageOf } from '@heddle/api/utilities'
+import { NOT_REACHED } from '@heddle/client/internal/gateway/errors'
 import type { BroadcastEndpoint, ConsenterNodes } from './broadcast-endpoint.ts'
 import { isOutdated } from './broadcast-endpoint.ts'
-import type { BroadcastFailure } from './broadcast-in-turn.ts'
 import { LAST_ANSWERS_TIMEOUT_MS, MAX_UNANSWERED_BYTES, MIN_UNANSWERED_ENVELOPE_BYTES } from './limits.ts'
 
 /** The orderers of a BFT channel under one channel config. */
@@ -89,7 +90,7 @@ export class QuorumBroadcaster {
         const { node } = orderer
         orderer.broadcast(envelope, signal, undefined, height).then(
           (ordered) => answered(node, () => answers.addSuccess(node, ordered)),
-          (error: unknown) => answered(node, () => answers.addFailure(orderer, error)),
+          (error: unknown) => answered(node, () => answers.addFailure(node, error)),
         )
       }
     })
@@ -100,21 +101,11 @@ export class QuorumBroadcaster {
   }
 }
 
-/** The `cause` of the error for an envelope that no consenter has reported as ordered. */
-export class ConsenterFailures {
-  /** The error of each consenter that has answered. */
-  readonly failures: readonly BroadcastFailure[]
-
-  constructor(failures: readonly BroadcastFailure[]) {
-    this.failures = failures
-  }
-}
-
 /** The answers of distinct consenters to one envelope. */
 class Answers {
   private readonly target: QuorumTarget
   private readonly successes: { readonly node: string; readonly blockNumber: number }[] = []
-  private readonly failures: BroadcastFailure[] = []
+  private readonly failures: { readonly node: string; readonly error: unknown }[] = []
   private readonly refusals: HeddleError[] = []
   private inMaintenance = 0
   private isUncertain = false
@@ -135,8 +126,8 @@ class Answers {
     return agreeing.length > this.target.consenters.faults ? { blockNumber } : undefined
   }
 
-  addFailure(orderer: BroadcastEndpoint, error: unknown): undefined {
-    this.failures.push({ orderer, error })
+  addFailure(node: string, error: unknown): undefined {
+    this.failures.push({ node, error })
     if (!(error instanceof HeddleError) || error.duty === 'ask-status') this.isUncertain = true
     else if (error.code === 'ORDER_MAINTENANCE') this.inMaintenance++
     else if (error.duty === 'fix-input' && !isOutdated(error, this.target.configSequence)) this.refusals.push(error)
@@ -147,16 +138,21 @@ class Answers {
     const { faults } = this.target.consenters
     const answers = [
       ...this.successes.map(({ node, blockNumber }) => `${node}: ordered in block ${blockNumber}`),
-      ...this.failures.map(({ orderer, error }) => `${orderer.node}: ${messageOf(error)}`),
+      ...this.failures.map(({ node, error }) => `${node}: ${messageOf(error)}`),
       ...[...silent].map((node) => `${node}: no answer`),
     ]
     const summary = answers.join('; ') || 'none is running'
-    const cause = this.successes.length === 0 && this.failures.length > 0 ? new ConsenterFailures(this.failures) : undefined
-    if (!this.isRejectedByQuorum && (this.isUncertain || silent.size > 0))
-      return new OrderError('ORDER_OUTCOME_UNKNOWN', `too few consenters agree (${summary})`, { answers }, { cause })
+    const isUnknown = !this.isRejectedByQuorum && (this.isUncertain || silent.size > 0)
+    // A client leaves a peer that reaches no orderer. A consenter can feign that, so one of those that seem unreachable must be honest.
+    const isUnreached = ({ error }: { error: unknown }): boolean => error instanceof HeddleError && NOT_REACHED.test(error.code)
+    if (this.successes.length === 0 && this.failures.length > faults && this.failures.every(isUnreached)) {
+      const code = isUnknown ? 'TRANSPORT_CLOSED' : 'TRANSPORT_UNREACHABLE'
+      return new TransportError(code, `no consenter was reached (${summary})`, { answers })
+    }
+    if (isUnknown) return new OrderError('ORDER_OUTCOME_UNKNOWN', `too few consenters agree (${summary})`, { answers })
     if (this.refusals.length > faults) return mostFrequent(this.refusals)
     const code = this.inMaintenance > faults ? 'ORDER_MAINTENANCE' : 'ORDER_UNAVAILABLE'
-    return new OrderError(code, `no consenter accepted the envelope (${summary})`, { answers }, { cause })
+    return new OrderError(code, `no consenter accepted the envelope (${summary})`, { answers })
   }
 }
 

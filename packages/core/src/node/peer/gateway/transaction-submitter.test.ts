@@ -2,10 +2,8 @@ import { Envelope } from '@heddle/api/model'
 import type { Ordered } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import { TransportError } from '@heddle/api/transport'
-import { manualClock } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
 import type { BroadcastEndpoint } from '../../../broadcast/broadcast-endpoint.ts'
-import { QuorumBroadcaster } from '../../../broadcast/quorum-broadcaster.ts'
 import { TransactionSubmitter } from './transaction-submitter.ts'
 
 const orderer = (node: string, broadcast: BroadcastEndpoint['broadcast']): BroadcastEndpoint => ({
@@ -136,26 +134,5 @@ describe('a recently unreachable orderer', () => {
     const submitter = new TransactionSubmitter(() => orderers)
     for (let i = 0; i < 4; i++) await submitter.submit(call, undefined, async () => false)
     expect(new Set(called)).toEqual(new Set(['two']))
-  })
-})
-
-describe('a submission that fails on a BFT channel', () => {
-  const down = new TransportError('TRANSPORT_UNREACHABLE', 'down')
-  const busy = new OrderError('ORDER_UNAVAILABLE', 'busy')
-
-  it.each([
-    ['no consenter is reached', [down, down, down, down], Array(4).fill(down.code)],
-    ['a consenter answers', [down, down, down, busy], [down.code, down.code, down.code, busy.code]],
-    ['a consenter reports success', [down, down, down, 7], ['ORDER_OUTCOME_UNKNOWN']],
-  ])('tells the client when %s', async (_, answers, codes) => {
-    const orderers = answers.map((answer, i) =>
-      orderer(`orderer${i}`, async () => (typeof answer === 'number' ? { blockNumber: answer } : Promise.reject(answer))),
-    )
-    const consenters = { names: new Set(orderers.map(({ node }) => node)), faults: 1, quorum: 3 }
-    const quorum = new QuorumBroadcaster(manualClock()).endpoint({ orderers, consenters, configSequence: 0 })
-    const call = { channel: 'main', transactionId: 'a', payload: Envelope.encode({}), signature: new Uint8Array(0) }
-    await expect(new TransactionSubmitter(() => [quorum]).submit(call, undefined, async () => false)).rejects.toMatchObject({
-      data: { details: codes.map((code) => ({ code })) },
-    })
   })
 })

@@ -9,7 +9,6 @@ import type { BroadcastEndpoint } from '../../../broadcast/broadcast-endpoint.ts
 import { isOutdated } from '../../../broadcast/broadcast-endpoint.ts'
 import type { BroadcastFailure } from '../../../broadcast/broadcast-in-turn.ts'
 import { broadcastInTurn } from '../../../broadcast/broadcast-in-turn.ts'
-import { ConsenterFailures } from '../../../broadcast/quorum-broadcaster.ts'
 
 /**
  * Submits the transactions of one channel to its orderers. It picks the orderer with the fewest in-flight envelopes,
@@ -56,13 +55,13 @@ export class TransactionSubmitter {
     const outcome = await broadcastInTurn(this.byPreference(), send, (refusal) => !isOutdated(refusal, configSequence))
     if (outcome.status === 'ordered') return outcome.ordered
     const { status, decisive, failures } = outcome
-    const details = failures.flatMap(byNode).map(detailOf)
+    const details = failures.map(detailOf)
     if (status === 'refused') {
       const message = `${decisive!.orderer.node}: ${messageOf(decisive!.error)}`
       throw new SubmitError('SUBMIT_REFUSED', message, { transactionId, details }, { cause: decisive!.error })
     }
     if (status === 'unavailable') {
-      const message = `no orderer of ${call.channel} accepted transaction ${transactionId}${reasonOf(failures.map(detailOf))}`
+      const message = `no orderer of ${call.channel} accepted transaction ${transactionId}${reasonOf(details)}`
       throw new SubmitError('SUBMIT_UNAVAILABLE', message, { transactionId, details })
     }
     if (await isCommitted()) return undefined
@@ -95,12 +94,6 @@ export class TransactionSubmitter {
   private addInFlight(orderer: BroadcastEndpoint, change: number): void {
     this.inFlight.set(orderer.node, this.inFlightAt(orderer) + change)
   }
-}
-
-/** A client tells an outage of its peer from a refusal by the error of each orderer, so it also gets those of a BFT channel one by one. */
-function byNode(failure: BroadcastFailure): readonly BroadcastFailure[] {
-  const cause = failure.error instanceof Error ? failure.error.cause : undefined
-  return cause instanceof ConsenterFailures ? cause.failures : [failure]
 }
 
 function detailOf({ orderer: { node, mspId }, error }: BroadcastFailure): ErrorDetail {
