@@ -6,10 +6,10 @@ export function isFarBehind(height: number, other: number): boolean {
 }
 
 /**
- * Returns the highest credible height. A single remote peer could report anything, so a remote height counts only if a
- * second peer has reached it.
+ * Returns a function that tells whether one of these peers is far behind. Remote peers could report any height, and would get the calls of
+ * a peer that they outbid. So they never count against a peer of this process, and against a remote one only if two agree.
  */
-export function credibleHeight(endpoints: readonly EndorserEndpoint[]): number {
+export function farBehindAmong(endpoints: readonly EndorserEndpoint[]): (endpoint: EndorserEndpoint) => boolean {
   let local = 0
   let first = 0
   let second = 0
@@ -20,5 +20,7 @@ export function credibleHeight(endpoints: readonly EndorserEndpoint[]): number {
       first = height
     } else second = Math.max(second, height)
   }
-  return Math.max(local, second)
+  return (endpoint) =>
+    endpoint.isFarBehind === true ||
+    (endpoint.height !== undefined && isFarBehind(endpoint.height, endpoint.isHeightLive ? local : Math.max(local, second)))
 }

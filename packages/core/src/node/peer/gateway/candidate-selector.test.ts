@@ -53,3 +53,12 @@ it('does not demote other peers because one peer claims a much greater height', 
   )
   expect(first?.endpoint.node).toBe('a0')
 })
+
+it('keeps a local peer first, whatever heights its own and other organizations claim', () => {
+  const all = [endpoint('A', 'a1', 2 ** 50), endpoint('A', 'a0', 900, true), endpoint('B', 'b0', 2 ** 50)]
+  const candidates = new CandidateSelector('A')
+  for (let i = 0; i < 4; i++) {
+    const [first] = candidates.of(fakeMembership(['A', 'B']), all as unknown as readonly EndorserEndpoint[], false)
+    expect(first?.endpoint.node).toBe('a0')
+  }
+})

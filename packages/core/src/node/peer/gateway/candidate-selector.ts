@@ -1,7 +1,7 @@
 import type { Membership } from '@heddle/api/identity'
 import type { Clock, Timer } from '@heddle/api/utilities'
 import type { EndorserEndpoint } from '../../directory.ts'
-import { credibleHeight, isFarBehind } from '../../far-behind.ts'
+import { farBehindAmong } from '../../far-behind.ts'
 import type { Candidate } from './endorsement-plan.ts'
 import { upToDateFirst } from './lagging-peers.ts'
 import { AVOID_ORGANIZATION_MS } from './limits.ts'
@@ -46,8 +46,13 @@ export class CandidateSelector {
    */
   of(membership: Membership, endpoints: readonly EndorserEndpoint[], keepOrgOrder: boolean): readonly Candidate[] {
     const { cached } = this
-    const height = credibleHeight(endpoints)
-    const isLast = (endpoint: EndorserEndpoint): boolean => endpoint.isUnresponsive === true || this.isFar(endpoint, height)
+    const isFarBehind = farBehindAmong(endpoints)
+    const isLast = (endpoint: EndorserEndpoint): boolean => {
+      if (endpoint.isUnresponsive === true) return true
+      const isFar = isFarBehind(endpoint)
+      this.refresh(endpoint, isFar)
+      return isFar
+    }
     if (this.avoided.size === 0 && cached?.membership === membership && isAlive(cached.endpoints, endpoints, isLast))
       return cached.candidates
     const own: Candidate[] = []
@@ -78,17 +83,14 @@ export class CandidateSelector {
     return candidates
   }
 
-  private isFar(endpoint: EndorserEndpoint, height: number): boolean {
-    const cached = endpoint.height
-    // A newly started peer does not know the heights of the others yet.
-    const isFar = endpoint.isFarBehind === true || (cached !== undefined && isFarBehind(cached, height))
-    if ((isFar || cached === undefined) && !endpoint.isHeightLive && endpoint.alive && !this.refreshing.has(endpoint)) {
+  /** Asks a remote peer for its height if that is unknown or seems far behind. */
+  private refresh(endpoint: EndorserEndpoint, isFar: boolean): void {
+    if ((isFar || endpoint.height === undefined) && !endpoint.isHeightLive && endpoint.alive && !this.refreshing.has(endpoint)) {
       // The height is unknown, or may be stale because the peer has not been called recently.
       this.refreshing.add(endpoint)
       const done = () => this.refreshing.delete(endpoint)
       endpoint.reach(0).then(done, done)
     }
-    return isFar
   }
 
   /** Returns whether this is the cached list, which stays valid until a peer comes or goes. */

@@ -10,7 +10,7 @@ import { EndorseError, EvaluateError } from '@heddle/client/internal/gateway/err
 import { checkSubmittable } from '@heddle/client/internal/gateway/prepared-transaction'
 import { type ParsedProposal, parseProposalParts } from '../../../flow/endorse/proposal.ts'
 import type { DirectoryPeer, EndorserEndpoint } from '../../directory.ts'
-import { credibleHeight, isFarBehind } from '../../far-behind.ts'
+import { farBehindAmong } from '../../far-behind.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import { CandidateSelector } from './candidate-selector.ts'
 import { EndorsementCollector } from './endorsement-collector.ts'
@@ -127,8 +127,8 @@ export class EndorsementCoordinator {
     /** Peers that are far behind. The gateway does not wait for them while others can replace them. */
     const skipped: EndorserEndpoint[] = []
     const skipFarBehind = (endpoints: readonly EndorserEndpoint[]): boolean => {
-      const height = credibleHeight(this.endorsers())
-      const far = endpoints.filter((each) => !skipped.includes(each) && isFarBehind(each.height ?? height, height))
+      const isFarBehind = farBehindAmong(this.endorsers())
+      const far = endpoints.filter((each) => !skipped.includes(each) && isFarBehind(each))
       skipped.push(...far)
       return far.length > 0
     }

@@ -40,12 +40,12 @@ it('moves lagging peers to the end and otherwise keeps the order', () => {
   expect(order(2)).toBe('abcde')
 })
 
-it('prefers local peers unless a remote one is known to be ahead', () => {
+it('prefers local peers, even if a remote one claims to be ahead', () => {
   const order = (...peers: readonly [height: number | undefined, isHeightLive: boolean][]) =>
     upToDateFirst([...peers.keys()], (index) => ({ height: peers[index]![0], isHeightLive: peers[index]![1] })).join('')
   expect(order([undefined, false], [7, true])).toBe('10')
   expect(order([6, false], [7, true], [7, false])).toBe('120')
-  expect(order([8, false], [7, true], [undefined, false])).toBe('012')
+  expect(order([8, false], [7, true], [undefined, false])).toBe('102')
   expect(order([undefined, false], [6, true], [7, true])).toBe('210')
   // If all are remote, their last reported heights are ignored and the round-robin order is kept.
   expect(order([6, false], [8, false], [undefined, false])).toBe('012')

@@ -23,7 +23,7 @@ export function laggingLast<T>(peers: readonly T[], heightOf: (peer: T) => numbe
 /**
  * Orders the peers of one organization by preference. The client has been notified of the blocks committed in this
  * process, but a remote peer may not have the latest yet and would return stale results. Local peers therefore come
- * first, unless a remote one is known to be ahead.
+ * first, even if a remote one claims to be ahead: nobody has verified that, and a liar would get every query.
  *
  * @param endpointOf returns a peer's endpoint; unless `isHeightLive` is set, `height` is from its last response
  */
@@ -34,8 +34,9 @@ export function upToDateFirst<T>(
   const isLocal = (peer: T): boolean => endpointOf(peer).isHeightLive
   // If all peers are remote, the last one to respond would always seem ahead, and no other would ever be called.
   if (!peers.some(isLocal)) return peers
-  const here = peers.toSorted((a, b) => Number(isLocal(b)) - Number(isLocal(a)))
-  return laggingLast(here, (peer) => endpointOf(peer).height ?? 0, 0)
+  const heightOf = (peer: T): number => endpointOf(peer).height ?? 0
+  const remote = peers.filter((peer) => !isLocal(peer))
+  return [...laggingLast(peers.filter(isLocal), heightOf, 0), ...laggingLast(remote, heightOf, 0)]
 }
 
 /**
