@@ -24,7 +24,9 @@ export {
   type OrderingFromQuorumDriverOptions,
   type OrderingFromQuorumOptions,
   orderingFromQuorum,
+  type QuorumConsenter,
 } from '../quorum/ordering-from-quorum.ts'
+export type { DetachedConsenter, DetachedMessage, DetachedSeat } from '../quorum/protocol/detached-consenter.ts'
 export type {
   Certificate,
   Proposal,

@@ -8,6 +8,7 @@ import { checkConfig } from './config-rules.ts'
 import { MAX_STEP_BYTES } from './limits.ts'
 import { type BftOptions, resolveTimeouts } from './options.ts'
 import { QuorumOrdering } from './ordering/quorum-ordering.ts'
+import { DetachedConsenter, type DetachedSeat } from './protocol/detached-consenter.ts'
 import type { QuorumHost, QuorumProtocol } from './protocol/ports.ts'
 import { ProtocolAgreement, type ProtocolAgreementDeps } from './protocol/protocol-agreement.ts'
 import { DECISION, PROPOSAL, STEP_NAME, type VotingMessage, type VotingRecord, voteFormat } from './protocol/vote-format.ts'
@@ -30,6 +31,13 @@ export interface OrderingFromQuorumDriverOptions<Message, VoteRecord> extends Bf
   readonly driver: QuorumDriver<Message, VoteRecord>
 }
 
+/** The consenter of a protocol with `steps` and `join`. A plugin that wraps it must keep these members, or it cannot be fuzzed. */
+export interface QuorumConsenter extends Consenter {
+  readonly steps: readonly string[]
+  /** Creates the protocol and its host for one height, without a node around them. Only the fuzzer calls it. */
+  detach(seat: DetachedSeat): DetachedConsenter
+}
+
 /**
  * Creates the consenter of a Byzantine-fault-tolerant ordering plugin from a protocol that agrees on one block at a time. The protocol
  * owns its rounds, its voting rule and its locks. The host pools and forwards envelopes, detects censorship, builds and validates proposals,
@@ -43,7 +51,7 @@ export interface OrderingFromQuorumDriverOptions<Message, VoteRecord> extends Bf
  */
 export function orderingFromQuorum<const Step extends string, State = unknown>(
   options: OrderingFromQuorumOptions<Step, State>,
-): Consenter
+): QuorumConsenter
 /** Creates the consenter from an agreement with formats of its own, which counts its votes itself. `@heddle/consensus-bft` is one. */
 export function orderingFromQuorum<Message extends AtHeight, VoteRecord extends AtHeight>(
   options: OrderingFromQuorumDriverOptions<Message, VoteRecord>,
@@ -51,10 +59,14 @@ export function orderingFromQuorum<Message extends AtHeight, VoteRecord extends 
 export function orderingFromQuorum(
   options: OrderingFromQuorumOptions | OrderingFromQuorumDriverOptions<AtHeight, AtHeight>,
 ): Consenter {
-  resolveTimeouts(options)
+  const { roundTimeout } = resolveTimeouts(options)
   const batching = resolveBatching(options)
   const driverOf = 'driver' in options ? () => options.driver : protocolDriver(options)
   return {
+    ...(!('driver' in options) && {
+      steps: [...options.steps],
+      detach: (seat: DetachedSeat) => new DetachedConsenter(options, roundTimeout, seat),
+    }),
     faultModels: ['byzantine'],
     async start() {},
     async stop() {},

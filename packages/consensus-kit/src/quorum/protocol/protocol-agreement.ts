@@ -151,13 +151,21 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
     const { timeoutTicks } = this.agreement
     if (++this.ticks % Math.ceil(timeoutTicks / RESENDS_PER_TIMEOUT) === 0) this.repeat()
     if (!hasWork) return
-    const hasFailed =
-      silentTicks > timeoutTicks || this.invalidRounds.has(this.round) || this.distrusted.has(this.leaderOf(this.round))
-    if (hasFailed && this.failedRound < this.round) {
+    if (this.mustReportLeader(silentTicks)) {
       this.failedRound = this.round
       this.call(() => this.protocol.leaderFailed?.())
     }
     for (const task of this.host.dueTimers()) this.call(task)
+  }
+
+  /** Returns the number of ticks that can pass without a call of the protocol, if the leader stays audible. */
+  idleTicks(): number {
+    return this.mustReportLeader(0) ? 0 : this.host.idleTicks
+  }
+
+  /** Lets at most `idleTicks` pass at once, without the messages that those ticks would repeat. */
+  skip(ticks: number): void {
+    this.host.skip(ticks)
   }
 
   oppose(censor: number): void {
@@ -169,10 +177,17 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
   }
 
   /** The value whose batch this consenter needs, to store the block or to propose it again. */
-  private get missing(): Value | undefined {
+  get missing(): Value | undefined {
     const { decision } = this.agreement
     if (decision === undefined) return this.host.pending?.value
     return decision.batch === undefined ? toValue(decision.value) : undefined
+  }
+
+  private mustReportLeader(silentTicks: number): boolean {
+    const { round } = this
+    const hasFailed =
+      silentTicks > this.agreement.timeoutTicks || this.invalidRounds.has(round) || this.distrusted.has(this.leaderOf(round))
+    return hasFailed && this.failedRound < round
   }
 
   /** Stores a vote. Returns false if it contradicts an earlier one. */

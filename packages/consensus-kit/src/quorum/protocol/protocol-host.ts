@@ -134,7 +134,7 @@ export class ProtocolHost implements QuorumHost {
         this.refuse('quorum-decides', `the protocol decides ${value} without a quorum for it in ${step} of round ${round}`)
       const { decision } = agreement
       if (decision !== undefined && toValue(decision.value) !== value)
-        this.refuse('quorum-decides', `the protocol decides ${value} after ${toValue(decision.value)}`)
+        this.refuse('quorum-decides', `consenter ${this.self} forks: it decides ${value} after ${toValue(decision.value)}`)
       if (decision !== undefined) return
       // The seal waits for this record. So a consenter that has sealed can show the others why, also after a restart.
       own.cast({ step: DECISION, round, value, lockRound: undefined, proof: certificate.votes, to: undefined })
@@ -164,6 +164,18 @@ export class ProtocolHost implements QuorumHost {
 
   roundOf(count: number, step?: string): number {
     return this.deps.store.roundOf(count, step)
+  }
+
+  /** The number of ticks that can pass without a timer expiring. */
+  get idleTicks(): number {
+    let soonestMs = Number.POSITIVE_INFINITY
+    for (const { remainingMs } of this.timers.values()) soonestMs = Math.min(soonestMs, remainingMs)
+    return Math.max(0, Math.ceil(soonestMs / this.deps.agreement.tickMs) - 1)
+  }
+
+  /** Advances the timers by at most `idleTicks`. */
+  skip(ticks: number): void {
+    for (const timer of this.timers.values()) timer.remainingMs -= ticks * this.deps.agreement.tickMs
   }
 
   /** Advances the timers by one tick, and yields the task of each that expires and that no earlier task has replaced. */

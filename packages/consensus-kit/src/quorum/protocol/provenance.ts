@@ -35,13 +35,16 @@ export class Provenance {
   }
 
   private hasVote(vote: Vote): boolean {
-    return this.signatures.get(keyOf(vote))?.some((signature) => Buffer.compare(signature, vote.signature) === 0) === true
+    const isSame = (signature: Uint8Array): boolean =>
+      signature === vote.signature || Buffer.compare(signature, vote.signature) === 0
+    return this.signatures.get(keyOf(vote))?.some(isSame) === true
   }
 }
 
-function* partsOf(data: unknown): Generator<Vote | Value> {
-  if (isValue(data)) yield data
-  if (typeof data !== 'object' || data === null || data instanceof Uint8Array) return
-  if ('signer' in data && 'signature' in data && data.signature instanceof Uint8Array) yield data as Vote
-  for (const inner of Object.values(data)) yield* partsOf(inner)
+function partsOf(data: unknown, parts: (Vote | Value)[] = []): (Vote | Value)[] {
+  if (isValue(data)) parts.push(data)
+  if (typeof data !== 'object' || data === null || data instanceof Uint8Array) return parts
+  if ('signer' in data && 'signature' in data && data.signature instanceof Uint8Array) parts.push(data as Vote)
+  for (const inner of Object.values(data)) partsOf(inner, parts)
+  return parts
 }
