@@ -163,9 +163,6 @@ export class Adversary implements Interposer {
   }
 
   private passes(from: SimNode, to: SimNode, { service }: Route, message: Uint8Array): boolean {
-    const { healed } = this.world
-    const tamperings = service === CONSENSUS_SERVICE && !healed ? [...this.tamperings.values()].flat() : []
-    if (tamperings.some(({ delivers }) => delivers?.(from, to, message) === false)) return false
     if (this.split === undefined) return true
     const position = service === CONSENSUS_SERVICE ? this.world.hooks.describe?.(message) : undefined
     const passes =

@@ -40,8 +40,6 @@ export interface Tampering {
   receive?(from: string, message: Uint8Array): boolean
   /** Sees each consensus message that an honest node sends, whatever its receiver. */
   overhear?(from: string, message: Uint8Array): void
-  /** Sees each consensus message between any two nodes until the network heals, and returns whether it is delivered. */
-  delivers?(from: SimNode, to: SimNode, message: Uint8Array): boolean
   /** Replaces each batch that the node's block cutters return. */
   cut?<T>(batch: readonly T[]): readonly T[]
   /** Returns the members of the host that the plugin sees instead of the real ones. */

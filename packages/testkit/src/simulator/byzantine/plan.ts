@@ -12,9 +12,9 @@ const DEFAULT_TIMEOUT_MS = 2_000
 /** The roles of the f nodes that may fail, in their proportions. */
 const ROLES = ['faulty', 'faulty', 'faulty', 'faulty', 'faulty', 'twin', 'twin', 'twin', 'forgetful', 'honest'] as const
 
-/** The names of the attacks in `votes/forgeries.ts`, in their proportions, and the share of the faulty nodes that play them. */
-const FORGERIES = ['contested decisions', 'contested decisions', 'two proposals in a round', 'invented votes'] as const
-const FORGER_SHARE = 0.6
+/** The names of the attacks in `votes/forgeries.ts`, and the share of the faulty nodes that play them. */
+const FORGERIES = ['two proposals in a round', 'invented votes'] as const
+const FORGER_SHARE = 0.3
 
 /** Returns f, the number of faulty consenters that Fabric's block validation policy tolerates among `consenters`. */
 export function toleratedFaults(consenters: number): number {
@@ -122,7 +122,7 @@ function attacks(
   })
 }
 
-/** In some seeds, one faulty node gets two long attacks with forged votes. Contesting a decision takes several rounds, and finds the most. */
+/** In some seeds, one faulty node gets two long attacks with forged votes. */
 function forgedVotes(
   { faulty, twins }: ByzantinePlan,
   behaviors: readonly string[],

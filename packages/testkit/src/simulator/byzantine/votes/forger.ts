@@ -12,7 +12,7 @@ export function idOf({ world }: Attack, name: string): number | undefined {
 }
 
 /** Encodes a vote with the signature that it has. */
-export function encode({ process }: Attack, forgery: Forgery): Uint8Array | undefined {
+function encode({ process }: Attack, forgery: Forgery): Uint8Array | undefined {
   const vote = { lockRound: undefined, proof: [], batch: undefined, signature: new Uint8Array(0), ...forgery }
   return process && quorumWire.encode(process.host.genesisHash, process.host.config.sequence, { ...vote, type: 'vote' })
 }

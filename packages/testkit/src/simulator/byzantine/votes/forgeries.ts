@@ -1,9 +1,9 @@
-// The behaviors of a faulty node whose protocol leaves its messages to the host. It signs only with its own key.
+// The behaviors of a faulty node whose protocol leaves its messages to the host. It signs only with its own key. These attack what the
+// fuzzer leaves out: real batches, the wire format and the signatures of quoted votes.
 
 import { blockDataHash } from '@heddle/api/model'
 import { quorumWire, type Value, type Vote, type VoteMessage } from '@heddle/consensus-kit/quorum'
 import { type Attack, type Behaviors, othersOf, type Tampering } from '../behavior.ts'
-import { Contest, isInvented } from './contest.ts'
 import { forge, idOf } from './forger.ts'
 import { VoteChecker } from './vote-checker.ts'
 import { readVote, stepsOf } from './wire.ts'
@@ -43,39 +43,6 @@ function equivocating(attack: Attack): Tampering {
   }
 }
 
-/** Contests each height until the network heals. */
-function contesting(attack: Attack): Tampering {
-  const { world } = attack
-  const contests = new Map<number, Contest | undefined>()
-  const contestOf = (vote: VoteMessage | undefined): Contest | undefined => {
-    if (vote === undefined || world.healed) return undefined
-    const isFresh = vote.step === 'proposal' && VoteChecker.of(world).hasLearned
-    if (!contests.has(vote.height)) contests.set(vote.height, isFresh ? new Contest(attack, vote.height) : undefined)
-    const contest = contests.get(vote.height)
-    return contest?.isOver === false ? contest : undefined
-  }
-  return {
-    delivers(from, to, bytes) {
-      const vote = readVote(world, bytes)
-      return contestOf(vote)?.delivers(from, to, vote!) ?? true
-    },
-    overhear: (_from, bytes) => contestOf(readVote(world, bytes))?.update(),
-    receive(from, bytes) {
-      const vote = readVote(world, bytes)
-      return contestOf(vote)?.receives(from, vote!) ?? true
-    },
-    send(to, bytes, pass) {
-      const vote = readVote(world, bytes)
-      const contest = contestOf(vote)
-      if (contest === undefined) pass(bytes)
-      else contest.sends(to, vote!)
-    },
-    host: (host) => ({
-      verifyVote: async (consenter, vote, signature) => isInvented(signature) || host.verifyVote(consenter, vote, signature),
-    }),
-  }
-}
-
 /** Sends votes of any step, for any value and round, that quote any votes. */
 function inventing(attack: Attack): Tampering {
   const { world, rng } = attack
@@ -106,7 +73,6 @@ function inventing(attack: Attack): Tampering {
 }
 
 export const forgeries: Behaviors = {
-  'contested decisions': { start: contesting },
   'two proposals in a round': { leads: true, start: equivocating },
   'invented votes': { start: inventing },
 }

@@ -8,7 +8,7 @@ export function voteHooks(world: World): SubjectHooks {
   const phaseOf = (step: string): Phase => {
     if (step === 'proposal') return 'proposal'
     if (step === 'decision') return 'seal'
-    if (checker.decides(step)) return 'commit'
+    if (checker.decidingSteps.has(step)) return 'commit'
     return checker.regularSteps.has(step) ? 'vote' : 'round-change'
   }
   const describe = (bytes: Uint8Array): MessagePosition | undefined => {
