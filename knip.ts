@@ -86,7 +86,7 @@ export default {
         'src/chaincode-runtime-conformance/specimen.ts',
         'src/conformance/records-chaincode.ts',
         'src/simulator/diagram/viewer.ts',
-        'src/simulator/runner/child.ts',
+        'src/simulator/runner/{child,fuzz-child}.ts',
       ],
     },
 

@@ -39,6 +39,7 @@ export {
 } from './simulator/plan.ts'
 export { Rng } from './simulator/rng.ts'
 export type { SeedRange } from './simulator/runner/campaign.ts'
+export { type FuzzRun, runFuzzer } from './simulator/runner/fuzz-run.ts'
 export { type PoolOptions, runSeeds } from './simulator/runner/process-pool.ts'
 export type { SeedReport, SeedRequest } from './simulator/runner/protocol.ts'
 export { runSimulation, type SimulationRun } from './simulator/runner/run.ts'

@@ -30,6 +30,7 @@ const MISSING = {
   durable: 'the data does not survive a restart',
   restart: 'the blocks do not survive a restart of their node',
   log: 'the plugin is not built on orderingFromLog',
+  quorum: 'the plugin does not give steps and join to orderingFromQuorum',
   richQuery: 'the store does not declare rich queries',
   startAt: 'the store has no startAt',
   erase: 'the store has no erase',

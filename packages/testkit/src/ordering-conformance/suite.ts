@@ -3,7 +3,9 @@ import { BlockMetadataIndex, HeaderType, Metadata } from '@heddle/api/model'
 import type { Plugin } from '@heddle/api/utilities'
 import { OrderError, type OrderingCapabilities } from '@heddle/consensus-kit'
 import { retrying } from '../backend.ts'
-import { registerSuite, type Skip, type SuiteOptions, type TestApi } from '../test-api.ts'
+import type { PluginOptions } from '../conformance/fixture.ts'
+import { fuzzProtocol, protocolOf } from '../fuzzer/fuzz.ts'
+import { NotTested, needs, type Rules, registerSuite, type Skip, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { awaiting } from '../wait.ts'
 import { unwatched } from '../watched.ts'
 import { Cluster, type ClusterNode, type ClusterOptions, genesisNodes } from './cluster.ts'
@@ -31,6 +33,8 @@ export interface OrderingSuite extends SuiteOptions {
 const DEFAULT_NODES: Readonly<Record<OrderingCapabilities['faultModel'], number>> = { none: 1, crash: 3, byzantine: 4 }
 
 interface Subject {
+  /** Returns the plugin's options, whose resources are released after the test. */
+  options(): Promise<unknown>
   /** Starts a cluster, which is stopped after the test. */
   cluster(given?: Pick<ClusterOptions, 'batchSize' | 'batchTimeout' | 'startsWith'>): Promise<Cluster>
 }
@@ -373,6 +377,15 @@ export function orderingConformance(api: TestApi, suite: OrderingSuite): void {
   const fragile = isTolerant
     ? []
     : Object.keys(failoverTests).map((test) => ({ test, reason: 'the cluster tolerates no failure' }))
+  const protocolTests: Rules<Subject> = {
+    'a protocol on orderingFromQuorum withstands the fuzzer': needs('quorum', async ({ options }: Subject) => {
+      const given = (await options()) as PluginOptions
+      if ((await protocolOf(plugin, given)) === undefined) throw NotTested.without('quorum')
+      const [violation] = (await fuzzProtocol(plugin, { options: given })).violations
+      if (violation !== undefined)
+        throw new Error(`${violation.explanation}\`heddle plugin fuzz\` saves this schedule, and draws it.`)
+    }),
+  }
   const disposals = new WeakMap<Subject, (() => Promise<void>)[]>()
   registerSuite<Subject>(
     api,
@@ -381,14 +394,16 @@ export function orderingConformance(api: TestApi, suite: OrderingSuite): void {
       create: () => {
         const cleanups: (() => Promise<void>)[] = []
         const subject: Subject = {
-          async cluster(given = {}) {
+          async options() {
             const prepared = (await suite.prepare?.()) ?? { options: {} }
             cleanups.push(async () => prepared.dispose?.())
+            return prepared.options
+          },
+          async cluster(given = {}) {
+            const options = await subject.options()
             const metadata =
-              suite.metadata?.(names) ??
-              plugin.genesisMetadata?.(genesisNodes(names), prepared.options as never) ??
-              new Uint8Array(0)
-            const cluster = unwatched(new Cluster({ plugin, options: prepared.options, nodes, metadata, ...given }))
+              suite.metadata?.(names) ?? plugin.genesisMetadata?.(genesisNodes(names), options as never) ?? new Uint8Array(0)
+            const cluster = unwatched(new Cluster({ plugin, options, nodes, metadata, ...given }))
             cleanups.push(() => cluster.stop())
             await cluster.start()
             return cluster
@@ -400,9 +415,16 @@ export function orderingConformance(api: TestApi, suite: OrderingSuite): void {
       dispose: async (subject) => {
         for (const clean of (disposals.get(subject) ?? []).reverse()) await clean()
       },
-      rules: { ...commonTests, ...memberTests, ...migrationTests, ...multiNodeTests, ...failoverTests },
-      // The rule looks for the method itself.
-      features: () => ({ forget: true }),
+      rules: {
+        ...commonTests,
+        ...memberTests,
+        ...migrationTests,
+        ...multiNodeTests,
+        ...failoverTests,
+        ...(faultModel === 'byzantine' && protocolTests),
+      },
+      // The rules look for these themselves.
+      features: () => ({ forget: true, quorum: true }),
     },
     { ...suite, skips: [...alone, ...fragile, ...(suite.skips ?? [])] },
   )

@@ -20,3 +20,13 @@ export function faultCounter(kind: string): string {
 export function printable(text: string, length = Number.POSITIVE_INFINITY): string {
   return (text.length > length ? `${text.slice(0, length)}…` : text).replace(/[^\P{Cc}\n]|\p{Bidi_Control}/gu, ' ')
 }
+
+/** Returns the part of a plugin's name that can begin the name of a file. */
+export function fileNameOf(plugin: string): string {
+  return plugin.replace(/^@.*\//, '').replace(/[^\w-]+/g, '-')
+}
+
+/** Quotes a path for a POSIX shell, if necessary. */
+export function shellWord(path: string): string {
+  return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`
+}

@@ -50,4 +50,6 @@ export interface Diagram {
   readonly unanswered?: readonly string[] | undefined
   /** The number of events that were left out to bound the size. */
   readonly omitted: number
+  /** Whether times are the numbers of steps, as in a schedule of the fuzzer. */
+  readonly isInSteps?: boolean
 }

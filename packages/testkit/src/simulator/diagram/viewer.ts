@@ -24,10 +24,11 @@ const COLORS = {
 }
 
 const get = <T extends HTMLElement>(selector: string): T => document.querySelector<T>(selector)!
-const seconds = (time: number, digits = 6): string => (time / 1000).toFixed(digits)
+const seconds = (time: number, digits = 6): string => (isInSteps ? `step ${time}` : (time / 1000).toFixed(digits))
+const withUnit = (time: number): string => `${seconds(time, 3)}${isInSteps ? '' : ' s'}`
 const clamp = (value: number, min: number, max: number): number => Math.max(min, Math.min(max, value))
 
-const { title, nodes, events, from, unanswered, omitted }: Diagram = JSON.parse(get('#data').textContent)
+const { title, nodes, events, from, unanswered, omitted, isInSteps }: Diagram = JSON.parse(get('#data').textContent)
 const last = events.at(-1)!
 const canvas = get<HTMLCanvasElement>('#diagram')
 const overview = get<HTMLCanvasElement>('#overview')
@@ -101,7 +102,7 @@ const spans = new Map(
 
 function lineOf({ actor, text, deliveries }: DiagramEvent): string {
   const to = deliveries?.map(({ to, lost }) => `${to.replace('orderer', '')}${lost === undefined ? '' : '✕'}`)
-  return `${actor}${to === undefined ? '' : ` → ${to.join(',')}`}  ${text}`
+  return `${actor}${!to?.length ? '' : ` → ${to.join(',')}`}  ${text}`
 }
 
 function filter(): void {
@@ -133,7 +134,7 @@ function move(row: number, height = rowPx): void {
   top = clamp(row, 0, Math.max(0, rows.length - rowsInView()))
   const [first, end] = [Math.floor(top), Math.min(rows.length, Math.ceil(top + rowsInView()))]
   get('#position').textContent =
-    `Rows ${first + 1}–${end} of ${rows.length}, ${seconds(timeOf(first), 3)}–${seconds(timeOf(end - 1), 3)} s`
+    `Rows ${first + 1}–${end} of ${rows.length}, ${seconds(timeOf(first), 3)}–${withUnit(timeOf(end - 1))}`
   if (!isDrawPending) requestAnimationFrame(draw)
   isDrawPending = true
 }
@@ -194,7 +195,7 @@ function draw(): void {
   drawRows(pen)
   box(pen, palette.paper, 0, 0, width, HEADER_PX)
   pen.font = 'bold 12px system-ui, sans-serif'
-  write(pen, palette.dim, 'seconds', TIME_PX - 10, HEADER_PX / 2, 'right')
+  write(pen, palette.dim, isInSteps ? '' : 'seconds', TIME_PX - 10, HEADER_PX / 2, 'right')
   for (const { name, isFaulty } of nodes.filter(({ name }) => lanes.includes(name)))
     write(
       pen,
@@ -326,8 +327,8 @@ function drawOverview(): void {
       )
   box(pen, palette.fault, x(from), height, width, 2)
   box(pen, palette.fault, width - 3, 0, 3, height)
-  write(pen, palette.dim, '0 s', 0, height + 9)
-  const period = `${unanswered === undefined ? 'period' : 'stalled'} from ${seconds(from, 3)} s to ${seconds(last.time, 3)} s`
+  write(pen, palette.dim, isInSteps ? '' : '0 s', 0, height + 9)
+  const period = `${unanswered === undefined ? 'period' : 'stalled'} from ${withUnit(from)} to ${withUnit(last.time)}`
   write(pen, palette.fault, period, width, height + 9, 'right')
   pen.strokeStyle = palette.ink!
   pen.lineWidth = 2

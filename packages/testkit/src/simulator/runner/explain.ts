@@ -3,6 +3,7 @@ import { dirname, resolve } from 'node:path'
 import type { Violation } from '../chain-checker.ts'
 import type { Diagram } from '../diagram/diagram.ts'
 import { diagramPage } from '../diagram/page.ts'
+import { fileNameOf, shellWord } from '../names.ts'
 import type { Plan } from '../plan.ts'
 import { shrinkWith } from '../shrink.ts'
 import { timeline } from '../timeline.ts'
@@ -48,7 +49,7 @@ export async function explainFailure(failure: Failure, options: ExplainOptions):
     const { plan, diagram, ...found } = await investigate(failure, child, options.log)
     violation = found.violation
     const given = options.planFile?.replace(/\.json$/, '')
-    const name = given ?? `${subject.replace(/^@.*\//, '').replace(/[^\w-]+/g, '-')}-seed-${seed}`
+    const name = given ?? `${fileNameOf(subject)}-seed-${seed}`
     const html = resolve(options.html ?? `${name}.html`)
     // A plan that the user has given may be edited, so it is never overwritten.
     const planFile = resolve(`${given ?? html.replace(/\.html?$/, '')}.shrunk.json`)
@@ -56,7 +57,7 @@ export async function explainFailure(failure: Failure, options: ExplainOptions):
     await writeFile(planFile, `${JSON.stringify(plan, undefined, 1)}\n`)
     if (options.planFile !== undefined && html === resolve(options.planFile)) throw new Error(`${html} is the plan`)
     await writeFile(html, diagramPage(diagram))
-    const replay = `${options.command} --plan ${/^[\w./-]+$/.test(planFile) ? planFile : `'${planFile.replaceAll("'", `'\\''`)}'`}`
+    const replay = `${options.command} --plan ${shellWord(planFile)}`
     return { seed, violation, timeline: timeline(diagram), html, plan: planFile, replay }
   } catch (error) {
     // The report of the campaign is worth more than its explanation.

@@ -12,7 +12,7 @@ const SEED_TIMEOUT_MS = 600_000
  * Garbage is short-lived, so a large young generation avoids copying it. A seed runs most code a few thousand times, so code is compiled
  * immediately and stays compiled. Single-threaded garbage collection leaves the other cores to the other children.
  */
-const V8_OPTIONS = ['--max-semi-space-size=64', '--always-sparkplug', '--no-flush-bytecode', '--single-threaded-gc']
+export const V8_OPTIONS = ['--max-semi-space-size=64', '--always-sparkplug', '--no-flush-bytecode', '--single-threaded-gc']
 
 /**
  * The memory use at which a process is replaced. A seed abandons its nodes as a crash does, so any global reference retains its whole world.

@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os'
 import process from 'node:process'
 import { isDeepStrictEqual } from 'node:util'
+import { protocolOf } from '../../fuzzer/fuzz.ts'
 import { printable } from '../names.ts'
 import type { Plan } from '../plan.ts'
 import { checkDeterminism, planOf, simulate } from '../simulate.ts'
@@ -8,7 +9,8 @@ import type { OrderingSubject } from '../subject.ts'
 import { transcriptLine } from '../timeline.ts'
 import { campaign, missed, printCampaign, type SeedRange } from './campaign.ts'
 import { explainFailure, type Failure, printExplanation } from './explain.ts'
-import { loadTarget, type SimulationTarget } from './target.ts'
+import { fuzzTarget, printFuzzReport, type SavedReport } from './fuzz-run.ts'
+import { loadFuzzTarget, loadTarget, type SimulationTarget } from './target.ts'
 
 /** A run of the simulator from a command line. */
 export interface SimulationRun {
@@ -17,6 +19,8 @@ export interface SimulationRun {
   readonly what: SeedRange | { readonly seed: number } | { readonly plan: Plan; readonly file: string }
   /** The command that selects the target. With `--seed N` appended, it is printed for each failed seed. */
   readonly command: string
+  /** The command that fuzzes the target, with which a finding of the fuzzer is replayed. */
+  readonly fuzzCommand?: string | undefined
   /** The name in the report. Default: the subject's. */
   readonly name?: string | undefined
   /** Whether a campaign stops at its first failed seed. */
@@ -28,11 +32,14 @@ export interface SimulationRun {
   readonly jobs?: number | undefined
 }
 
+const FUZZED_SCHEDULES = 5_000
+
 const out = (text: string): boolean => process.stdout.write(printable(text))
 const log = (text: string): boolean => process.stderr.write(`sim: ${printable(text)}\n`)
 
 /**
- * Runs the simulator, with the report on standard output and progress on standard error. The first failure is shrunk, and
+ * Runs the simulator, with the report on standard output and progress on standard error. A campaign begins with the fuzzer, if the
+ * plugin can be fuzzed. The first failure is shrunk, and
  * written to files as a plan and a diagram. Returns the exit status: 1 if a rule was violated or coverage is too low, and otherwise 0.
  *
  * @throws PluginError if the target has no usable ordering plugin
@@ -49,6 +56,11 @@ export async function runSimulation(run: SimulationRun): Promise<number> {
 
 async function runCampaign(subject: OrderingSubject, run: SimulationRun, seeds: SeedRange): Promise<number> {
   const { json, jobs = availableParallelism() } = run
+  const fuzzed = await fuzzFirst(run)
+  if (run.bail && fuzzed?.violations.length) {
+    if (json) out(`${JSON.stringify({ ...fuzzed, seeds: 0 })}\n`)
+    return 1
+  }
   const byzantine = subject.plugin.capabilities.faultModel === 'byzantine' ? ', with Byzantine nodes' : ''
   log(`${subject.name ?? subject.plugin.name}: running seeds ${seeds.from}..${seeds.to}${byzantine}`)
   const report = await campaign(subject, { ...run, seeds, jobs })
@@ -57,8 +69,21 @@ async function runCampaign(subject: OrderingSubject, run: SimulationRun, seeds: 
   if (!json && !(run.bail && first !== undefined)) printCampaign(report, out)
   const less = first === undefined ? missed(report) : []
   for (const what of less) log(`coverage too low: ${what}, ${report.coverage[what]} of ${report.minimum[what]}`)
-  await conclude(run, report, first && { plan: planOf(subject, first.seed), violation: first })
-  return first !== undefined || less.length > 0 ? 1 : 0
+  const violations = [...(fuzzed?.violations ?? []), ...report.violations]
+  await conclude(run, { ...fuzzed, ...report, violations }, first && { plan: planOf(subject, first.seed), violation: first })
+  if (fuzzed?.violations.length) log(`the fuzzer has found a violation; replay: ${fuzzed.violations[0]!.replay}`)
+  return violations.length > 0 || less.length > 0 ? 1 : 0
+}
+
+/** Runs the fuzzer, if the plugin has a protocol for it. It finds in seconds what the seeds of a campaign may never find. */
+async function fuzzFirst({ target, fuzzCommand, json, jobs, html, bail }: SimulationRun): Promise<SavedReport | undefined> {
+  const { plugin, options } = await loadFuzzTarget(target)
+  if ((await protocolOf(plugin, options)) === undefined) return undefined
+  const command = fuzzCommand ?? `heddle plugin fuzz ${target.module}`
+  // Without `bail`, a seed may need the file for its own diagram.
+  const report = await fuzzTarget({ target, command, jobs, html: bail ? html : undefined, schedules: FUZZED_SCHEDULES })
+  if (!json) printFuzzReport(report)
+  return report
 }
 
 async function replay(subject: OrderingSubject, plan: Plan, run: SimulationRun): Promise<number> {

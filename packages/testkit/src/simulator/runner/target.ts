@@ -1,4 +1,5 @@
 import { loadPlugin } from '@heddle/sdk'
+import type { PluginOptions } from '../../conformance/fixture.ts'
 import { completeSubject } from '../complete-subject.ts'
 import { limitsOf } from '../simulate.ts'
 import type { OrderingSubject } from '../subject.ts'
@@ -19,7 +20,7 @@ const CHECKED_PLANS = 100
  * @throws PluginError if the module has no usable ordering plugin, or the options are invalid
  * @throws RangeError if the plugin is not simulable, or a subject is given options or plans an unsupported number of nodes
  */
-export async function loadTarget({ module, options }: SimulationTarget): Promise<OrderingSubject> {
+export async function loadTarget({ module, options }: SimulationTarget, mustBeSimulable = true): Promise<OrderingSubject> {
   // If the import fails, loadPlugin repeats it and reports the failure.
   const exported: Partial<OrderingSubject> | undefined = (await import(module).catch(() => undefined))?.default
   if (exported?.plugin !== undefined) {
@@ -27,11 +28,19 @@ export async function loadTarget({ module, options }: SimulationTarget): Promise
     return checkedSubject(exported as OrderingSubject)
   }
   const { plugin, options: checked } = await loadPlugin('ordering', { use: module, options: options ?? {} })
-  if (!plugin.capabilities.simulable)
+  if (mustBeSimulable && !plugin.capabilities.simulable)
     throw new RangeError(
       `${plugin.name} does not declare simulable: true; a simulated plugin takes time, randomness, disk and network only from its environment`,
     )
   return { plugin, plan: () => ({ options: checked }) }
+}
+
+/** Loads the plugin of a target for the fuzzer, which needs nothing from its environment. A subject gives the options of its first seed. */
+export async function loadFuzzTarget(
+  target: SimulationTarget,
+): Promise<{ plugin: OrderingSubject['plugin']; options: PluginOptions }> {
+  const subject = await loadTarget(target, false)
+  return { plugin: subject.plugin, options: (limitsOf(completeSubject(subject), 0).options ?? {}) as PluginOptions }
 }
 
 /** A cluster that the plugin does not support would show up as a violation. A network refuses to start one. */
