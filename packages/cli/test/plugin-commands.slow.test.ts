@@ -48,6 +48,7 @@ describe('heddle plugin create', () => {
   it.each([
     [['../up', '--kind', 'ordering'], 'is not a package name'],
     [["it's", '--kind', 'ordering'], 'is not a package name'],
+    [['mine', '--kind', 'stateDb', '--byzantine'], 'needs --kind ordering'],
     [['mine', '--kind', 'constructor'], 'Allowed choices are ordering, stateDb'],
   ])('rejects %j', async (args, message) => {
     expect(await plugin('create', ...args)).toMatchObject({ status: 2, stderr: expect.stringContaining(message) })
@@ -108,5 +109,43 @@ describe('heddle plugin simulate', () => {
     [['opaque.mjs', '--seeds', '5..5'], 2, 'at least 6'],
   ])('rejects %j', async (args, status, message) => {
     expect(await plugin('simulate', ...args)).toMatchObject({ status, stderr: expect.stringContaining(message) })
+  })
+})
+
+describe('heddle plugin fuzz', () => {
+  // The folder is outside the repository, so the template's imports become paths.
+  const template = readFileSync(join(packages, 'cli/templates/byzantine-ordering.ts'), 'utf8')
+    .replace("'@heddle/consensus-kit'", `'${pathToFileURL(join(packages, 'consensus-kit/dist/index.js'))}'`)
+    .replace("'@heddle/consensus-kit/quorum'", `'${pathToFileURL(join(packages, 'consensus-kit/dist/entries/quorum.js'))}'`)
+    .replace('PLUGIN_NAME', '@acme/two-step')
+  writeFileSync(join(folder, 'locked.mts'), template)
+  writeFileSync(join(folder, 'unlocked.mts'), template.replace(' && this.isSafe(proposal)', ''))
+
+  it('explains and saves a fork, which replays until the protocol is corrected', async () => {
+    const { status, stdout } = await plugin('fuzz', 'unlocked.mts', '--seconds', '600')
+    expect(status).toBe(1)
+    expect(stdout).toMatch(/ {2}1\. All start\n[\s\S]*DECIDES [\s\S]*decides .*\n {2}diagram: .*two-step-violation\.html\n/)
+    expect(readFileSync(join(folder, 'two-step-violation.html'), 'utf8')).toContain('DECIDES')
+    const [, command] = /replay: {2}heddle plugin (.*)\n/.exec(stdout)!
+    const again = await plugin(...command!.split(' '), '--json')
+    expect(stdout).toContain(JSON.parse(again.stdout).violations[0].explanation)
+    const corrected = await plugin(...command!.replace('unlocked', 'locked').split(' '), '--json')
+    expect([corrected.status, JSON.parse(corrected.stdout)]).toMatchObject([0, { schedules: 1, violations: [] }])
+  })
+
+  it('is part of a simulation', async () => {
+    const { status, stdout } = await plugin('simulate', 'unlocked.mts', '--bail', '--json')
+    expect([status, JSON.parse(stdout)]).toMatchObject([
+      1,
+      { seeds: 0, violations: [{ replay: expect.stringContaining('heddle plugin fuzz unlocked.mts --replay') }] },
+    ])
+  })
+
+  it.each([
+    [['@heddle/consensus-solo'], 'must come from orderingFromQuorum'],
+    [['locked.mts', '--seconds', '0'], 'at least 1'],
+    [['locked.mts', '--consenters', '50'], 'not 50'],
+  ])('rejects %j', async (args, message) => {
+    expect(await plugin('fuzz', ...args)).toMatchObject({ status: 2, stderr: expect.stringContaining(message) })
   })
 })

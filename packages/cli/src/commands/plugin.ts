@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander'
 import type { CompareCommandOptions } from '../actions/plugin-compare.ts'
 import type { CreateOptions } from '../actions/plugin-create.ts'
+import type { FuzzOptions } from '../actions/plugin-fuzz.ts'
 import type { SimulateOptions } from '../actions/plugin-simulate.ts'
 import type { Output } from '../output.ts'
 import { TEMPLATES } from '../plugin/templates.ts'
@@ -8,19 +9,27 @@ import { example } from './options.ts'
 
 /** `heddle plugin ...` */
 export function pluginCommand(program: Command, output: Output): void {
-  const plugin = program.command('plugin').description('create a plugin package, and simulate or compare ordering plugins')
+  const plugin = program.command('plugin').description('create a plugin package, and fuzz, simulate or compare ordering plugins')
   plugin
     .command('create')
     .description('write a package with a working plugin and its conformance tests')
     .argument('<name>', 'package name, such as heddle-consensus-redis or @acme/audit')
     .addOption(new Option('--kind <kind>', 'what the plugin provides').choices(Object.keys(TEMPLATES)).makeOptionMandatory())
+    .option('--byzantine', 'with --kind ordering: start from a protocol that tolerates orderers that lie')
     .option('--folder <path>', 'a new or empty folder (default: the name without its scope)')
     .option('--json', 'print one JSON object')
-    .addHelpText('after', example('heddle plugin create heddle-consensus-redis --kind ordering'))
+    .addHelpText(
+      'after',
+      example(
+        'heddle plugin create heddle-consensus-redis --kind ordering',
+        'heddle plugin create my-bft --kind ordering --byzantine',
+      ),
+    )
     .action(async (name: string, options: CreateOptions) =>
       (await import('../actions/plugin-create.ts')).createPlugin(name, options, output),
     )
   compareCommand(plugin, output)
+  fuzzCommand(plugin)
   plugin
     .command('simulate')
     .description(
@@ -37,7 +46,7 @@ export function pluginCommand(program: Command, output: Output): void {
     .option('--json', 'print one JSON object')
     .addHelpText(
       'after',
-      `\nThe plugin's project needs @heddle/testkit. The exit status is 1 if a rule was violated or coverage is too low.\nThe first failure is shrunk, and saved as a plan and as a page with a message diagram.\n${example(
+      `\nThe plugin's project needs @heddle/testkit. The exit status is 1 if a rule was violated or coverage is too low.\nThe first failure is shrunk, and saved as a plan and as a page with a message diagram.\nA protocol on orderingFromQuorum is fuzzed first, as by heddle plugin fuzz.\n${example(
         'heddle plugin simulate',
         `heddle plugin simulate ./src/index.ts --seeds 0..1000 --options '{"timeout":500}'`,
         'heddle plugin simulate --bail --html failure.html',
@@ -45,6 +54,32 @@ export function pluginCommand(program: Command, output: Output): void {
     )
     .action(async (module: string, options: SimulateOptions) =>
       (await import('../actions/plugin-simulate.ts')).simulatePlugin(module, options),
+    )
+}
+
+function fuzzCommand(plugin: Command): void {
+  plugin
+    .command('fuzz')
+    .description('search a Byzantine protocol on orderingFromQuorum for forks, stalls and broken rules')
+    .argument('[module]', 'package folder, file or package name; its default export is the plugin', '.')
+    .option('--seconds <number>', 'how long to search, unless a violation is found first', '60')
+    .option('--consenters <count>', 'number of consenters (default: mostly 4, and sometimes 5, 6 or 7)')
+    .option('--seed <number>', 'another seed gives other schedules', '0')
+    .addOption(new Option('--replay <file>', 'run one saved schedule instead').conflicts(['seconds', 'consenters', 'seed']))
+    .option('--html <file>', 'where to write the diagram of a violation (default: PLUGIN-violation.html)')
+    .option('--options <json>', "the plugin's options")
+    .option('--jobs <count>', 'number of processes (default: one per core)')
+    .option('--json', 'print one JSON object')
+    .addHelpText(
+      'after',
+      `\nThe plugin's project needs @heddle/testkit. The exit status is 1 if a rule was violated.\nA violation is shrunk, printed as numbered steps, and saved as a schedule and as a page with a message diagram.\n${example(
+        'heddle plugin fuzz',
+        'heddle plugin fuzz ./src/index.ts --seconds 600 --consenters 7',
+        'heddle plugin fuzz --replay my-bft-violation.json',
+      )}`,
+    )
+    .action(async (module: string, options: FuzzOptions) =>
+      (await import('../actions/plugin-fuzz.ts')).fuzzPlugin(module, options),
     )
 }
 

@@ -4,7 +4,7 @@ import type { PluginKind } from '@heddle/api/utilities'
 import { installFiles } from '../packages/install-settings.ts'
 import { CLI_FOLDER, CLI_MANIFEST, jsonText, type Manifest } from '../packages/manifest.ts'
 import { heddlePackages } from '../packages/specifiers.ts'
-import { TEMPLATES } from './templates.ts'
+import type { Template } from './templates.ts'
 
 /** Node runs the tests as TypeScript, so the sources use only syntax that it can strip. */
 export const TSCONFIG = {
@@ -45,25 +45,26 @@ export function writeFiles(folder: string, files: Readonly<Record<string, string
 export async function packageFiles(
   name: string,
   kind: PluginKind,
+  template: Template,
   folder: string,
   manager: string,
 ): Promise<Record<string, string>> {
   return {
-    ...installFiles(await manifest(name, kind, folder)),
+    ...installFiles(await manifest(name, template, folder)),
     'tsconfig.json': jsonText(TSCONFIG),
     '.gitignore': 'node_modules\ndist\n',
-    'README.md': readme(name, kind, manager),
-    'src/index.ts': readFileSync(join(CLI_FOLDER, 'templates', TEMPLATES[kind].file), 'utf8').replaceAll('PLUGIN_NAME', name),
+    'README.md': readme(name, kind, template, manager),
+    'src/index.ts': readFileSync(join(CLI_FOLDER, 'templates', template.file), 'utf8').replaceAll('PLUGIN_NAME', name),
     'test/conformance.test.ts': TEST,
   }
 }
 
-async function manifest(name: string, kind: PluginKind, folder: string): Promise<Manifest> {
-  const peers = ['@heddle/api', ...(TEMPLATES[kind].imports ?? [])]
+async function manifest(name: string, template: Template, folder: string): Promise<Manifest> {
+  const peers = ['@heddle/api', ...(template.imports ?? [])]
   return {
     name,
     version: '0.1.0',
-    description: `A Heddle plugin that ${TEMPLATES[kind].does}`,
+    description: `A Heddle plugin that ${template.does}`,
     keywords: ['heddle-plugin'],
     type: 'module',
     engines: CLI_MANIFEST.engines,
@@ -79,11 +80,9 @@ async function manifest(name: string, kind: PluginKind, folder: string): Promise
   }
 }
 
-function readme(name: string, kind: PluginKind, manager: string): string {
-  const simulate = kind === 'ordering' ? 'heddle plugin simulate # runs the built plugin under simulated faults\n' : ''
+function readme(name: string, kind: PluginKind, { does, requires, commands = [] }: Template, manager: string): string {
   const choice = `{ use: '${name}', options: {} }`
   const selection = kind === 'service' ? `peerServices:\n  mine: ${choice}` : `${kind}: ${choice}`
-  const { does, requires } = TEMPLATES[kind]
   return `# ${name}
 
 A Heddle plugin that ${does}. The implementation is in src/index.ts.
@@ -91,7 +90,7 @@ A Heddle plugin that ${does}. The implementation is in src/index.ts.
 \`\`\`sh
 ${manager} install
 ${manager} test # builds the plugin and runs the conformance suite
-${simulate}\`\`\`
+${commands.map((line) => `${line}\n`).join('')}\`\`\`
 
 To use it, install it next to \`@heddle/sdk\` and select it in network.yaml:
 

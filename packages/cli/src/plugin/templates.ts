@@ -10,7 +10,11 @@ export interface Template {
   readonly imports?: readonly string[]
   /** A line that network.yaml must have for the generated plugin to be used. */
   readonly requires?: string
+  /** Further commands for its README, each with a comment. */
+  readonly commands?: readonly string[]
 }
+
+const SIMULATE = 'heddle plugin simulate # runs the built plugin under simulated faults'
 
 /** The template of each kind. */
 export const TEMPLATES: Readonly<Record<PluginKind, Template>> = {
@@ -18,6 +22,7 @@ export const TEMPLATES: Readonly<Record<PluginKind, Template>> = {
     file: 'ordering.ts',
     does: "orders transactions through a log file on the node's disk",
     imports: ['@heddle/consensus-kit'],
+    commands: [SIMULATE],
   },
   stateDb: { file: 'state-db.ts', does: 'stores the world state in memory' },
   blockStore: {
@@ -49,4 +54,13 @@ export const TEMPLATES: Readonly<Record<PluginKind, Template>> = {
     imports: ['@heddle/ca'],
     requires: "organizations: [{ name: Org1, ca: { address: '127.0.0.1:7054' } }] # the plugin needs a ca address",
   },
+}
+
+/** The template of an ordering plugin with `--byzantine`. Its conformance suite includes the fuzzer. */
+export const BYZANTINE_TEMPLATE: Template = {
+  file: 'byzantine-ordering.ts',
+  does: 'keeps one chain while fewer than a third of its orderers lie',
+  imports: ['@heddle/consensus-kit'],
+  requires: 'orderers: 4',
+  commands: ['heddle plugin fuzz src/index.ts # searches longer for forks and stalls than the tests do', SIMULATE],
 }

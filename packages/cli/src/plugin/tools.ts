@@ -22,3 +22,9 @@ export function jsonObject(name: string, text: string): Record<string, unknown> 
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw badArgument(`${name} must be a JSON object`)
   return value as Record<string, unknown>
 }
+
+export function integer(name: string, text: string, min: number): number {
+  if (!/^\d{1,15}$/.test(text) || Number(text) < min)
+    throw badArgument(`${name} must be an integer of at least ${min}, not '${text}'`)
+  return Number(text)
+}
