@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
-import type { Diagram } from '@heddle/testkit/simulator'
 import { describe, expect, it, onTestFinished } from 'vitest'
 
 const path = (relative: string): string => fileURLToPath(new URL(`../${relative}`, import.meta.url))
@@ -25,19 +24,9 @@ function run(cwd: string, program: string, ...args: string[]): Promise<{ status:
   })
 }
 
-/** Runs `heddle plugin simulate` in a temporary folder, which it returns with the outcome. */
-async function simulate(plugin: string, ...args: string[]) {
-  const folder = await temporaryFolder()
-  const command = ['plugin', 'simulate', plugin, '--jobs', '1', ...args]
-  return { folder, ...(await run(folder, 'packages/cli/dist/main.js', ...command)) }
-}
-
-/** Simulates until a seed fails, and returns the rows that its page shows by default. */
-async function diagramOf(plugin: string, seeds: string) {
-  const { status, stdout } = await simulate(plugin, '--seeds', seeds, '--bail')
-  const page = await readFile(/diagram: (.*)/.exec(stdout)![1]!, 'utf8')
-  const { events }: Diagram = JSON.parse(/id="data">(.*)<\/script>/.exec(page)![1]!)
-  return { status, text: events.flatMap(({ actor, text, isRoutine }) => (isRoutine ? [] : `${actor} ${text}`)).join('\n') }
+/** Runs a subcommand of `heddle plugin` in a temporary folder. */
+async function plugin(...args: string[]) {
+  return run(await temporaryFolder(), 'packages/cli/dist/main.js', 'plugin', ...args, '--jobs', '1', '--html', 'diagram.html')
 }
 
 /** Runs the letter of credit on a new data folder, and returns its report. */
@@ -54,22 +43,14 @@ async function story(...options: string[]) {
 describe('Tendermint', () => {
   const file = (name: string): string => path(`examples/byzantine-ordering/${name}`)
 
-  it('the first attempt can fork, and the diagram shows a locked node that votes for another value', async () => {
-    const { status, text } = await diagramOf(file('dist/first-attempt.js'), '0..4')
-    const [, block, first, second] = /one decision: for block (\d+), f faulty votes would decide both (\S+) .* and (\S+) /.exec(
-      text,
-    )!
-    const steps = [
-      `(?<node>orderer\\d) .*lockedRound=(?<round>\\d)`,
-      `\\k<node> precommit height=${block} round=\\k<round> ${first} proof=`,
-      `adversary could now decide ${first}`,
-      `\\k<node> prevote height=${block} round=\\d ${second}`,
-      `\\k<node> precommit height=${block} round=\\d ${second} proof=`,
-    ]
-    expect(status).toBe(1)
-    expect(text).toMatch(new RegExp(steps.join('[^]*')))
-    expect(text).toContain(`has saved state height=${block} state={`)
-    expect(text).not.toMatch(/(has saved|restarts with).* bytes/)
+  it('the first attempt forks in the steps that the tutorial shows, and the corrected protocol does not', async () => {
+    const replay = ['--replay', file('test/missing-lock.json')]
+    const [, steps] = /```text\n(The consenters.*?)…\n```/s.exec(await readFile(file('README.md'), 'utf8'))!
+    expect(await plugin('fuzz', file('dist/first-attempt.js'), ...replay)).toEqual({
+      status: 1,
+      stdout: expect.stringContaining(steps!),
+    })
+    expect(await plugin('fuzz', file('dist/index.js'), ...replay)).toMatchObject({ status: 0 })
   })
 
   it('the protocol has at most 400 lines', async () => {
@@ -78,14 +59,14 @@ describe('Tendermint', () => {
   })
 
   it('the protocol passes the simulator', async () => {
-    const { stdout } = await simulate(file('dist/index.js'), '--seeds', '0..4', '--json')
+    const { stdout } = await plugin('simulate', file('dist/index.js'), '--seeds', '0..4', '--json')
     expect(JSON.parse(stdout)).toMatchObject({ seeds: 4, violations: [] })
   })
 
   it('the letter of credit migrates to it from solo and from BFT, and has the same result', async () => {
     const { contentHash } = await story()
-    const plugin = file('dist/index.js')
-    expect(await story('--migrate', `${plugin},bft,${plugin}`)).toMatchObject({
+    const tendermint = file('dist/index.js')
+    expect(await story('--migrate', `${tendermint},bft,${tendermint}`)).toMatchObject({
       verified: true,
       migrations: 3,
       ordering: 'tendermint',

@@ -4,6 +4,7 @@ import { orderingFromQuorum, type QuorumHost, type QuorumProtocol } from '@heddl
 import { STEPS, type State, type Step, Tendermint } from '../src/tendermint.ts'
 import { HOTSTUFF_STEPS, HotStuff, type HotStuffBug } from './hotstuff.fixture.ts'
 import { IBFT_STEPS, Ibft, type IbftBug, type IbftHost } from './ibft.fixture.ts'
+import { JOLTEON_STEPS, type JolteonBug, type JolteonHost, jolteon } from './jolteon.fixture.ts'
 
 type Host = QuorumHost<Step, State>
 
@@ -42,6 +43,8 @@ const hotStuff = (bug?: HotStuffBug) =>
 
 const ibft = (bug?: IbftBug) => pluginOf('ibft', IBFT_STEPS, (host: IbftHost) => new Ibft(host, bug))
 
+const twoChain = (bug?: JolteonBug) => pluginOf('jolteon', JOLTEON_STEPS, (host: JolteonHost) => jolteon(host, bug))
+
 const lockedBy = (name: string, accepts: (state: State, value: string, backedIn: number) => boolean) =>
   pluginOf(
     name,
@@ -56,6 +59,7 @@ const lockedBy = (name: string, accepts: (state: State, value: string, backedIn:
 
 export const correctHotStuff = hotStuff()
 export const correctIbft = ibft()
+export const correctJolteon = twoChain()
 
 export const plantedBugs = {
   'Tendermint ignores its lock': lockedBy('no-lock', () => true),
@@ -84,4 +88,7 @@ export const plantedBugs = {
   'HotStuff ignores its lock': hotStuff('no lock'),
   'HotStuff unlocks for an older certificate': hotStuff('any older certificate unlocks'),
   'HotStuff believes an unbacked lockRound': hotStuff('unbacked lockRound'),
+  'Jolteon decides by one certificate': twoChain('one chain'),
+  'Jolteon votes after its timeout': twoChain('vote after timeout'),
+  'Jolteon ignores the certificates that timeouts report': twoChain('reports ignored'),
 }

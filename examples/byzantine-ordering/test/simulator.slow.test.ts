@@ -5,50 +5,25 @@ import { type OrderingSubject, planOf, simulate, type Violation } from '@heddle/
 import { describe, expect, it } from 'vitest'
 import tendermint from '../src/index.ts'
 import { STEPS, type State, type Step, Tendermint } from '../src/tendermint.ts'
-import { correctHotStuff, correctIbft, overlay, plantedBugs, pluginOf } from './planted-bugs.fixture.ts'
+import { correctHotStuff, correctIbft, correctJolteon, overlay, pluginOf } from './planted-bugs.fixture.ts'
 
 const isFull = process.env.HEDDLE_TEST_FULL === '1'
 const TIMEOUT_MS = 1_800_000
-const [CONTEST, TWO_PROPOSALS, INVENTED] = ['contested decisions', 'two proposals in a round', 'invented votes']
 
-/** Returns the first violation in a range of seeds. With `attack`, every seed has four nodes, and one of them plays that attack. */
-async function firstViolation(subject: OrderingSubject, seeds: number, attack?: string): Promise<Violation | undefined> {
+/** Returns the first violation in a range of seeds. Every seed has four nodes, and one of them plays the attack. */
+async function firstViolation(subject: OrderingSubject, seeds: number, attack: string): Promise<Violation | undefined> {
   for (let seed = 0; seed < seeds; seed++) {
-    const focus = attack === undefined ? undefined : { nodes: 4, faults: ['faulty', attack] }
+    const focus = { nodes: 4, faults: ['faulty', attack] }
     const [violation] = (await simulate(subject, planOf(subject, seed, focus))).violations
     if (violation !== undefined) return violation
   }
   return undefined
 }
 
-describe.each<[keyof typeof plantedBugs, attack: string, rule: string]>([
-  ['Tendermint ignores its lock', CONTEST, 'one decision'],
-  ['Tendermint does not save its lock', CONTEST, 'one decision'],
-  ['Tendermint unlocks for an older certificate', CONTEST, 'one decision'],
-  ['Tendermint counts one prevote too few', TWO_PROPOSALS, 'one value per round'],
-  ['Tendermint counts prevotes without comparing their values', INVENTED, 'one value per round'],
-  ['IBFT does not check the value of a justified proposal', CONTEST, 'one decision'],
-  ['IBFT counts one round change too few', CONTEST, 'one decision'],
-  ['HotStuff ignores its lock', CONTEST, 'one decision'],
-  ['HotStuff unlocks for an older certificate', CONTEST, 'one decision'],
-  ['HotStuff believes an unbacked lockRound', CONTEST, 'one decision'],
-])('if %s', (bug, attack, rule) => {
-  const subject = { plugin: plantedBugs[bug] }
-
-  it(`the attack "${attack}" finds it`, { timeout: TIMEOUT_MS }, async () => {
-    expect((await firstViolation(subject, 40, attack))?.checker).toBe(rule)
-  })
-
-  it('100 seeds with default settings find it', { timeout: TIMEOUT_MS }, async ({ skip }) => {
-    skip(!isFull, 'it takes minutes, so it needs --full')
-    expect(await firstViolation(subject, 100)).toBeDefined()
-  })
-})
-
-describe.each(Object.entries({ Tendermint: tendermint, HotStuff: correctHotStuff, IBFT: correctIbft }))(
+describe.each(Object.entries({ Tendermint: tendermint, HotStuff: correctHotStuff, IBFT: correctIbft, Jolteon: correctJolteon }))(
   'the correct %s',
   (_, plugin) => {
-    it.each([CONTEST, TWO_PROPOSALS, INVENTED])('withstands "%s"', { timeout: TIMEOUT_MS }, async (attack) => {
+    it.each(['two proposals in a round', 'invented votes'])('withstands "%s"', { timeout: TIMEOUT_MS }, async (attack) => {
       expect(await firstViolation({ plugin }, isFull ? 20 : 1, attack)).toBeUndefined()
     })
   },

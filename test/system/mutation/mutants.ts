@@ -8,7 +8,10 @@ export interface Mutant {
   readonly source: string
 }
 
-const OPERATORS: readonly (readonly [RegExp, string])[] = [
+/** A pattern and its replacement, in which `$1` is the first group. */
+export type Operator = readonly [RegExp, string]
+
+const OPERATORS: readonly Operator[] = [
   [/ === /g, ' !== '],
   [/ !== /g, ' === '],
   [/ ([<>])= /g, ' $1 '],
@@ -38,18 +41,20 @@ function parses({ source }: Mutant): boolean {
   }
 }
 
-/** Returns one mutant for each match of each operator, unless it is a syntax error. */
-export function mutantsOf(source: string): Mutant[] {
+/** Returns one mutant for each match of each operator, and of those in `more`, unless it is a syntax error. */
+export function mutantsOf(source: string, more: readonly Operator[] = []): Mutant[] {
   const lines = source.split('\n')
   return lines.flatMap((line, i) => {
     if (/^\s*(\/[/*]|\*|import )/.test(line)) return []
-    return OPERATORS.flatMap(([pattern, replacement]) =>
-      [...line.matchAll(pattern)].map(({ index, 0: found, 1: group = '' }) => {
-        const mutated = line.slice(0, index) + replacement.replace('$1', group) + line.slice(index + found.length)
-        const scope = lines.slice(0, i + 1).findLast((each) => DECLARATION.test(each))
-        const change = `${/(\w+)[(<]/.exec(scope ?? '')?.[1] ?? 'top'}: ${mutated.trim() === ';' ? `without ${line.trim()}` : mutated.trim()}`
-        return { change, source: lines.with(i, mutated).join('\n') }
-      }),
-    ).filter(parses)
+    return [...OPERATORS, ...more]
+      .flatMap(([pattern, replacement]) =>
+        [...line.matchAll(pattern)].map(({ index, 0: found, 1: group = '' }) => {
+          const mutated = line.slice(0, index) + replacement.replace('$1', group) + line.slice(index + found.length)
+          const scope = lines.slice(0, i + 1).findLast((each) => DECLARATION.test(each))
+          const change = `${/(\w+)[(<]/.exec(scope ?? '')?.[1] ?? 'top'}: ${mutated.trim() === ';' ? `without ${line.trim()}` : mutated.trim()}`
+          return { change, source: lines.with(i, mutated).join('\n') }
+        }),
+      )
+      .filter(parses)
   })
 }

@@ -1,0 +1,40 @@
+// What the fuzzer finds in protocols of which it knows nothing. `--reporter=verbose` shows how long each bug took.
+import process from 'node:process'
+import { fuzzProtocol } from '@heddle/testkit'
+import { describe, expect, it } from 'vitest'
+import tendermint from '../src/index.ts'
+import { correctHotStuff, correctIbft, correctJolteon, plantedBugs } from './planted-bugs.fixture.ts'
+
+const isFull = process.env.HEDDLE_TEST_FULL === '1'
+const OPTIONS = { timeout: 3_600_000 }
+/** The violations that show a fork. A host also refuses to decide a second value. */
+const FORKS = ['one decision', 'quorum-decides']
+
+describe.each(Object.entries(plantedBugs))('if %s', (_, plugin) => {
+  it.for(isFull ? [4, 7] : [4])(
+    'the fuzzer finds a fork among %i consenters, and replays it',
+    OPTIONS,
+    async (consenters, { annotate }) => {
+      const { violations, schedules, seconds } = await fuzzProtocol(plugin, { schedules: 200_000, consenters })
+      expect(FORKS).toContain(violations[0]?.checker)
+      const replay = JSON.parse(JSON.stringify(violations[0]!.schedule))
+      expect((await fuzzProtocol(plugin, { replay })).violations[0]?.explanation).toBe(violations[0]!.explanation)
+      await annotate(`${schedules} schedules, ${seconds} s, ${replay.actions.length} actions`)
+    },
+  )
+})
+
+it('finds a missing lock among seven consenters', OPTIONS, async () => {
+  const { violations } = await fuzzProtocol(plantedBugs['Tendermint ignores its lock'], { consenters: 7 })
+  expect(FORKS).toContain(violations[0]?.checker)
+  expect(violations[0]!.schedule.faulty).toHaveLength(2)
+})
+
+it.each(Object.entries({ Tendermint: tendermint, HotStuff: correctHotStuff, IBFT: correctIbft, Jolteon: correctJolteon }))(
+  'the correct %s has no violation',
+  OPTIONS,
+  async (_, plugin) => {
+    const { violations } = await fuzzProtocol(plugin, { schedules: isFull ? 50_000 : 1_000 })
+    expect(violations.map(({ explanation }) => explanation)).toEqual([])
+  },
+)
