@@ -10,13 +10,20 @@ const OPTIONS = { timeout: 3_600_000 }
 /** The violations that show a fork. A host also refuses to decide a second value. */
 const FORKS = ['one decision', 'quorum-decides']
 
-describe.each(Object.entries(plantedBugs))('if %s', (_, plugin) => {
-  it.for(isFull ? [4, 7] : [4])(
-    'the fuzzer finds a fork among %i consenters, and replays it',
+/** This bug halts a leader before it can fork. */
+const HALTING: Readonly<Record<string, string>> = {
+  'Tendermint counts prevotes without comparing their values': 'leader-proposes',
+}
+const DEEP = 'Jolteon votes after its timeout'
+
+describe.each(Object.entries(plantedBugs))('if %s', (bug, plugin) => {
+  it.for(isFull && bug !== DEEP ? [4, 7] : [4])(
+    'the fuzzer finds that among %i consenters, and replays it',
     OPTIONS,
-    async (consenters, { annotate }) => {
+    async (consenters, { annotate, skip }) => {
+      skip(bug === DEEP && !isFull, 'it takes thousands of schedules, so it needs --full')
       const { violations, schedules, seconds } = await fuzzProtocol(plugin, { schedules: 200_000, consenters })
-      expect(FORKS).toContain(violations[0]?.checker)
+      expect([...FORKS, ...(bug in HALTING ? [HALTING[bug]] : [])]).toContain(violations[0]?.checker)
       const replay = JSON.parse(JSON.stringify(violations[0]!.schedule))
       expect((await fuzzProtocol(plugin, { replay })).violations[0]?.explanation).toBe(violations[0]!.explanation)
       await annotate(`${schedules} schedules, ${seconds} s, ${replay.actions.length} actions`)

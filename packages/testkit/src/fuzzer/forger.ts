@@ -178,7 +178,10 @@ export class Forger {
     const claim = rng.pick([{}, { value, lockRound }, { value, lockRound }, { value, lockRound: this.anyRound(round) }])
     const from = rng.chance(0.1) ? rng.int(0, round) : round
     const own = this.slotsOf(from, from)
-    const before = own.length === 0 || rng.chance(0.2) ? this.slotsOf(from - 1, from - 1).slice(-1) : []
+    // A vote with which a consenter gives up on a round is mostly for nil.
+    const previous = this.slotsOf(from - 1, from - 1)
+    const last = previous.findLast((slot) => slot.some((vote) => vote.value === undefined)) ?? previous.at(-1)
+    const before = last !== undefined && (own.length === 0 || rng.chance(0.5)) ? [last] : []
     const slots = rng.chance(0.9) ? [...own, ...before] : before
     const costOf = (vote: Statement): number =>
       vote.value === value ? -2 : (vote.lockRound ?? -1) + Number(vote.value !== undefined)
