@@ -12,13 +12,17 @@ const pluginOf = (steps: string[], join: (host: QuorumHost) => Partial<QuorumPro
     name: 'specimen',
     provides: 'ordering',
     capabilities: { faultModel: 'byzantine', simulable: false, nodes: { min: 4 } },
-    create: () => orderingFromQuorum({ steps, join: (host) => ({ leaderOf: () => 1, start() {}, receive() {}, ...join(host) }) }),
+    create: () =>
+      orderingFromQuorum({
+        steps,
+        join: (host) => ({ leaderOf: () => host.consenters[0]!, start() {}, receive() {}, ...join(host) }),
+      }),
   })
 
-/** One round, which consenter 1 leads. It is safe, and stalls if that consenter is faulty. */
+/** One round, which the first consenter leads. It is safe, and stalls if that consenter is faulty. */
 function oneRound(host: QuorumHost, to?: number): Partial<QuorumProtocol> {
   return {
-    start: () => void (host.self === 1 && !host.hasVoted('proposal') && host.propose()),
+    start: () => void (host.self === host.consenters[0] && !host.hasVoted('proposal') && host.propose()),
     receive() {
       if (host.proposal(0) && !host.hasVoted('vote', 0)) host.vote({ step: 'vote', round: 0, value: host.proposal(0)!.value, to })
       const certificate = host.certificate('vote', 0)
@@ -48,7 +52,7 @@ describe('a violation', () => {
     ['progress', /no timer is running: \d is in round 0/, oneRound],
     [
       'progress',
-      /30 more rounds/,
+      /100 more rounds/,
       (host) => ({
         start: function next() {
           host.enterRound(host.round + 1)
@@ -197,6 +201,46 @@ it('a crash loses what a slow consenter has not synced, and nothing else', async
   const at2 = (...types: ('pause' | 'suspect' | 'restart')[]) => scheduleOf(...types.map((type) => ({ type, at: 2 })))
   expect(await firstViolation(plugin, { replay: at2('pause', 'suspect', 'restart') })).toBeUndefined()
   expect(await firstViolation(plugin, { replay: at2('suspect', 'pause', 'restart') })).toMatchObject({ checker: 'error' })
+})
+
+describe('no violation is reported', () => {
+  const healed = scheduleOf({ type: 'heal', isLossy: false })
+
+  it('while a long timer is running beside a periodic one', async () => {
+    const plugin = pluginOf(['vote'], (host) => ({
+      ...oneRound(host),
+      start() {
+        const poll = (): void => host.setTimer('poll', 100, poll)
+        poll()
+        host.setTimer('begin', 1e9, () => oneRound(host).start!())
+      },
+    }))
+    expect(await firstViolation(plugin, { replay: healed })).toBeUndefined()
+  })
+
+  it("for timers that only the channel's heartbeat tells apart", async () => {
+    const join = (host: QuorumHost): QuorumProtocol => ({
+      leaderOf: () => 1,
+      receive: oneRound(host).receive!,
+      start() {
+        host.setTimer('late', 1_000, () => void (host.self === 1 && !host.hasVoted('proposal') && expect.unreachable()))
+        host.setTimer('early', 200, () => oneRound(host).start!())
+      },
+    })
+    const plugin = { ...pluginOf([], join), create: () => orderingFromQuorum({ roundTimeout: 60_000, steps: ['vote'], join }) }
+    expect(await firstViolation(plugin, { replay: healed })).toBeUndefined()
+  })
+
+  it('if a protocol changes the votes that it receives', async () => {
+    const plugin = pluginOf(['vote'], (host) => ({
+      ...oneRound(host),
+      receive(vote) {
+        if (vote.signer !== host.self) Array.prototype.push.call(vote.proof, vote)
+        oneRound(host).receive!(vote)
+      },
+    }))
+    expect(await firstViolation(plugin, { replay: healed })).toBeUndefined()
+  })
 })
 
 it('counts the actions of a replay that are not possible', async () => {

@@ -59,13 +59,13 @@ export function orderingFromQuorum<Message extends AtHeight, VoteRecord extends 
 export function orderingFromQuorum(
   options: OrderingFromQuorumOptions | OrderingFromQuorumDriverOptions<AtHeight, AtHeight>,
 ): Consenter {
-  const { roundTimeout } = resolveTimeouts(options)
+  const timeouts = resolveTimeouts(options)
   const batching = resolveBatching(options)
   const driverOf = 'driver' in options ? () => options.driver : protocolDriver(options)
   return {
     ...(!('driver' in options) && {
       steps: [...options.steps],
-      detach: (seat: DetachedSeat) => new DetachedConsenter(options, roundTimeout, seat),
+      detach: (seat: DetachedSeat) => new DetachedConsenter(options, timeouts, seat),
     }),
     faultModels: ['byzantine'],
     async start() {},

@@ -313,6 +313,8 @@ export class RandomAdversary {
   private timeOut(group: Group): void {
     const behind = group.filter((id) => this.cluster.correct.get(id)!.round <= this.round)
     this.each(behind, this.rng.chance(0.1) ? 'suspect' : 'timeout')
+    // A protocol may remember only in memory that it has given up.
+    if (this.rng.chance(this.restarts / 3)) this.each(behind, 'restart')
   }
 
   /** Shows each value's certificates to another consenter, which turns decisions that were only possible into real ones. */

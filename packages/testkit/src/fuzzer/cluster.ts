@@ -1,7 +1,7 @@
 import type { DetachedConsenter, DetachedMessage, DetachedSeat, QuorumConsenter, Value } from '@heddle/consensus-kit/quorum'
 import { quorumWire, UNSIGNED } from '@heddle/consensus-kit/quorum'
 import { Rng } from '../simulator/rng.ts'
-import { heal, type Transit } from './progress.ts'
+import { copyOf, heal, type Transit } from './progress.ts'
 import { type Action, type Ballot, blockOf, keyOf, type Schedule, type Statement, statementOf } from './schedule.ts'
 
 /** A vote of a correct consenter. Without `to`, it is for all. */
@@ -44,7 +44,7 @@ export function messageOf({ step, round, value, lockRound, proof }: Ballot, heig
 
 /** Lets time pass until the next timer of a consenter expires, if it has one. Returns the ticks that were skipped. */
 export function timeOut(consenter: DetachedConsenter): number {
-  const idle = consenter.idleTicks()
+  const idle = Math.min(...consenter.idleTicks())
   if (idle === Number.POSITIVE_INFINITY) return 0
   consenter.skip(idle)
   consenter.tick(false)
@@ -67,6 +67,8 @@ export class DetachedCluster {
   readonly leaders = new Map<number, number>()
   /** The ticks that have passed, on all clocks together. Two runs of one schedule must agree on them. */
   ticks = 0
+  /** When a call of the protocol was last seen to return, by `performance.now`. */
+  returnedAt = performance.now()
   /** Gets the violation of a protocol that acts while its host is not calling it. During a run, that ends the run. */
   onHalt: (error: Error) => unknown = (error) => {
     throw error
@@ -140,6 +142,7 @@ export class DetachedCluster {
   act(action: Action): void {
     if (action.type === 'heal') this.heal(action)
     else this.actOn(action)
+    this.returnedAt = performance.now()
   }
 
   private actOn(action: Action & { at: number }): void {
@@ -166,7 +169,7 @@ export class DetachedCluster {
     consenter: DetachedConsenter,
     vote: Ballot | SentVote | undefined,
   ): boolean {
-    if (type === 'timeout') return Number.isFinite(consenter.idleTicks())
+    if (type === 'timeout') return consenter.idleTicks().length > 0
     if (type === 'suspect') return consenter.leader !== at
     if (type === 'deliver') return vote !== undefined && vote.signer !== at && ((vote as SentVote).to ?? at) === at
     if (type !== 'forge') return true
@@ -184,14 +187,16 @@ export class DetachedCluster {
     this.observer?.acts(action, undefined)
     const late = action.isLossy ? [] : this.sent
     this.inTransit = late.map((vote) => ({ from: vote.signer, to: vote.to, message: messageOf(vote, this.setup.height) }))
-    const { ticks, stall } = heal(this.correct, this.inTransit)
+    const { ticks, stall } = heal(this.correct, this.inTransit, () => {
+      this.returnedAt = performance.now()
+    })
     this.ticks += ticks
     this.inTransit = undefined
     if (stall !== undefined) throw new Breach('progress', stall)
   }
 
   private send(from: number, message: DetachedMessage, to: number | undefined): void {
-    this.inTransit?.push({ from, to, message })
+    this.inTransit?.push({ from, to, message: copyOf(message) })
     if (message.type === 'seal') this.decide(from, quorumWire.toValue(message.value))
     if (message.type !== 'vote') return
     const { step, round, value, lockRound } = message

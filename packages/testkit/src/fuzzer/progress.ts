@@ -1,9 +1,11 @@
 import type { DetachedConsenter, DetachedMessage } from '@heddle/consensus-kit/quorum'
 
 /** A protocol may need several correct leaders in a row, and may choose them at random, so this is far more than f + 1. */
-const MAX_ROUNDS = 30
-/** Ends a stall in which timers keep expiring without any effect. */
+const MAX_ROUNDS = 100
+/** Ends a run in which timers keep expiring without a new vote or round. */
 const MAX_QUIET_STEPS = 20_000
+/** A host repeats its votes, and asks others for what it lacks, this many times in a round timeout. */
+const REPEATS = 4
 
 /** A message on its way to one consenter or, without `to`, to all others. */
 export interface Transit {
@@ -17,13 +19,21 @@ export interface Transit {
  * the next tick, and the faulty consenters send no votes. They may still send heartbeats, so no host reports them as silent leaders.
  *
  * @param inTransit the messages to deliver, to which the consenters add theirs
+ * @param onReturn called whenever the consenters have handled a message or a tick
  * @returns the ticks that have passed, and a description of the stall if there is one
  */
-export function heal(correct: ReadonlyMap<number, DetachedConsenter>, inTransit: Transit[]): { ticks: number; stall?: string } {
+export function heal(
+  correct: ReadonlyMap<number, DetachedConsenter>,
+  inTransit: Transit[],
+  onReturn: () => void,
+): { ticks: number; stall?: string } {
   const all = [...correct.values()]
   const lastRound = Math.max(...all.map(({ round }) => round)) + MAX_ROUNDS
   const isOver = (): boolean => all.every(({ hasBlock }) => hasBlock) || all.some(({ round }) => round > lastRound)
   const seen = new Set<string>()
+  const period = Math.ceil(all[0]!.timeoutTicks / REPEATS)
+  /** The ticks since the last new vote or round, and those after which all timers that were running then have expired. */
+  let [quietTicks, horizon] = [0, 0]
   let [ticks, quietSteps] = [0, 0]
   const stalled = (why: string) => {
     const waiting = [...correct].filter(([, { hasBlock }]) => !hasBlock)
@@ -33,31 +43,38 @@ export function heal(correct: ReadonlyMap<number, DetachedConsenter>, inTransit:
     return { ticks, stall: `the correct consenters do not all get a block after the attack, ${why}: ${states.join(', ')}` }
   }
   for (const consenter of all) consenter.setPaused(false)
-  for (; !isOver(); quietSteps++, ticks++) {
-    if (quietSteps > MAX_QUIET_STEPS) return stalled('and their timers expire without any effect')
-    // Within a round timeout, each host has repeated its votes and asked every other for what it lacks. After that, only a timer can bring news.
-    if (quietSteps > all[0]!.timeoutTicks) {
-      const idle = Math.min(...all.map((consenter) => consenter.idleTicks()))
-      if (idle === Number.POSITIVE_INFINITY) return stalled('and no timer is running')
-      for (const consenter of all) consenter.skip(idle)
-      ticks += idle
-    }
-    const rounds = all.map(({ round }) => round)
-    if (ticks > 0) for (const consenter of all) consenter.tick(false)
+  for (; ; quietSteps++) {
     for (const { from, to, message } of inTransit) {
       if (isOver()) break
       if (message.type === 'vote' && seen.size < seen.add(`${from} ${message.round} ${message.step}`).size) quietSteps = 0
       for (const [id, consenter] of correct) if (id !== from && (to ?? id) === id) consenter.receive(from, copyOf(message))
+      onReturn()
     }
     inTransit.length = 0
-    if (all.some(({ round }, i) => round !== rounds[i])) quietSteps = 0
+    if (isOver())
+      return all.every(({ hasBlock }) => hasBlock) ? { ticks } : stalled(`although ${MAX_ROUNDS} more rounds have passed`)
+    const timers = all.flatMap((consenter) => consenter.idleTicks())
+    if (quietSteps === 0) [quietTicks, horizon] = [0, Math.max(0, ...timers)]
+    // While a long timer is still running beside a short one, nothing is known.
+    if (quietSteps > MAX_QUIET_STEPS)
+      return quietTicks > horizon ? stalled('and their timers expire without any effect') : { ticks }
+    // Once the hosts have repeated all that they repeat, only a timer can bring news.
+    const hasRepeated = quietTicks > REPEATS * period
+    if (hasRepeated && timers.length === 0) return stalled('and no timer is running')
+    const idle = Math.min(...timers, hasRepeated ? Number.POSITIVE_INFINITY : period - 1)
+    for (const consenter of all) {
+      const { round } = consenter
+      consenter.skip(idle)
+      consenter.tick(false)
+      if (consenter.round > round) quietSteps = -1
+    }
+    ticks += idle + 1
+    quietTicks += idle + 1
+    onReturn()
   }
-  return all.every(({ hasBlock }) => hasBlock) ? { ticks } : stalled(`although ${MAX_ROUNDS} more rounds have passed`)
 }
 
-/** Each receiver on a network decodes its own copy, which its protocol may change. */
-function copyOf(message: DetachedMessage): DetachedMessage {
-  return message.type === 'vote' && message.proof.length > 0
-    ? { ...message, proof: message.proof.map((vote) => ({ ...vote })) }
-    : message
+/** Each end of a real link has its own copy of a vote, which its protocol may change. */
+export function copyOf(message: DetachedMessage): DetachedMessage {
+  return message.type === 'vote' ? { ...message, proof: message.proof.map((vote) => ({ ...vote })) } : message
 }

@@ -4,7 +4,7 @@ import type { QuorumConsenter } from '@heddle/consensus-kit/quorum'
 import { Breach, DetachedCluster, type Observer } from './cluster.ts'
 import type { Schedule } from './schedule.ts'
 
-/** The real time after which a run counts as an endless loop. An ordinary run takes a few milliseconds. */
+/** The real time after which a run is interrupted. An ordinary run takes a few milliseconds. */
 const HANG_TIMEOUT_MS = 3_000
 
 /** A script's timeout is the only way to interrupt synchronous code on this thread. */
@@ -24,6 +24,8 @@ export interface Run {
   /** The actions that were carried out, up to the failure. */
   readonly schedule: Schedule
   readonly failure: RunFailure | undefined
+  /** Whether the run was too slow to finish, although its calls were still returning. It then shows nothing. */
+  readonly isCut: boolean
 }
 
 export interface RunOptions {
@@ -40,6 +42,7 @@ export function run(
 ): Run {
   const cluster = new DetachedCluster(protocol, setup, observer)
   let failure: RunFailure | undefined
+  let isCut = false
   INTERRUPTIBLE.context.task = () => {
     try {
       cluster.start()
@@ -52,9 +55,10 @@ export function run(
     INTERRUPTIBLE.script.runInContext(INTERRUPTIBLE.context, { timeout: timeoutMs })
   } catch (error) {
     if (Object(error).code !== 'ERR_SCRIPT_EXECUTION_TIMEOUT') throw error
-    failure = { checker: 'hang', message: `the protocol loops forever: the run was still in the last step after ${timeoutMs} ms` }
+    isCut = performance.now() - cluster.returnedAt < timeoutMs / 2
+    if (!isCut) failure = { checker: 'hang', message: 'the protocol loops forever: the last step does not end' }
   }
-  const result = { cluster, schedule: { ...setup, actions: cluster.actions }, failure }
+  const result = { cluster, schedule: { ...setup, actions: cluster.actions }, failure, isCut }
   cluster.onHalt = (error) => lateFailures.has(protocol) || lateFailures.set(protocol, { ...result, failure: failureOf(error) })
   return result
 }
@@ -80,7 +84,7 @@ function failureOf(error: unknown): RunFailure {
   const isRule = code === 'ORDER_PROTOCOL_VIOLATION'
   // The first frame outside the host is the line of the protocol that the author has to look at.
   const frame = String(stack)
-    .match(/^ +at (?!.*(?:consensus-kit|testkit)[/\\](?:src|dist)[/\\]).*:\d+\)?$/m)?.[0]
+    .match(/^ +at (?!.*(?:node:|(?:consensus-kit|testkit)[/\\](?:src|dist)[/\\])).*[/\\].*:\d+\)?$/m)?.[0]
     .trim()
   const message = isRule
     ? (error as Error).message

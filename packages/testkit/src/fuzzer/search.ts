@@ -70,12 +70,13 @@ function searchSynchronously(protocol: QuorumConsenter, batch: Batch): BatchResu
   for (let number = batch.from; number < batch.to && performance.now() < deadline; number++) {
     let first = batch.replay ? replay(protocol, batch.replay) : attack(number, warning ? 'reliable' : batch.healing)
     schedules++
-    if (batch.replay && !first.failure) return { schedules, skipped: batch.replay.actions.length - first.schedule.actions.length }
+    if (batch.replay && !first.failure && !first.isCut)
+      return { schedules, skipped: batch.replay.actions.length - first.schedule.actions.length }
     // A protocol is judged by the usual model, in which votes arrive in the end. A stall that only their loss causes is a warning.
     if (first.failure?.checker === 'progress' && isLossy(first.schedule)) {
       const lossy = first
       first = replay(protocol, withoutLoss(lossy.schedule))
-      if (first.failure === undefined) warning = draw(protocol, batch.replay ? lossy : shrink(protocol, lossy))
+      if (first.failure === undefined && !first.isCut) warning = draw(protocol, batch.replay ? lossy : shrink(protocol, lossy))
     }
     if (first.failure === undefined && number >= DETERMINISM_SAMPLE && number % DETERMINISM_SAMPLE !== 0) continue
     let failed = confirm(protocol, first)
@@ -135,6 +136,7 @@ function setupOf({ seed, sizes }: Batch, number: number): Omit<Schedule, 'action
 /** Runs a schedule again. Returns a failed run if it fails in the same way, or if the two runs differ. */
 function confirm(protocol: QuorumConsenter, first: Run): Run | undefined {
   const second = replay(protocol, first.schedule)
+  if (first.isCut || second.isCut) return undefined
   const hangs = [first, second].filter(({ failure }) => failure?.checker === 'hang')
   // A single timeout may be due to the machine.
   if (hangs.length > 0) return hangs.length === 2 ? second : undefined

@@ -3,7 +3,7 @@ import { readPlainData } from '../../plain-data.ts'
 import { Committee } from '../agreement/committee.ts'
 import { Height, type Output } from '../agreement/height.ts'
 import type { Envelopes, Seal } from '../agreement/types.ts'
-import { DEFAULT_TIMEOUTS } from '../options.ts'
+import type { BftTimeouts } from '../options.ts'
 import type { Value } from './ports.ts'
 import { ProtocolAgreement, type ProtocolAgreementDeps } from './protocol-agreement.ts'
 import { fromValue, type VotingMessage, type VotingRecord } from './vote-format.ts'
@@ -37,10 +37,10 @@ const NO_ENVELOPES: Envelopes = []
  * A method throws what would halt the channel on a node: an error of the protocol, or OrderError ORDER_PROTOCOL_VIOLATION.
  */
 export class DetachedConsenter {
-  /** The round timeout in ticks, as on a channel with the default timeouts. */
-  readonly timeoutTicks = DEFAULT_TIMEOUTS.roundTimeout / DEFAULT_TIMEOUTS.heartbeat
+  /** The round timeout, in ticks. */
+  readonly timeoutTicks: number
   private readonly deps: ProtocolAgreementDeps
-  private readonly roundTimeout: number
+  private readonly tickMs: number
   private readonly seat: DetachedSeat
   private readonly durable: VotingRecord[] = []
   private output!: Output<VotingMessage, VotingRecord>
@@ -48,8 +48,9 @@ export class DetachedConsenter {
   private agreement!: ProtocolAgreement
   private isPaused = false
 
-  constructor(protocol: Pick<ProtocolAgreementDeps, 'steps' | 'join'>, roundTimeout: number, seat: DetachedSeat) {
-    this.roundTimeout = roundTimeout
+  constructor(protocol: Pick<ProtocolAgreementDeps, 'steps' | 'join'>, timeouts: BftTimeouts, seat: DetachedSeat) {
+    this.tickMs = timeouts.heartbeat
+    this.timeoutTicks = Math.ceil(timeouts.roundTimeout / timeouts.heartbeat)
     this.seat = seat
     this.deps = {
       steps: protocol.steps,
@@ -93,7 +94,7 @@ export class DetachedConsenter {
       self,
       committee: new Committee(consenters),
       timeoutTicks: this.timeoutTicks,
-      tickMs: this.roundTimeout / this.timeoutTicks,
+      tickMs: this.tickMs,
       parent: { proposer: previousProposer, leader: undefined },
       records: [...this.durable],
       output: this.output,
@@ -113,12 +114,12 @@ export class DetachedConsenter {
     this.flush()
   }
 
-  /** Returns the number of ticks that can pass without a call of the protocol. It is infinite if no timer runs. */
-  idleTicks(): number {
+  /** Returns, for each timer of the protocol, the number of ticks that can pass before the one in which it expires. */
+  idleTicks(): number[] {
     return this.agreement.idleTicks()
   }
 
-  /** Lets at most `idleTicks` pass at once. */
+  /** Lets ticks in which no timer expires pass at once. */
   skip(ticks: number): void {
     this.agreement.skip(ticks)
   }

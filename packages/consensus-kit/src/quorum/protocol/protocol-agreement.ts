@@ -46,7 +46,7 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
   private failedRound = -1
   private lastPassed: VoteWithProof | undefined
   private isCounting = false
-  private ticks = 0
+  private ticksSinceRepeat = 0
 
   constructor(agreement: AgreementHost<VotingMessage, VotingRecord>, { steps, join, environment, halt }: ProtocolAgreementDeps) {
     this.agreement = agreement
@@ -149,7 +149,7 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
 
   tick(hasWork: boolean, silentTicks: number): void {
     const { timeoutTicks } = this.agreement
-    if (++this.ticks % Math.ceil(timeoutTicks / RESENDS_PER_TIMEOUT) === 0) this.repeat()
+    if (++this.ticksSinceRepeat >= Math.ceil(timeoutTicks / RESENDS_PER_TIMEOUT)) this.repeat()
     if (!hasWork) return
     if (this.mustReportLeader(silentTicks)) {
       this.failedRound = this.round
@@ -158,13 +158,14 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
     for (const task of this.host.dueTimers()) this.call(task)
   }
 
-  /** Returns the number of ticks that can pass without a call of the protocol, if the leader stays audible. */
-  idleTicks(): number {
-    return this.mustReportLeader(0) ? 0 : this.host.idleTicks
+  /** Returns, for each call of the protocol that time will cause if the leader stays audible, the ticks that can pass before it. */
+  idleTicks(): number[] {
+    return [...this.host.timerTicks(), ...(this.mustReportLeader(0) ? [0] : [])]
   }
 
-  /** Lets at most `idleTicks` pass at once, without the messages that those ticks would repeat. */
+  /** Lets idle ticks pass at once. If they would have repeated messages, the next tick does. */
   skip(ticks: number): void {
+    this.ticksSinceRepeat += ticks
     this.host.skip(ticks)
   }
 
@@ -250,6 +251,7 @@ export class ProtocolAgreement implements Agreement<VotingMessage> {
   }
 
   private repeat(): void {
+    this.ticksSinceRepeat = 0
     const { round } = this
     const { height, self, output } = this.agreement
     const to = this.leaderOf(round)

@@ -166,14 +166,13 @@ export class ProtocolHost implements QuorumHost {
     return this.deps.store.roundOf(count, step)
   }
 
-  /** The number of ticks that can pass without a timer expiring. */
-  get idleTicks(): number {
-    let soonestMs = Number.POSITIVE_INFINITY
-    for (const { remainingMs } of this.timers.values()) soonestMs = Math.min(soonestMs, remainingMs)
-    return Math.max(0, Math.ceil(soonestMs / this.deps.agreement.tickMs) - 1)
+  /** Returns, for each running timer, the number of ticks that can pass before the one in which it expires. */
+  timerTicks(): number[] {
+    const ticks = [...this.timers.values()].map(({ remainingMs }) => Math.ceil(remainingMs / this.deps.agreement.tickMs) - 1)
+    return ticks.filter(Number.isFinite).map((each) => Math.max(0, each))
   }
 
-  /** Advances the timers by at most `idleTicks`. */
+  /** Advances the timers by ticks in which none expires. */
   skip(ticks: number): void {
     for (const timer of this.timers.values()) timer.remainingMs -= ticks * this.deps.agreement.tickMs
   }
