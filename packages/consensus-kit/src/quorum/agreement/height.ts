@@ -38,6 +38,19 @@ export interface HeightDeps<Message, VoteRecord>
 
 export const isSeal = (message: AtHeight): message is Seal => message.type === 'seal'
 
+/** V8 puts the getter of an object literal into the old generation, where it would keep a height and its batches until a full collection. */
+class DecisionView {
+  private readonly source: { readonly decision: HeightDecision | undefined }
+
+  constructor(source: { readonly decision: HeightDecision | undefined }) {
+    this.source = source
+  }
+
+  get decision(): HeightDecision | undefined {
+    return this.source.decision
+  }
+}
+
 /**
  * One open height: a protocol's agreement, followed by sealing. A peer takes any quorum of block signatures as final, so a consenter gives
  * its signature only for a value that is decided, in a step that is the same for every protocol.
@@ -58,17 +71,14 @@ export class Height<Message extends AtHeight, VoteRecord> {
     this.self = deps.self
     this.committee = deps.committee
     this.output = deps.output
-    const decision = () => this.decision
-    this.agreement = open({
+    const members: Omit<AgreementHost<Message, VoteRecord>, 'decision'> = {
       ...deps,
       // The host's own seals share these lists, and the agreement only appends to them.
       output: deps.output as AgreementOutput<Message, VoteRecord>,
-      get decision() {
-        return decision()
-      },
       decide: (value, round) => this.decide(value, round),
       accuse: (consenter, evidence) => this.accuse(consenter, evidence),
-    })
+    }
+    this.agreement = open(Object.assign(new DecisionView(this), members))
   }
 
   get leader(): number {
