@@ -16,7 +16,6 @@ type Survivors = Readonly<Record<string, Readonly<Record<string, string>>>>
 export const HARMLESS: Survivors = {
   tendermint: {
     'receive: else if (round >= (this.state.valid?.round ?? -1)) this.save({ valid: certificate })': SAME,
-    'receive: const reached = host.roundOf(host.faults - 1)': NO_CATCH_UP,
     'receive: if (reached >= host.round) this.startRound(reached)': TIMERS,
     'receive: if (false && reached > host.round) this.startRound(reached)': NO_CATCH_UP,
     "leaderFailed: without this.giveUp('prevote')": LATER,
@@ -35,7 +34,6 @@ export const HARMLESS: Survivors = {
   },
   ibft: {
     "constructor: this.reportsNeeded = host.quorum + Number(bug === 'small round change quorum')": SAME,
-    'receive: const reached = host.roundOf(host.faults - 1)': NO_CATCH_UP,
     'receive: if (false && reached > host.round) this.enter(reached)': NO_CATCH_UP,
     "enter: if (round >= 0 && !host.hasVoted('round-change'))": EXTRA,
     'advance: if (this.timedRound <= round && (round === 0 || host.roundOf(this.reportsNeeded) >= round)) {': TIMERS,
@@ -48,8 +46,7 @@ export const HARMLESS: Survivors = {
   },
   hotstuff: {
     "receive: if (certificate?.value !== undefined && step === 'prepare' && round >= (this.state.highest?.round ?? -1))": SAME,
-    "receive: const [supported, agreed] = [host.roundOf(host.faults - 1, 'timeout'), host.roundOf(host.quorum, 'timeout')]":
-      NO_CATCH_UP,
+    NO_CATCH_UP,
     "receive: const [supported, agreed] = [host.roundOf(host.faults + 1, 'timeout'), host.roundOf((host.quorum - 1), 'timeout')]":
       EARLY,
     "receive: if (supported > host.round) host.vote({ step: 'timeout', round: supported })": NO_CATCH_UP,
@@ -67,7 +64,6 @@ export const HARMLESS: Survivors = {
   },
   template: {
     "receive: const committed = step !== 'commit' ? host.certificate('commit', round) : undefined": LATER,
-    "receive: const abandoned = host.roundOf(host.faults - 1, 'timeout')": NO_CATCH_UP,
     'receive: if (abandoned >= host.round) this.enter(abandoned)': TIMERS,
     'receive: if (false && abandoned > host.round) this.enter(abandoned)': NO_CATCH_UP,
     'receive: if (false && abandoned === host.round) this.giveUp()': NO_CATCH_UP,
@@ -83,7 +79,7 @@ export const HARMLESS: Survivors = {
   },
 }
 
-/** The mutants that are faulty, and that the fuzzer does not find in its 20,000 schedules. */
+/** The mutants that are faulty, and that the fuzzer has not found. */
 export const MISSED: Survivors = {
   tendermint: {
     'receive: else if (true || round > (this.state.valid?.round ?? -1)) this.save({ valid: certificate })':
