@@ -46,7 +46,6 @@ export const HARMLESS: Survivors = {
   },
   hotstuff: {
     "receive: if (certificate?.value !== undefined && step === 'prepare' && round >= (this.state.highest?.round ?? -1))": SAME,
-    NO_CATCH_UP,
     "receive: const [supported, agreed] = [host.roundOf(host.faults + 1, 'timeout'), host.roundOf((host.quorum - 1), 'timeout')]":
       EARLY,
     "receive: if (supported > host.round) host.vote({ step: 'timeout', round: supported })": NO_CATCH_UP,
