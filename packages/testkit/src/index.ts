@@ -27,7 +27,7 @@ export { type EnvironmentSuite, environmentConformance } from './environment-con
 export { type HeldConnection, type Sender, TcpProxy } from './faults/tcp-proxy.ts'
 export { freePorts } from './free-ports.ts'
 export { type FuzzOptions, type FuzzReport, fuzzProtocol } from './fuzzer/fuzz.ts'
-export type { Schedule } from './fuzzer/schedule.ts'
+export type { Action, Ballot, Schedule, Statement } from './fuzzer/schedule.ts'
 export type { Finding } from './fuzzer/search.ts'
 export { type HistorySubject, type HistorySuite, historyConformance } from './history-conformance/suite.ts'
 export type { IdentitySubject, RefusedIdentity, TestMember, TestOrganization } from './identity-conformance/subject.ts'

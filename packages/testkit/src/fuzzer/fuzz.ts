@@ -14,8 +14,7 @@ const MAX_CONSENTERS = 13
 const SCHEDULES_AFTER_STALL = 2_000
 const BATCH_SCHEDULES = 50
 
-// biome-ignore lint/suspicious/noExplicitAny: the fuzzer takes plugins of all option types
-export type AnyOrderingPlugin = Plugin<'ordering', any>
+type AnyOrderingPlugin = Plugin<'ordering', never>
 
 /** The options of {@link fuzzProtocol}. The search ends at a violation, soon after a stall, or at the first limit that it reaches. */
 export interface FuzzOptions {
@@ -58,7 +57,7 @@ export interface FuzzReport<F = Finding> {
  * @throws RangeError if the plugin does not give `steps` and `join` to `orderingFromQuorum`, or an option is out of range
  * @throws PluginError if the plugin's options are invalid
  */
-export async function fuzzProtocol(plugin: AnyOrderingPlugin, options: FuzzOptions = {}): Promise<FuzzReport> {
+export async function fuzzProtocol(plugin: Plugin<'ordering', never>, options: FuzzOptions = {}): Promise<FuzzReport> {
   const protocol = await requireProtocol(plugin, options.options)
   // A conformance rule has a deadline, which each batch extends.
   const worker = (batch: Batch) => search(protocol, batch).finally(progress)

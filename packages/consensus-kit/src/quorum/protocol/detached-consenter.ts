@@ -6,10 +6,11 @@ import type { Envelopes, Seal } from '../agreement/types.ts'
 import type { BftTimeouts } from '../options.ts'
 import type { Value } from './ports.ts'
 import { ProtocolAgreement, type ProtocolAgreementDeps } from './protocol-agreement.ts'
+import type { QuorumMessage } from './quorum-wire.ts'
 import { fromValue, type VotingMessage, type VotingRecord } from './vote-format.ts'
 
 /** A message between detached consenters. Its signatures are not checked, and its batch may be empty. */
-export type DetachedMessage = VotingMessage | Seal
+export type DetachedMessage = QuorumMessage & { readonly batch?: Envelopes | undefined }
 
 /** The place of a detached consenter in its channel, and where its output goes. */
 export interface DetachedSeat {
@@ -48,6 +49,7 @@ export class DetachedConsenter {
   private agreement!: ProtocolAgreement
   private isPaused = false
 
+  /** @internal */
   constructor(protocol: Pick<ProtocolAgreementDeps, 'steps' | 'join'>, timeouts: BftTimeouts, seat: DetachedSeat) {
     this.tickMs = timeouts.heartbeat
     this.timeoutTicks = Math.ceil(timeouts.roundTimeout / timeouts.heartbeat)
@@ -104,7 +106,7 @@ export class DetachedConsenter {
   }
 
   receive(from: number, message: DetachedMessage): void {
-    this.height.step(from, message)
+    this.height.step(from, message as VotingMessage | Seal)
     this.flush()
   }
 
