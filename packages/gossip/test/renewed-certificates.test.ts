@@ -32,6 +32,8 @@ it('resolves two leaders to one even if a certificate was renewed in the meantim
   const leaders = (): number => [peer, other].filter((each) => each.status().isLeader).length
   await until('both lead', () => leaders() === 2)
   other.renew('A/z')
+  // A new neighbor gets the latest claim, and one with the old certificate would win the election.
+  await until('it claims with the new certificate', () => other.claimedAs === 'A/z')
   const port = Number(/tcp\/(\d+)/.exec(peer.network!.addresses()[0]!)![1])
   other.anchors = [{ mspId: 'A', host: '127.0.0.1', port }]
   other.configure()

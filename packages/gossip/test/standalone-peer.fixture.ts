@@ -77,6 +77,8 @@ export class StandalonePeer {
   beforeReceive: () => Promise<void> = async () => {}
   /** Makes signing fail. */
   cannotSign = false
+  /** The identity that signed the latest claim to leadership. */
+  claimedAs: string | undefined
   /** Called during each signature verification. */
   verifying: (identity: string) => void = () => {}
   /** The number of verified signatures, by claimed identity. */
@@ -232,6 +234,7 @@ export class StandalonePeer {
         },
         async sign(message) {
           if (peer.cannotSign) throw new Error('no key')
+          if (Buffer.from(message).includes('gossip/leader')) peer.claimedAs = Buffer.from(peer.identity).toString()
           return signAs(peer.identity, message)
         },
       },
