@@ -148,6 +148,10 @@ export class TcpTransport implements RemoteTransport {
     else this.dialers.dialer(route.to, route.channel, 'messages')?.send(this.routeName(route), message)
   }
 
+  backlog(): number {
+    return 0
+  }
+
   onMessage(service: string, channel: string, handler: MessageHandler): void {
     this.handlers.register(this.handlers.messages, service, channel, handler)
   }

@@ -367,6 +367,11 @@ export interface OrdererCluster {
    * @param urgent marks a small message, such as a heartbeat, that may overtake others
    */
   send(to: string, message: Uint8Array, urgent?: boolean): void
+  /**
+   * Returns the bytes of this channel's messages to an orderer, other than urgent ones, that are still on their way. On a slow link, an
+   * answer is late because of them and not because of a loss, so do not repeat a message while this is above 0.
+   */
+  backlog(to: string): number
 }
 
 /** Everything that core provides to an ordering plugin for one channel. A component should depend only on the roles that it uses. */
@@ -414,6 +419,11 @@ export interface OrderingService extends Lifecycle {
    * report it. Use `failed` for conditions that do not resolve by themselves.
    */
   readonly notReadyReason?: string | undefined
+  /**
+   * The milliseconds after which the plugin gives up on a waiting envelope, or blames a leader for it. Under overload, the host accepts
+   * only what is likely to be ordered in half of this time. Default: 10,000.
+   */
+  readonly waitLimit?: number | undefined
   /** Rejects when the service has failed permanently, which halts the channel on this node. */
   readonly failed: Promise<never>
 }

@@ -19,8 +19,8 @@ export interface Route {
   readonly service: string
   readonly channel: string
   /**
-   * Marks a small one-way message that may overtake others on the route, so that a heartbeat does not wait behind
-   * megabytes of data.
+   * Marks a small one-way message, such as a heartbeat or a vote. It does not wait behind the others on the route, neither in a queue
+   * nor in a socket's buffer.
    */
   readonly urgent?: boolean
   /**
@@ -41,6 +41,11 @@ export interface Transport extends Lifecycle {
   readonly self: string
   /** Sends a one-way message. It may be lost, and messages may be reordered across reconnects. */
   send(route: Route, message: Uint8Array): void
+  /**
+   * Returns the bytes of the one-way messages on a route, other than urgent ones, that are still on their way: those that are neither
+   * known to have reached the receiver, nor lost. A sender that repeats a message while this is above 0 may only lengthen the queue.
+   */
+  backlog(route: Route): number
   onMessage(service: string, channel: string, handler: (from: RemoteNode, message: Uint8Array) => void): void
   /**
    * Sends a request and resolves with the response.

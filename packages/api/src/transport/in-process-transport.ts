@@ -125,6 +125,11 @@ class InProcessTransport implements Transport {
     this.hub.find(this.self, route.to)?.receive(this.identity, serviceKey(route.service, route.channel), message)
   }
 
+  /** A message reaches its receiver at once. */
+  backlog(): number {
+    return 0
+  }
+
   onMessage(service: string, channel: string, handler: MessageHandler): void {
     this.handlers.register(this.handlers.messages, service, channel, handler)
   }

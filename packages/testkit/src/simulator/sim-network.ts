@@ -332,6 +332,10 @@ export class SimTransport implements Transport {
     if (this.started && this.owner.alive) this.network.transmit(this.identity, route, serviceKey(route), message)
   }
 
+  backlog(): number {
+    return 0
+  }
+
   onMessage(service: string, channel: string, handler: MessageHandler): void {
     register(this.self, this.messages, { service, channel }, handler)
   }

@@ -27,7 +27,7 @@ export const DISK = describePort<Disk>({
 
 export const TRANSPORT = describePort<Transport>({
   name: 'Transport',
-  methods: ['start', 'stop', 'send', 'onMessage', 'request', 'onRequest', 'stream', 'onStream', 'withdraw'],
+  methods: ['start', 'stop', 'send', 'backlog', 'onMessage', 'request', 'onRequest', 'stream', 'onStream', 'withdraw'],
 })
 
 export const ENVIRONMENT = describePort<Environment>({

@@ -208,6 +208,10 @@ export class PluginHost implements ChannelHost {
     this.environment.transport.send({ to, service: 'order', channel: this.channel, urgent }, message)
   }
 
+  backlog(to: string): number {
+    return this.environment.transport.backlog({ to, service: 'order', channel: this.channel })
+  }
+
   halt(reason: Error): void {
     this.deps.chain.halt(reason)
   }

@@ -165,6 +165,10 @@ class WireTransport implements Transport {
     this.nodes.get(to)?.messages.get(`${service}/${channel}`)?.(this.remote, message)
   }
 
+  backlog(): number {
+    return 0
+  }
+
   onMessage(service: string, channel: string, handler: (from: RemoteNode, message: Uint8Array) => void): void {
     this.messages.set(`${service}/${channel}`, handler)
   }

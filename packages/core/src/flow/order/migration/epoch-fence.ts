@@ -47,11 +47,13 @@ export class EpochFence {
       decide: { value: (decision: Decision) => this.decide(decision) },
       halt: { value: (reason: Error) => (this.isClosed ? undefined : base.halt(reason)) },
     }
-    if (epoch.number > 0)
+    if (epoch.number > 0) {
       overrides.send = {
         value: (to: string, message: Uint8Array, urgent = false) =>
           environment.transport.send({ to, service, channel, urgent }, message),
       }
+      overrides.backlog = { value: (to: string) => environment.transport.backlog({ to, service, channel }) }
+    }
     for (const name of FENCED_ASYNC)
       overrides[name] = {
         value: (...args: unknown[]) =>
