@@ -49,9 +49,9 @@ const subject: OrderingSubject = {
       backupRestored: (node) => checker.forget(node),
       describe: (bytes) => describe(world, bytes),
       sent(node, bytes) {
-        const message = read(world, bytes)?.message
+        const message = read(world, bytes)
         if (message === undefined) world.violate('messages', `${node.name} sends a message that cannot be decoded`)
-        else if (message.type !== 'heartbeat' && message.type !== 'forward') checker.sent(node, message)
+        else if (message.type === 'vote' || message.type === 'seal') checker.sent(node, message)
       },
       leader() {
         const known = world.honest.flatMap((node) => statusOf(node) ?? []).filter(({ leaderNode }) => leaderNode !== null)

@@ -1,6 +1,5 @@
+import type { Seal, Value, VoteMessage } from '@heddle/consensus-kit/quorum'
 import type { SimNode, World } from '@heddle/testkit/simulator'
-import type { Seal } from '../../consensus-kit/src/quorum/agreement/types.ts'
-import type { Message, Value } from '../src/types.ts'
 
 /** A node's votes at one height, across its restarts. Values are in the form of `keyOf`. */
 interface Votes {
@@ -12,7 +11,7 @@ interface Votes {
   lockedIn: number | undefined
 }
 
-const keyOf = ({ digest, proposer }: Value): string => `${digest.slice(0, 8)}/${proposer}`
+const keyOf = (value: Value): string => value.slice(0, 8) + value.slice(64)
 
 /**
  * Checks the lemmas of the safety argument against the votes that honest nodes send. A fork needs several coincidences
@@ -32,7 +31,7 @@ export class VoteChecker {
     for (const all of this.heights.values()) all.delete(node.name)
   }
 
-  sent(node: SimNode, message: Message | Seal): void {
+  sent(node: SimNode, message: VoteMessage | Seal): void {
     // A node that loses its disk may vote twice, and counts among the f.
     if (this.world.plan.byzantine!.forgetful.includes(node.index)) return
     const { height } = message
@@ -41,27 +40,27 @@ export class VoteChecker {
     this.heights.set(height, all.set(node.name, own))
     if (height > this.world.checker.height) this.countOnce('heights opened before their parent was stored', height)
     if (message.type === 'seal' && own.commits.size === 0) this.countOnce('seals without a commit vote', height)
-    if (message.type === 'seal' || message.type === 'complaint') return
+    if (message.type === 'seal' || message.step === 'complaint' || message.step === 'decision') return
     if (own.lockedIn !== undefined && own.lockedIn < node.incarnations) this.countOnce('restarts with a lock', height)
     const { round } = message
-    if (message.type === 'round-change') {
+    if (message.step === 'round-change') {
       this.countOnce('round changes', height, round)
-      if (message.prepared !== undefined) this.countOnce('round changes with a lock', height, round)
-      own.reports.set(round, message.prepared?.certificate.round ?? -1)
+      if (message.lockRound !== undefined) this.countOnce('round changes with a lock', height, round)
+      own.reports.set(round, message.lockRound ?? -1)
     } else {
-      if (message.type === 'proposal' && message.certificate !== undefined)
+      if (message.step === 'proposal' && message.lockRound !== undefined)
         this.countOnce('locked values proposed again', height, round)
-      const votes = message.type === 'commit' ? own.commits : own.prepares
-      const [earlier, value] = [votes.get(round), keyOf(message.value)]
+      const votes = message.step === 'commit' ? own.commits : own.prepares
+      const [earlier, value] = [votes.get(round), keyOf(message.value!)]
       if (earlier === value) return
       if (earlier !== undefined)
         this.violate('one vote per round', height, `${node.name} votes for ${earlier} and ${value} in round ${round}`)
       votes.set(round, value)
-      if (message.type === 'commit') own.lockedIn = node.incarnations
+      if (message.step === 'commit') own.lockedIn = node.incarnations
       this.checkLocks(height, [...all.values()])
     }
     this.checkReports(node, height, own)
-    node.onPromise?.(message.type === 'commit' ? 'vote' : 'entry')
+    node.onPromise?.(message.step === 'commit' ? 'vote' : 'entry')
   }
 
   /** A round change must report a lock at least as recent as each commit vote in an earlier round. */

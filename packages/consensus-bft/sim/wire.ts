@@ -1,32 +1,14 @@
 import type { MessagePosition, World } from '@heddle/testkit/simulator'
-import { type WireMessage as AnyWireMessage, Codec } from '../../consensus-kit/src/quorum/replica/wire.ts'
-import { format } from '../src/codec.ts'
-import type { Message } from '../src/types.ts'
+import { read } from '../../testkit/src/simulator/byzantine/votes/wire.ts'
 
-export type WireMessage = AnyWireMessage<Message>
-export const codec = new Codec(format)
+export { read }
 
-export interface Decoded {
-  readonly sequence: number
-  readonly message: WireMessage
-}
-
-/** A message is inspected once for each receiver and each attack, so the result is cached. */
-const cache = new WeakMap<Uint8Array, Decoded | undefined>()
-
-/** Decodes a message, or returns undefined if an attack has made it invalid. */
-export function read({ genesis }: World, bytes: Uint8Array): Decoded | undefined {
-  if (!cache.has(bytes)) {
-    const decoded = codec.decodeMessage(genesis.hash(), bytes)
-    cache.set(bytes, typeof decoded === 'string' ? undefined : decoded)
-  }
-  return cache.get(bytes)
-}
-
+/** A complaint is a request to leave a round, which a split must let through. */
 export function describe(world: World, bytes: Uint8Array): MessagePosition | undefined {
-  const message = read(world, bytes)?.message
-  if (message === undefined || message.type === 'heartbeat' || message.type === 'forward' || message.type === 'complaint')
-    return undefined
-  const { type, height } = message
-  return { phase: type === 'prepare' ? 'vote' : type, height, round: type === 'seal' ? undefined : message.round }
+  const message = read(world, bytes)
+  if (message?.type === 'seal') return { phase: 'seal', height: message.height, round: undefined }
+  if (message?.type !== 'vote' || message.step === 'complaint') return undefined
+  const { step, height, round } = message
+  const phase = step === 'prepare' ? 'vote' : step === 'decision' ? 'seal' : (step as 'proposal' | 'commit' | 'round-change')
+  return { phase, height, round }
 }

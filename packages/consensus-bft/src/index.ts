@@ -7,8 +7,8 @@ import {
   MIN_CONSENTERS,
   orderingFromQuorum,
 } from '@heddle/consensus-kit/quorum'
-import { format } from './codec.ts'
-import { Instance } from './instance.ts'
+import { readFormerRecord } from './former-log.ts'
+import { type Lock, Qbft, STEPS, type Step } from './qbft.ts'
 
 export { BftError, type BftOptions, type BftTimeouts, bftMetadata, DEFAULT_TIMEOUTS } from '@heddle/consensus-kit/quorum'
 
@@ -32,9 +32,11 @@ export const bft = definePlugin<'ordering', BftOptions>({
   nodeFolders: () => [VOTES_FOLDER],
   genesisMetadata: (_, options) => bftMetadata(options),
   create: (_, options) =>
-    orderingFromQuorum({
+    orderingFromQuorum<Step, Lock>({
       ...options,
-      driver: { format, folder: VOTES_FOLDER, subsystem: 'bft', open: (host) => new Instance(host) },
+      steps: STEPS,
+      join: (host) => new Qbft(host),
+      formerLog: { folder: VOTES_FOLDER, read: readFormerRecord },
     }),
 })
 

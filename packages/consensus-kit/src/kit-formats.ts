@@ -3,7 +3,7 @@ import { decodeMessage } from './leader-protocol/protocol-messages.ts'
 import { decodeStored } from './leader-protocol/protocol-store.ts'
 import { openBatch } from './leader-protocol/sealed-batch.ts'
 import { readPlainData } from './plain-data.ts'
-import { isVotingCode, voteFormat } from './quorum/protocol/vote-format.ts'
+import { decodeRecords } from './quorum/format/records.ts'
 import { recordsIn } from './quorum/replica/vote-log.ts'
 
 const plainData = (bytes: Uint8Array): unknown => readPlainData(new ByteReader(bytes))
@@ -22,10 +22,9 @@ export const kitFormats = {
   saved(genesisHash: Uint8Array, bytes: Uint8Array): unknown[] | undefined {
     const stored = decodeStored(genesisHash, bytes)
     if (stored !== undefined) return [stored.state === undefined ? 'no state yet' : plainData(stored.state)]
-    const records = recordsIn(bytes)
-    if (!records?.every((body) => isVotingCode(body[0]!))) return undefined
-    return records.map((body) => {
-      const record = voteFormat.readRecord(body[0]!, new ByteReader(body.subarray(1)))
+    const records = recordsIn(bytes)?.flatMap((body) => decodeRecords(body))
+    return records?.map((record) => {
+      if (record.type === 'batch') return { ...record, batch: record.batch.envelopes.map(({ bytes }) => bytes) }
       if (record.type === 'state') return { ...record, state: plainData(record.state) }
       if (record.type !== 'own-vote') return record
       const { step, height, round, value = 'nil', lockRound } = record

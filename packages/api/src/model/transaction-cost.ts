@@ -346,8 +346,8 @@ export function envelopeCost(envelope: {
 }
 
 /**
- * Returns a cost at the prices of release 0.4, which has no `ranges` and `metadata`. An orderer judges by it whatever another orderer
- * has accepted. With higher prices it would reject the batches of an older leader, or drop envelopes that older consenters wait for.
+ * Returns a cost at the prices of release 0.4, which has no `ranges` and `metadata`. An orderer of a crash-tolerant channel judges by it
+ * whatever another orderer has accepted. With higher prices it would reject what an older one has forwarded or logged.
  */
 export function agreedCost(cost: Cost): Cost {
   const added = cost.ranges + cost.metadata

@@ -244,11 +244,13 @@ export interface SubmissionChecker {
    */
   recheck(submission: Submission): Promise<Submission>
   /**
-   * Reapplies a config update to the current configuration and returns a new submission.
+   * Reapplies a config update to the current configuration and returns a new submission. On a BFT channel it accepts an expired
+   * certificate, as `verify` does.
    *
+   * @param submission its envelope is a CONFIG envelope, or the client's CONFIG_UPDATE envelope from inside one
    * @throws OrderError
    */
-  recheckConfig(submission: Submission): Promise<ConfigSubmission>
+  recheckConfig(submission: Pick<Submission, 'envelope'>): Promise<ConfigSubmission>
 }
 
 /** Lets a plugin validate what other orderers propose, and find envelopes that are already ordered. */

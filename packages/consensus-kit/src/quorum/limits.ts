@@ -10,6 +10,8 @@ export const MAX_HEIGHTS_AHEAD = 64
 export const MAX_STEP_BYTES = 32
 /** A protocol's votes are repeated, and a missing batch is requested, this many times per round timeout. */
 export const RESENDS_PER_TIMEOUT = 4
+/** The round timeouts for which a round is extended while its batch is arriving. After them, any leader is replaced. */
+export const MAX_EXTENSION_TIMEOUTS = 4
 /** The verdicts on this many signatures of votes are remembered. */
 export const VERIFIED_VOTES = 2048
 
@@ -18,7 +20,7 @@ export const VOTE_SEGMENT_BYTES = 16 * 1024 * 1024
 
 /** A message may quote this many votes of each consenter: enough for the reports of a quorum and two certificates. */
 export const QUOTES_PER_CONSENTER = 3
-/** The room that a message may take beyond its envelopes, for each consenter, in the longest signatures. It holds the quoted votes. */
+/** The room that a message may take beyond its ids, for each consenter, in the longest signatures. It holds the quoted votes. */
 export const OVERHEAD_SIGNATURES_PER_CONSENTER = 2 * QUOTES_PER_CONSENTER
 /** The bytes of framing per envelope that do not count toward the channel's batch size. */
 export const ENVELOPE_OVERHEAD_BYTES = 16
@@ -35,8 +37,30 @@ export const INVALID_FORWARD_MS = 60_000
 export const CONFIG_REST_FACTOR = 9
 /** The longest such wait unless the transaction was invalid. A correct sender must get its updates in well before it complains. */
 export const MAX_CONFIG_REST_MS = 200
-/** The bytes of envelopes that a consenter forwards per heartbeat. A single envelope may exceed them. */
-export const FORWARD_BYTES_PER_TICK = 4 * 1024 * 1024
+
+/**
+ * The bytes of a proposal that a quorum is not known to have. It is sized to half a round timeout. An uplink of 1 Mbit/s carries the maximum
+ * to three consenters within one extended round, in case clients suddenly stop sending to all.
+ */
+export const PROPOSAL_WINDOW_BYTES = { min: 4 * 1024, initial: 64 * 1024, max: 256 * 1024 }
+/** The bytes that a consenter has requested from another at a time. The maximum fills 160 Mbit/s at a round trip of 100 ms. */
+export const FETCH_WINDOW_BYTES = { min: 8 * 1024, initial: 32 * 1024, max: 2 * 1024 * 1024 }
+export const MAX_PIECE_BYTES = 256 * 1024
+/** A message with pieces ends after this many bytes, so that the receiver sees progress on a slow link. */
+export const PIECES_MESSAGE_BYTES = 16 * 1024
+/** A consenter fetches one announced envelope above this size at a time from each other. */
+export const LARGE_ENVELOPE_BYTES = 64 * 1024
+/** Bounds the lists of an announcement, a request and its answer. */
+export const MAX_IDS_PER_MESSAGE = 1024
+/** The missing envelopes of one consenter that are remembered, and the ordered ones: as many as an orderer accepts from its clients. */
+export const MAX_ANNOUNCED_IDS = 20_000
+/** This many of the oldest envelopes are announced again in each period, so that a consenter that has restarted soon has work. */
+export const ALWAYS_REPEATED_IDS = 16
+/** The copies of an envelope that a consenter gets at full speed: one, and one after a restart. Any others come at the given rate. */
+export const FREE_COPIES = 2
+export const EXTRA_COPY_BYTES_PER_MS = 8
+/** A proposer serves its batches for this many blocks, to the consenters that were not in the fastest quorum. */
+export const SERVED_HEIGHTS = 2
 
 /** A leader proposes nothing while more of its blocks than this are not durable. */
 export const MAX_PENDING_BLOCKS = 8

@@ -1,19 +1,17 @@
 import { findConsenter } from '@heddle/api/internal/channel/consenters'
-import type { ChannelHost, Consenter } from '@heddle/api/ordering-service'
+import type { Consenter } from '@heddle/api/ordering-service'
 import { resolveBatching } from '../batching/batch-pacer.ts'
 import { CONSENSUS_FOLDER } from '../epoch-folder.ts'
 import { violation } from '../violation.ts'
-import type { AtHeight } from './agreement/types.ts'
 import { checkConfig } from './config-rules.ts'
+import { DECISION, PROPOSAL, STEP_NAME } from './format/fields.ts'
+import { quorumWire } from './format/quorum-wire.ts'
+import type { FormerRecord } from './format/records.ts'
 import { MAX_STEP_BYTES } from './limits.ts'
 import { type BftOptions, resolveTimeouts } from './options.ts'
-import { QuorumOrdering } from './ordering/quorum-ordering.ts'
+import { QuorumOrdering, type QuorumPlugin } from './ordering/quorum-ordering.ts'
 import { DetachedConsenter, type DetachedSeat } from './protocol/detached-consenter.ts'
 import type { QuorumHost, QuorumProtocol } from './protocol/ports.ts'
-import { ProtocolAgreement, type ProtocolAgreementDeps } from './protocol/protocol-agreement.ts'
-import { DECISION, PROPOSAL, STEP_NAME, type VotingMessage, type VotingRecord, voteFormat } from './protocol/vote-format.ts'
-import type { QuorumDriver } from './replica/replica.ts'
-import { Codec } from './replica/wire.ts'
 
 /** Options of `orderingFromQuorum`. The timeouts are only checked here: a channel gets its own from `bftMetadata`. */
 export interface OrderingFromQuorumOptions<Step extends string = string, State = unknown> extends BftOptions {
@@ -24,14 +22,14 @@ export interface OrderingFromQuorumOptions<Step extends string = string, State =
   readonly steps: readonly Step[]
   /** Creates the protocol for one height. It must not call the host before `start`. */
   join(host: QuorumHost<Step, State>): QuorumProtocol<Step>
+  /**
+   * Only for a plugin that had a `driver` in release 0.4: the folder of its vote logs, which it must keep listing in `nodeFolders`, and a
+   * reader of the records that it wrote there. The host then goes on with those logs, and so forgets no vote.
+   */
+  readonly formerLog?: { readonly folder: string; readonly read: (record: Uint8Array) => FormerRecord<Step, State> }
 }
 
-/** Options of `orderingFromQuorum` for a protocol that must keep its own formats for messages and records. */
-export interface OrderingFromQuorumDriverOptions<Message, VoteRecord> extends BftOptions {
-  readonly driver: QuorumDriver<Message, VoteRecord>
-}
-
-/** The consenter of a protocol with `steps` and `join`. A plugin that wraps it must keep these members, or it cannot be fuzzed. */
+/** The consenter from `orderingFromQuorum`. A plugin that wraps it must keep these members, or it cannot be fuzzed. */
 export interface QuorumConsenter extends Consenter {
   readonly steps: readonly string[]
   /** Creates the protocol and its host for one height, without a node around them. Only the fuzzer calls it. */
@@ -40,7 +38,7 @@ export interface QuorumConsenter extends Consenter {
 
 /**
  * Creates the consenter of a Byzantine-fault-tolerant ordering plugin from a protocol that agrees on one block at a time. The protocol
- * owns its rounds, its voting rule and its locks. The host pools and forwards envelopes, detects censorship, builds and validates proposals,
+ * owns its rounds, its voting rule and its locks. The host pools and spreads envelopes, detects censorship, builds and validates proposals,
  * signs, stores, sends and counts votes, collects block signatures, fetches missing blocks and follows changes of the consenters.
  *
  * @throws BftError BFT_BAD_OPTIONS if the timeouts contradict each other
@@ -51,37 +49,8 @@ export interface QuorumConsenter extends Consenter {
  */
 export function orderingFromQuorum<const Step extends string, State = unknown>(
   options: OrderingFromQuorumOptions<Step, State>,
-): QuorumConsenter
-/** Creates the consenter from an agreement with formats of its own, which counts its votes itself. `@heddle/consensus-bft` is one. */
-export function orderingFromQuorum<Message extends AtHeight, VoteRecord extends AtHeight>(
-  options: OrderingFromQuorumDriverOptions<Message, VoteRecord>,
-): Consenter
-export function orderingFromQuorum(
-  options: OrderingFromQuorumOptions | OrderingFromQuorumDriverOptions<AtHeight, AtHeight>,
-): Consenter {
+): QuorumConsenter {
   const timeouts = resolveTimeouts(options)
-  const batching = resolveBatching(options)
-  const driverOf = 'driver' in options ? () => options.driver : protocolDriver(options)
-  return {
-    ...(!('driver' in options) && {
-      steps: [...options.steps],
-      detach: (seat: DetachedSeat) => new DetachedConsenter(options, timeouts, seat),
-    }),
-    faultModels: ['byzantine'],
-    async start() {},
-    async stop() {},
-    join: (host) => new QuorumOrdering(host, driverOf(host), batching),
-    validateMetadata: checkConfig,
-    isConsenter: (config, identity) => findConsenter(config, identity) !== undefined,
-    decodeMessage(genesisHash, bytes) {
-      const codec = new Codec<AtHeight, AtHeight>('driver' in options ? options.driver.format : voteFormat)
-      const decoded = codec.decodeMessage(genesisHash, bytes)
-      return typeof decoded === 'string' ? undefined : decoded.message
-    },
-  }
-}
-
-function protocolDriver(options: OrderingFromQuorumOptions): (host: ChannelHost) => QuorumDriver {
   if (typeof options.join !== 'function') throw violation('well-formed', 'orderingFromQuorum needs `steps` and `join`')
   const steps = [...options.steps]
   const wrong = steps.find((step) => !STEP_NAME.test(step) || step === PROPOSAL || step === DECISION)
@@ -90,21 +59,22 @@ function protocolDriver(options: OrderingFromQuorumOptions): (host: ChannelHost)
       'well-formed',
       `'${wrong}' cannot be a step: use up to ${MAX_STEP_BYTES} letters, digits, _ and -, other than ${PROPOSAL} and ${DECISION}`,
     )
-  return (channelHost) => {
-    const { channel, environment } = channelHost
-    const deps: ProtocolAgreementDeps = {
-      steps,
-      join: (host) => options.join(host),
-      halt: (error) => channelHost.halt(error),
-      environment: { random: environment.random, logger: environment.logger.child({ subsystem: 'consensus', channel }) },
-    }
-    const driver: QuorumDriver<VotingMessage, VotingRecord> = {
-      format: voteFormat,
-      folder: CONSENSUS_FOLDER,
-      subsystem: 'consensus',
-      status: { steps },
-      open: (host) => new ProtocolAgreement(host, deps),
-    }
-    return driver as unknown as QuorumDriver
+  const plugin: QuorumPlugin = {
+    steps,
+    join: (host) => options.join(host as QuorumHost<Step, State>),
+    batching: resolveBatching(options),
+    folder: options.formerLog?.folder ?? CONSENSUS_FOLDER,
+    readFormer: options.formerLog?.read,
+  }
+  return {
+    steps,
+    detach: (seat) => new DetachedConsenter(plugin, timeouts, seat),
+    faultModels: ['byzantine'],
+    async start() {},
+    async stop() {},
+    join: (host) => new QuorumOrdering(host, plugin),
+    validateMetadata: checkConfig,
+    isConsenter: (config, identity) => findConsenter(config, identity) !== undefined,
+    decodeMessage: quorumWire.decode,
   }
 }

@@ -1,4 +1,4 @@
-import type { DetachedConsenter, DetachedMessage, DetachedSeat, QuorumConsenter, Value } from '@heddle/consensus-kit/quorum'
+import type { DetachedConsenter, DetachedSeat, HeightMessage, QuorumConsenter, Value } from '@heddle/consensus-kit/quorum'
 import { quorumWire, UNSIGNED } from '@heddle/consensus-kit/quorum'
 import { Rng } from '../simulator/rng.ts'
 import { copyOf, heal, type Transit } from './progress.ts'
@@ -29,7 +29,7 @@ export class Breach extends Error {
 }
 
 /** Returns a vote as a message. It shares nothing with the vote, because a protocol may change what it receives. */
-export function messageOf({ step, round, value, lockRound, proof }: Ballot, height: number): DetachedMessage {
+export function messageOf({ step, round, value, lockRound, proof }: Ballot, height: number): HeightMessage {
   const quotes = proof.map(({ signer, step, round, value, lockRound }) => ({
     signer,
     step,
@@ -38,8 +38,7 @@ export function messageOf({ step, round, value, lockRound, proof }: Ballot, heig
     lockRound,
     signature: UNSIGNED,
   }))
-  const batch = step === 'proposal' ? [] : undefined
-  return { type: 'vote', height, step, round, value, lockRound, signature: UNSIGNED, proof: quotes, batch }
+  return { type: 'vote', height, step, round, value, lockRound, signature: UNSIGNED, proof: quotes, ids: [] }
 }
 
 /** Lets time pass until the next timer of a consenter expires, if it has one. Returns the ticks that were skipped. */
@@ -160,7 +159,7 @@ export class DetachedCluster {
     // A leader needs the batch of the value that it proposes again, and any consenter may send it one.
     const { missing } = consenter
     if (missing !== undefined && this.proposed.has(missing))
-      consenter.receive(this.setup.faulty[0]!, { type: 'batch', height: this.setup.height, value: missing, batch: [] })
+      consenter.receive(this.setup.faulty[0]!, { type: 'batch', height: this.setup.height, value: missing, ids: [] })
     this.leaders.set(consenter.round, consenter.leader)
   }
 
@@ -195,9 +194,9 @@ export class DetachedCluster {
     if (stall !== undefined) throw new Breach('progress', stall)
   }
 
-  private send(from: number, message: DetachedMessage, to: number | undefined): void {
+  private send(from: number, message: HeightMessage, to: number | undefined): void {
     this.inTransit?.push({ from, to, message: copyOf(message) })
-    if (message.type === 'seal') this.decide(from, quorumWire.toValue(message.value))
+    if (message.type === 'seal') this.decide(from, message.value)
     if (message.type !== 'vote') return
     const { step, round, value, lockRound } = message
     const key = keyOf({ signer: from, step, round })

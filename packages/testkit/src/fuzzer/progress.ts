@@ -1,4 +1,4 @@
-import type { DetachedConsenter, DetachedMessage } from '@heddle/consensus-kit/quorum'
+import type { DetachedConsenter, HeightMessage } from '@heddle/consensus-kit/quorum'
 
 /** A protocol may need several correct leaders in a row, and may choose them at random, so this is far more than f + 1. */
 const MAX_ROUNDS = 100
@@ -11,7 +11,7 @@ const REPEATS = 4
 export interface Transit {
   readonly from: number
   readonly to: number | undefined
-  readonly message: DetachedMessage
+  readonly message: HeightMessage
 }
 
 /**
@@ -75,6 +75,6 @@ export function heal(
 }
 
 /** Each end of a real link has its own copy of a vote, which its protocol may change. */
-export function copyOf(message: DetachedMessage): DetachedMessage {
+export function copyOf(message: HeightMessage): HeightMessage {
   return message.type === 'vote' ? { ...message, proof: message.proof.map((vote) => ({ ...vote })) } : message
 }

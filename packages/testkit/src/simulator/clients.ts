@@ -216,7 +216,8 @@ export class Clients {
     if (error.duty === 'fix-input') {
       const isTooLarge = code === 'ORDER_TOO_LARGE' && record.size > SMALL_LIMIT_BYTES
       const isDuplicate =
-        code === 'ORDER_DUPLICATE_TRANSACTION' && this.records.some((each) => each !== record && each.txId === record.txId)
+        code === 'ORDER_DUPLICATE_TRANSACTION' &&
+        this.records.some((each) => (each !== record || each.sharesId) && each.txId === record.txId)
       if (!isTooLarge && !isDuplicate)
         world.violate('duties', `${node.name} refused ${record.name}, which is good, with ${code}: ${error.message}`)
       this.end(record, 'refused')

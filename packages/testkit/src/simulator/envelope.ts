@@ -47,6 +47,8 @@ export interface EnvelopeRecord extends EncodedEnvelope {
   overdue: number
   /** Whether any attempt has an unknown outcome. */
   unknown: boolean
+  /** Set if a faulty node gives its transaction ID to a config transaction too. */
+  sharesId?: true
   /** The block number in the first acknowledgment. */
   acknowledgedIn: number | undefined
 }

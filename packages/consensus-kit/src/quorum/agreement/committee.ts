@@ -22,15 +22,4 @@ export class Committee {
     const start = id === undefined ? 0 : Math.max(this.ids.indexOf(id), 0)
     return this.ids[(start + steps) % this.ids.length]!
   }
-
-  /** Returns the number of steps from one consenter to another. */
-  distance(from: number, to: number): number {
-    return (this.ids.indexOf(to) - this.ids.indexOf(from) + this.ids.length) % this.ids.length
-  }
-
-  /** Returns whether the signers are distinct consenters that form a quorum. */
-  isQuorum(signed: readonly { readonly signer: number }[]): boolean {
-    const signers = new Set(signed.map(({ signer }) => signer))
-    return signers.size === signed.length && signers.size >= this.quorum && signed.every(({ signer }) => this.has(signer))
-  }
 }

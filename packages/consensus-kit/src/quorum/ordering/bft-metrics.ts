@@ -21,7 +21,7 @@ export class BftMetrics {
     this.channel = channel
     this.proposals = metrics.counter('heddle_bft_proposals_total', 'New batches that this node proposed', labels)
     this.rejectedProposals = metrics.counter('heddle_bft_rejected_proposals_total', 'Proposals with an invalid batch', labels)
-    this.forwarded = metrics.counter('heddle_bft_forwarded_envelopes_total', 'Waiting envelopes that this node forwarded', labels)
+    this.forwarded = metrics.counter('heddle_bft_forwarded_envelopes_total', 'Envelopes that this node sent to others', labels)
     this.leaderChanges = metrics.counter('heddle_bft_leader_changes_total', 'Leader changes that this node has seen', labels)
     this.consensusSeconds = metrics.histogram(
       'heddle_bft_consensus_seconds',

@@ -34,6 +34,7 @@ export class BlockFetcher {
   private readonly abort = new AbortController()
   /** The highest claim at the previous check. */
   private expected = 0
+  private behind = { tip: -1, since: 0 }
   private pulling: Promise<void> | undefined
   private pullingSince = 0
   private asking: Promise<void> | undefined
@@ -56,8 +57,9 @@ export class BlockFetcher {
    * Starts a fetch if this node is behind.
    *
    * @param isVoting whether consensus gets one more interval to deliver the blocks
+   * @param graceMs how much longer it gets for the next block, because most of that is here already
    */
-  check(isVoting: boolean): void {
+  check(isVoting: boolean, graceMs = 0): void {
     if (this.abort.signal.aborted) return
     const now = this.clock.monotonic()
     if (this.pulling !== undefined) {
@@ -70,6 +72,8 @@ export class BlockFetcher {
     const isBehind = (isVoting ? Math.min(this.expected, claimed) : claimed) > this.host.tip.number
     this.expected = claimed
     if (!isBehind) return
+    if (this.behind.tip !== this.host.tip.number) this.behind = { tip: this.host.tip.number, since: now }
+    if (now - this.behind.since < graceMs) return
     this.pullingSince = now
     this.pulling = this.pull(...highest!).finally(() => {
       this.pulling = undefined

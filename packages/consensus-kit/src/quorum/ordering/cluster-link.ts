@@ -1,23 +1,20 @@
 import { findConsenter } from '@heddle/api/internal/channel/consenters'
-import { MAX_CONFIG_SIZE_FACTOR } from '@heddle/api/internal/ordering/limits'
 import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'
-import type { AtHeight, Envelopes } from '../agreement/types.ts'
-import { ENVELOPE_OVERHEAD_BYTES, MAX_HEIGHTS_AHEAD, OVERHEAD_SIGNATURES_PER_CONSENTER } from '../limits.ts'
+import { decodeMessage, type EnvelopeMessage, encodeMessage, type QuorumMessage } from '../format/messages.ts'
+import { ID_BYTES } from '../format/values.ts'
+import { MAX_HEIGHTS_AHEAD, MAX_IDS_PER_MESSAGE, MAX_PIECE_BYTES, OVERHEAD_SIGNATURES_PER_CONSENTER } from '../limits.ts'
 import type { Replica } from '../replica/replica.ts'
-import { type Codec, type Heartbeat, isForward, isHeartbeat, type WireMessage } from '../replica/wire.ts'
 import type { BftMetrics } from './bft-metrics.ts'
 import { Inbox, type Received } from './inbox.ts'
 
 export interface ClusterLinkDeps {
   readonly host: ChannelHost
-  readonly codec: Codec<AtHeight, AtHeight>
   readonly logger: Logger
   readonly metrics: BftMetrics
   readonly replica: () => Replica | undefined
   readonly claimed: (node: string, height: number) => void
-  /** Handles an envelope that a consenter forwarded, and resolves with the reason if it was dropped. */
-  readonly admit: (from: number, envelope: Uint8Array, sequence: number) => Promise<string | undefined>
+  readonly exchange: (from: number, message: EnvelopeMessage) => void
 }
 
 /** Sends the channel's messages, and filters, bounds and routes those that arrive. */
@@ -25,6 +22,8 @@ export class ClusterLink {
   private readonly deps: ClusterLinkDeps
   /** By consenter id. */
   private readonly inboxes = new Map<number, Inbox>()
+  /** The bytes of all messages that were not urgent, by node. */
+  private readonly bulkBytes = new Map<string, number>()
 
   constructor(deps: ClusterLinkDeps) {
     this.deps = deps
@@ -40,7 +39,7 @@ export class ClusterLink {
   }
 
   /** Sends a message to one consenter, or to all others. */
-  send(message: WireMessage<AtHeight>, to?: number, sequence = this.deps.host.config.sequence): void {
+  send(message: QuorumMessage, to?: number, sequence = this.deps.host.config.sequence): void {
     const { host } = this.deps
     const consenters = host.config.consenters.filter(({ id }) => (to ?? id) === id)
     this.sendTo(
@@ -50,15 +49,21 @@ export class ClusterLink {
     )
   }
 
-  /** Sends envelopes to one consenter or to all others, in messages no larger than a proposal. */
-  forward(envelopes: Envelopes, to?: number): void {
-    const { host, metrics } = this.deps
-    if (envelopes.length === 0) return
-    metrics.forwarded.add(envelopes.length)
-    const cutter = host.cutter<Uint8Array>()
-    for (const batch of [...envelopes.flatMap((each) => cutter.ordered(each, each.length)), cutter.cut()]) {
-      if (batch.length > 0) this.send({ type: 'forward', envelopes: batch }, to)
-    }
+  /** Tells the others which envelopes this consenter has. A repetition skips those whose links are still busy. */
+  announce(ids: readonly string[], isRepeat: boolean): void {
+    const { host } = this.deps
+    if (ids.length === 0) return
+    const nodes = host.config.consenters.flatMap((each) => host.nodeOf(each) ?? [])
+    const receivers = nodes.filter((node) => !isRepeat || host.backlog(node) < MAX_PIECE_BYTES)
+    for (let at = 0; at < ids.length; at += MAX_IDS_PER_MESSAGE)
+      this.sendTo(receivers, { type: 'have', ids: ids.slice(at, at + MAX_IDS_PER_MESSAGE) })
+  }
+
+  /** Returns how many bytes of bulk data were sent to a consenter in all, and how many of those are still on their way. */
+  progress(to: number): { readonly sent: number; readonly backlog: number } {
+    const { host } = this.deps
+    const node = host.nodeOf(host.config.consenters.find(({ id }) => id === to)!)
+    return node === undefined ? { sent: 0, backlog: 0 } : { sent: this.bulkBytes.get(node) ?? 0, backlog: host.backlog(node) }
   }
 
   /** @param toAllOrderers includes those that are not consenters, because this node's configuration may be outdated */
@@ -80,37 +85,35 @@ export class ClusterLink {
   }
 
   private get openHeight(): number {
-    return this.deps.replica()?.state.height ?? this.deps.host.tip.number + 1
+    return this.deps.replica()?.core.latest.number ?? this.deps.host.tip.number + 1
   }
 
+  /** The size of the largest proposal, or of the largest answer with pieces and their ids. */
   private get maxMessageBytes(): number {
     const { config, maxSignatureBytes } = this.deps.host
-    const { batchSize, consenters } = config
-    const quotes = consenters.length * OVERHEAD_SIGNATURES_PER_CONSENTER * maxSignatureBytes
-    const overhead = batchSize.maxMessageCount * ENVELOPE_OVERHEAD_BYTES + quotes
-    return Math.max(batchSize.absoluteMaxBytes, batchSize.preferredMaxBytes) + overhead
+    const quotes = config.consenters.length * OVERHEAD_SIGNATURES_PER_CONSENTER * maxSignatureBytes
+    return Math.max(config.batchSize.maxMessageCount * ID_BYTES + quotes, 2 * MAX_PIECE_BYTES)
   }
 
-  private heartbeat(): Heartbeat {
+  private heartbeat(): QuorumMessage & { readonly type: 'heartbeat' } {
     const { tip, load } = this.deps.host
     return { type: 'heartbeat', height: tip.number + 1 - load.blocks }
   }
 
-  private sendTo(
-    nodes: Iterable<string | undefined>,
-    message: WireMessage<AtHeight>,
-    sequence = this.deps.host.config.sequence,
-  ): void {
-    const { host, codec, logger } = this.deps
-    // Votes and heartbeats must not wait behind megabytes of envelopes.
-    const hasBatch = codec.envelopesOf(message).length > 0
+  private sendTo(nodes: Iterable<string | undefined>, message: QuorumMessage, sequence = this.deps.host.config.sequence): void {
+    const { host, logger, metrics } = this.deps
+    // Votes and heartbeats must not wait behind the envelopes.
+    const isBulk = message.type === 'pieces' || message.type === 'have'
+    if (message.type === 'pieces')
+      metrics.forwarded.add(message.pieces.filter(({ offset, bytes }) => offset === 0 && bytes.length > 0).length)
     let bytes: Uint8Array | undefined
     for (const node of nodes) {
       if (node === undefined) this.count('no-address')
       if (node === undefined || node === host.node) continue
-      bytes ??= codec.encodeMessage({ genesisHash: host.genesisHash, sequence }, message)
+      bytes ??= encodeMessage({ genesisHash: host.genesisHash, sequence }, message)
+      if (isBulk) this.bulkBytes.set(node, (this.bulkBytes.get(node) ?? 0) + bytes.length)
       try {
-        host.send(node, bytes, !hasBatch)
+        host.send(node, bytes, !isBulk)
       } catch (err) {
         this.count('not-sent')
         logger.warn({ err, to: node }, 'failed to send a message')
@@ -119,26 +122,27 @@ export class ClusterLink {
   }
 
   private dispatch(node: string, bytes: Uint8Array, identity: Uint8Array): string | undefined {
-    const { host, codec, claimed, admit } = this.deps
-    // A config transaction may exceed absoluteMaxBytes.
-    const allowance = (MAX_CONFIG_SIZE_FACTOR - 1) * host.config.batchSize.absoluteMaxBytes
-    if (bytes.length > this.maxMessageBytes + allowance) return 'oversized'
-    const decoded = codec.decodeMessage(host.genesisHash, bytes, host.config.batchSize.maxMessageCount, host.maxSignatureBytes)
+    const { host, claimed, exchange } = this.deps
+    if (bytes.length > this.maxMessageBytes) return 'oversized'
+    const decoded = decodeMessage(host.genesisHash, bytes, host.config.batchSize.maxMessageCount, host.maxSignatureBytes)
     if (typeof decoded === 'string') return decoded
     const { sequence, message } = decoded
-    const sender = findConsenter(host.config, identity)
+    const sender = findConsenter(host.config, identity)?.id
     const replica = this.deps.replica()
-    if (sender !== undefined) replica?.heard(sender.id)
-    if (isHeartbeat(message)) {
+    // Other messages may arrive after a `leave` that has overtaken them.
+    if (sender !== undefined && (message.type === 'heartbeat' || replica?.core.isReachable(sender))) replica?.core.heard(sender)
+    if (message.type === 'heartbeat') {
       claimed(node, message.height)
       // Only consenters get heartbeats unasked. Of two nodes, at most one is ahead, so replies cannot loop.
       if (sender === undefined && message.height < this.heartbeat().height) this.sendTo([node], this.heartbeat())
       return undefined
     }
-    if (!isForward(message)) return this.offer({ identity, sequence, message, size: bytes.length })
+    if ('height' in message) return this.offer({ identity, sequence, message, size: bytes.length })
     if (sender === undefined) return 'not-consenter'
     if (replica === undefined) return 'not-voting'
-    for (const envelope of message.envelopes) void admit(sender.id, envelope, sequence).then((dropped) => this.count(dropped))
+    if (sender === replica.self) return 'own-key'
+    if (message.type === 'leave') replica.core.left(sender)
+    else exchange(sender, message)
     return undefined
   }
 

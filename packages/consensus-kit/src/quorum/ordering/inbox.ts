@@ -1,4 +1,4 @@
-import type { AtHeight } from '../agreement/types.ts'
+import type { HeightMessage } from '../format/messages.ts'
 import { INBOX_BYTES, INBOX_MESSAGES } from '../limits.ts'
 
 /** A decoded message whose signatures are not verified yet. */
@@ -6,7 +6,7 @@ export interface Received {
   /** The SerializedIdentity with which the sender authenticated. */
   readonly identity: Uint8Array
   readonly sequence: number
-  readonly message: AtHeight
+  readonly message: HeightMessage
   readonly size: number
 }
 

@@ -13,87 +13,113 @@ import {
 import { asBuffer, type Clock, type Logger, realClock, type Timer } from '@heddle/api/utilities'
 import type { BatchingOptions } from '../../batching/batch-pacer.ts'
 import { claimEpochFolder } from '../../epoch-folder.ts'
-import type { AtHeight, Equivocation } from '../agreement/types.ts'
+import type { Equivocation, ProtocolSetup } from '../agreement/types.ts'
+import { EnvelopeExchange } from '../envelopes/envelope-exchange.ts'
+import type { EnvelopePool } from '../envelopes/envelope-pool.ts'
+import { Proposer } from '../envelopes/proposer.ts'
 import { BftError } from '../errors.ts'
-import { MAX_VOTE_LEAD, VOTE_SEGMENT_BYTES } from '../limits.ts'
+import { proposerOf } from '../format/block-metadata.ts'
+import { encodeMessage } from '../format/messages.ts'
+import type { FormerRecord, VoteRecord } from '../format/records.ts'
+import { MAX_EXTENSION_TIMEOUTS, MAX_VOTE_LEAD, VOTE_SEGMENT_BYTES } from '../limits.ts'
 import { type BftTimeouts, readTimeouts } from '../options.ts'
-import { type QuorumDriver, Replica, type ReplicaEvents } from '../replica/replica.ts'
+import { Replica, type ReplicaDeps, type ReplicaEvents } from '../replica/replica.ts'
 import { VoteLog } from '../replica/vote-log.ts'
-import { Codec } from '../replica/wire.ts'
 import { BftMetrics } from './bft-metrics.ts'
 import { BlockFetcher } from './block-fetcher.ts'
-import { CensorshipMonitor } from './censorship-monitor.ts'
 import { ClusterLink } from './cluster-link.ts'
-import { EnvelopePool } from './envelope-pool.ts'
-import { ForwardIntake } from './forward-intake.ts'
-import { Proposer } from './proposer.ts'
+
+/** What a plugin contributes to the ordering of each channel. */
+export interface QuorumPlugin extends Pick<ProtocolSetup, 'steps' | 'join'> {
+  readonly batching: BatchingOptions
+  /** The folder on an orderer's disk for the vote logs of all its channels. */
+  readonly folder: string
+  readonly readFormer: ((record: Uint8Array) => FormerRecord) | undefined
+}
 
 /** Orders one channel on one node: as a consenter if the configuration lists the node, and otherwise as a chain follower. */
 export class QuorumOrdering implements OrderingService {
   readonly failed: Promise<never>
   private readonly failure = Promise.withResolvers<never>()
   private readonly host: ChannelHost
-  private readonly driver: QuorumDriver
-  private readonly codec: Codec<AtHeight, AtHeight>
+  private readonly plugin: QuorumPlugin
   private readonly clock: Clock
   private readonly logger: Logger
   private readonly metrics: BftMetrics
   private readonly pool: EnvelopePool
   private readonly proposer: Proposer
-  private readonly monitor: CensorshipMonitor
+  private readonly exchange: EnvelopeExchange
   private readonly fetcher: BlockFetcher
   private readonly link: ClusterLink
   /** The configuration for which `timeouts` and `replica` were made. */
   private config: OrderingConfig
   private timeouts: BftTimeouts
-  private log: VoteLog<AtHeight> | undefined
+  private log: VoteLog | undefined
   /** The votes from before the restart, for heights that the chain has not reached. */
-  private records: readonly AtHeight[] = []
+  private records: readonly VoteRecord[] = []
   private replica: Replica | undefined
   private leader: number | undefined
   private timer: Timer | undefined
   private readonly stopping = new AbortController()
   private state: 'new' | 'serving' | 'stopped' = 'new'
 
-  constructor(host: ChannelHost, driver: QuorumDriver, batching: BatchingOptions) {
+  constructor(host: ChannelHost, plugin: QuorumPlugin) {
     const { environment, channel } = host
     // No leader could be replaced under a manual clock. The order of envelopes does not depend on time.
     const clock = realClock(environment.clock)
-    const logger = environment.logger.child({ subsystem: driver.subsystem, channel })
+    const logger = environment.logger.child({ subsystem: 'consensus', channel })
     const metrics = new BftMetrics(environment.metrics, channel)
-    const pool = new EnvelopePool(host, clock, (envelope) => this.proposer.arrived(envelope))
-    const intake = new ForwardIntake({ host, clock, pool, signal: this.stopping.signal })
     const replica = (): Replica | undefined => this.replica
+    const timeouts = (): BftTimeouts => this.timeouts
     this.failed = this.failure.promise
     this.failed.catch(() => {})
     this.host = host
-    this.driver = driver
-    this.codec = new Codec(driver.format)
+    this.plugin = plugin
     this.clock = clock
     this.logger = logger
     this.metrics = metrics
-    this.pool = pool
     this.config = host.config
     this.timeouts = readTimeouts(host.config.consensusMetadata)
-    this.proposer = new Proposer({ host, clock, batching, pool, metrics, replica, failed: (error) => this.fail(error) })
-    this.monitor = new CensorshipMonitor(pool)
     this.fetcher = new BlockFetcher(host, clock, logger)
     this.link = new ClusterLink({
       host,
-      codec: this.codec,
       logger,
       metrics,
       replica,
       claimed: (node, height) => this.fetcher.claimed(node, height),
-      admit: (from, envelope, sequence) => intake.admit(from, envelope, sequence),
+      exchange: (from, message) => this.exchange.receive(from, message),
+    })
+    this.exchange = new EnvelopeExchange({
+      host,
+      clock,
+      timeouts,
+      signal: this.stopping.signal,
+      send: (message, to) => this.link.send(message, to),
+      announce: (ids, isRepeat) => this.link.announce(ids, isRepeat),
+      progress: (to) => this.link.progress(to),
+      dropped: (reason) => metrics.dropped(reason),
+      added: (entry) => this.proposer.arrived(entry),
+      ripened: () => this.proposer.resume(),
+    })
+    this.pool = this.exchange.pool
+    this.proposer = new Proposer({
+      host,
+      clock,
+      timeouts,
+      replica,
+      batching: plugin.batching,
+      pool: this.pool,
+      proposed: () => metrics.proposals.add(),
+      finished: (elapsedMs) => metrics.consensusSeconds.observe(elapsedMs / 1000),
+      failed: (error) => this.fail(error),
     })
   }
 
   async start(): Promise<void> {
     const { log, records } = await VoteLog.open({
       environment: this.host.environment,
-      codec: this.codec,
-      folder: await claimEpochFolder(this.driver.folder, this.host),
+      readFormer: this.plugin.readFormer,
+      folder: await claimEpochFolder(this.plugin.folder, this.host),
       segmentBytes: VOTE_SEGMENT_BYTES,
       durableTip: () => this.host.tip.number - this.host.load.blocks,
     })
@@ -114,7 +140,7 @@ export class QuorumOrdering implements OrderingService {
   }
 
   async stop(): Promise<void> {
-    this.replica?.resign()
+    if (this.replica !== undefined) this.link.send({ type: 'leave' })
     this.shutDown('the orderer stopped before the envelope was ordered')
     await this.fetcher.stop()
     await this.log?.close()
@@ -135,15 +161,14 @@ export class QuorumOrdering implements OrderingService {
     if (this.state === 'serving') this.link.receive(from, bytes, identity)
   }
 
-  adopted(tip: Tip, block: Block, durable: Promise<void>): void {
+  adopted(tip: Tip, block: Block, durable: Promise<void>, ids?: readonly string[]): void {
     if (this.state !== 'serving') return
     try {
-      this.pool.settle(block, durable)
+      this.exchange.stored(block, durable, ids)
       this.proposer.stored(block.number)
-      this.monitor.active(this.clock.monotonic())
       this.follow(tip)
       durable.then(
-        () => this.proposer.reconsider(),
+        () => this.proposer.resume(),
         // The host halts the channel.
         () => {},
       )
@@ -156,34 +181,38 @@ export class QuorumOrdering implements OrderingService {
   get notReadyReason(): string | undefined {
     if (this.ownId === undefined) return undefined
     if (this.replica === undefined) return this.inactiveReason
-    const { reachable, committee } = this.replica.state
-    return reachable < committee.quorum
-      ? `only ${reachable} consenters are reachable, and a block needs ${committee.quorum}`
-      : undefined
+    const [{ reachable }, { quorum }] = [this.replica.core, this.config]
+    return reachable < quorum ? `only ${reachable} consenters are reachable, and a block needs ${quorum}` : undefined
+  }
+
+  get waitLimit(): number {
+    return this.timeouts.censorshipTimeout
   }
 
   status(): Readonly<Record<string, unknown>> {
     const host = this.host
-    const state = this.replica?.state
+    const core = this.replica?.core
+    const state = core?.latest
+    const protocol = state?.status()
     const leader = host.config.consenters.find(({ id }) => id === state?.leader)
     return {
       node: this.ownId ?? 0,
       role: state === undefined ? 'none' : state.leader === this.ownId ? 'leader' : 'follower',
       leader: leader?.id ?? 0,
       leaderNode: (leader && host.nodeOf(leader)) ?? null,
-      height: state?.height ?? host.tip.number + 1,
+      height: state?.number ?? host.tip.number + 1,
       round: state?.round ?? 0,
       quorum: host.config.quorum,
       hasLostState: this.state === 'serving' && this.ownId !== undefined && state === undefined,
-      ...this.driver.status,
-      ...(state?.status && { protocol: state.status }),
+      steps: this.plugin.steps,
+      ...(protocol && { protocol }),
       pending: this.pool.size,
       buffered: this.link.buffered,
       members: host.config.consenters.map(({ id, host }) => ({
         id,
         host,
         votes: true,
-        ...(state && { alive: state.isReachable(id) }),
+        ...(core && { alive: core.isReachable(id) }),
       })),
     }
   }
@@ -199,7 +228,7 @@ export class QuorumOrdering implements OrderingService {
   }
 
   /** Voting twice at one height would make this consenter one of the f faulty ones. */
-  private async recover(recovery: Recovery, log: VoteLog<AtHeight>): Promise<void> {
+  private async recover(recovery: Recovery, log: VoteLog): Promise<void> {
     const next = this.host.tip.number + 1
     // A consenter that has all its votes keeps them.
     if (recovery.isRestored || log.firstHeight > next) {
@@ -217,6 +246,7 @@ export class QuorumOrdering implements OrderingService {
     const { config } = this.host
     this.records = this.records.filter(({ height }) => height > tip.number)
     if (config.sequence === this.config.sequence && this.replica !== undefined) {
+      this.watchIncumbent(this.replica)
       this.replica.advance(tip)
       return
     }
@@ -235,11 +265,19 @@ export class QuorumOrdering implements OrderingService {
     }
     if (!wasVoting) this.logger.info({ consenter: self, block: tip.number }, 'started as a consenter')
     this.pool.recheckAll()
-    const { host, driver, records } = this
+    const { host, plugin, records, logger } = this
     const { roundTimeout, heartbeat: tickMs } = this.timeouts
     const timeoutTicks = Math.ceil(roundTimeout / tickMs)
     const events = this.events(config.sequence)
-    this.replica = new Replica({ host, driver, log: this.log!, self, timeoutTicks, tickMs, records, events })
+    const setup = {
+      ...plugin,
+      environment: { logger, random: host.environment.random },
+      halt: (error: Error) => host.halt(error),
+    }
+    const fetch: ReplicaDeps['fetch'] = (candidate) => this.exchange.fetcher.fetch(candidate)
+    this.replica = new Replica({ host, setup, log: this.log!, self, timeoutTicks, tickMs, records, fetch, events })
+    // A censor must not get a fresh start from a config block of its own.
+    this.watchIncumbent(this.replica)
     this.replica.start()
   }
 
@@ -248,12 +286,13 @@ export class QuorumOrdering implements OrderingService {
       send: ({ message, to }) => {
         if (this.state === 'serving') this.link.send(message, to, sequence)
       },
+      shared: (height, batch) => this.exchange.server.share(height, batch),
       decided: (keys) => this.pool.markDecided(keys),
-      stored: ({ block, durable }) => this.adopted(this.host.tip, block!, durable),
+      stored: ({ block, durable }, ids) => this.adopted(this.host.tip, block!, durable, ids),
       changed: () => this.changed(),
-      rejected: ({ height, round, value }, err) => {
+      rejected: ({ height, round, from }, err) => {
         this.metrics.rejectedProposals.add()
-        this.logger.warn({ err, height, round, consenter: value.proposer }, 'rejected the batch that the leader proposed')
+        this.logger.warn({ err, height, round, consenter: from }, 'rejected the batch that the leader proposed')
       },
       equivocated: (equivocation) => this.equivocated(equivocation, sequence),
       failed: (error) => this.fail(error),
@@ -261,8 +300,8 @@ export class QuorumOrdering implements OrderingService {
   }
 
   private changed(): void {
-    const { self, state } = this.replica!
-    const { leader, height, round } = state
+    const { self, core } = this.replica!
+    const { leader, number: height, round } = core.latest
     if (leader !== this.leader) {
       if (this.leader !== undefined) this.metrics.leaderChanges.add()
       this.leader = leader
@@ -274,7 +313,7 @@ export class QuorumOrdering implements OrderingService {
     this.proposer.reconsider()
   }
 
-  private equivocated({ consenter, evidence }: Equivocation<AtHeight>, sequence: number): void {
+  private equivocated({ consenter, evidence }: Equivocation, sequence: number): void {
     const { genesisHash, config } = this.host
     this.metrics.equivocated(consenter)
     this.logger.error(
@@ -283,11 +322,10 @@ export class QuorumOrdering implements OrderingService {
         mspId: config.consenters.find(({ id }) => id === consenter)?.mspId,
         genesisHash: asBuffer(genesisHash).toString('hex'),
         sequence,
-        evidence: evidence.map(({ from, message }) => ({
-          from,
-          type: message.type,
+        evidence: evidence.map((message) => ({
+          type: message.type === 'vote' ? message.step : message.type,
           height: message.height,
-          message: asBuffer(this.codec.encodeMessage({ genesisHash, sequence }, message)).toString('base64'),
+          message: asBuffer(encodeMessage({ genesisHash, sequence }, message)).toString('base64'),
         })),
       },
       'a consenter equivocated: it voted for two different blocks',
@@ -299,8 +337,15 @@ export class QuorumOrdering implements OrderingService {
     try {
       const replica = this.replica
       this.link.sendHeartbeat(replica === undefined || this.notReadyReason !== undefined)
-      this.fetcher.check(replica !== undefined)
-      if (replica !== undefined) this.watchLeader(replica)
+      const { exchange } = this
+      this.fetcher.check(replica !== undefined, exchange.isReceiving ? MAX_EXTENSION_TIMEOUTS * this.timeouts.roundTimeout : 0)
+      exchange.tick()
+      if (replica !== undefined) {
+        this.watchIncumbent(replica)
+        this.metrics.reachable.set(replica.core.reachable)
+        replica.tick({ hasWork: this.pool.hasWork, isTransferring: exchange.isTransferring })
+        this.proposer.resume(true)
+      }
       this.metrics.poolSize.set(this.pool.size)
     } catch (error) {
       this.fail(error)
@@ -308,15 +353,10 @@ export class QuorumOrdering implements OrderingService {
     if (this.state === 'serving') this.timer = this.clock.setTimer(this.timeouts.heartbeat, () => this.tick(), this.pool.size > 0)
   }
 
-  private watchLeader(replica: Replica): void {
-    const now = this.clock.monotonic()
-    const { state } = replica
-    if (state.isActive) this.monitor.active(now)
-    const { toLeader, toAll, isCensored } = this.monitor.check(now, replica.incumbent, this.timeouts)
-    if (state.leader !== replica.self) this.link.forward(toLeader, state.leader)
-    this.link.forward(toAll)
-    this.metrics.reachable.set(state.reachable)
-    replica.tick(this.pool.queue.size > 0, isCensored)
+  /** Opposes the consenter that proposed the tip, if it keeps leaving out envelopes. */
+  private watchIncumbent(replica: Replica): void {
+    const incumbent = proposerOf(this.host.tip.consenterMetadata) ?? this.config.consenters[0]!.id
+    replica.core.suspect(this.exchange.monitor.isCensor(incumbent) ? incumbent : undefined)
   }
 
   private fail(cause: unknown): void {

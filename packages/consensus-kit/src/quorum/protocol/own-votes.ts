@@ -1,33 +1,29 @@
-import { type AgreementHost, UNSIGNED } from '../agreement/types.ts'
+import type { HeightContext } from '../agreement/types.ts'
+import { DECISION, PROPOSAL, slotOf } from '../format/fields.ts'
+import { UNSIGNED, type VoteMessage } from '../format/messages.ts'
+import type { OwnVote } from '../format/records.ts'
 import type { BatchKeeper } from './batch-keeper.ts'
-import {
-  DECISION,
-  type OwnVote,
-  PROPOSAL,
-  slotOf,
-  type VoteMessage,
-  type VotingMessage,
-  type VotingRecord,
-} from './vote-format.ts'
 
 interface Entry {
   readonly vote: OwnVote
+  /** Whether it was cast before a restart. */
+  readonly isRestored: boolean
   /** The vote once it is signed and durable. */
   signed?: VoteMessage
 }
 
 /** This consenter's votes at one height. It casts one for each step of a round, whatever the protocol asks for and however often it restarts. */
 export class OwnVotes {
-  private readonly host: AgreementHost<VotingMessage, VotingRecord>
+  private readonly context: HeightContext
   private readonly batches: BatchKeeper
   private readonly entries = new Map<string, Entry>()
   private highestRound = 0
 
   /** Casts the logged votes again. They may not have been sent, and the host counts a vote only when it has been signed. */
-  constructor(host: AgreementHost<VotingMessage, VotingRecord>, batches: BatchKeeper) {
-    this.host = host
+  constructor(context: HeightContext, batches: BatchKeeper) {
+    this.context = context
     this.batches = batches
-    for (const record of host.records) if (record.type === 'own-vote') this.sign(record)
+    for (const record of context.records) if (record.type === 'own-vote') this.sign(record, true)
   }
 
   has(step: string, round: number): boolean {
@@ -39,10 +35,10 @@ export class OwnVotes {
     const { step, round, value, lockRound } = draft
     const earlier = this.entries.get(slotOf(step, round))?.vote
     if (earlier !== undefined) return earlier.value === value && earlier.lockRound === lockRound
-    const vote: OwnVote = { type: 'own-vote', height: this.host.height, ...draft }
-    if (value !== undefined) this.batches.keep(value)
-    this.host.output.records.push(vote)
-    this.sign(vote)
+    const vote: OwnVote = { type: 'own-vote', height: this.context.height, ...draft }
+    if (value !== undefined) this.batches.log(value)
+    this.context.output.records.push(vote)
+    this.sign(vote, false)
     return true
   }
 
@@ -55,20 +51,24 @@ export class OwnVotes {
     return this.entries.get(slotOf(PROPOSAL, round))?.signed
   }
 
-  /** Repeats the decision and the votes of the last two rounds, since the network may lose them and their receivers may restart. */
+  /**
+   * Repeats the decision and the votes of the last two rounds, since the network may lose them and their receivers may restart. A restored
+   * vote for a value may be one from a former log, whose new signature nobody has yet.
+   */
   resend(currentRound: number): void {
     const first = Math.min(currentRound, this.highestRound) - 1
-    for (const { vote, signed } of this.entries.values()) {
-      const isDue = vote.step === DECISION || (vote.round >= first && vote.step !== PROPOSAL)
-      if (signed !== undefined && isDue) this.host.output.messages.push({ message: signed, to: vote.to })
+    for (const { vote, isRestored, signed } of this.entries.values()) {
+      const isRecent = vote.round >= first || (isRestored && vote.value !== undefined)
+      const isDue = vote.step === DECISION || (isRecent && vote.step !== PROPOSAL)
+      if (signed !== undefined && isDue) this.context.output.messages.push({ message: signed, to: vote.to })
     }
   }
 
-  private sign(vote: OwnVote): void {
+  private sign(vote: OwnVote, isRestored: boolean): void {
     const { to, ...fields } = vote
-    const batch = vote.step === PROPOSAL ? this.batches.get(vote.value!) : undefined
-    this.entries.set(slotOf(vote.step, vote.round), { vote })
+    const ids = vote.step === PROPOSAL ? this.batches.share(vote.value!) : []
+    this.entries.set(slotOf(vote.step, vote.round), { vote, isRestored })
     this.highestRound = Math.max(this.highestRound, vote.round)
-    this.host.output.votes.push({ message: { ...fields, type: 'vote', signature: UNSIGNED, batch }, to })
+    this.context.output.votes.push({ message: { ...fields, type: 'vote', signature: UNSIGNED, ids }, to })
   }
 }

@@ -116,7 +116,8 @@ export interface QuorumHost<Step extends string = string, State = unknown> {
   decide(certificate: Certificate<Step>): void
   /**
    * Runs `task` after `delay` milliseconds. It replaces a timer of the same name, and a delay of Infinity cancels that. Time counts only
-   * while envelopes wait at this consenter, so an idle channel stays in its round. The resolution is the channel's heartbeat.
+   * while envelopes wait that a quorum has, so an idle channel stays in its round. While the envelopes of a proposal are arriving, time
+   * stands still for up to four round timeouts per round. The resolution is the channel's heartbeat.
    */
   setTimer(name: string, delay: number, task: () => void): void
 
@@ -146,10 +147,15 @@ export interface QuorumProtocol<Step extends string = string> {
    */
   receive(vote: VoteWithProof<Step>): void
   /**
-   * Called at most once per round, if envelopes are waiting and its leader is not worth waiting for: it has been silent for a round timeout,
-   * has proposed an invalid batch or two batches, or keeps leaving out an envelope. Without this method, the round ends by its timers.
+   * Called at most once per round, if envelopes are waiting and its leader is not worth waiting for: it has stopped or been silent for a round
+   * timeout, has proposed an invalid batch or two batches, or keeps leaving out an envelope. Without this method, the round ends by its timers.
    */
   leaderFailed?(): void
+  /**
+   * Whether `leaderFailed` is also called while no envelope waits, so that the next transaction finds a leader. Set it only if a consenter
+   * that suspects the leader alone stays in its round, because no timer would bring the others after it. Default: false.
+   */
+  readonly replacesIdleLeader?: boolean
   /** Returns JSON data for operators, which the host adds to its status as `protocol`. */
   status?(): Readonly<Record<string, unknown>>
 }

@@ -1,24 +1,25 @@
-import { ByteReader, ByteWriter, type Environment, type Logger, messageOf, type Random } from '@heddle/api/utilities'
+import { ByteReader, ByteWriter, type Logger, messageOf, type Random } from '@heddle/api/utilities'
 import { readPlainData, writePlainData } from '../../plain-data.ts'
 import { violation } from '../../violation.ts'
-import type { AgreementHost } from '../agreement/types.ts'
+import type { Seals } from '../agreement/seals.ts'
+import type { HeightContext } from '../agreement/types.ts'
+import { DECISION, PROPOSAL } from '../format/fields.ts'
+import type { OwnVote } from '../format/records.ts'
 import type { OwnVotes } from './own-votes.ts'
 import type { Certificate, Proposal, ProposalDraft, QuorumHost, Vote, VoteDraft } from './ports.ts'
 import type { Provenance } from './provenance.ts'
-import { DECISION, fromValue, type OwnVote, PROPOSAL, toValue, type VotingMessage, type VotingRecord } from './vote-format.ts'
 import { isRound, type VoteRules } from './vote-rules.ts'
 import type { VoteStore } from './vote-store.ts'
 
 export interface ProtocolHostDeps {
-  readonly agreement: AgreementHost<VotingMessage, VotingRecord>
-  readonly environment: Pick<Environment, 'logger' | 'random'>
-  readonly halt: (violation: Error) => void
+  readonly context: HeightContext
+  readonly seals: Seals
   readonly provenance: Provenance
   readonly rules: VoteRules
   readonly store: VoteStore
   readonly own: OwnVotes
   readonly leaderOf: (round: number) => number
-  readonly proposal: (round: number) => Proposal | undefined
+  readonly proposals: ReadonlyMap<number, Proposal>
 }
 
 /** A proposal that waits for its batch: a new one if it has no value. */
@@ -43,19 +44,20 @@ export class ProtocolHost implements QuorumHost {
   private readonly timers = new Map<string, { remainingMs: number; readonly task: () => void }>()
   private currentRound = 0
   private saved: Uint8Array | undefined
+  private decision: PendingProposal | undefined
 
   constructor(deps: ProtocolHostDeps) {
-    const { height, self, committee, parent, timeoutTicks, tickMs, records } = deps.agreement
+    const { height, self, committee, previousProposer, setup, timeoutTicks, tickMs, records } = deps.context
     this.deps = deps
     this.height = height
     this.self = self
     this.consenters = Object.freeze([...committee.ids])
     this.faults = committee.faults
     this.quorum = committee.quorum
-    this.previousProposer = committee.ids.find((id) => id === parent.proposer)
+    this.previousProposer = committee.ids.find((id) => id === previousProposer)
     this.roundTimeout = timeoutTicks * tickMs
-    this.logger = deps.environment.logger
-    this.random = deps.environment.random
+    this.logger = setup.environment.logger
+    this.random = setup.environment.random
     for (const record of records) {
       if (record.type === 'round') this.currentRound = record.round
       else if (record.type === 'state') this.saved = record.state
@@ -79,7 +81,7 @@ export class ProtocolHost implements QuorumHost {
       if (round < this.round) this.refuse('rounds-increase', `the protocol enters round ${round} after round ${this.round}`)
       this.timers.clear()
       this.pending = undefined
-      if (round > this.round) this.deps.agreement.output.records.push({ type: 'round', height: this.height, round })
+      if (round > this.round) this.deps.context.output.records.push({ type: 'round', height: this.height, round })
       this.currentRound = round
     })
   }
@@ -90,7 +92,7 @@ export class ProtocolHost implements QuorumHost {
       if (this.saved !== undefined && Buffer.compare(bytes, this.saved) === 0) return
       this.checkProvenance('state', state)
       this.saved = bytes
-      this.deps.agreement.output.records.push({ type: 'state', height: this.height, state: bytes })
+      this.deps.context.output.records.push({ type: 'state', height: this.height, state: bytes })
     })
   }
 
@@ -125,33 +127,39 @@ export class ProtocolHost implements QuorumHost {
 
   decide(claimed: Certificate | undefined): void {
     this.act('decide', () => {
-      const { agreement, own, rules } = this.deps
+      const { seals, rules } = this.deps
       if (claimed?.value === undefined) this.refuse('quorum-decides', 'the protocol decides without a certificate for a value')
       const { step, round, value } = claimed
       // Only the host's own count matters, whatever votes the argument lists.
       const certificate = rules.isDeclared(step) ? this.certificate(step, round) : undefined
       if (certificate?.value !== value)
         this.refuse('quorum-decides', `the protocol decides ${value} without a quorum for it in ${step} of round ${round}`)
-      const { decision } = agreement
-      if (decision !== undefined && toValue(decision.value) !== value)
-        this.refuse('quorum-decides', `consenter ${this.self} forks: it decides ${value} after ${toValue(decision.value)}`)
-      if (decision !== undefined) return
-      // The seal waits for this record. So a consenter that has sealed can show the others why, also after a restart.
-      own.cast({ step: DECISION, round, value, lockRound: undefined, proof: certificate.votes, to: undefined })
-      agreement.decide(fromValue(value), round)
+      if (seals.decided !== undefined && seals.decided !== value)
+        this.refuse('quorum-decides', `consenter ${this.self} forks: it decides ${value} after ${seals.decided}`)
+      if (seals.decided !== undefined) return
+      this.decision = { step: DECISION, round, value, lockRound: undefined, proof: certificate.votes, to: undefined }
+      seals.decide(value)
     })
+  }
+
+  /**
+   * Logs and sends the certificate of the protocol's decision, if it has made one. Most heights are sealed before anybody needs it, so this
+   * waits until the height drags on, or until the protocol saves a state in which it may count on having decided.
+   */
+  passOnDecision(): void {
+    if (this.decision !== undefined) this.deps.own.cast(this.decision)
   }
 
   setTimer(name: string, delay: number, task: () => void): void {
     this.act('setTimer', () => {
       if (!(delay >= 0)) this.refuse('well-formed', `the timer ${name} has the delay ${delay}`)
       // The next tick may come at once, so it does not count.
-      this.timers.set(name, { remainingMs: delay + this.deps.agreement.tickMs, task })
+      this.timers.set(name, { remainingMs: delay + this.deps.context.tickMs, task })
     })
   }
 
   proposal(round: number): Proposal | undefined {
-    return this.deps.proposal(round)
+    return this.deps.proposals.get(round)
   }
 
   votes(step: string, round: number): readonly Vote[] {
@@ -168,19 +176,19 @@ export class ProtocolHost implements QuorumHost {
 
   /** Returns, for each running timer, the number of ticks that can pass before the one in which it expires. */
   timerTicks(): number[] {
-    const ticks = [...this.timers.values()].map(({ remainingMs }) => Math.ceil(remainingMs / this.deps.agreement.tickMs) - 1)
+    const ticks = [...this.timers.values()].map(({ remainingMs }) => Math.ceil(remainingMs / this.deps.context.tickMs) - 1)
     return ticks.filter(Number.isFinite).map((each) => Math.max(0, each))
   }
 
   /** Advances the timers by ticks in which none expires. */
   skip(ticks: number): void {
-    for (const timer of this.timers.values()) timer.remainingMs -= ticks * this.deps.agreement.tickMs
+    for (const timer of this.timers.values()) timer.remainingMs -= ticks * this.deps.context.tickMs
   }
 
   /** Advances the timers by one tick, and yields the task of each that expires and that no earlier task has replaced. */
   *dueTimers(): Generator<() => void> {
     for (const [name, timer] of [...this.timers]) {
-      timer.remainingMs -= this.deps.agreement.tickMs
+      timer.remainingMs -= this.deps.context.tickMs
       if (timer.remainingMs > 0 || this.timers.get(name) !== timer) continue
       this.timers.delete(name)
       yield timer.task
@@ -196,6 +204,7 @@ export class ProtocolHost implements QuorumHost {
   /** Runs a method or a timer of the protocol, during which alone it may act. */
   allow(task: () => unknown): void {
     if (this.violation !== undefined) throw this.violation
+    const { saved } = this
     this.mayAct = true
     try {
       const result = task()
@@ -207,6 +216,7 @@ export class ProtocolHost implements QuorumHost {
       this.mayAct = false
     }
     if (this.violation !== undefined) throw this.violation
+    if (this.saved !== saved) this.passOnDecision()
   }
 
   /** Carries out a call of the protocol. Whatever makes it fail is a violation, which the protocol cannot catch and ignore. */
@@ -217,7 +227,7 @@ export class ProtocolHost implements QuorumHost {
         'synchronous',
         `the protocol of height ${this.height} calls ${method} while the host is not calling it`,
       )
-      this.deps.halt(this.violation)
+      this.deps.context.setup.halt(this.violation)
       return
     }
     try {

@@ -1,5 +1,5 @@
+import { isValue } from '../format/values.ts'
 import type { Value, Vote } from './ports.ts'
-import { isValue } from './vote-format.ts'
 
 const keyOf = ({ signer, step, round, value, lockRound }: Vote): string => `${signer} ${step} ${round} ${value} ${lockRound}`
 

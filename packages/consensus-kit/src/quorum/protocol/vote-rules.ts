@@ -1,7 +1,8 @@
 import type { Committee } from '../agreement/committee.ts'
+import { DECISION, PROPOSAL, type Statement } from '../format/fields.ts'
+import { fromValue, isValue } from '../format/values.ts'
 import { QUOTES_PER_CONSENTER } from '../limits.ts'
 import type { Vote } from './ports.ts'
-import { DECISION, fromValue, isValue, PROPOSAL, type Statement } from './vote-format.ts'
 
 /** The rules that every vote obeys, whatever the protocol. The host applies them to what arrives and to what its own protocol casts. */
 export class VoteRules {

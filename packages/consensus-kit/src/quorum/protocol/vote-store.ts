@@ -1,11 +1,10 @@
 import type { Committee } from '../agreement/committee.ts'
-import type { Envelopes } from '../agreement/types.ts'
-import type { Certificate, Value, Vote, VoteWithProof } from './ports.ts'
-import { slotOf } from './vote-format.ts'
+import { slotOf } from '../format/fields.ts'
+import type { Certificate, Vote, VoteWithProof } from './ports.ts'
 
-/** A vote that came from its signer. A proposal has a batch. */
+/** A vote that came from its signer. A proposal has the ids of its envelopes. */
 export interface HeldVote extends VoteWithProof {
-  readonly batch: Envelopes | undefined
+  readonly ids: readonly string[]
 }
 
 /**
@@ -50,9 +49,8 @@ export class VoteStore {
     return held ?? this.waiting.get(signer)?.find((vote) => vote.step === step && vote.round === round)
   }
 
-  /** Returns the batch of a counted proposal of a value. */
-  batchOf(value: Value): Envelopes | undefined {
-    return this.held.values().find((vote) => vote.value === value && vote.batch !== undefined)?.batch
+  hasVoteForValue(round: number): boolean {
+    return this.held.values().some((vote) => vote.round === round && vote.value !== undefined)
   }
 
   /**
@@ -84,7 +82,7 @@ export class VoteStore {
       const [vote] = votes.splice(at, 1) as [HeldVote]
       if (votes.length === 0) this.waiting.delete(signer)
       this.held.set(`${signer} ${slotOf(vote.step, vote.round)}`, vote)
-      const { proof, batch: _, ...own } = vote
+      const { proof, ids: _, ...own } = vote
       const quoted = proof.filter((each) => this.insert(each))
       this.insert(own)
       return { vote, quoted }
@@ -112,7 +110,7 @@ export class VoteStore {
     return [...(this.reached.get(step)?.values() ?? [])].sort((a, b) => b - a)[count - 1] ?? -1
   }
 
-  /** Drops a counted proposal with its batch. The votes that it quotes stay counted. */
+  /** Drops a counted proposal with its ids. The votes that it quotes stay counted. */
   discard({ signer, step, round }: HeldVote): void {
     this.held.delete(`${signer} ${slotOf(step, round)}`)
   }

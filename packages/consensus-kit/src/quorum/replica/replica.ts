@@ -1,102 +1,62 @@
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
+import type { EnvelopeView } from '@heddle/api/ledger'
 import { type ChannelHost, type Decided, OrderError, type Tip } from '@heddle/api/ordering-service'
-import { isSeal, type SealedBlock } from '../agreement/height.ts'
-import { OpenHeights } from '../agreement/open-heights.ts'
-import type {
-  Agreement,
-  AgreementHost,
-  AtHeight,
-  Candidate,
-  DropReason,
-  Envelopes,
-  Equivocation,
-  Outgoing,
-} from '../agreement/types.ts'
-import { consenterMetadata, proposerOf } from './block-metadata.ts'
-import { MessageSigner, type Parent, type ViewedBatch } from './message-signer.ts'
+import { asBuffer } from '@heddle/api/utilities'
+import { Committee } from '../agreement/committee.ts'
+import { OpenHeights, type OpenHeightsOptions } from '../agreement/open-heights.ts'
+import type { Candidate, DropReason, Equivocation, Outgoing, TickState } from '../agreement/types.ts'
+import { consenterMetadata, proposerOf } from '../format/block-metadata.ts'
+import type { HeightMessage } from '../format/messages.ts'
+import { fromValue, type NamedBatch } from '../format/values.ts'
+import { MessageSigner, type Parent } from './message-signer.ts'
 import type { VoteLog } from './vote-log.ts'
-import type { MessageFormat } from './wire.ts'
-
-/** How a protocol with formats of its own plugs into the host. */
-export interface QuorumDriver<Message = AtHeight, VoteRecord = AtHeight> {
-  /** Creates the agreement for a height. */
-  open(host: AgreementHost<Message, VoteRecord>): Agreement<Message>
-  readonly format: MessageFormat<Message, VoteRecord>
-  /** The folder on an orderer's disk for the vote logs of all its channels. The plugin must list it in `nodeFolders`. */
-  readonly folder: string
-  /** The `subsystem` of the host's log lines. */
-  readonly subsystem: string
-  /** JSON data that the host adds to its status. */
-  readonly status?: Readonly<Record<string, unknown>>
-}
 
 /** What a replica reports. The calls are synchronous, and may call the replica again. */
 export interface ReplicaEvents {
-  send(outgoing: Outgoing<AtHeight>): void
+  send(outgoing: Outgoing): void
+  /** Other consenters may now ask for the envelopes of this batch. */
+  shared(height: number, batch: NamedBatch): void
   /** The envelopes with these replay keys are decided, and their block is being sealed. */
   decided(keys: ReadonlySet<string>): void
   /** A block was added to the chain. The listener must call `advance` or `stop`. */
-  stored(decided: Decided): void
+  stored(decided: Decided, ids: readonly string[]): void
   /** The height, the round or the right to propose may have changed. */
   changed(): void
   rejected(candidate: Candidate, error: OrderError): void
-  equivocated(equivocation: Equivocation<AtHeight>): void
+  equivocated(equivocation: Equivocation): void
   failed(error: unknown): void
 }
 
-export interface ReplicaDeps {
+export interface ReplicaDeps extends Omit<OpenHeightsOptions, 'committee' | 'tip'> {
   readonly host: ChannelHost
-  readonly driver: QuorumDriver
-  readonly log: VoteLog<AtHeight>
-  readonly self: number
-  readonly timeoutTicks: number
-  readonly tickMs: number
-  readonly records: readonly AtHeight[]
+  readonly log: VoteLog
+  /** Resolves with the envelopes of a candidate. It never does if the chain reaches the candidate's height first. */
+  readonly fetch: (candidate: Candidate) => Promise<readonly EnvelopeView[]>
   readonly events: ReplicaEvents
 }
 
 /** Runs the open heights under one channel configuration, and meets the obligations of their output. */
 export class Replica {
   readonly self: number
+  readonly core: OpenHeights
   private readonly deps: ReplicaDeps
-  private readonly core: OpenHeights<AtHeight, AtHeight>
-  private readonly signer: MessageSigner<AtHeight>
+  private readonly signer: MessageSigner
   private tip: Tip
   /** The decided block after the tip, if the next height is open already. */
-  private unsealed: { readonly batch: Envelopes; readonly block: Parent; readonly keys: ReadonlySet<string> } | undefined
+  private unsealed: { readonly block: Parent; readonly keys: ReadonlySet<string> } | undefined
   /** Resolves when all votes so far are sent. Votes leave in the order in which they were cast. */
   private lastVote: Promise<unknown> = Promise.resolve()
   private isFlushing = false
   private isStopped = false
 
   constructor(deps: ReplicaDeps) {
-    const { host, driver, self, timeoutTicks, tickMs, records } = deps
+    const { host, self, setup, timeoutTicks, tickMs, records } = deps
     this.self = self
     this.deps = deps
-    this.signer = new MessageSigner(host, driver.format)
+    this.signer = new MessageSigner(host)
     this.tip = host.tip
-    const consenters = host.config.consenters.map(({ id }) => id)
-    this.core = new OpenHeights({
-      self,
-      consenters,
-      timeoutTicks,
-      tickMs,
-      records,
-      tip: chainEnd(host.tip),
-      open: (each) => driver.open(each),
-    })
-  }
-
-  get state(): Pick<
-    OpenHeights<AtHeight, AtHeight>,
-    'height' | 'round' | 'leader' | 'canPropose' | 'isActive' | 'reachable' | 'isReachable' | 'committee' | 'status'
-  > {
-    return this.core
-  }
-
-  /** The consenter that proposed the tip, and is blamed if an envelope is left out. */
-  get incumbent(): number {
-    return this.core.committee.after(chainEnd(this.tip).proposer, 0)
+    const committee = new Committee(host.config.consenters.map(({ id }) => id))
+    this.core = new OpenHeights({ self, committee, setup, timeoutTicks, tickMs, records, tip: chainEnd(host.tip) })
   }
 
   /** Repeats the votes that were restored from the log. */
@@ -109,7 +69,7 @@ export class Replica {
     this.isStopped = true
   }
 
-  screen(from: number, message: AtHeight): DropReason | undefined {
+  screen(from: number, message: HeightMessage): DropReason | undefined {
     try {
       return this.core.screen(from, message)
     } catch (error) {
@@ -119,7 +79,7 @@ export class Replica {
   }
 
   /** Authenticates and handles a message that has just passed `screen`. Resolves with the reason if it was dropped. */
-  async receive(from: number, message: AtHeight): Promise<DropReason | 'forged' | undefined> {
+  async receive(from: number, message: HeightMessage): Promise<DropReason | 'forged' | undefined> {
     if (!(await this.signer.isAuthentic(this.parentOf(message.height), from, message))) return 'forged'
     if (this.isStopped) return 'late'
     try {
@@ -132,25 +92,23 @@ export class Replica {
     }
   }
 
-  propose(viewed: ViewedBatch): void {
-    const { batch, digest } = this.signer.prepareBatch(this.parentOf(this.core.height), viewed)
-    this.core.propose(digest, viewed.isConfig, batch)
+  /**
+   * Proposes a batch for the latest height, if it passes the check that the other consenters will apply and this one still leads then.
+   *
+   * @returns why it is invalid, if it is
+   */
+  async propose(batch: NamedBatch): Promise<OrderError | undefined> {
+    const { latest } = this.core
+    const digest = await this.check(latest.number, batch)
+    if (this.isStopped || this.core.latest !== latest || !latest.canPropose) return undefined
+    if (digest instanceof OrderError) return digest
+    this.core.propose(digest, batch)
     this.flush()
+    return undefined
   }
 
-  heard(from: number): void {
-    this.core.heard(from)
-  }
-
-  /** @param isCensored whether the incumbent has left out an envelope for too long */
-  tick(hasWork: boolean, isCensored: boolean): void {
-    this.core.suspect(isCensored ? this.incumbent : undefined)
-    this.core.tick(hasWork)
-    this.flush()
-  }
-
-  resign(): void {
-    this.core.resign()
+  tick(state: TickState): void {
+    this.core.tick(state)
     this.flush()
   }
 
@@ -170,86 +128,93 @@ export class Replica {
 
   private flush(): void {
     if (this.isFlushing || this.isStopped) return
+    const { host, events } = this.deps
     this.isFlushing = true
     try {
       while (!this.isStopped) {
         this.noteUnsealed()
         this.handleOutput()
-        const { sealed } = this.core
-        if (sealed === undefined) break
-        this.store(sealed)
+        const { number, block, seals } = this.core.first
+        const signatures = block && seals.quorum
+        if (block === undefined || signatures === undefined) break
+        const { batch, value } = block
+        const metadata = consenterMetadata(fromValue(value).proposer)
+        events.stored(host.decide({ number, batch, consenterMetadata: metadata, signatures }), batch.ids)
       }
     } catch (error) {
-      this.deps.events.failed(error)
+      events.failed(error)
     } finally {
       this.isFlushing = false
     }
-    if (!this.isStopped) this.deps.events.changed()
+    if (!this.isStopped) events.changed()
   }
 
   private noteUnsealed(): void {
-    const { unsealed } = this.core
-    if (unsealed === undefined || unsealed.batch === this.unsealed?.batch) return
-    const { header, headerHash } = this.signer.draft(this.tip, unsealed.value)
-    const keys = new Set(this.signer.viewed(unsealed.batch, false).envelopes.map(replayKey))
-    this.unsealed = { batch: unsealed.batch, block: { number: header.number, headerHash }, keys }
+    const { first, latest } = this.core
+    if (first === latest || this.unsealed !== undefined) return
+    const { value, batch } = first.block!
+    const { header, headerHash } = this.signer.draft(this.tip, value)
+    const keys = new Set(batch.envelopes.map(replayKey))
+    this.unsealed = { block: { number: header.number, headerHash }, keys }
     this.deps.events.decided(keys)
   }
 
   private handleOutput(): void {
     const { log, events } = this.deps
-    const { records, votes, messages, validations, equivocations } = this.core.takeOutput()
+    const { records, votes, messages, shared, validations, equivocations } = this.core.takeOutput()
     const durable = log.append(records)
     if (records.length > 0) durable.catch(events.failed)
+    for (const { height, batch } of shared) events.shared(height, batch)
     for (const vote of votes) {
       // Signing overlaps the sync. The signature does not leave this node before both are done.
       const signed = this.signer.sign(this.parentOf(vote.message.height), vote.message)
-      // A seal depends on no record, unless the protocol has recorded its decision.
-      const isFree = isSeal(vote.message) && records.length === 0
+      // A decided value stays decided, whatever this consenter forgets.
+      const isFree = vote.message.type === 'seal'
       const ready = isFree ? signed : Promise.all([signed, durable, this.lastVote]).then(([message]) => message)
       const sent = ready.then((message) => this.cast({ ...vote, message }))
       sent.catch(events.failed)
       if (!isFree) this.lastVote = sent
     }
     for (const outgoing of messages) events.send(outgoing)
-    for (const proposal of validations) this.validate(proposal).catch(events.failed)
+    for (const candidate of validations) this.validate(candidate).catch(events.failed)
     for (const equivocation of equivocations) events.equivocated(equivocation)
   }
 
-  private cast(vote: Outgoing<AtHeight>): void {
+  private cast(vote: Outgoing): void {
     this.deps.events.send(vote)
     if (this.isStopped) return
     this.core.step(this.self, vote.message)
     this.flush()
   }
 
-  private async validate(proposal: Candidate): Promise<void> {
-    const { host, events } = this.deps
-    // The host knows only the chain, which the parent may join at any time during the check.
-    const parentKeys = proposal.height > this.tip.number + 1 ? this.unsealed?.keys : undefined
-    let rejection: OrderError | undefined
-    try {
-      const submissions = await host.verify(this.signer.viewed(proposal.batch, proposal.value.isConfig))
-      if (parentKeys !== undefined && submissions.some(({ envelope }) => parentKeys.has(replayKey(envelope))))
-        rejection = new OrderError('ORDER_DUPLICATE_TRANSACTION', 'the batch repeats a transaction of the previous block')
-    } catch (cause) {
-      // Whatever a faulty leader's batch causes must not stop this node.
-      rejection = cause instanceof OrderError ? cause : new OrderError('ORDER_UNAVAILABLE', String(cause), {}, { cause })
-    }
-    if (this.isStopped || proposal.height <= this.tip.number) return
-    if (rejection !== undefined) events.rejected(proposal, rejection)
-    this.core.validated(proposal, rejection === undefined)
+  private async validate(candidate: Candidate): Promise<void> {
+    const { height, ids } = candidate
+    const { digest, isConfig } = fromValue(candidate.value)
+    const envelopes = await this.deps.fetch(candidate).catch((error: OrderError) => error)
+    const batch = { envelopes: envelopes instanceof OrderError ? [] : envelopes, ids, isConfig }
+    let found = envelopes instanceof OrderError ? envelopes : await this.check(height, batch)
+    if (this.isStopped || height <= this.tip.number) return
+    if (typeof found === 'string' && found !== digest)
+      found = new OrderError('ORDER_BAD_DECISION', 'the envelopes are not those of the proposed value')
+    if (found instanceof OrderError) this.deps.events.rejected(candidate, found)
+    this.core.validated(candidate, found === digest ? batch : undefined)
     this.flush()
   }
 
-  private store({ height, value, batch, seals }: SealedBlock): void {
-    const decided = this.deps.host.decide({
-      number: height,
-      batch: this.signer.viewed(batch, value.isConfig),
-      consenterMetadata: consenterMetadata(value.proposer),
-      signatures: seals,
-    })
-    this.deps.events.stored(decided)
+  /** Validates a batch for a height, and resolves with its data hash or with why it is invalid. Leaders and voters share this rule. */
+  private async check(height: number, batch: NamedBatch): Promise<string | OrderError> {
+    const { host } = this.deps
+    // The host knows only the chain, which the parent may join at any time during the check.
+    const parentKeys = height > this.tip.number + 1 ? this.unsealed?.keys : undefined
+    try {
+      await host.verify(batch)
+      if (parentKeys !== undefined && batch.envelopes.some((envelope) => parentKeys.has(replayKey(envelope))))
+        return new OrderError('ORDER_DUPLICATE_TRANSACTION', 'the batch repeats a transaction of the previous block')
+      return asBuffer(host.draft(this.parentOf(height), batch, new Uint8Array(0)).header.dataHash).toString('hex')
+    } catch (cause) {
+      // Whatever a faulty leader's batch causes must not stop this node.
+      return cause instanceof OrderError ? cause : new OrderError('ORDER_UNAVAILABLE', String(cause), {}, { cause })
+    }
   }
 }
 

@@ -15,8 +15,8 @@ import {
   type SegmentFormat,
   scanFrames,
 } from '@heddle/api/utilities'
-import type { AtHeight } from '../agreement/types.ts'
 import { BftError } from '../errors.ts'
+import { decodeRecords, encodeRecord, type FormerRecord, type VoteRecord } from '../format/records.ts'
 
 /*
  * A segment is a segment header, whose `base` exceeds every height in earlier segments, followed by frames:
@@ -34,8 +34,8 @@ const FORMAT: SegmentFormat = {
 }
 const SEGMENT_NAME = /^votes-(\d{10})$/
 
-export interface VoteLogOptions<VoteRecord> {
-  readonly codec: { encodeRecord(record: VoteRecord): Uint8Array; decodeRecord(bytes: Uint8Array): VoteRecord }
+export interface VoteLogOptions {
+  readonly readFormer?: ((record: Uint8Array) => FormerRecord) | undefined
   readonly environment: Pick<Environment, 'disk' | 'random'>
   readonly folder: string
   /** The size in bytes at which a new segment starts. */
@@ -50,8 +50,8 @@ interface Segment {
 }
 
 /** The votes of one consenter on one channel, kept until the blocks that they led to are durable. */
-export class VoteLog<VoteRecord extends AtHeight> {
-  private readonly options: VoteLogOptions<VoteRecord>
+export class VoteLog {
+  private readonly options: VoteLogOptions
   private readonly mutex = new Mutex()
   /** The segments, oldest first. `current` is the file of the last one. */
   private readonly segments: Segment[] = []
@@ -62,7 +62,7 @@ export class VoteLog<VoteRecord extends AtHeight> {
   private flushed: Promise<void> = Promise.resolve()
   private failure: { readonly error: unknown } | undefined
 
-  private constructor(options: VoteLogOptions<VoteRecord>) {
+  private constructor(options: VoteLogOptions) {
     this.options = options
   }
 
@@ -71,9 +71,7 @@ export class VoteLog<VoteRecord extends AtHeight> {
    *
    * @throws BftError BFT_VOTE_LOG_CORRUPT or BFT_VOTE_LOG_FORMAT, or DiskError
    */
-  static async open<VoteRecord extends AtHeight>(
-    options: VoteLogOptions<VoteRecord>,
-  ): Promise<{ log: VoteLog<VoteRecord>; records: VoteRecord[] }> {
+  static async open(options: VoteLogOptions): Promise<{ log: VoteLog; records: VoteRecord[] }> {
     const log = new VoteLog(options)
     const names = await options.environment.disk.list(options.folder)
     const indexes = names.flatMap((name) => SEGMENT_NAME.exec(name)?.[1] ?? []).map(Number)
@@ -130,7 +128,7 @@ export class VoteLog<VoteRecord extends AtHeight> {
       if (this.current === undefined || this.current.file.size >= this.options.segmentBytes) await this.rotate()
       const { file, salt } = this.current!
       for (const { height } of records) this.nextBase = Math.max(this.nextBase, height + 1)
-      await file.append(records.flatMap((record) => frame(this.options.codec.encodeRecord(record), file.size, salt)))
+      await file.append(records.flatMap((record) => frame(encodeRecord(record), file.size, salt)))
       await file.datasync()
     } catch (error) {
       this.failure = { error }
@@ -177,9 +175,10 @@ export class VoteLog<VoteRecord extends AtHeight> {
     const layout = frameLayout(segment.salt)
     let end = SEGMENT_HEADER_BYTES
     for await (const each of scanFrames(file, layout, end)) {
-      const record = this.options.codec.decodeRecord(each.body)
-      this.nextBase = Math.max(this.nextBase, record.height + 1)
-      if (record.height > this.options.durableTip()) records.push(record)
+      for (const record of decodeRecords(each.body, this.options.readFormer)) {
+        this.nextBase = Math.max(this.nextBase, record.height + 1)
+        if (record.height > this.options.durableTip()) records.push(record)
+      }
       end = each.end
     }
     // Earlier segments were synced completely, but may end with reserved space.

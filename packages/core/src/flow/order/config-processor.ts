@@ -5,7 +5,7 @@ import { isVerdict } from '@heddle/api/internal/model/errors'
 import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
 import { submissionOf } from '@heddle/api/internal/ordering/submission'
 import { EnvelopeView } from '@heddle/api/ledger'
-import { ConfigUpdate, ConfigUpdateEnvelope, MSPRoleType } from '@heddle/api/model'
+import { ConfigUpdate, ConfigUpdateEnvelope, HeaderType, MSPRoleType } from '@heddle/api/model'
 import type { ConfigSubmission, Consenter } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Clock, Random } from '@heddle/api/utilities'
@@ -121,7 +121,9 @@ export class ConfigProcessor {
     const { deps } = this
     for (;;) {
       const current = deps.config()
-      await deps.filters.pass(current, update, 'config-update')
+      // The consenters of a BFT channel must agree on what waits in their pools, whatever their clocks say.
+      const isAgreed = check === undefined && current.ordering.quorum > 0
+      await deps.filters.pass(current, update, 'config-update', isAgreed ? 'ignore-expiry' : 'check-expiry')
       const { next, configEnvelope: data } = await this.apply(current, update)
       if (check !== undefined) await check(current, next)
       const envelope = await this.wrap(data)
@@ -153,9 +155,11 @@ export class ConfigProcessor {
     }
   }
 
-  /** Reapplies the update inside a CONFIG envelope to the current configuration. */
-  async recompute(config: EnvelopeView): Promise<ConfigSubmission> {
-    return this.compute(new EnvelopeView(extractConfigUpdate(config)))
+  /** Reapplies an update, or the one inside a CONFIG envelope, to the current configuration. */
+  async recompute(envelope: EnvelopeView): Promise<ConfigSubmission> {
+    const isUpdate = envelope.type === HeaderType.CONFIG_UPDATE
+    if (isUpdate) this.deps.filters.classify(envelope)
+    return this.compute(isUpdate ? envelope : new EnvelopeView(extractConfigUpdate(envelope)))
   }
 
   /**

@@ -264,13 +264,14 @@ export class IngressFilters {
   }
 
   /**
-   * Checks the size and the agreed cost of a transaction or config update. `ChainSupport.refusalOf` checks the full cost.
+   * Checks the size and the cost of a transaction or config update. The consenters of a BFT channel all have the same prices. Other
+   * orderers may still run release 0.4, so there only `ChainSupport.refusalOf` checks the full cost.
    *
    * @throws OrderError ORDER_TOO_LARGE
    */
   assertAffordable(config: ChannelConfig, envelope: EnvelopeView): void {
     this.assertSize(config, envelope)
-    const refusal = costRefusal(agreedCost(envelope.cost), config)
+    const refusal = costRefusal(config.ordering.quorum > 0 ? envelope.cost : agreedCost(envelope.cost), config)
     if (refusal !== undefined) throw refusal
   }
 

@@ -50,8 +50,8 @@ export class OrderedEnvelopes {
     if (isConfig) {
       this.configs.unshift({ key: replayKey(block.envelope(0)), number })
       this.configs.splice(MAX_REMEMBERED_CONFIG_UPDATES)
-      return
     }
+    // The store indexes a config transaction by its ID too, and a verdict must not depend on whether the block is durable yet.
     const keys: string[] = []
     for (let i = 0; i < block.data.length; i++) {
       const envelope = block.envelope(i)

@@ -1,8 +1,7 @@
-import { agreedCost, BlockCost } from '@heddle/api/internal/model/transaction-cost'
-import { BATCH_CEILING } from '@heddle/api/internal/ordering/block-cutter'
+import { BATCH_CEILING, BatchCutter } from '@heddle/api/internal/ordering/block-cutter'
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
 import { submissionOf } from '@heddle/api/internal/ordering/submission'
-import { EnvelopeView, MAX_BLOCK_COST } from '@heddle/api/ledger'
+import { EnvelopeView } from '@heddle/api/ledger'
 import type { Batch, Submission } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
@@ -42,15 +41,14 @@ export async function verifyBatch(deps: VerifyBatchDeps, batch: Batch): Promise<
   return submissions
 }
 
-/** Applies the block cutter's rule: only a batch of one envelope may exceed the preferred size or the cost of a block. */
+/** Requires that the block cutter, with which a leader builds its batch, would not have cut this one before its end. */
 function assertFits({ ordering }: ChannelConfig, submissions: readonly Submission[]): void {
-  const limit = Math.min(ordering.batchSize.preferredMaxBytes, BATCH_CEILING.preferredMaxBytes)
-  const bytes = submissions.reduce((sum, { size }) => sum + size, 0)
-  if (bytes > limit) throw badBatch(`the batch has ${bytes} bytes; the limit is ${limit}`)
-  const cost = new BlockCost()
-  for (const each of submissions)
-    if (cost.add(agreedCost(each.cost)) > MAX_BLOCK_COST)
-      throw badBatch(`the batch costs more than the maximum of ${MAX_BLOCK_COST}`)
+  const cutter = new BatchCutter<Submission>(() => ordering.batchSize)
+  for (const each of submissions) {
+    const [cut = submissions] = cutter.ordered(each, each.size, each.cost)
+    if (cut.length < submissions.length)
+      throw badBatch(`only ${cut.length} of the batch's ${submissions.length} envelopes fit the size and the cost of a block`)
+  }
 }
 
 function badBatch(message: string): OrderError {

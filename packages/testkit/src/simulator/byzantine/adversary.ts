@@ -1,7 +1,7 @@
 import type { Signer } from '@heddle/api/identity'
 import type { Block } from '@heddle/api/ledger'
 import type { Route, Transport } from '@heddle/api/transport'
-import type { BlockCutter, ChannelHost, Consenter, OrderingService } from '@heddle/consensus-kit'
+import type { Batch, BlockCutter, ChannelHost, Consenter, OrderingService } from '@heddle/consensus-kit'
 import { overlay, override } from '../../overlay.ts'
 import type { World } from '../hooks.ts'
 import { CHANNEL, faultCounter } from '../names.ts'
@@ -12,6 +12,7 @@ import { isConsenter, Reconfiguration } from './reconfiguration.ts'
 import { SignatureChecker } from './signature-checker.ts'
 import { Split } from './split.ts'
 import { forgeries } from './votes/forgeries.ts'
+import { VoteChecker } from './votes/vote-checker.ts'
 import { stepsOf } from './votes/wire.ts'
 
 /** The transport service that carries the messages of `ChannelHost.send`. */
@@ -119,7 +120,9 @@ export class Adversary implements Interposer {
 
   consenter(node: SimNode, inner: Consenter): Consenter {
     const join = (host: ChannelHost): OrderingService => {
-      if (!node.faulty) return inner.join(host)
+      // A plain object, because a proxy would slow down every access of every honest node.
+      const verify = { value: (batch: Batch) => VoteChecker.of(this.world).verify(host, batch), configurable: true }
+      if (!node.faulty) return inner.join(Object.create(host, { verify }))
       const own = override(host, { cutter: <T>() => this.cutter(node, host.cutter<T>()) })
       const service = inner.join(overlay(own, () => this.active(node).flatMap((tampering) => tampering.host?.(host) ?? [])))
       this.record(node, { host, service })

@@ -3,7 +3,7 @@
 
 import type { Signer } from '@heddle/api/identity'
 import { EnvelopeView } from '@heddle/api/ledger'
-import { type Config, ConfigEnvelope, Envelope } from '@heddle/api/model'
+import { ChannelHeader, type Config, ConfigEnvelope, Envelope, HeaderType, Payload, SignatureHeader } from '@heddle/api/model'
 import type { ChannelHost, Submission } from '@heddle/consensus-kit'
 import { submissionOf as submissionFor } from '@heddle/consensus-kit'
 import { applyConfigUpdate, configEnvelope, setBatchSize, setConsensusType } from '@heddle/sdk/testing'
@@ -16,8 +16,8 @@ import {
   type Behavior,
   type Behaviors,
   type FaultyProcess,
-  includes,
   isProposal,
+  proposes,
   type Tampering,
 } from './behavior.ts'
 
@@ -74,7 +74,7 @@ function proposing(
       attack.every(attack.timeoutMs, (process) => {
         if (attack.isLeader) inject(process).catch(() => {})
       })
-      return accepting(attack, (proposal) => forged.some((bytes) => includes(proposal, bytes)))
+      return accepting(attack, (proposal) => forged.some((bytes) => proposes(proposal, bytes)))
     },
   }
 }
@@ -103,6 +103,26 @@ async function applied(
 
 function wrap({ rng }: Attack, { signer }: FaultyProcess, content: ConfigEnvelope): Promise<Uint8Array> {
   return configEnvelope(CHANNEL, ConfigEnvelope.encode(content), signer, { timestamp: 0, nonce: rng.bytes(24) })
+}
+
+/** Has a valid update ordered from the faulty node, behind the pauses that its ingress imposes on clients. */
+export async function reconfigure(
+  attack: Attack,
+  process: FaultyProcess,
+  id?: { txId: string; nonce: Uint8Array },
+): Promise<void> {
+  const { host, service, signer } = process
+  const { update } = await applied(attack, harmlessEdit(attack))
+  let submission = await host.recheckConfig({ envelope: new EnvelopeView(update) })
+  if (id !== undefined) {
+    const header = {
+      channelHeader: ChannelHeader.encode({ type: HeaderType.CONFIG, channelId: CHANNEL, txId: id.txId }),
+      signatureHeader: SignatureHeader.encode({ creator: signer.identity, nonce: id.nonce }),
+    }
+    const payload = Payload.encode({ header, data: submission.envelope.data })
+    submission = { ...submission, ...submissionOf(host, Envelope.encode({ payload, signature: await signer.sign(payload) })) }
+  }
+  await service.configure(submission)
 }
 
 export const badBatches: Behaviors = {
@@ -138,6 +158,21 @@ export const badBatches: Behaviors = {
     return wrap(attack, process, content)
   }),
 
+  // The config block makes a duplicate of an envelope that waits at an honest node, which must not go on to propose it.
+  'transaction ID of a config': {
+    leads: true,
+    start(attack) {
+      const { world, node, rng } = attack
+      attack.every(attack.timeoutMs, (process) => {
+        if (!attack.isLeader || world.healed) return
+        const twin = world.clients.sendAs(node.signer, 0, rng.pick(world.honest))
+        twin.sharesId = true
+        reconfigure(attack, process, twin).then(attack.count, () => {})
+      })
+      return {}
+    },
+  },
+
   'oversized batch': {
     leads: true,
     start(attack) {
@@ -153,7 +188,7 @@ export const badBatches: Behaviors = {
         for (const bytes of sent) service.submit({ ...submissionOf(host, bytes), size: 1 }).catch(() => {})
       })
       return accepting(attack, (proposal) => {
-        const included = sent.filter((bytes) => includes(proposal, bytes))
+        const included = sent.filter((bytes) => proposes(proposal, bytes))
         return included.length > 1 && included.length * 3_000 > world.checker.config.ordering.batchSize.preferredMaxBytes
       })
     },
@@ -163,7 +198,7 @@ export const badBatches: Behaviors = {
     leads: true,
     start: (attack) => ({
       ...accepting(attack, (proposal) =>
-        attack.world.clients.records.some(({ bytes, blocks }) => blocks.length === 0 && includes(proposal, bytes, 2)),
+        attack.world.clients.records.some(({ bytes, blocks }) => blocks.length === 0 && proposes(proposal, bytes, 2)),
       ),
       cut: (batch) => [...batch, ...batch.slice(0, 1)],
     }),

@@ -1,5 +1,6 @@
 import type { Signer } from '@heddle/api/identity'
 import type { ChannelHost, OrderingService } from '@heddle/consensus-kit'
+import { quorumWire } from '@heddle/consensus-kit/quorum'
 import type { World } from '../hooks.ts'
 import type { Rng } from '../rng.ts'
 import type { SimNode } from '../sim-node.ts'
@@ -81,4 +82,9 @@ export function isProposal({ world }: Attack, message: Uint8Array): boolean {
 export function includes(message: Uint8Array, bytes: Uint8Array, times = 1): boolean {
   const at = Buffer.from(message.buffer, message.byteOffset, message.length).indexOf(bytes)
   return at >= 0 && (times === 1 || includes(message.subarray(at + bytes.length), bytes, times - 1))
+}
+
+/** Returns whether a proposal has an envelope at least `times` times, as it is or by the id that `orderingFromQuorum` gives it. */
+export function proposes(message: Uint8Array, envelope: Uint8Array, times = 1): boolean {
+  return includes(message, envelope, times) || includes(message, Buffer.from(quorumWire.idOf(envelope), 'hex'), times)
 }

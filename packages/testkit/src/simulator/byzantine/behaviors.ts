@@ -7,8 +7,8 @@ import { headerBytes } from '../chain-checker.ts'
 import type { EnvelopeRecord } from '../envelope.ts'
 import type { Phase } from '../hooks.ts'
 import type { OrderingSubject } from '../subject.ts'
-import { badBatches } from './bad-batches.ts'
-import { type Attack, type Behavior, type Behaviors, includes, isProposal, othersOf } from './behavior.ts'
+import { badBatches, reconfigure } from './bad-batches.ts'
+import { type Attack, type Behavior, type Behaviors, type FaultyProcess, includes, isProposal, othersOf } from './behavior.ts'
 import { parseSignedBlock, type SignedBlock } from './block-signature.ts'
 import { falseAnswers } from './false-answers.ts'
 import { isConsenter, remove } from './reconfiguration.ts'
@@ -80,6 +80,32 @@ function serving(
   }
 }
 
+const victim = keyedHashSigner('ClientMSP', 'client', 'victim')
+const favorite = keyedHashSigner('ClientMSP', 'client', 'favorite')
+
+/** A leader that ignores the envelopes of one client, and meanwhile keeps busy this many times per round timeout. */
+function censoring(times: number, keepBusy: (attack: Attack, process: FaultyProcess) => unknown): Behavior {
+  return {
+    leads: true,
+    start(attack) {
+      const { world } = attack
+      let censored: EnvelopeRecord | undefined
+      attack.every(attack.timeoutMs / times, (process) => {
+        if (!attack.isLeader) return
+        if (censored?.state !== 'waiting' && !world.healed) censored = world.clients.sendAs(victim, 0)
+        if (censored?.state === 'waiting' && censored.blocks.length === 0) keepBusy(attack, process)
+      })
+      return {
+        receive(_from, message) {
+          if (!attack.isLeader || !includes(message, victim.identity)) return true
+          attack.count()
+          return false
+        },
+      }
+    },
+  }
+}
+
 const leaders: Behaviors = {
   'mute leader': { leads: true, ...withholding(() => true, false) },
   // It still sends heartbeats. Fabric issue 4545.
@@ -99,27 +125,9 @@ const leaders: Behaviors = {
   },
 
   // It orders other envelopes all the time, so a timer that any block resets never expires.
-  'censoring leader': {
-    leads: true,
-    start(attack) {
-      const { world, node } = attack
-      const victim = keyedHashSigner('ClientMSP', 'client', 'victim')
-      const favorite = keyedHashSigner('ClientMSP', 'client', 'favorite')
-      let censored: EnvelopeRecord | undefined
-      attack.every(attack.timeoutMs / 3, () => {
-        if (!attack.isLeader) return
-        if (censored?.state !== 'waiting' && !world.healed) censored = world.clients.sendAs(victim, 0)
-        if (censored?.state === 'waiting' && censored.blocks.length === 0) world.clients.sendAs(favorite, 0, node)
-      })
-      return {
-        receive(_from, message) {
-          if (!attack.isLeader || !includes(message, victim.identity)) return true
-          attack.count()
-          return false
-        },
-      }
-    },
-  },
+  'censoring leader': censoring(3, ({ world, node }) => world.clients.sendAs(favorite, 0, node)),
+  // Its config blocks come faster than heartbeats, and each makes the others check their envelopes again.
+  'config blocks back to back': censoring(6, (attack, process) => reconfigure(attack, process).catch(() => {})),
 }
 
 const voters: Behaviors = {

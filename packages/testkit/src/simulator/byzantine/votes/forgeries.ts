@@ -4,9 +4,9 @@
 import { blockDataHash } from '@heddle/api/model'
 import { quorumWire, type Value, type Vote, type VoteMessage } from '@heddle/consensus-kit/quorum'
 import { type Attack, type Behaviors, othersOf, type Tampering } from '../behavior.ts'
-import { forge, idOf } from './forger.ts'
+import { forge, idOf, Supplier } from './forger.ts'
 import { VoteChecker } from './vote-checker.ts'
-import { readVote, stepsOf } from './wire.ts'
+import { readVote, recordOf, stepsOf } from './wire.ts'
 
 function ownValue(attack: Attack, batch: readonly Uint8Array[]): Value {
   const digest = Buffer.from(blockDataHash(batch)).toString('hex')
@@ -21,14 +21,16 @@ function equivocating(attack: Attack): Tampering {
     // Two envelopes make two batches.
     if (!world.healed) for (let i = 0; i < 2; i++) world.clients.send(attack.node)
   })
+  const supplier = new Supplier(attack)
   return {
+    receive: supplier.receive,
     send(to, bytes, pass) {
       const vote = readVote(world, bytes)
       const key = `${vote?.height} ${vote?.round}`
       if (vote?.step === 'proposal' && !rivals.has(key)) {
         const others = rng.shuffle(othersOf(attack))
-        const batch = world.clients.rivalOf(vote.batch)
-        const proposal = batch && { ...vote, batch, value: ownValue(attack, batch) }
+        const batch = world.clients.rivalOf(vote.ids.flatMap((id) => recordOf(world, id)?.bytes ?? []))
+        const proposal = batch && { ...vote, ids: supplier.name(batch), value: ownValue(attack, batch) }
         rivals.set(key, proposal && { deceived: others.slice(0, Math.floor(others.length / 2)), proposal })
       }
       const rival = rivals.get(key)

@@ -1,10 +1,9 @@
-import { replayKey } from '@heddle/api/internal/ordering/replay-key'
-import { forwardedWeight } from '@heddle/api/internal/ordering/submission'
-import { EnvelopeView } from '@heddle/api/ledger'
+import { queueWeight } from '@heddle/api/internal/ordering/submission'
+import type { EnvelopeView } from '@heddle/api/ledger'
 import { type ChannelHost, OrderError } from '@heddle/api/ordering-service'
 import { type Clock, KeyedMutex, sleep } from '@heddle/api/utilities'
 import { CONFIG_REST_FACTOR, FORWARDED_WEIGHT, INVALID_FORWARD_MS, MAX_CONFIG_REST_MS } from '../limits.ts'
-import { type EnvelopePool, isConfig } from './envelope-pool.ts'
+import { check, type EnvelopePool, isConfigUpdate } from './envelope-pool.ts'
 
 export interface ForwardIntakeDeps {
   readonly host: ChannelHost
@@ -14,10 +13,10 @@ export interface ForwardIntakeDeps {
   readonly signal: AbortSignal
 }
 
-type Dropped = 'duplicate' | 'overflow' | 'invalid-envelope' | 'wrong-config'
+type Dropped = 'duplicate' | 'overflow' | 'invalid-envelope'
 
 /**
- * Validates the envelopes that other consenters forward, and adds them to the pool. A config transaction costs far more than its
+ * Validates the envelopes fetched from other consenters, and adds them to the pool. A config update costs far more than its
  * size suggests, and again after each config block, so each sender has one at a time in verification or in the pool. Its others
  * wait instead of being dropped, because a sender complains about a leader that leaves out a valid one.
  */
@@ -33,23 +32,17 @@ export class ForwardIntake {
     this.deps = deps
   }
 
-  /**
-   * Resolves with the reason if the envelope was dropped.
-   *
-   * @param sequence the sender's config sequence
-   */
-  async admit(from: number, bytes: Uint8Array, sequence: number): Promise<Dropped | undefined> {
+  /** Resolves with the reason if the envelope was dropped. */
+  async admit(from: number, id: string, envelope: EnvelopeView): Promise<Dropped | undefined> {
     const { quotas, wasted } = this
     if (!this.hasRoom(from)) return 'overflow'
-    // The copy lets the rest of the message be collected.
-    const envelope = new EnvelopeView(new Uint8Array(bytes))
-    const weight = forwardedWeight(envelope)
+    const weight = queueWeight(envelope)
     const charge = (amount: number): void => void quotas.set(from, (quotas.get(from) ?? 0) + amount)
     charge(weight)
     const release = (): void => charge(-weight)
     let dropped: Dropped | undefined
     try {
-      dropped = await (isConfig(envelope) ? this.addInTurn(from, envelope, sequence, release) : this.add(envelope, release))
+      dropped = await (isConfigUpdate(envelope) ? this.addInTurn(from, id, envelope, release) : this.add(id, envelope, release))
     } catch {
       dropped = 'invalid-envelope'
     }
@@ -58,7 +51,8 @@ export class ForwardIntake {
     return dropped
   }
 
-  private hasRoom(from: number): boolean {
+  /** Returns whether a consenter is within its quota. */
+  hasRoom(from: number): boolean {
     const now = this.deps.clock.monotonic()
     if (now >= this.periodEnds) {
       this.wasted.clear()
@@ -67,37 +61,35 @@ export class ForwardIntake {
     return (this.quotas.get(from) ?? 0) + (this.wasted.get(from) ?? 0) < FORWARDED_WEIGHT
   }
 
-  private addInTurn(from: number, envelope: EnvelopeView, sequence: number, release: () => void): Promise<Dropped | undefined> {
-    const { host, clock, signal } = this.deps
+  private addInTurn(from: number, id: string, envelope: EnvelopeView, release: () => void): Promise<Dropped | undefined> {
+    const { clock, signal } = this.deps
     return new Promise((resolve) => {
       void this.configTurns.run(`${from}`, async () => {
-        // It is valid under one configuration only. The sender computes it again and forwards the result.
-        if (sequence !== host.config.sequence || signal.aborted) return resolve('wrong-config')
+        if (signal.aborted) return resolve('overflow')
         const left = Promise.withResolvers<void>()
         const startedAt = clock.monotonic()
-        const dropped = await this.add(envelope, left.resolve)
+        const dropped = await this.add(id, envelope, left.resolve)
         const restMs = CONFIG_REST_FACTOR * (clock.monotonic() - startedAt)
         resolve(dropped)
         if (dropped === undefined) await left.promise.then(release)
-        const isFaulty = dropped === 'invalid-envelope' && sequence === host.config.sequence
-        await sleep(clock, isFaulty ? restMs : Math.min(restMs, MAX_CONFIG_REST_MS), signal)
+        await sleep(clock, dropped === 'invalid-envelope' ? restMs : Math.min(restMs, MAX_CONFIG_REST_MS), signal)
       })
     })
   }
 
   /** Never rejects. */
-  private async add(envelope: EnvelopeView, release: () => void): Promise<Dropped | undefined> {
+  private async add(id: string, envelope: EnvelopeView, release: () => void): Promise<Dropped | undefined> {
     const { host, pool } = this.deps
     try {
-      const key = replayKey(envelope)
-      if (pool.has(key)) return 'duplicate'
+      if (pool.get(id) !== undefined || (isConfigUpdate(envelope) && (await host.blockOf(envelope)) !== undefined))
+        return 'duplicate'
       let { number } = host.tip
-      const [submission] = await host.verify({ envelopes: [envelope], isConfig: isConfig(envelope) })
+      const submission = await check(host, envelope)
       while (number !== host.tip.number) {
         number = host.tip.number
         if ((await host.blockOf(envelope)) !== undefined) return 'duplicate'
       }
-      return pool.addForwarded(key, submission!, release) ? undefined : 'duplicate'
+      return pool.addFetched(id, envelope, submission, release) ? undefined : 'duplicate'
     } catch (error) {
       return error instanceof OrderError && error.code === 'ORDER_DUPLICATE_TRANSACTION' ? 'duplicate' : 'invalid-envelope'
     }

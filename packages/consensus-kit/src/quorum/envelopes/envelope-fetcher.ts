@@ -1,0 +1,343 @@
+import { MAX_CONFIG_SIZE_FACTOR } from '@heddle/api/internal/ordering/limits'
+import { EnvelopeView } from '@heddle/api/ledger'
+import { type ChannelHost, OrderError } from '@heddle/api/ordering-service'
+import { BoundedMap, type Clock } from '@heddle/api/utilities'
+import { TransferWindow } from '../../batching/transfer-window.ts'
+import type { Candidate } from '../agreement/types.ts'
+import type { EnvelopePiece, PieceRequest } from '../format/messages.ts'
+import { idOf, sizeOf } from '../format/values.ts'
+import {
+  ENVELOPE_OVERHEAD_BYTES,
+  FETCH_WINDOW_BYTES,
+  LARGE_ENVELOPE_BYTES,
+  MAX_ANNOUNCED_IDS,
+  MAX_IDS_PER_MESSAGE,
+  MAX_PIECE_BYTES,
+  RESENDS_PER_TIMEOUT,
+} from '../limits.ts'
+import type { BftTimeouts } from '../options.ts'
+import type { EnvelopePool, PoolEntry } from './envelope-pool.ts'
+import type { ForwardIntake } from './forward-intake.ts'
+
+export interface EnvelopeFetcherDeps {
+  readonly host: ChannelHost
+  readonly clock: Clock
+  readonly pool: EnvelopePool
+  readonly intake: Pick<ForwardIntake, 'admit' | 'hasRoom'>
+  readonly timeouts: () => BftTimeouts
+  readonly send: (to: number, requests: readonly PieceRequest[]) => void
+  readonly dropped: (reason: string) => void
+}
+
+/** An envelope that another consenter has named and this one lacks. */
+interface Want {
+  readonly id: string
+  readonly holders: number[]
+  readonly downloads: Map<Source, Download>
+  /** The proposed batches that wait for it. */
+  needs: { readonly height: number; readonly found: (envelope: EnvelopeView) => void }[]
+  /** When a source was last asked for its first piece. */
+  startedAt: number
+  /** Set while it is being validated for the pool. */
+  envelope: EnvelopeView | undefined
+}
+
+/** The transfer of one envelope from one source. Pieces of different sources are not mixed, so that a false one can be blamed. */
+interface Download {
+  readonly want: Want
+  readonly source: Source
+  dueAt: number
+  /** Undefined until the first request. */
+  pieces: Uint8Array[] | undefined
+  received: number
+}
+
+/** A request in flight. `load` is its length plus what was in flight ahead of it. */
+interface Outstanding extends PieceRequest {
+  readonly askedAt: number
+  readonly load: number
+  repeatAt: number
+}
+
+class Source {
+  readonly window = new TransferWindow(FETCH_WINDOW_BYTES)
+  /** The downloads of the batches that it has proposed, and of the other envelopes that it has announced, oldest first. */
+  readonly proposed = new Set<Download>()
+  readonly announced = new Set<Download>()
+  readonly outstanding = new Map<Download, Outstanding>()
+  outstandingBytes = 0
+  /** It sends one large envelope at a time, so that small ones pass and the memory for pieces is bounded. */
+  large: Download | undefined
+  readonly id: number
+
+  constructor(id: number) {
+    this.id = id
+  }
+}
+
+/**
+ * Fetches the envelopes that other consenters propose or announce and this one lacks. The receiver sets the pace: it asks each source for
+ * about as much as arrives in a third of a round timeout, so no queue builds up in front of what a proposal needs, and a source that stalls
+ * holds up only its own envelopes.
+ */
+export class EnvelopeFetcher {
+  /** When a piece of a proposed batch last arrived. */
+  batchMovedAt = Number.NEGATIVE_INFINITY
+  private readonly deps: EnvelopeFetcherDeps
+  private readonly wants = new Map<string, Want>()
+  private readonly sources = new Map<number, Source>()
+  /** An announcement often crosses the block. */
+  private readonly ordered = new BoundedMap<string, true>(MAX_ANNOUNCED_IDS)
+
+  constructor(deps: EnvelopeFetcherDeps) {
+    this.deps = deps
+  }
+
+  /** Notes which envelopes a consenter has. A missing one is fetched after `forwardDelay`, unless its client brings it first. */
+  announced(from: number, ids: readonly string[]): void {
+    const { pool, clock, timeouts, dropped } = this.deps
+    const source = this.sourceOf(from)
+    const dueAt = clock.monotonic() + timeouts().forwardDelay
+    for (const id of ids) {
+      const entry = pool.get(id)
+      if (entry !== undefined) pool.addHolder(entry, from)
+      else if (this.ordered.has(id)) continue
+      else if (source.announced.size >= MAX_ANNOUNCED_IDS || sizeOf(id) > this.maxBytes(1)) dropped('overflow')
+      else {
+        const want = this.wantOf(id)
+        if (!want.holders.includes(from)) want.holders.push(from)
+        if (want.envelope === undefined && !want.downloads.has(source)) source.announced.add(this.downloadOf(want, source, dueAt))
+      }
+    }
+  }
+
+  /**
+   * Resolves with the envelopes of a proposed batch. It never does if the chain reaches its height first.
+   *
+   * @throws OrderError ORDER_BAD_DECISION if no valid batch is so large
+   */
+  fetch({ height, ids, from }: Candidate): Promise<readonly EnvelopeView[]> {
+    const { pool, clock, timeouts } = this.deps
+    const bytes = ids.reduce((sum, id) => sum + sizeOf(id), 0)
+    if (bytes > this.maxBytes(ids.length))
+      return Promise.reject(new OrderError('ORDER_BAD_DECISION', `the batch has ${bytes} bytes`))
+    const envelopes = ids.map((id) => (pool.get(id) ?? this.wants.get(id))?.envelope)
+    let missing = envelopes.filter((envelope) => envelope === undefined).length
+    if (missing === 0) return Promise.resolve(envelopes as EnvelopeView[])
+    const [source, now] = [this.sourceOf(from), clock.monotonic()]
+    return new Promise((resolve) => {
+      for (const [i, id] of ids.entries()) {
+        if (envelopes[i] !== undefined) continue
+        const found = (envelope: EnvelopeView): void => {
+          envelopes[i] = envelope
+          if (--missing === 0) resolve(envelopes as EnvelopeView[])
+        }
+        const want = this.wantOf(id)
+        want.needs.push({ height, found })
+        const download = want.downloads.get(source) ?? this.downloadOf(want, source, now)
+        // A transfer from another source gets a little time to finish, but that source may be stalling.
+        download.dueAt =
+          startedOf(want) > 0 && download.pieces === undefined ? now + timeouts().roundTimeout / RESENDS_PER_TIMEOUT : now
+        source.announced.delete(download)
+        source.proposed.add(download)
+      }
+      this.request(source)
+    })
+  }
+
+  /** Takes an envelope that has joined the pool. */
+  pooled(entry: PoolEntry): void {
+    const want = this.wants.get(entry.id)
+    if (want === undefined) return
+    this.forget(want)
+    for (const { found } of want.needs) found(entry.envelope)
+    for (const holder of want.holders) this.deps.pool.addHolder(entry, holder)
+  }
+
+  /** Stops fetching the envelopes of a new block, and those of the other batches that were proposed for it. */
+  stored(number: number, ids: readonly string[]): void {
+    for (const id of ids) {
+      this.ordered.set(id, true)
+      const want = this.wants.get(id)
+      if (want?.needs.every(({ height }) => height <= number)) this.forget(want)
+    }
+    for (const source of this.sources.values())
+      for (const download of source.proposed) {
+        const { want } = download
+        want.needs = want.needs.filter(({ height }) => height > number)
+        if (want.needs.length === 0) this.drop(download)
+      }
+  }
+
+  received(from: number, pieces: readonly EnvelopePiece[]): void {
+    const { clock, timeouts, dropped } = this.deps
+    const [source, now] = [this.sourceOf(from), clock.monotonic()]
+    const before = source.outstanding.size
+    for (const { id, offset, bytes } of pieces) {
+      const download = this.wants.get(id)?.downloads.get(source)
+      const request = download && source.outstanding.get(download)
+      if (download === undefined || request?.offset !== offset) {
+        dropped('late')
+        continue
+      }
+      this.release(download)
+      if (bytes.length !== request.length) {
+        this.refused(download, now)
+        continue
+      }
+      source.window.finished(request.load, now - request.askedAt, timeouts().roundTimeout / 3)
+      if (download.want.needs.length > 0) this.batchMovedAt = now
+      download.pieces!.push(bytes)
+      download.received += bytes.length
+      if (download.received === sizeOf(id)) this.complete(download, now)
+    }
+    if (source.outstanding.size < before) this.request(source)
+  }
+
+  /** Starts the downloads that have become due, and repeats the requests that may have been lost. */
+  tick(): void {
+    const { clock, timeouts, send } = this.deps
+    const { roundTimeout, outcomeTimeout } = timeouts()
+    const now = clock.monotonic()
+    for (const source of this.sources.values()) {
+      if (source.outstanding.values().some(({ askedAt }) => now - askedAt >= outcomeTimeout))
+        for (const download of [...source.announced, ...source.outstanding.keys()]) this.refused(download, now)
+      const overdue = [...source.outstanding.values().filter(({ repeatAt }) => now >= repeatAt)]
+      for (const request of overdue) request.repeatAt = now + roundTimeout / 2
+      if (overdue.length > 0) send(source.id, overdue)
+      this.request(source)
+    }
+  }
+
+  private request(source: Source): void {
+    const { clock, timeouts, intake, send } = this.deps
+    const [now, { roundTimeout }] = [clock.monotonic(), timeouts()]
+    const { window, outstanding } = source
+    const requests: Outstanding[] = []
+    const isFull = (limit: number): boolean => source.outstandingBytes >= limit || outstanding.size >= MAX_IDS_PER_MESSAGE
+    const ask = (download: Download): void => {
+      const { want, received: offset } = download
+      if (download.pieces === undefined) [download.pieces, want.startedAt] = [[], now]
+      const length = Math.min(sizeOf(want.id) - offset, Math.ceil(window.size / 2), MAX_PIECE_BYTES)
+      source.outstandingBytes += length
+      requests.push({
+        id: want.id,
+        offset,
+        length,
+        askedAt: now,
+        load: source.outstandingBytes,
+        repeatAt: now + roundTimeout / 2,
+      })
+      outstanding.set(download, requests.at(-1)!)
+    }
+    for (const download of source.proposed) {
+      if (isFull(2 * window.size)) break
+      if (!outstanding.has(download) && now >= download.dueAt) ask(download)
+    }
+    const mayStart = intake.hasRoom(source.id)
+    for (const download of source.announced) {
+      if (isFull(window.size) || outstanding.size >= MAX_IDS_PER_MESSAGE / 2 || now < download.dueAt) break
+      if (download.pieces === undefined) {
+        const { want } = download
+        // A faulty source can be slow on purpose, so others join it in time. One of f + 1 is correct.
+        const started = startedOf(want)
+        const isCovered =
+          started > 0 && (now - want.startedAt < roundTimeout || 3 * started >= this.deps.host.config.consenters.length)
+        const isLarge = sizeOf(want.id) > LARGE_ENVELOPE_BYTES
+        if (!mayStart || isCovered || (isLarge && source.large !== undefined)) continue
+        if (isLarge) source.large = download
+      }
+      if (!outstanding.has(download)) ask(download)
+    }
+    if (requests.length > 0) send(source.id, requests)
+  }
+
+  private complete(download: Download, now: number): void {
+    const { want, source, pieces } = download
+    // The copy lets the rest of the messages be collected.
+    const bytes = new Uint8Array(download.received)
+    let offset = 0
+    for (const piece of pieces!) {
+      bytes.set(piece, offset)
+      offset += piece.length
+    }
+    if (idOf(bytes) !== want.id) {
+      this.deps.dropped('forged')
+      this.refused(download, now)
+      return
+    }
+    const envelope = new EnvelopeView(bytes)
+    this.forget(want)
+    for (const { found } of want.needs) found(envelope)
+    if (want.needs.length > 0) return
+    want.envelope = envelope
+    this.wants.set(want.id, want)
+    void this.deps.intake.admit(source.id, want.id, envelope).then((dropped) => {
+      if (this.wants.get(want.id) === want) this.forget(want)
+      if (dropped !== undefined) this.deps.dropped(dropped)
+    })
+  }
+
+  /** The source of a proposed batch is asked again later. Any other may announce the envelope again. */
+  private refused(download: Download, now: number): void {
+    if (!download.source.proposed.has(download)) {
+      this.drop(download)
+      return
+    }
+    this.release(download)
+    Object.assign(download, {
+      pieces: undefined,
+      received: 0,
+      dueAt: now + this.deps.timeouts().roundTimeout / RESENDS_PER_TIMEOUT,
+    })
+  }
+
+  private release(download: Download): void {
+    const { source } = download
+    source.outstandingBytes -= source.outstanding.get(download)?.length ?? 0
+    source.outstanding.delete(download)
+  }
+
+  private drop(download: Download): void {
+    const { want, source } = download
+    this.release(download)
+    source.proposed.delete(download)
+    source.announced.delete(download)
+    if (source.large === download) source.large = undefined
+    want.downloads.delete(source)
+    if (want.downloads.size === 0) this.wants.delete(want.id)
+  }
+
+  private forget(want: Want): void {
+    for (const download of want.downloads.values()) this.drop(download)
+    this.wants.delete(want.id)
+  }
+
+  private wantOf(id: string): Want {
+    if (!this.wants.has(id))
+      this.wants.set(id, { id, holders: [], downloads: new Map(), needs: [], startedAt: 0, envelope: undefined })
+    return this.wants.get(id)!
+  }
+
+  private downloadOf(want: Want, source: Source, dueAt: number): Download {
+    const download = { want, source, dueAt, pieces: undefined, received: 0 }
+    want.downloads.set(source, download)
+    return download
+  }
+
+  private sourceOf(consenter: number): Source {
+    if (!this.sources.has(consenter)) this.sources.set(consenter, new Source(consenter))
+    return this.sources.get(consenter)!
+  }
+
+  /** A config transaction may exceed absoluteMaxBytes. */
+  private maxBytes(envelopes: number): number {
+    const { absoluteMaxBytes, preferredMaxBytes } = this.deps.host.config.batchSize
+    return (envelopes > 1 ? preferredMaxBytes : MAX_CONFIG_SIZE_FACTOR * absoluteMaxBytes) + envelopes * ENVELOPE_OVERHEAD_BYTES
+  }
+}
+
+/** Returns the number of sources that are sending an envelope. */
+function startedOf({ downloads }: Want): number {
+  return downloads.values().reduce((count, { pieces }) => count + Number(pieces !== undefined), 0)
+}

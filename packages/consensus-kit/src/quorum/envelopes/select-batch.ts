@@ -1,0 +1,74 @@
+import { HeaderType } from '@heddle/api/model'
+import type { BlockCutter } from '@heddle/api/ordering-service'
+import { ID_BYTES, idOf, type NamedBatch } from '../format/values.ts'
+import type { EnvelopePool, PoolEntry } from './envelope-pool.ts'
+
+/** A leader's choice for a block. */
+export interface Selection {
+  readonly entries: readonly PoolEntry[]
+  readonly batch: NamedBatch
+  /** What the leader may have to send to each consenter of its fastest quorum. */
+  readonly bytes: number
+}
+
+/**
+ * Chooses the envelopes of a proposal, starting with the oldest, or returns undefined if none can be proposed yet. Those that a quorum has
+ * cost only their ids. Those of this node's own clients may be proposed sooner, as far as they fit in the window.
+ *
+ * @param window the bytes that a quorum is expected to receive in time, of ids and again of envelopes
+ * @param isCautious whether to assume that the others have nothing, because a round has failed and one of them may have lied
+ */
+export function selectBatch(
+  pool: EnvelopePool,
+  cutter: BlockCutter<PoolEntry>,
+  window: number,
+  isCautious: boolean,
+): Selection | undefined {
+  const keys = new Set<string>()
+  let [bytes, isWindowFull] = [0, false]
+  let tooLarge: PoolEntry | undefined
+  const takes = (entry: PoolEntry): boolean => {
+    const isAvailable = entry.availableAt !== undefined
+    if (pool.isStale(entry) || keys.has(entry.key) || (!isAvailable && entry.waiters.length === 0)) return false
+    if (!isAvailable || isCautious) {
+      const size = entry.envelope.bytes.length
+      // A client's later envelopes do not overtake its earlier ones.
+      if ((isWindowFull && !isAvailable) || bytes + size > window) {
+        if (isAvailable) tooLarge ??= entry
+        else isWindowFull = true
+        return false
+      }
+      bytes += size
+    }
+    keys.add(entry.key)
+    return true
+  }
+  const oldest = pool.queue.oldest?.entry
+  if (oldest === undefined) return undefined
+  // Fetched envelopes have bypassed the fair shares of this node's ingress, so they take turns with those that passed it.
+  const isSubmitted = oldest.waiters.length > 0
+  const among = (submitted: boolean) =>
+    Iterator.from(pool.queue).filter((entry) => entry.waiters.length > 0 === submitted && takes(entry))
+  let entries: readonly PoolEntry[] | undefined
+  for (const entry of alternate(among(isSubmitted), among(!isSubmitted))) {
+    if (isConfig(entry)) entries = cutter.pending === 0 ? [entry] : cutter.cut()
+    else entries = cutter.ordered(entry, entry.submission.size, entry.submission.cost)[0]
+    if (entries !== undefined || cutter.pending * ID_BYTES >= window) break
+  }
+  entries ??= cutter.pending > 0 ? cutter.cut() : tooLarge && [tooLarge]
+  if (entries === undefined) return undefined
+  const envelopes = entries.map(({ submission }) => submission.envelope)
+  const ids = isConfig(entries[0]!) ? [idOf(envelopes[0]!.bytes)] : entries.map(({ id }) => id)
+  return { entries, batch: { envelopes, ids, isConfig: isConfig(entries[0]!) }, bytes: Math.max(bytes, ids.length * ID_BYTES) }
+}
+
+const isConfig = ({ submission }: PoolEntry): boolean => submission.envelope.type === HeaderType.CONFIG
+
+function* alternate<T>(first: IteratorObject<T>, second: IteratorObject<T>): Generator<T> {
+  for (const each of first) {
+    yield each
+    const other = second.next()
+    if (other.done !== true) yield other.value
+  }
+  yield* second
+}

@@ -1,0 +1,57 @@
+// What consenters vote on, and how they name it.
+
+import { sha256Hex } from '@heddle/api/internal/model/sha256'
+import { EnvelopeView } from '@heddle/api/ledger'
+import type { Batch } from '@heddle/api/ordering-service'
+import type { Value } from '../protocol/ports.ts'
+
+/** The parts of a `Value`. Together with the parent block, they determine every byte that a block signature covers. */
+export interface BlockValue {
+  /** The data hash of the block, in hex. */
+  readonly digest: string
+  /** The consenter that first proposed the batch. */
+  readonly proposer: number
+  readonly isConfig: boolean
+}
+
+/** A batch, with the id of each envelope. Messages carry only the ids. */
+export interface NamedBatch extends Batch {
+  readonly envelopes: readonly EnvelopeView[]
+  readonly ids: readonly string[]
+}
+
+const VALUE = /^([0-9a-f]{64})\/(0|[1-9]\d{0,15})(\/config)?$/
+/** The size of an envelope's id in a message. */
+export const ID_BYTES = 36
+
+export function toValue({ digest, proposer, isConfig }: BlockValue): Value {
+  return `${digest}/${proposer}${isConfig ? '/config' : ''}` as Value
+}
+
+export function fromValue(value: Value): BlockValue {
+  const [, digest, proposer, config] = VALUE.exec(value)!
+  return { digest: digest!, proposer: Number(proposer), isConfig: config !== undefined }
+}
+
+export function isValue(value: unknown): value is Value {
+  return typeof value === 'string' && VALUE.test(value)
+}
+
+/**
+ * Returns the id of an envelope: the SHA-256 of all its bytes and then their number, in hex. A transaction ID would not do, because its
+ * owner can sign any number of envelopes with it.
+ */
+export function idOf(envelope: Uint8Array): string {
+  return sha256Hex(envelope) + envelope.length.toString(16).padStart(8, '0')
+}
+
+/** Returns the size in bytes of the envelope with an id. */
+export function sizeOf(id: string): number {
+  return Number.parseInt(id.slice(64), 16)
+}
+
+/** Returns the batch of a value from its serialized envelopes. */
+export function namedBatch(value: Value, envelopes: readonly Uint8Array[]): NamedBatch {
+  const views = envelopes.map((bytes) => new EnvelopeView(bytes))
+  return { envelopes: views, ids: envelopes.map(idOf), isConfig: fromValue(value).isConfig }
+}
