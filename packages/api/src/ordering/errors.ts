@@ -51,7 +51,7 @@ export class OrderError extends errorFamily('OrderError', {
   },
   ORDERER_OVERLOADED: {
     duty: 'retry',
-    meaning: 'This orderer has too many envelopes in flight. Retry later or use another orderer.',
+    meaning: 'This orderer has more envelopes than it can order in time, and did not take this one. Retry after a pause.',
   },
   ORDER_UNAVAILABLE: {
     duty: 'retry',

@@ -15,6 +15,7 @@ import { unavailable } from './submissions.ts'
 export class LeaderOrdering implements OrderingService {
   private readonly failure = Promise.withResolvers<never>()
   readonly failed = handled(this.failure.promise)
+  readonly waitLimit: number
   private readonly host: ChannelHost
   private readonly timers: Timers
   private readonly follower: BlockFollower
@@ -29,6 +30,7 @@ export class LeaderOrdering implements OrderingService {
     const environment = { value: { ...base.environment, clock } }
     const host: ChannelHost = clock === base.environment.clock ? base : Object.create(base, { environment })
     const timers = new Timers(clock)
+    this.waitLimit = options.submitTimeout
     this.host = host
     this.timers = timers
     this.follower = new BlockFollower({

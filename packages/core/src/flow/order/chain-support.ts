@@ -151,7 +151,7 @@ export class ChainSupport {
     this.configs = configs
     this.catchUp = catchUp
     this.recovery = recovery
-    this.inFlight = new InFlightEnvelopes(deps.capacity ?? scaledToMemory(DEFAULT_IN_FLIGHT_CAPACITY))
+    this.inFlight = new InFlightEnvelopes(deps.capacity ?? scaledToMemory(DEFAULT_IN_FLIGHT_CAPACITY), clock)
     this.channelHost = new PluginHost({
       ...deps,
       inFlight: this.inFlight,

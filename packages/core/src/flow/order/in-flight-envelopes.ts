@@ -1,9 +1,11 @@
+import { DEFAULT_WAIT_LIMIT_MS } from '@heddle/api/internal/ordering/limits'
 import { queueWeight } from '@heddle/api/internal/ordering/submission'
 import type { EnvelopeView } from '@heddle/api/ledger'
 import type { Ordered } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import {
   anonymous,
+  type Clock,
   FairPool,
   type InFlightHandle,
   InFlightMap,
@@ -11,6 +13,7 @@ import {
   type Lease,
   type Tenant,
 } from '@heddle/api/utilities'
+import { type Admission, AdmissionLimit } from './admission-limit.ts'
 
 /** An envelope in flight, and the callers that wait for its outcome. */
 export class PendingEnvelope {
@@ -21,6 +24,8 @@ export class PendingEnvelope {
   handle: InFlightHandle<PendingEnvelope> | undefined
   /** The envelope's part of the capacity. */
   lease: Lease | undefined
+  /** Set if it is a normal envelope that consensus has received. */
+  admission: InFlightHandle<Admission> | undefined
   private outcome: PromiseWithResolvers<Ordered> | undefined
   private result: { readonly ordered: Ordered } | { readonly error: Error } | undefined
   private controller: AbortController | undefined
@@ -124,17 +129,22 @@ function keyOf(bytes: Uint8Array): number {
  * The bounded set of envelopes whose outcome is pending. A resent envelope shares the outcome of the original.
  * Duplicates are looked up by their last bytes, which needs no decoding, and then compared in full.
  *
- * The capacity applies twice: to the envelopes whose signature is not verified yet, and to the others, whose senders share them.
+ * The capacity applies twice: to the envelopes whose signature is not verified yet, and to the others, whose senders share them. Under
+ * overload, the senders share only what consensus can order in time. Config updates are not charged here, so they still get in.
  */
 export class InFlightEnvelopes {
   private readonly joinable = new InFlightMap<number, PendingEnvelope>()
   private readonly all = new InFlightSet<PendingEnvelope>()
   private readonly unverified: FairPool
   private readonly verified: FairPool
+  private readonly capacity: number
+  private readonly timely: AdmissionLimit
   private totalBytes = 0
 
   /** @param capacity the total `queueWeight` of the envelopes */
-  constructor(capacity: number) {
+  constructor(capacity: number, clock: Clock) {
+    this.capacity = capacity
+    this.timely = new AdmissionLimit(clock)
     this.unverified = new FairPool(capacity)
     this.verified = new FairPool(capacity)
   }
@@ -168,12 +178,16 @@ export class InFlightEnvelopes {
   /**
    * Charges an envelope to its sender, whose signature has been verified.
    *
+   * @param waitLimit see `OrderingService.waitLimit`
    * @throws OrderError ORDERER_OVERLOADED
    */
-  charge(entry: PendingEnvelope, sender: Tenant): void {
+  charge(entry: PendingEnvelope, sender: Tenant, waitLimit = DEFAULT_WAIT_LIMIT_MS): void {
     if (entry.settled) return
     entry.lease?.release()
-    entry.lease = this.take(this.verified, sender, queueWeight(entry.view))
+    const weight = queueWeight(entry.view)
+    this.timely.targetMs = waitLimit / 2
+    entry.lease = this.take(this.verified, sender, weight, this.timely.weight)
+    entry.admission = this.timely.admit(weight)
     // A forged envelope may have taken the place first.
     this.joinable.set(keyOf(entry.view.bytes), entry)
   }
@@ -189,9 +203,10 @@ export class InFlightEnvelopes {
     entry.lease = this.take(this.verified, COPIES, unverifiedWeight(entry.view))
   }
 
-  remove(entry: PendingEnvelope): void {
+  remove(entry: PendingEnvelope, isOrdered = false): void {
     if (entry.handle === undefined || !this.all.delete(entry.handle)) return
     entry.lease?.release()
+    if (entry.admission !== undefined) this.timely.finish(entry.admission, isOrdered)
     this.totalBytes -= entry.view.bytes.length
     const key = keyOf(entry.view.bytes)
     if (this.joinable.get(key) === entry) this.joinable.delete(key)
@@ -201,10 +216,11 @@ export class InFlightEnvelopes {
     return this.all.all()
   }
 
-  private take(pool: FairPool, sender: Tenant, weight: number): Lease {
+  private take(pool: FairPool, sender: Tenant, weight: number, limit = this.capacity): Lease {
+    pool.limit = Math.floor(Math.min(limit, this.capacity))
     const lease = pool.take(sender, weight)
     if (lease !== undefined) return lease
-    const message = `the sender has used its share of the orderer's capacity, and ${this.all.size} envelopes are in flight`
+    const message = `the orderer is overloaded with ${this.all.size} envelopes, and the sender has used its share; retry after a pause`
     throw new OrderError('ORDERER_OVERLOADED', message, {
       envelopes: this.all.size,
       bytes: this.totalBytes,

@@ -162,7 +162,7 @@ export class OrderingHost {
    * that is in flight or in the chain returns the outcome of the original.
    *
    * @param peerHeight the number of blocks of the peer that submits the envelope, if a peer does
-   * @throws OrderError whose duty tells the caller what to do; ORDERER_OVERLOADED if too many envelopes are in flight
+   * @throws OrderError whose duty tells the caller what to do; ORDERER_OVERLOADED if the envelope could not be ordered in time
    */
   broadcast(envelope: Uint8Array | EnvelopeView, signal?: AbortSignal, peerHeight = 0): Promise<Ordered> {
     try {
@@ -328,7 +328,7 @@ export class OrderingHost {
     let ordering: Promise<Ordered>
     try {
       const isFirst = original?.submitted !== true
-      if (isFirst) this.inFlight.charge(entry, this.chain.config.membership.identity(entry.view.creator))
+      if (isFirst) this.inFlight.charge(entry, this.chain.config.membership.identity(entry.view.creator), this.service.waitLimit)
       entry.submitted = true
       // A plugin written in plain JavaScript may not return a promise.
       if (isFirst) ordering = Promise.resolve(this.service.submit(submissionOf(entry.view, configSequence), entry.signal))
@@ -375,20 +375,20 @@ export class OrderingHost {
       this.fail(entry, new TypeError(`the ordering plugin resolved without a block number: ${String(ordered)}`))
       return
     }
-    this.release(entry)
+    this.release(entry, true)
     entry.resolve(ordered)
   }
 
   private fail(entry: PendingEnvelope, error: unknown): void {
     if (entry.settled) return
-    this.release(entry)
+    this.release(entry, false)
     const failure = this.toHeddleError(error, entry)
     this.metrics.refused(failure.code)
     entry.reject(failure)
   }
 
-  private release(entry: PendingEnvelope): void {
-    this.inFlight.remove(entry)
+  private release(entry: PendingEnvelope, isOrdered: boolean): void {
+    this.inFlight.remove(entry, isOrdered)
     // The gauge is otherwise updated only with each block, so it would stay above zero after the last one.
     if (this.inFlight.count === 0) this.metrics.load(0)
   }

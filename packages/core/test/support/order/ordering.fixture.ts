@@ -209,6 +209,7 @@ export class ScriptedConsensus implements Consenter, OrderingService {
   readonly failure = Promise.withResolvers<never>()
   readonly failed: Promise<never> = this.failure.promise
   notReadyReason: string | undefined
+  waitLimit: number | undefined
   metadataRule: (previous: OrderingConfig | undefined, next: OrderingConfig) => void = () => {}
 
   async start(): Promise<void> {}

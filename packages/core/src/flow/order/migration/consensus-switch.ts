@@ -159,6 +159,10 @@ export class ConsensusSwitch implements OrderingService {
     return this.migration?.runs(this.consensusType) === true ? `${this.consensusType} has not taken over yet` : this.followError
   }
 
+  get waitLimit(): number | undefined {
+    return this.active?.service.waitLimit
+  }
+
   private unavailable(): OrderError {
     const { channel, node } = this.base
     const reason = this.notReadyReason ?? `${node} is not running ${this.consensusType} for channel ${channel}`
