@@ -78,8 +78,8 @@ export function injectLastingFault(
       cut([far], [victim])
       return { serving: nodes, end }
     case 'narrow network':
-      // The largest envelopes take up to two seconds, which is longer than some election timeouts.
-      network.bandwidth = 6 + 20 * fault.part
+      // The largest envelopes take up to two seconds to reach all others, which is longer than some election timeouts.
+      network.setBandwidth((6 + 20 * fault.part) * (others.length + world.plan.peers))
       return { serving: nodes, end }
     case 'one-way link':
       cut([victim], [far])

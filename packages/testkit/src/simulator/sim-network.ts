@@ -1,8 +1,9 @@
-import { type RemoteNode, type Route, type Transport, TransportError } from '@heddle/api/transport'
-import { HeddleError } from '@heddle/api/utilities'
+import type { RemoteNode, Route, Transport } from '@heddle/api/transport'
 import type { Rng } from './rng.ts'
 import type { Owner, Scheduler } from './scheduler.ts'
-import { SimLink } from './sim-stream.ts'
+import type { SimLink } from './sim-stream.ts'
+import { SimTransport } from './sim-transport.ts'
+import { Uplink, wireBytes } from './uplink.ts'
 
 /** How the network of one seed behaves. Times are in milliseconds and rates are probabilities. */
 export interface NetworkTraits {
@@ -31,10 +32,6 @@ export interface NetworkCounts {
   broken: number
 }
 
-type MessageHandler = (from: RemoteNode, message: Uint8Array) => void
-type RequestHandler = (from: RemoteNode, message: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>
-type StreamHandler = (from: RemoteNode, message: Uint8Array, signal: AbortSignal) => AsyncIterable<Uint8Array>
-
 /** Lets checkers observe one-way messages. */
 export interface MessageProbe<T = unknown> {
   /** Called when a message is sent, before any fault. The returned token identifies the message in later calls. */
@@ -60,8 +57,6 @@ interface Direction {
   lastArrival: number
   /** The last arrival of an urgent message. Urgent messages overtake the others. */
   lastUrgent: number
-  /** With limited bandwidth, the time at which all non-urgent messages have been transmitted. */
-  busyUntil: number
 }
 
 /** The range of time that a node takes to notice a broken connection. */
@@ -75,11 +70,12 @@ export class SimNetwork {
   readonly counts: NetworkCounts = { sent: 0, delivered: 0, lost: 0, replayed: 0, overtaken: 0, broken: 0 }
   readonly scheduler: Scheduler
   readonly rng: Rng
-  /** The bandwidth of a link for one-way messages, in bytes per millisecond. Urgent messages bypass the limit. */
-  bandwidth = Number.POSITIVE_INFINITY
   traits: NetworkTraits
   /** Returns the latency of one link, in place of `traits.latency`. */
   latencyOf: ((from: string, to: string) => number) | undefined
+  /** Called for each message, request, response and stream item that a node sends, with its bytes on the wire. */
+  onTraffic: ((from: string, to: string, bytes: number) => void) | undefined
+  private bandwidth = Number.POSITIVE_INFINITY
   private readonly probes: MessageProbe[] = []
   private readonly nodes = new Map<string, SimTransport>()
   private readonly directions = new Map<string, Map<string, Direction>>()
@@ -97,7 +93,13 @@ export class SimNetwork {
 
   /** Returns the transport of an incarnation. It is reachable from `start` until `stop` or the incarnation's death. */
   connect(self: RemoteNode, owner: Owner): Transport {
-    return new SimTransport(this, self, owner)
+    return new SimTransport(this, self, owner, new Uplink(this.scheduler))
+  }
+
+  /** Sets what each node can send, in bytes per millisecond. It applies at once, also to the messages that wait. */
+  setBandwidth(bandwidth: number): void {
+    this.bandwidth = bandwidth
+    for (const { uplink } of this.nodes.values()) uplink.setBandwidth(bandwidth)
   }
 
   /** Shows every one-way message to a probe, in addition to the earlier ones. */
@@ -108,11 +110,13 @@ export class SimNetwork {
   /** Drops the one-way messages that are on their way from one node to another. */
   loseInFlight(from: string, to: string): void {
     this.direction(from, to).losses++
+    this.nodes.get(from)?.uplink.close((name, key) => name === to && typeof key === 'string', 'the network drops it')
   }
 
   /** Drops all messages from one node to another. Each cut needs its own `heal`. */
   cut(from: string, to: string): void {
     this.direction(from, to).cuts++
+    this.nodes.get(from)?.uplink.close((name) => name === to, 'the link is cut')
     for (const link of [...this.links]) if (link.runsBetween(from, to)) this.breakSoon(link)
   }
 
@@ -127,7 +131,7 @@ export class SimNetwork {
     this.direction(from, to).stalledUntil = until
   }
 
-  /** Stops all loss, delay and replay. */
+  /** Stops all loss, delay and replay, and lifts the limit on bandwidth. */
   healAll(latency: number): void {
     for (const directions of this.directions.values())
       for (const direction of directions.values()) {
@@ -135,7 +139,7 @@ export class SimNetwork {
         direction.stalledUntil = 0
       }
     this.saved = []
-    this.bandwidth = Number.POSITIVE_INFINITY
+    this.setBandwidth(Number.POSITIVE_INFINITY)
     this.traits = { latency, jitter: 0, ordered: true, loss: 0, replay: 0, replayDelay: 0, breaks: 0 }
   }
 
@@ -146,12 +150,15 @@ export class SimNetwork {
   /** Removes a node. Its connections break after a delay. */
   drop(transport: SimTransport): void {
     if (this.nodes.get(transport.self) === transport) this.nodes.delete(transport.self)
+    transport.uplink.close(() => true, 'the sender is down')
+    for (const { uplink } of this.nodes.values()) uplink.close((to) => to === transport.self, 'the receiver is down')
     for (const link of [...this.links]) if (link.touches(transport.self)) this.breakSoon(link)
   }
 
   /** @internal */
   add(transport: SimTransport): void {
     this.nodes.set(transport.self, transport)
+    transport.uplink.setBandwidth(this.bandwidth)
   }
 
   /** @internal */
@@ -168,6 +175,8 @@ export class SimNetwork {
   /** @internal */
   unregister(link: SimLink): void {
     this.links.delete(link)
+    if (this.bandwidth === Number.POSITIVE_INFINITY) return
+    for (const { uplink } of this.nodes.values()) uplink.close((_, key) => key === link, 'the call has ended')
   }
 
   /** @internal */
@@ -177,12 +186,16 @@ export class SimNetwork {
 
   /** @internal Returns the milliseconds until a message sent now arrives. */
   delay(from: string, to: string): number {
-    const { latency, jitter } = this.traits
+    const { jitter } = this.traits
     const { now } = this.scheduler
-    let arrival = now + (this.latencyOf?.(from, to) ?? latency) + (jitter > 0 ? this.rng.between(0, jitter) : 0)
+    let arrival = now + this.latency(from, to) + (jitter > 0 ? this.rng.between(0, jitter) : 0)
     const { stalledUntil } = this.direction(from, to)
     if (stalledUntil > arrival) arrival = stalledUntil
     return arrival - now
+  }
+
+  private latency(from: string, to: string): number {
+    return this.latencyOf?.(from, to) ?? this.traits.latency
   }
 
   private direction(from: string, to: string): Direction {
@@ -193,38 +206,70 @@ export class SimNetwork {
     }
     let direction = directions.get(to)
     if (direction === undefined) {
-      direction = { cuts: 0, losses: 0, stalledUntil: 0, lastArrival: 0, lastUrgent: 0, busyUntil: 0 }
+      direction = { cuts: 0, losses: 0, stalledUntil: 0, lastArrival: 0, lastUrgent: 0 }
       directions.set(to, direction)
     }
     return direction
   }
 
-  /** @internal Transmits a one-way message. */
-  transmit(from: RemoteNode, route: Route, key: string, message: Uint8Array): void {
-    const { counts, scheduler, rng } = this
-    const traits = this.traits
-    counts.sent++
-    const tokens = this.probes.map((probe) => probe.sent(from.name, route, message))
+  /** @internal Calls `sent` once a request, response or stream item has left its node. Each call counts as a connection. */
+  carry(link: SimLink, from: string, to: string, length: number, sent: () => void): void {
+    this.onTraffic?.(from, to, wireBytes(length))
+    const uplink = this.nodes.get(from)?.uplink
+    if (uplink === undefined || uplink.isInstant) sent()
+    else uplink.enqueue(link, to, { length, sent })
+  }
+
+  /** @internal Transmits a one-way message. Urgent messages have a connection of their own to each receiver. */
+  transmit(sender: SimTransport, route: Route, key: string, message: Uint8Array): void {
+    const { self, uplink } = sender
+    const { to, urgent = false } = route
+    const { length } = message
+    this.counts.sent++
+    this.onTraffic?.(self, to, wireBytes(length))
+    const tokens = this.probes.map((probe) => probe.sent(self, route, message))
+    // The sender may reuse its buffer.
+    const copy = this.copy(message)
+    // Without a connection, a message takes no bandwidth.
+    if (uplink.isInstant || this.isCut(self, to) || this.find(to) === undefined) {
+      this.propagate(sender, route, key, copy, tokens)
+      return
+    }
+    const backlog = urgent ? { queued: 0 } : sender.backlogOf(to, key)
+    backlog.queued += length
+    uplink.enqueue(urgent ? `urgent ${to}` : to, to, {
+      length,
+      sent: () => {
+        backlog.queued -= length
+        this.propagate(sender, route, key, copy, tokens)
+      },
+      dropped: (reason) => {
+        backlog.queued -= length
+        this.counts.lost++
+        this.reportLoss(tokens, reason)
+      },
+    })
+  }
+
+  /** Takes a one-way message that has left its node through the faults of the network. */
+  private propagate(sender: SimTransport, route: Route, key: string, copy: Uint8Array, tokens: readonly unknown[]): void {
+    const { counts, scheduler, rng, traits } = this
+    const from = sender.identity
     const direction = this.direction(from.name, route.to)
     if (direction.cuts > 0 || rng.chance(traits.loss)) {
       counts.lost++
       this.reportLoss(tokens, direction.cuts > 0 ? 'the link is cut' : 'the network drops it')
       return
     }
-    // The sender may reuse its buffer.
-    const copy = this.copy(message)
     let arrival = scheduler.now + this.delay(from.name, route.to)
     const { urgent = false } = route
-    if (!urgent && this.bandwidth < Number.POSITIVE_INFINITY) {
-      direction.busyUntil = Math.max(direction.busyUntil, scheduler.now) + message.length / this.bandwidth
-      arrival += direction.busyUntil - scheduler.now
-    }
     const last = urgent ? direction.lastUrgent : direction.lastArrival
     if (arrival < last) {
       if (traits.ordered) arrival = last
       else counts.overtaken++
     }
     if (arrival > last) direction[urgent ? 'lastUrgent' : 'lastArrival'] = arrival
+    if (!urgent) sender.backlogOf(route.to, key).add(copy.length, scheduler.now, arrival + this.latency(route.to, from.name))
     this.deliver(from, route.to, key, copy, arrival - scheduler.now, tokens)
     if (rng.chance(traits.replay)) {
       counts.replayed++
@@ -297,144 +342,4 @@ export class SimNetwork {
       else receive(target)
     })
   }
-}
-
-/** The transport of one incarnation of a node. */
-export class SimTransport implements Transport {
-  readonly self: string
-  readonly owner: Owner
-  readonly identity: RemoteNode
-  readonly network: SimNetwork
-  readonly requests = new Map<string, RequestHandler>()
-  readonly streams = new Map<string, StreamHandler>()
-  private readonly messages = new Map<string, MessageHandler>()
-  private started = false
-
-  constructor(network: SimNetwork, identity: RemoteNode, owner: Owner) {
-    this.network = network
-    this.self = identity.name
-    this.identity = identity
-    this.owner = owner
-  }
-
-  async start(): Promise<void> {
-    this.network.add(this)
-    this.started = true
-  }
-
-  async stop(): Promise<void> {
-    if (!this.started) return
-    this.started = false
-    this.network.drop(this)
-  }
-
-  send(route: Route, message: Uint8Array): void {
-    if (this.started && this.owner.alive) this.network.transmit(this.identity, route, serviceKey(route), message)
-  }
-
-  backlog(): number {
-    return 0
-  }
-
-  onMessage(service: string, channel: string, handler: MessageHandler): void {
-    register(this.self, this.messages, { service, channel }, handler)
-  }
-
-  async request(route: Route, message: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
-    const link = this.openLink(route, signal)
-    try {
-      const handler = await link.reach(
-        () => this.network.find(route.to),
-        (target) => target.requests.get(serviceKey(route)),
-      )
-      return accepted(await link.call(() => handler(this.identity, message.slice(), link.signal)), route)
-    } catch (error) {
-      throw remoteError(error, route)
-    } finally {
-      link.end()
-    }
-  }
-
-  onRequest(service: string, channel: string, handler: RequestHandler): void {
-    register(this.self, this.requests, { service, channel }, handler)
-  }
-
-  async *stream(route: Route, message: Uint8Array, signal?: AbortSignal): AsyncIterable<Uint8Array> {
-    const link = this.openLink(route, signal)
-    let responses: AsyncIterator<Uint8Array> | undefined
-    try {
-      const handler = await link.reach(
-        () => this.network.find(route.to),
-        (target) => target.streams.get(serviceKey(route)),
-      )
-      responses = handler(this.identity, message.slice(), link.signal)[Symbol.asyncIterator]()
-      for (;;) {
-        const response = await link.call(() => responses!.next())
-        if (response.done === true) return
-        yield accepted(response.value, route)
-      }
-    } catch (error) {
-      throw remoteError(error, route)
-    } finally {
-      link.end()
-      responses?.return?.().catch(() => {})
-    }
-  }
-
-  onStream(service: string, channel: string, handler: StreamHandler): void {
-    register(this.self, this.streams, { service, channel }, handler)
-  }
-
-  withdraw(service: string, channel: string): void {
-    const key = serviceKey({ service, channel })
-    this.messages.delete(key)
-    this.requests.delete(key)
-    this.streams.delete(key)
-  }
-
-  /** @internal Dispatches a one-way message. */
-  receive(from: RemoteNode, key: string, message: Uint8Array): void {
-    if (this.started) this.messages.get(key)?.(from, message)
-  }
-
-  private openLink(route: Route, signal: AbortSignal | undefined): SimLink {
-    if (!this.started) throw new TransportError('TRANSPORT_CLOSED', `${this.self} is stopped`, { node: this.self })
-    return new SimLink(this, route, signal)
-  }
-}
-
-function accepted(response: Uint8Array, { maxResponseBytes: limit = Infinity }: Route): Uint8Array {
-  const bytes = response.length
-  if (bytes <= limit) return response
-  throw new TransportError('TRANSPORT_TOO_LARGE', `a response of ${bytes} bytes exceeds the limit of ${limit}`, { bytes, limit })
-}
-
-function remoteError(error: unknown, route: Route): Error {
-  if (error instanceof HeddleError) return error
-  const message = `${route.service} on ${route.to} failed: ${(error as Error | undefined)?.message ?? error}`
-  return new TransportError('TRANSPORT_HANDLER_FAILED', message, { ...route }, { cause: error })
-}
-
-function register<H>(node: string, handlers: Map<string, H>, at: { service: string; channel: string }, handler: H): void {
-  const key = serviceKey(at)
-  if (handlers.has(key))
-    throw new TransportError('TRANSPORT_BAD_HANDLER', `${node} has a handler for ${at.service} of ${at.channel} already`, at)
-  handlers.set(key, handler)
-}
-
-// Keys are cached, because a string built for every message would be hashed for every message.
-const keys = new Map<string, Map<string, string>>()
-
-function serviceKey({ service, channel }: { readonly service: string; readonly channel: string }): string {
-  let channels = keys.get(service)
-  if (channels === undefined) {
-    channels = new Map()
-    keys.set(service, channels)
-  }
-  let key = channels.get(channel)
-  if (key === undefined) {
-    key = `${service}\0${channel}`
-    channels.set(channel, key)
-  }
-  return key
 }

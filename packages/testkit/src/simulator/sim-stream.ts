@@ -2,21 +2,25 @@ import { type Route, TransportError } from '@heddle/api/transport'
 import type { Rng } from './rng.ts'
 import type { Owner, Scheduler } from './scheduler.ts'
 
+/** What a link needs from `SimNetwork`. */
+export interface LinkNetwork {
+  readonly scheduler: Scheduler
+  readonly rng: Rng
+  readonly counts: { broken: number }
+  readonly traits: { readonly breaks: number }
+  register(link: SimLink): void
+  unregister(link: SimLink): void
+  breakSoon(link: SimLink): void
+  isCut(from: string, to: string): boolean
+  delay(from: string, to: string): number
+  carry(link: SimLink, from: string, to: string, length: number, sent: () => void): void
+}
+
 /** The calling end of a link. */
 interface Caller {
   readonly self: string
   readonly owner: Owner
-  readonly network: {
-    readonly scheduler: Scheduler
-    readonly rng: Rng
-    readonly counts: { broken: number }
-    readonly traits: { readonly breaks: number }
-    register(link: SimLink): void
-    unregister(link: SimLink): void
-    breakSoon(link: SimLink): void
-    isCut(from: string, to: string): boolean
-    delay(from: string, to: string): number
-  }
+  readonly network: LinkNetwork
 }
 
 /** A request or stream in flight between two nodes. It is reliable and ordered, but may break at any time. */
@@ -63,11 +67,11 @@ export class SimLink {
     this.close(new TransportError('TRANSPORT_CLOSED', `the connection between ${self} and ${this.route.to} ended`, { self }))
   }
 
-  /** Looks up the remote handler after one network delay. */
-  reach<T, H>(findNode: () => T | undefined, find: (target: T) => H | undefined): Promise<H> {
+  /** Looks up the remote handler once a request of `length` bytes has arrived. */
+  reach<T, H>(length: number, findNode: () => T | undefined, find: (target: T) => H | undefined): Promise<H> {
     const { self } = this.transport
     const { to, service, channel } = this.route
-    return this.travel(() => {
+    return this.travel('request', length, () => {
       const target = findNode()
       if (target === undefined)
         throw new TransportError('TRANSPORT_UNREACHABLE', `${self} cannot reach ${to}`, { from: self, to })
@@ -78,8 +82,8 @@ export class SimLink {
     })
   }
 
-  /** Runs the remote handler and returns its response after one network delay. */
-  async call<T>(work: () => Promise<T>): Promise<T> {
+  /** Runs the remote handler and returns its response once that has arrived. */
+  async call<T>(work: () => Promise<T>, lengthOf: (response: T) => number): Promise<T> {
     // A handler's error is delayed like a response.
     const response = await this.race(
       work().then(
@@ -87,7 +91,7 @@ export class SimLink {
         (error: unknown) => ({ error }),
       ),
     )
-    await this.travel(() => undefined)
+    await this.travel('response', 'error' in response ? 0 : lengthOf(response.value), () => undefined)
     if ('error' in response) throw response.error
     return response.value
   }
@@ -99,7 +103,7 @@ export class SimLink {
     if (!this.abort.signal.aborted) this.abort.abort(this.error)
   }
 
-  private travel<T>(arrive: () => T): Promise<T> {
+  private travel<T>(what: 'request' | 'response', length: number, arrive: () => T): Promise<T> {
     const { network, self, owner } = this.transport
     const { to } = this.route
     const broken = network.isCut(self, to) || network.isCut(to, self) || network.rng.chance(network.traits.breaks)
@@ -107,13 +111,15 @@ export class SimLink {
     return this.race(
       new Promise<T>((resolve, reject) => {
         if (broken) return
-        network.scheduler.after(network.delay(self, to), owner, () => {
+        const arrived = (): void => {
           try {
             resolve(arrive())
           } catch (error) {
             reject(error)
           }
-        })
+        }
+        const [sender, receiver] = what === 'request' ? [self, to] : [to, self]
+        network.carry(this, sender, receiver, length, () => network.scheduler.after(network.delay(self, to), owner, arrived))
       }),
     )
   }

@@ -30,6 +30,11 @@ export interface Experiment {
   readonly syncTime: number
   /** A factor on `CPU_COSTS`. With 0, computing takes no time. */
   readonly cpu: number
+  /**
+   * Whether the clients of a BFT channel send each transaction to all consenters, as Heddle's and Fabric's gateways do, or only to the
+   * orderer beside them, as the clients of other channels always do. Default: `all`.
+   */
+  readonly routing?: 'all' | 'one'
   /** They strike together, after a fifth of the duration. */
   readonly faults: readonly MeasuredFault[]
 }
@@ -38,6 +43,7 @@ export interface Experiment {
 export interface Work {
   /** Messages, requests and responses between orderers. */
   readonly messages: number
+  /** Their bytes, with the headers of TLS, TCP, IP and Ethernet. */
   readonly bytes: number
   /** Syncs of files and folders. */
   readonly syncs: number
@@ -62,4 +68,12 @@ export interface Measurement {
   /** When the faults struck, if there were any. */
   readonly faultAt?: number
   readonly work: Work
+  /** The mean size of a transaction in a block, in bytes: its content, its headers and its signature. */
+  readonly envelopeBytes: number
+  /** How often a node became the leader after the load had started. It is 0 for a plugin whose status has no `role`. */
+  readonly leaderChanges: number
+  /** How often the orderer beside a client told it to retry. */
+  readonly refusals: number
+  /** How often the orderer beside a client accepted a transaction, and then could not tell whether it was ordered. */
+  readonly unknownOutcomes: number
 }

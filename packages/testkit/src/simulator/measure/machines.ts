@@ -1,5 +1,5 @@
 import type { IdentityProvider, Signer } from '@heddle/api/identity'
-import type { Transport } from '@heddle/api/transport'
+import type { Route, Transport } from '@heddle/api/transport'
 import { override } from '../../overlay.ts'
 import type { SimContext } from '../context.ts'
 import type { Interposer, SimNode } from '../sim-node.ts'
@@ -24,10 +24,7 @@ export const CPU_COSTS = {
   verification: 90,
 } as const
 
-/** The framing of a message in TLS and TCP. */
-const HEADER_BYTES = 80
-
-/** A core or a link, which serves one job at a time, in the order of arrival. */
+/** A core, which serves one job at a time, in the order of arrival. */
 class Resource {
   private busyUntil = 0
 
@@ -41,14 +38,13 @@ class Resource {
 interface Machine {
   readonly main: Resource
   readonly verifier: Resource
-  readonly uplink: Resource
   /** A factor on its CPU time. */
   slowness: number
   /** Changes what the node sends to another. The message is the network's own copy. */
   tamper?: (to: string, message: Uint8Array) => void
 }
 
-/** Makes orderers wait for their cores and their uplinks, and counts their work. The counters have the names in `Work`. */
+/** Makes orderers wait for their cores, and counts their signatures and verifications. The counters have the names in `Work`. */
 export class Machines implements Interposer {
   private readonly machines = new Map<SimNode, Machine>()
   private readonly world: SimContext
@@ -60,8 +56,7 @@ export class Machines implements Interposer {
   }
 
   of(node: SimNode): Machine {
-    if (!this.machines.has(node))
-      this.machines.set(node, { main: new Resource(), verifier: new Resource(), uplink: new Resource(), slowness: 1 })
+    if (!this.machines.has(node)) this.machines.set(node, { main: new Resource(), verifier: new Resource(), slowness: 1 })
     return this.machines.get(node)!
   }
 
@@ -78,29 +73,39 @@ export class Machines implements Interposer {
   }
 
   transport(node: SimNode, inner: Transport): Transport {
-    const sent = async (message: Uint8Array) => this.wait(node, this.send(node, message), message)
-    const received = async (message: Uint8Array) => this.wait(node, this.compute(node, costOf(message)), message)
-    // The caller counts both directions, because the other end may be a model of a broker.
-    const answered = (message: Uint8Array) => received(this.count(message))
+    const handled = async (message: Uint8Array) => this.wait(node, this.compute(node, costOf(message)), message)
+    // The bytes of each route's messages that wait for the core are part of its backlog.
+    const waiting = new Map<string, number>()
+    const addWaiting = ({ to, service }: Route, bytes: number): number => {
+      const total = (waiting.get(`${to} ${service}`) ?? 0) + bytes
+      waiting.set(`${to} ${service}`, total)
+      return total
+    }
     return override(inner, {
       send: (route, message) => {
         // The sender may reuse its buffer.
-        const copy = Buffer.from(this.count(message))
+        const copy = Buffer.from(message)
+        const bytes = route.urgent === true ? 0 : copy.length
         this.of(node).tamper?.(route.to, copy)
-        this.at(node, this.send(node, copy, route.urgent), () => inner.send(route, copy))
+        addWaiting(route, bytes)
+        this.at(node, this.compute(node, costOf(copy)), () => {
+          addWaiting(route, -bytes)
+          inner.send(route, copy)
+        })
       },
+      backlog: (route) => addWaiting(route, 0) + inner.backlog(route),
       onMessage: (service, channel, handler) =>
         inner.onMessage(service, channel, (from, message) =>
           this.at(node, this.compute(node, costOf(message)), () => handler(from, message)),
         ),
-      request: async (route, message, signal) => answered(await inner.request(route, await sent(this.count(message)), signal)),
+      request: async (route, message, signal) => handled(await inner.request(route, await handled(message), signal)),
       onRequest: (service, channel, handler) =>
         inner.onRequest(service, channel, async (from, message, signal) =>
-          sent(await handler(from, await received(message), signal)),
+          handled(await handler(from, await handled(message), signal)),
         ),
-      stream: (route, message, signal) => map(inner.stream(route, this.count(message), signal), answered),
+      stream: (route, message, signal) => map(inner.stream(route, message, signal), handled),
       onStream: (service, channel, handler) =>
-        inner.onStream(service, channel, (from, message, signal) => map(handler(from, message, signal), sent)),
+        inner.onStream(service, channel, (from, message, signal) => map(handler(from, message, signal), handled)),
     })
   }
 
@@ -118,20 +123,6 @@ export class Machines implements Interposer {
       return this.wait(node, this.compute(node, items.length * CPU_COSTS.verification, 'verifier'), inner.verifyAll(items))
     }
     return { ...inner, verifyAll }
-  }
-
-  /** Returns when the last bit of a message leaves its node. An urgent one overtakes those that wait for the uplink. */
-  private send(node: SimNode, message: Uint8Array, isUrgent = false): number {
-    const ready = this.compute(node, costOf(message))
-    const duration = ((message.length + HEADER_BYTES) * 8) / (this.experiment.bandwidth * 1000)
-    const end = this.of(node).uplink.reserve(ready, duration)
-    return isUrgent ? ready + duration : end
-  }
-
-  private count(message: Uint8Array): Uint8Array {
-    this.world.count('messages')
-    this.world.count('bytes', message.length)
-    return message
   }
 
   private wait<T>(node: SimNode, time: number, result: T | Promise<T>): Promise<T> {
