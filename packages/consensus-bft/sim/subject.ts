@@ -74,6 +74,8 @@ const subject: OrderingSubject = {
     'restarts with a lock': Math.floor(seeds / 20),
     'rounds with votes for different values': Math.floor(seeds / 20),
     'full inboxes': Math.floor(seeds / 50),
+    'faults: slow links': Math.floor(seeds / 25),
+    'bursts with bounded traffic': Math.floor(seeds / 50),
     'locks overruled': Math.floor(seeds / 100),
     'heights with locks on different values': Math.floor(seeds / 200),
   }),

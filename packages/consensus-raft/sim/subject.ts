@@ -116,6 +116,7 @@ const subject: OrderingSubject = {
       'blocks validated by peers': each,
       'duplicates found by peers': each,
       'peers crashed': each,
+      'bursts with bounded traffic': Math.floor(seeds / 50),
     }
   },
   mutants,

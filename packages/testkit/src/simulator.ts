@@ -36,6 +36,7 @@ export {
   type Focus,
   type Plan,
   type PlanLimits,
+  type SlowLinks,
 } from './simulator/plan.ts'
 export { Rng } from './simulator/rng.ts'
 export type { SeedRange } from './simulator/runner/campaign.ts'

@@ -106,6 +106,23 @@ export interface LastingFault {
   readonly envelopes: number
 }
 
+/** Limited uplinks, and a burst beyond their capacity that clients send after everything else has healed. */
+export interface SlowLinks {
+  /** What each node can send, in bytes per millisecond. */
+  readonly bandwidth: number
+  /** The one-way latency during the burst, in milliseconds. */
+  readonly latency: number
+  /** Whether the bandwidth is also limited while faults are injected, and until the channel has recovered from them. */
+  readonly underFaults: boolean
+  /** The number of envelopes in the burst, and the bytes of content in each. */
+  readonly envelopes: number
+  readonly size: number
+  /** Unless it is 0, the size of the first envelope, which alone takes the links several seconds. */
+  readonly firstSize: number
+  /** See `PlanLimits.trafficFactor`. */
+  readonly trafficFactor: number
+}
+
 /** How clients behave. Times are in milliseconds. */
 export interface LoadTraits {
   readonly shape: 'steady' | 'bursts' | 'waves'
@@ -172,6 +189,7 @@ export interface Plan {
   readonly faults: readonly Fault[]
   /** The fault that is injected after healing, if the subject tolerates one. */
   readonly lasting?: LastingFault | undefined
+  readonly slowLinks?: SlowLinks | undefined
   /** Present if the plugin declares the fault model `byzantine`. */
   readonly byzantine?: ByzantinePlan
 }
@@ -192,6 +210,12 @@ export interface PlanLimits {
    * in a seed that may lose a disk, because the node that has lost it may still be unable to vote.
    */
   readonly toleratesLastingFault?: boolean | undefined
+  /** Whether the plugin copes with slow links and a burst beyond their capacity. With `false`, no seed has them. Default: true. */
+  readonly toleratesSlowLinks?: boolean
+  /**
+   * How many copies of a burst the orderers may send each other on slow links, apart from heartbeats, for each node but one. Default: 3.
+   */
+  readonly trafficFactor?: number
   /** The subject's own actions, each with its mean count per ten minutes in the seeds that have it. */
   readonly actions?: Readonly<Record<string, number>>
   /** The faults that the subject does not tolerate. They are never injected. */
@@ -203,6 +227,7 @@ export interface Focus {
   /**
    * Faults or subject actions that occur in every seed, at three times their usual rate. For a Byzantine plugin, they may
    * also name behaviors, which then replace all others, and the role of the f nodes: `faulty`, `twin`, `forgetful` or `honest`.
+   * With `slow links`, every seed has those.
    */
   readonly faults?: readonly string[]
   /** The number of nodes. */

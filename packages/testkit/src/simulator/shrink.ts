@@ -53,7 +53,7 @@ export async function shrinkWith<T extends Trial>(
   await fewerFaults(current, attempt)
   await attempt(withoutQuietEnds(best.plan))
   await attempt({ ...best.plan, peers: 0 })
-  for (const simplify of [reliableNetwork, simpleDisks, exactClocks, steadyLoad]) await attempt(simplify(best.plan))
+  for (const simplify of [fastLinks, reliableNetwork, simpleDisks, exactClocks, steadyLoad]) await attempt(simplify(best.plan))
   await fewerEnvelopes(current, attempt, 2)
   await fewerFaults(current, attempt)
   await attempt(withoutQuietEnds(best.plan))
@@ -104,6 +104,8 @@ async function fewerFaults(current: () => Plan, attempt: (plan: Plan) => Promise
     else parts = Math.min(faults.length, 2 * parts)
   }
 }
+
+const fastLinks = ({ slowLinks: _, ...plan }: Plan): Plan => plan
 
 const reliableNetwork = (plan: Plan): Plan => ({
   ...plan,

@@ -7,6 +7,7 @@ import { errorName } from './names.ts'
 import { drawPlan, type Focus, type Plan, type PlanLimits } from './plan.ts'
 import { Rng } from './rng.ts'
 import { Scheduler } from './scheduler.ts'
+import { withSlowLinks } from './slow-links.ts'
 import type { OrderingSubject } from './subject.ts'
 import { Trace, type TraceListener } from './trace.ts'
 import { SimWorld } from './world.ts'
@@ -35,9 +36,10 @@ export function planOf(given: OrderingSubject, seed: number, focus?: Focus): Pla
   const rng = new Rng(`${subject.name} ${seed}`)
   const drawn = limitsOf(subject, seed)
   const limits = { ...drawn, nodes: focus?.nodes ?? drawn.nodes }
-  const plan = drawPlan(subject.name, seed, limits, rng.fork('plan'), focus)
-  if (subject.plugin.capabilities.faultModel !== 'byzantine') return plan
-  return withAdversary(plan, limits, Object.keys(behaviorsOf(subject)), rng.fork('adversary'), focus)
+  let plan = drawPlan(subject.name, seed, limits, rng.fork('plan'), focus)
+  if (subject.plugin.capabilities.faultModel === 'byzantine')
+    plan = withAdversary(plan, limits, Object.keys(behaviorsOf(subject)), rng.fork('adversary'), focus)
+  return withSlowLinks(plan, limits, rng.fork('slow links'), focus)
 }
 
 /**

@@ -20,6 +20,7 @@ import type { Owner, Scheduler } from './scheduler.ts'
 import type { DiskCopy } from './sim-disk.ts'
 import { SimNetwork } from './sim-network.ts'
 import { type Interposer, type NodeContext, SimNode } from './sim-node.ts'
+import { runBurst } from './slow-links.ts'
 import type { OrderingSubject } from './subject.ts'
 import type { Trace } from './trace.ts'
 
@@ -115,12 +116,14 @@ export class SimWorld implements World, NodeContext, ClientContext {
 
   /** Runs the seed: injects faults under load, heals them, and waits for everything to settle. */
   async run(): Promise<void> {
+    const { lasting, duration, slowLinks } = this.plan
+    const bandwidth = slowLinks?.underFaults === true ? slowLinks.bandwidth : Number.POSITIVE_INFINITY
+    this.network.setBandwidth(bandwidth)
     for (const node of this.nodes) node.start()
     this.peers.start()
     this.clients.start()
     this.faults.plan()
     this.adversary?.start()
-    const { lasting, duration } = this.plan
     if (lasting?.kind === 'older disk')
       this.scheduler.after(duration * lasting.part, undefined, () => {
         for (const node of this.nodes) this.backUp(node)
@@ -128,9 +131,13 @@ export class SimWorld implements World, NodeContext, ClientContext {
     await this.scheduler.run(this.plan.duration)
     if (this.violations.length > 0) return
     this.heal()
+    this.network.setBandwidth(bandwidth)
     await this.settle(() => this.unsettled())
     if (this.violations.length > 0) return
+    this.network.setBandwidth(Number.POSITIVE_INFINITY)
     if (this.plan.lasting !== undefined) await this.runLastingFault(this.plan.lasting)
+    if (this.violations.length > 0) return
+    if (slowLinks !== undefined) await runBurst(this, slowLinks)
     if (this.violations.length > 0) return
     const last = this.honest.map((node) => this.clients.send(node))
     await this.settle(() => (last.some(({ state }) => state === 'waiting') ? 'new envelopes are not ordered' : this.unsettled()))
@@ -259,14 +266,15 @@ export class SimWorld implements World, NodeContext, ClientContext {
     await this.settle(() => this.unsettled())
   }
 
-  private async settle(open: () => string | undefined): Promise<void> {
+  async settle(open: () => string | undefined, extraMs = 0): Promise<void> {
     const { scheduler } = this
-    const deadline = scheduler.now + this.plan.patience
+    const timeout = Math.round(this.plan.patience + extraMs)
+    const deadline = scheduler.now + timeout
     while (this.violations.length === 0) {
       const reason = open()
-      if (reason === undefined) return
+      if (reason === undefined || this.violations.length > 0) return
       if (scheduler.now >= deadline) {
-        this.violate('liveness', `${this.plan.patience} ms after healing: ${reason}`)
+        this.violate('liveness', `${timeout} ms after healing: ${reason}`)
         return
       }
       await scheduler.run(scheduler.now + POLL_INTERVAL_MS)
@@ -274,7 +282,7 @@ export class SimWorld implements World, NodeContext, ClientContext {
   }
 
   /** Describes what has not yet settled after healing, if anything. */
-  private unsettled(): string | undefined {
+  unsettled(): string | undefined {
     for (const node of this.honest) if (node.state !== 'up') return `${node.name} is ${node.state}`
     if (!this.clients.done) {
       const open = this.clients.records.filter(({ state }) => state === 'waiting').map(({ name }) => name)

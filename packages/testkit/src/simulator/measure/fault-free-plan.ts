@@ -1,4 +1,5 @@
 import type { Plan } from '../plan.ts'
+import { DEFAULT_BATCH_SIZE } from '../slow-links.ts'
 import type { OrderingSubject } from '../subject.ts'
 
 /** No client of a calm plan gives up, and no attack waits for a round. */
@@ -37,7 +38,7 @@ export function faultFreePlan({ name, plugin }: OrderingSubject, { nodes, seed, 
       repeats: 0,
       twins: 0,
     },
-    batch: { maxMessageCount: 500, preferredMaxBytes: 2 * MIB, absoluteMaxBytes: 10 * MIB, batchTimeout: 2_000 },
+    batch: { ...DEFAULT_BATCH_SIZE, batchTimeout: 2_000 },
     segmentBytes: 64 * MIB,
     network: { latency, jitter: latency / 2, ordered: true, loss: 0, replay: 0, replayDelay: 0, breaks: 0 },
     disks: each({ syncTime, accessTime: 0.05, fates: { kept: 1, torn: 0 }, journal: true }),
