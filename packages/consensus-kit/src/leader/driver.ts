@@ -73,6 +73,8 @@ export interface LeaderDriver {
   admitConfig?(config: ConfigSubmission): 'now' | 'later'
   /** Sends a message of the host to another orderer. It may be lost. */
   send(to: string, message: PipelineMessage): void
+  /** Replaces `ChannelHost.backlog`, for a driver that may send through another node. */
+  backlog?(to: string): number
   receive(from: string, message: Uint8Array, identity: Uint8Array): void
   /** Called when a config block was committed, before the next proposal. */
   configured?(): void

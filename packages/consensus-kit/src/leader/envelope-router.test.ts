@@ -15,6 +15,9 @@ function follower(blockOf?: ChannelHost['blockOf']) {
   const clock = manualClock()
   const host = {
     node: 'follower',
+    members: ['leader', 'follower'],
+    backlog: () => 0,
+    tip: { number: 0 },
     blockOf,
     environment: { clock, random: seededRandom('router') },
     cutter: () => ({ pending: 0, cut: () => [] }),

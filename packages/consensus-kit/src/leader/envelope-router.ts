@@ -10,15 +10,15 @@ import type { LeaderDriver } from './driver.ts'
 import { ForwardReceiver, type Origin } from './forward-receiver.ts'
 import { ForwardSender } from './forward-sender.ts'
 import { LeaderIntake, type LeaderIntakeDeps, RECHECK } from './leader-intake.ts'
-import { EXPIRY_CHECK_INTERVAL_MS } from './limits.ts'
+import { EXPIRY_CHECK_INTERVAL_MS, SLOW_LINK_BYTES_PER_MS } from './limits.ts'
 import type { Forward, ForwardAck, ForwardedEnvelope, Rejection } from './pipeline-messages.ts'
 import { rejectionError } from './rejections.ts'
-import { type PendingSubmission, Submissions, unavailable } from './submissions.ts'
+import { overloaded, type PendingSubmission, Submissions, unavailable } from './submissions.ts'
 
 /** How envelopes wait for a leader and for their block. Durations are in milliseconds. */
 export interface RouterOptions {
   readonly batching: BatchingOptions
-  /** How long an envelope waits for a leader before the client is asked to try another orderer. Default: 10,000. */
+  /** How long an envelope waits for a leader, or behind others, before the client is asked to retry. Default: 10,000. */
   readonly submitTimeout: number
   /** How long an envelope that a leader has waits for its block before its outcome is reported as unknown. Default: 30,000. */
   readonly outcomeTimeout: number
@@ -30,7 +30,7 @@ export interface EnvelopeRouterDeps extends Pick<LeaderIntakeDeps, 'batchClock'>
   readonly host: ChannelHost
   readonly timers: Timers
   readonly options: RouterOptions
-  readonly driver: LeaderIntakeDeps['driver'] & Pick<LeaderDriver, 'send'>
+  readonly driver: LeaderIntakeDeps['driver'] & Pick<LeaderDriver, 'send' | 'backlog'>
 }
 
 /**
@@ -60,12 +60,16 @@ export class EnvelopeRouter {
     this.leaderlessSince = this.now
     const { host, options, timers, driver, batchClock } = deps
     const send = (to: string, message: Forward | ForwardAck): void => driver.send(to, message)
-    this.submissions = new Submissions((pending) => this.sender.forget(pending))
+    this.submissions = new Submissions((pending) => {
+      if (this.sender.forget(pending)) this.routeSoon()
+    })
     this.sender = new ForwardSender({
       submissions: this.submissions,
       send,
       onRejected: (pending, rejection) => this.handleRejection(pending, rejection),
       now: () => this.now,
+      backlog: (leader) => driver.backlog?.(leader) ?? host.backlog(leader),
+      targetMs: options.submitTimeout / 2,
       newSession: () => uniqueNumber(host.environment),
       retryInterval: () => 3 * driver.timing.heartbeat,
     })
@@ -81,6 +85,7 @@ export class EnvelopeRouter {
       batching: options.batching,
       submissions: this.submissions,
       maxForwardedBytes: options.maxForwardedBytes,
+      submitTimeout: options.submitTimeout,
       reject: (origin, code, message) => this.receiver.reject(origin, code, message),
       onCapacity: () => this.receiver.resume(),
       onDeferred: () => timers.set('retry', this.now + driver.timing.heartbeat, () => this.resume(), true),
@@ -182,7 +187,7 @@ export class EnvelopeRouter {
     for (const pending of this.awaitingConfig) {
       if (pending.submission.configSequence === this.deps.host.config.sequence) continue
       this.awaitingConfig.delete(pending)
-      if (!this.submissions.has(pending)) continue
+      if (!pending.isOpen) continue
       this.deps.host.recheckConfig(pending.submission).then(
         (submission) => {
           this.submissions.replace(pending, submission)
@@ -220,7 +225,7 @@ export class EnvelopeRouter {
       this.receiver.reject(origin, error.code, error.message)
       return true
     }
-    return this.intake.accept({ submission, isConfig, own: undefined, origin })
+    return this.intake.accept({ submission, isConfig, own: undefined, origin, since: this.now })
   }
 
   /** Routes in a microtask, so that envelopes that arrive together are sent together. */
@@ -254,8 +259,8 @@ export class EnvelopeRouter {
     if (this.isClosed) return
     if (this.intake.isLeader) {
       for (const own of [...this.submissions.unsent]) {
-        const { submission, isConfig } = own
-        this.intake.accept({ submission, isConfig, own, origin: undefined })
+        const { submission, isConfig, since } = own
+        this.intake.accept({ submission, isConfig, own, origin: undefined, since })
       }
     } else if (this.leader !== undefined) this.sender.flush()
     this.watchForwarding()
@@ -270,10 +275,14 @@ export class EnvelopeRouter {
 
   private watchExpiry(): void {
     const check = (): void => {
-      const { submitTimeout, outcomeTimeout } = this.deps.options
+      const { options, host } = this.deps
+      const withTransfers = (bytes: number): number =>
+        options.outcomeTimeout + (bytes * host.members.length) / SLOW_LINK_BYTES_PER_MS
+      const refusal = () =>
+        this.notReadyReason === undefined ? overloaded() : unavailable('no leader accepted the envelope in time')
       // A partitioned node fails everything immediately, because another orderer can report the outcome sooner.
-      if (this.isPartitioned) this.submissions.expire(this.now, 0, 0)
-      else this.submissions.expire(this.now, submitTimeout, outcomeTimeout)
+      if (this.isPartitioned) this.submissions.expire(this.now, 0, () => 0, refusal)
+      else this.submissions.expire(this.now, options.submitTimeout, withTransfers, refusal)
       for (const copy of this.awaitingOriginal.splice(0)) this.settleCopy(copy)
       if (this.submissions.size > 0) this.watchExpiry()
     }

@@ -14,6 +14,7 @@ const LEADER = 'leader'
 class Pair {
   now = 0
   term = 1
+  backlog = 0
   taken: string[] = []
   rejections: string[] = []
   room = Number.POSITIVE_INFINITY
@@ -34,6 +35,8 @@ class Pair {
         this.submissions.reject(pending, new Error(code))
       },
       now: () => this.now,
+      backlog: () => this.backlog,
+      targetMs: 5_000,
       newSession: () => ++this.sessions,
       retryInterval: () => RETRY_MS,
     })
@@ -108,6 +111,26 @@ describe('forwarding', () => {
       }
       expect(pair.taken, `seed ${seed}`).toEqual(sent)
     }
+  })
+
+  it('resends nothing while earlier messages are on their way, and only once for one gap', async () => {
+    const pair = new Pair()
+    pair.sender.start(LEADER, 1)
+    for (const text of 'abcd') {
+      pair.submit(text)
+      pair.sender.flush()
+    }
+    pair.backlog = 1
+    for (let i = 0; i < 5; i++) pair.tick(2 * RETRY_MS)
+    pair.backlog = 0
+    pair.tick(2 * RETRY_MS)
+    expect(pair.wire).toHaveLength(4)
+    pair.wire.splice(1, 1)
+    // The three messages arrive, and then their responses, two of which report the gap.
+    for (let i = 0; i < 6; i++) pair.wire.shift()!()
+    expect(pair.wire).toHaveLength(1)
+    await pair.flow()
+    expect(pair.taken).toEqual([...'abcd'])
   })
 
   it('resends envelopes once the leader has room for them', async () => {

@@ -10,7 +10,8 @@ import { type BatchingOptions, BatchPacer } from '../batching/batch-pacer.ts'
 import type { LeaderDriver } from './driver.ts'
 import type { Origin } from './forward-receiver.ts'
 import { MAX_BATCH_BYTES } from './limits.ts'
-import { aborted, type PendingSubmission, type Submissions } from './submissions.ts'
+import { ProposalWindow } from './proposal-window.ts'
+import { aborted, overloaded, type PendingSubmission, type Submissions } from './submissions.ts'
 
 /** An envelope for this leader to order, either submitted locally or forwarded. */
 interface Item {
@@ -18,6 +19,8 @@ interface Item {
   readonly isConfig: boolean
   readonly own: PendingSubmission | undefined
   readonly origin: Origin | undefined
+  /** The monotonic time at which this node received it. */
+  readonly since: number
 }
 
 /** Envelopes for one block. */
@@ -36,7 +39,9 @@ export interface LeaderIntakeDeps {
   readonly batchClock: Clock
   /** The most that queued forwarded envelopes may weigh; see `forwardedWeight`. Above it, followers must wait. */
   readonly maxForwardedBytes: number
-  /** Called when the driver has deferred a batch or a config update, which `resume` must retry. */
+  /** The milliseconds after which a forwarded envelope that is not proposed yet is refused. */
+  readonly submitTimeout: number
+  /** Called when a batch or a config update has to wait, which `resume` must retry. */
   readonly onDeferred: () => void
   readonly reject: (origin: Origin, code: string, message: string) => void
   /** Called when the queue has room for forwarded envelopes again. */
@@ -50,19 +55,24 @@ interface Leadership {
 
 /**
  * The leader's pipeline: revalidates envelopes after a config change, cuts them into batches, and proposes a limited number of
- * batches at a time. A config update is proposed alone after all earlier batches, and blocks later ones until it is applied.
+ * batches and bytes at a time. A config update is proposed alone after all earlier batches, and blocks later ones until it is applied.
  */
 export class LeaderIntake {
   private readonly deps: LeaderIntakeDeps
   private readonly host: ChannelHost
   private readonly cutter: BlockCutter<Item>
+  /** Cuts the envelopes that are due again when they are proposed, which merges small batches that had to wait. */
+  private readonly packer: BlockCutter<Item>
+  private readonly window: ProposalWindow
   private readonly pacer: BatchPacer
   private leadership: Leadership | undefined
   /** Whether an entry of this term, and therefore every earlier entry, has been applied. */
   private ready = false
   /** Envelopes held until this leader is ready or a config update has been applied. */
   private held: Item[] = []
-  private cut: CutBatch[] = []
+  /** The envelopes that the cutter has released, and the config update that follows them. */
+  private due: Item[] = []
+  private dueConfig: CutBatch | undefined
   private configs: Item[] = []
   private configInFlight = false
   /** The proposals of this term that are not yet committed, each with the number of its block. */
@@ -77,7 +87,10 @@ export class LeaderIntake {
     this.deps = deps
     this.host = deps.host
     this.cutter = deps.host.cutter()
-    const { host } = deps
+    this.packer = deps.host.cutter()
+    const { host, driver } = deps
+    const hasBacklog = (): boolean => host.members.some((member) => member !== host.node && host.backlog(member) > 0)
+    this.window = new ProposalWindow(host.environment.clock, () => driver.timing, hasBacklog)
     const intake = this
     const load = {
       get ingress() {
@@ -88,7 +101,7 @@ export class LeaderIntake {
       },
       // Consensus on the next block can overlap the write of one.
       get blocks() {
-        return Math.max(0, host.load.blocks - (deps.driver.isInstant === true ? 0 : 1)) + intake.proposed.length
+        return Math.max(0, host.load.blocks - (driver.isInstant === true ? 0 : 1)) + intake.proposed.length
       },
     }
     this.pacer = new BatchPacer({
@@ -111,7 +124,7 @@ export class LeaderIntake {
   }
 
   status(): { readonly pending: number; readonly proposed: number; readonly forwarded: number } {
-    const waiting = this.cut.reduce((sum, { items }) => sum + items.length, this.held.length + this.cutter.pending)
+    const waiting = this.held.length + this.cutter.pending + this.due.length + (this.dueConfig?.items.length ?? 0)
     return { pending: waiting, proposed: this.proposed.length, forwarded: this.forwarded }
   }
 
@@ -126,6 +139,7 @@ export class LeaderIntake {
   committed(term: number): void {
     const { proposed } = this
     this.progressAt = this.now
+    this.window.arrived(this.host.tip.number)
     // A fetched block may have overtaken its entry.
     while (proposed.length > 0 && proposed[0]!.number <= this.host.tip.number) {
       const { batch } = proposed.shift()!
@@ -155,7 +169,9 @@ export class LeaderIntake {
     this.ready = false
     this.configInFlight = false
     this.held = []
-    this.cut = []
+    this.due = []
+    this.dueConfig = undefined
+    this.window.clear()
     this.proposed = []
     this.configs = []
     this.cutter.cut()
@@ -284,7 +300,7 @@ export class LeaderIntake {
     }
     if (item.own !== undefined) this.deps.submissions.replace(item.own, config)
     this.flush()
-    this.cut.push({ items: [{ ...item, submission: config }], config })
+    this.dueConfig = { items: [{ ...item, submission: config }], config }
     this.proposeBatches()
   }
 
@@ -294,47 +310,79 @@ export class LeaderIntake {
 
   private queue(items: readonly Item[]): void {
     if (items.length === 0) return
-    for (const part of splitBySize(items)) this.cut.push({ items: part, config: undefined })
+    for (const item of items) this.due.push(item)
     this.pacer.wasCut()
     this.proposeBatches()
   }
 
   private proposeBatches(): void {
     const { driver, submissions } = this.deps
-    while (this.ready && this.cut.length > 0 && this.proposed.length < driver.timing.maxInflightBlocks) {
-      const batch = this.withoutSettled(this.cut[0]!)
-      if (batch.items.length === 0) {
-        this.cut.shift()
-        if (batch.config !== undefined) {
-          this.configInFlight = false
-          microtask(() => this.open())
-        }
-        continue
-      }
+    while (this.ready && (this.due.length > 0 || this.dueConfig !== undefined)) {
+      const batch = this.nextBatch()
+      if (batch === 'again') continue
       const { term } = this.leadership!
       const number = (this.proposed.at(-1)?.number ?? this.host.tip.number) + 1
-      const envelopes = batch.items.map(({ submission }) => submission.envelope)
-      if (!driver.propose({ term, number, envelopes, config: batch.config })) {
+      const envelopes = batch?.items.map(({ submission }) => submission.envelope) ?? []
+      if (batch === undefined || !driver.propose({ term, number, envelopes, config: batch.config })) {
         this.deps.onDeferred()
         return
       }
-      this.cut.shift()
+      if (batch.config === undefined) this.due.splice(0, envelopes.length)
+      else this.dueConfig = undefined
       if (this.proposed.length === 0) this.progressAt = this.now
       this.proposed.push({ number, envelopes, batch })
+      this.window.proposed(
+        number,
+        envelopes.reduce((sum, { bytes }) => sum + bytes.length, 0),
+      )
       for (const { own } of batch.items) if (own !== undefined) submissions.setState(own, 'sent', term)
     }
   }
 
-  /** Returns the batch without envelopes that were aborted, have expired or are already in a block. */
-  private withoutSettled(batch: CutBatch): CutBatch {
-    const { submissions } = this.deps
-    const isSettled = ({ own }: Item): boolean =>
-      own !== undefined && (own.signal?.aborted === true || own.state !== 'held' || !submissions.has(own))
-    if (!batch.items.some(isSettled)) return batch
-    const settled = batch.items.filter(isSettled)
-    for (const { own } of settled) if (own!.signal?.aborted === true && own!.state === 'held') submissions.reject(own!, aborted())
-    this.release(settled)
-    return { ...batch, items: batch.items.filter((item) => !settled.includes(item)) }
+  /** Returns the batch that may be proposed now, if any, or `again` after it has dropped envelopes. */
+  private nextBatch(): CutBatch | 'again' | undefined {
+    const { due, packer, now } = this
+    const { isInstant, timing } = this.deps.driver
+    const first = due[0] ?? this.dueConfig!.items[0]!
+    if (this.isStale(first, now)) return this.dropStale(now)
+    const room = this.window.room()
+    if (this.proposed.length >= timing.maxInflightBlocks) return undefined
+    if (due.length === 0) return this.dueConfig
+    packer.cut()
+    for (const item of due) {
+      const { size, cost } = item.submission
+      if (this.isStale(item, now)) return this.dropStale(now)
+      if (isInstant !== true && packer.pendingBytes + size > room.bytes && !(item === first && room.isIdle)) {
+        // Filling each small gap in the window would make many small blocks, whose messages then take much of a slow link.
+        if (!room.isAmple || item === first) return undefined
+        break
+      }
+      const [items] = packer.ordered(item, size, cost)
+      if (items !== undefined) return { items, config: undefined }
+    }
+    return { items: packer.cut(), config: undefined }
+  }
+
+  /** Whether an envelope was aborted, has expired or is already in a block. */
+  private isStale({ own, isConfig, since }: Item, now: number): boolean {
+    if (own === undefined) return !isConfig && now - since >= this.deps.submitTimeout
+    return own.signal?.aborted === true || own.state !== 'held' || !own.isOpen
+  }
+
+  private dropStale(now: number): 'again' {
+    const keeps = (item: Item): boolean => {
+      if (!this.isStale(item, now)) return true
+      if (item.own === undefined) this.reject(item, overloaded())
+      else if (item.own.state === 'held') this.deps.submissions.reject(item.own, aborted())
+      return false
+    }
+    this.due = this.due.filter(keeps)
+    if (this.dueConfig?.items.every(keeps) === false) {
+      this.dueConfig = undefined
+      this.configInFlight = false
+      microtask(() => this.open())
+    }
+    return 'again'
   }
 
   private reject(item: Item, error: unknown): void {
@@ -366,18 +414,3 @@ export class LeaderIntake {
 
 /** Rejection code that asks the follower to recompute a config update against the current configuration and resend it. */
 export const RECHECK = 'RECHECK'
-
-/** Splits a batch into parts that each fit in a proposal. Only an extreme preferred block size yields more than one. */
-function splitBySize(items: readonly Item[]): readonly (readonly Item[])[] {
-  const parts: Item[][] = []
-  let room = -1
-  for (const item of items) {
-    if (item.submission.size > room) {
-      parts.push([])
-      room = MAX_BATCH_BYTES
-    }
-    parts.at(-1)!.push(item)
-    room -= item.submission.size
-  }
-  return parts
-}

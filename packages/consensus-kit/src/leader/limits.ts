@@ -16,17 +16,24 @@ export const HEIGHT_POLL_HEARTBEATS = 10
 export const LEADERLESS_TIMEOUTS = 10
 /** Envelope bytes per proposal, regardless of the channel's batch limits, so that it fits in a log entry and in a message. */
 export const MAX_BATCH_BYTES = 64 << 20
+/** The bytes of proposals on their way to a quorum. The first size takes 6 s to reach three followers at 1 Mbit/s. */
+export const PROPOSAL_WINDOW = { min: 16 << 10, initial: 256 << 10, max: MAX_BATCH_BYTES }
+/** They should arrive within two election timeouts, but at least this long: much more than a round trip between continents. */
+export const MIN_PROPOSAL_TARGET_MS = 1000
+/** The slowest uplink, 0.8 Mbit/s, for which a timeout is extended by the time that a large envelope needs. */
+export const SLOW_LINK_BYTES_PER_MS = 100
 /** Interval between checks for expired submissions. */
 export const EXPIRY_CHECK_INTERVAL_MS = 250
 
 // Forwarding
 /** Unacknowledged envelopes in flight to the leader: enough for a round trip at full speed. The leader has its own limit. */
 export const FORWARD_WINDOW_ENVELOPES = 4096
-export const FORWARD_WINDOW_BYTES = 8 << 20
+/** The bytes of forwarded envelopes without an outcome. All followers start at once, so the first size is smaller than the leader's. */
+export const FORWARD_WINDOW = { min: 16 << 10, initial: 64 << 10, max: 16 << 20 }
 /** Envelope bytes per forward message. */
 export const FORWARD_MESSAGE_BYTES = 1 << 20
-/** Assumed throughput of a slow link. A response is not overdue until the bytes in flight could have arrived at this rate. */
-export const SLOW_LINK_BYTES_PER_MS = 1000
+/** No backlog shows what waits at a relay, so a message is not resent before it could have arrived at this rate. */
+export const RELAY_BYTES_PER_MS = 1000
 /** Retry intervals after which a follower polls a quiet leader for rejections. */
 export const REJECTION_POLL_RETRIES = 4
 /** Open sessions per member. A follower opens a new session after a restart or a long time without a response. */

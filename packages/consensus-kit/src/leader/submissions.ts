@@ -97,10 +97,6 @@ export class Submissions {
     return pending
   }
 
-  has(pending: PendingSubmission): boolean {
-    return pending.isOpen
-  }
-
   setState(pending: PendingSubmission, state: SubmissionState, term = 0): void {
     if (!pending.isOpen || pending.state === 'decided') return
     if (state !== pending.state) {
@@ -166,17 +162,21 @@ export class Submissions {
     this.remove(pending)?.reject(error)
   }
 
-  /** Rejects submissions that have timed out, as unavailable if no leader has them and with an unknown outcome otherwise. */
-  expire(now: number, submitTimeout: number, outcomeTimeout: number): void {
+  /**
+   * Rejects submissions that have timed out: with `refusal` if no leader has them, and with an unknown outcome otherwise.
+   *
+   * @param outcomeTimeout returns the timeout for an envelope of this size
+   */
+  expire(now: number, submitTimeout: number, outcomeTimeout: (bytes: number) => number, refusal: () => OrderError): void {
     for (const pending of this.open) {
+      const { state, isConfig, signal, submission } = pending
       const age = now - pending.since
       if (age < submitTimeout) return
-      if (pending.state === 'unsent' || pending.state === 'held' || pending.state === 'checking') {
-        this.reject(
-          pending,
-          pending.signal?.aborted === true ? aborted() : unavailable('no leader accepted the envelope in time'),
-        )
-      } else if (age >= outcomeTimeout && pending.state === 'sent') this.reject(pending, outcomeUnknown())
+      if (state === 'sent') {
+        if (age >= outcomeTimeout(submission.size)) this.reject(pending, outcomeUnknown())
+        // A config update outlasts the envelopes ahead of it, so that a backlog cannot keep it out.
+      } else if (state !== 'decided' && (!isConfig || age >= 2 * submitTimeout))
+        this.reject(pending, signal?.aborted === true ? aborted() : refusal())
     }
   }
 
@@ -240,6 +240,13 @@ function keyOf(bytes: Uint8Array): number {
 
 export function unavailable(reason: string): OrderError {
   return new OrderError('ORDER_UNAVAILABLE', reason)
+}
+
+export function overloaded(): OrderError {
+  return new OrderError(
+    'ORDERER_OVERLOADED',
+    'the envelope waited too long behind others and was not ordered; retry after a pause',
+  )
 }
 
 export function aborted(): OrderError {
