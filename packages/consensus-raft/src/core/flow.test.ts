@@ -25,7 +25,7 @@ describe('probe and replicate', () => {
     expect(node.transcript()).toEqual([])
     expect(peer(node)).toMatchObject({ state: 'probe', match: 0, next: 1 })
     node.from(2, 'heartbeat-result')
-    expect(node.transcript()).toEqual(['→2 t1 append after 0/0 [1/1 2/1 3/1] commit 0'])
+    expect(node.transcript()).toEqual(['→2 t1 append after 0/0 [] commit 0'])
     node.from(2, 'append-result', { index: 1 })
     expect(peer(node)).toMatchObject({ state: 'replicate', match: 1, next: 4 })
     expect(node.transcript()).toEqual(['→2 t1 append after 1/1 [2/1 3/1] commit 1'])
@@ -34,17 +34,13 @@ describe('probe and replicate', () => {
     expect(node.transcript()).toEqual(['→2 t1 append after 3/1 [4/1] commit 1', '→2 t1 append after 4/1 [5/1] commit 1'])
   })
 
-  it('sends a large entry only with the first probe, since it may still be in flight on a slow link', () => {
+  it('sends the entries again once the follower has accepted an empty probe, because the first probe was lost', () => {
     const node = probing()
-    node.core.propose([new Uint8Array(100_000)], node.now)
-    node.from(2, 'heartbeat-result')
-    expect(node.sent('append').map(({ entries }) => entries.length)).toEqual([1, 2])
     node.from(2, 'heartbeat-result')
     node.from(2, 'heartbeat-result')
-    expect(node.sent('append').map(({ entries }) => entries.length)).toEqual([0, 0])
-    // The probe was lost. The follower accepts the empty probe and then gets the entry again.
-    node.from(2, 'append-result', { index: 1 })
-    expect(node.transcript()).toEqual(['→2 t1 append after 1/1 [2/1] commit 1'])
+    expect(node.sent('append').map(({ entries }) => entries.length)).toEqual([1, 0, 0])
+    node.from(2, 'append-result', { index: 0 })
+    expect(node.transcript()).toEqual(['→2 t1 append after 0/0 [1/1] commit 0'])
   })
 
   it('sends entries that are proposed together in one append', () => {

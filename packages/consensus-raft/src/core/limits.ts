@@ -11,5 +11,3 @@ export const SPLIT_VOTE_RETRY_FRACTION = 1 / 4
 export const BOOTSTRAP_PROBE_TIMEOUTS = 10
 /** Election timeouts after which the restart probe ends. */
 export const RESTART_PROBE_TIMEOUTS = 10
-/** A probe larger than this is not resent before a response: on a slow link it is still in flight when heartbeats return. */
-export const LARGE_PROBE_BYTES = 64 * 1024

@@ -11,7 +11,7 @@ const DEFAULTS = {
   electionTimeout: 600,
   heartbeat: 100,
   maxInflight: 256,
-  maxInflightBytes: 64 * MEBIBYTE,
+  maxInflightBytes: 16 * MEBIBYTE,
   maxMessageBytes: MEBIBYTE,
   maxUncommittedBytes: 64 * MEBIBYTE,
   preVote: true,

@@ -1,5 +1,4 @@
 import { Inflights } from './inflights.ts'
-import { LARGE_PROBE_BYTES } from './limits.ts'
 import type { MemberId, ProgressState } from './types.ts'
 
 /**
@@ -20,8 +19,8 @@ export class Progress {
   sentCommit = 0
   /** Whether appends are paused until the follower responds. */
   paused = false
-  /** Whether an unanswered probe was too large to resend, so retries carry no entries. */
-  largeProbeInFlight = false
+  /** Whether an unanswered probe had entries. Retries carry none, because on a slow link it is still on its way. */
+  probeHasEntries = false
   /** Whether an append must be sent even if it is empty. */
   mustSend = true
   /** Whether the follower has responded since the last quorum check. */
@@ -69,7 +68,7 @@ export class Progress {
     this.sentCommit = commit
     if (this.state === 'probe') {
       this.paused = true
-      this.largeProbeInFlight ||= bytes > LARGE_PROBE_BYTES
+      this.probeHasEntries ||= count > 0
     } else if (count > 0) {
       this.next += count
       this.inflights.add(this.next - 1, bytes)
@@ -97,7 +96,7 @@ export class Progress {
       this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1)
       this.sentCommit = Math.min(this.sentCommit, this.next - 1)
       this.paused = false
-      this.largeProbeInFlight = false
+      this.probeHasEntries = false
     }
     this.mustSend = true
     return true
@@ -106,7 +105,7 @@ export class Progress {
   private enter(state: ProgressState): void {
     this.state = state
     this.paused = false
-    this.largeProbeInFlight = false
+    this.probeHasEntries = false
     this.mustSend = true
     this.pendingSnapshot = 0
     this.inflights.clear()

@@ -131,7 +131,7 @@ export class Replication {
     }
     let entries: readonly Entry[] = []
     let bytes = 0
-    if (progress.next <= log.last && (progress.state === 'probe' ? !progress.largeProbeInFlight : !progress.inflights.full)) {
+    if (progress.next <= log.last && (progress.state === 'probe' ? !progress.probeHasEntries : !progress.inflights.full)) {
       if (this.sliceFrom !== progress.next) {
         this.slice = log.slice(progress.next, node.options.maxMessageBytes)
         this.sliceFrom = progress.next

@@ -153,7 +153,7 @@ export interface RaftCoreOptions {
   readonly heartbeat?: number
   /** Maximum number of unacknowledged append messages per follower. Default 256. */
   readonly maxInflight?: number
-  /** Maximum unacknowledged payload bytes per follower. Default 64 MiB. At least `maxMessageBytes`. */
+  /** Maximum unacknowledged payload bytes per follower. Default 16 MiB, which a transport can queue. At least `maxMessageBytes`. */
   readonly maxInflightBytes?: number
   /** Maximum payload bytes per append message; a larger entry is sent alone. Default 1 MiB. */
   readonly maxMessageBytes?: number

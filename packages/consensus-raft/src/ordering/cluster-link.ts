@@ -1,5 +1,6 @@
 import type { Logger } from '@heddle/api/utilities'
 import type { ChannelHost, PipelineMessage } from '@heddle/consensus-kit'
+import type { Message } from '../core/types.ts'
 import { MAX_MESSAGE_BYTES } from '../limits.ts'
 import { type ConsenterSet, consenterWith, EXCLUDED, type RaftMember } from '../membership/consenters.ts'
 import { MemberNames } from '../membership/member-names.ts'
@@ -41,6 +42,8 @@ export class ClusterLink {
   private readonly detours: Detours
   /** The consenters whose broken link has been logged. */
   private readonly reported = new Set<number>()
+  /** The commit index of the last append to each consenter. */
+  private readonly sentCommit = new Map<number, number>()
   private set: ConsenterSet
 
   constructor(deps: ClusterLinkDeps) {
@@ -56,15 +59,22 @@ export class ClusterLink {
     this.names.update(set)
     this.detours.prune()
     this.reported.clear()
+    this.sentCommit.clear()
   }
 
   /** Sends a message to a consenter, through another one if the direct link is broken. */
   send(member: number, message: ConsensusMessage): void {
     const { via, probe } = this.detours.route(member, this.now)
     if (probe) this.sendDirect(member, { kind: 'height-request' })
-    if (via !== undefined) this.sendDirect(via, { kind: 'relay', to: member, message })
-    // The relay may be the one that is unreachable, and small messages are cheap to send twice.
-    if (via === undefined || isUrgent(message)) this.sendDirect(member, message)
+    if (isUrgent(message)) {
+      if (via !== undefined) this.sendDirect(via, { kind: 'relay', to: member, message })
+      // The relay may be the one that is unreachable, and small messages are cheap to send twice.
+      this.sendDirect(member, message)
+      return
+    }
+    const hop = this.nextHop(member)
+    if (message.kind === 'raft' && this.isRepetition(member, message.message) && this.backlog(hop) > 0) return
+    this.sendDirect(hop, hop === member ? message : { kind: 'relay', to: member, message })
   }
 
   /** Sends a message of the host. Heights go directly, because they also test the link and concern nodes that are not consenters. */
@@ -73,9 +83,15 @@ export class ClusterLink {
       this.sendTo(name, message)
       return
     }
-    const member = this.set.ids.ids.find((id) => id !== EXCLUDED && this.names.nameOf(id) === name)
+    const member = this.idOf(name)
     if (member === undefined) this.deps.metrics.dropped('no-address')
     else this.send(member, message)
+  }
+
+  /** Returns the backlog on the first link of the route to an orderer. That of a broken link never moves. */
+  backlogForHost(name: string): number {
+    const member = this.idOf(name)
+    return member === undefined ? 0 : this.backlog(this.nextHop(member))
   }
 
   sendDirect(member: number, message: WireMessage): void {
@@ -102,6 +118,27 @@ export class ClusterLink {
 
   private get now(): number {
     return this.deps.host.environment.clock.monotonic()
+  }
+
+  private idOf(name: string): number | undefined {
+    return this.set.ids.ids.find((id) => id !== EXCLUDED && this.names.nameOf(id) === name)
+  }
+
+  private nextHop(member: number): number {
+    return this.detours.bulkRelay(member, this.now, () => this.backlog(member) > 0) ?? member
+  }
+
+  private backlog(member: number): number {
+    const name = this.names.nameOf(member)
+    return name === undefined ? 0 : this.deps.host.backlog(name)
+  }
+
+  /** Whether a message is an append without news. The core sends one after each heartbeat, to find out whether others were lost. */
+  private isRepetition(member: number, { type, entries, commit }: Message): boolean {
+    if (type !== 'append') return false
+    const previous = this.sentCommit.get(member)
+    this.sentCommit.set(member, commit)
+    return entries.length === 0 && commit === previous
   }
 
   private dispatch(name: string, identity: Uint8Array, message: WireMessage): string | undefined {

@@ -53,6 +53,15 @@ export class Detours {
     return { via: detour.via, probe }
   }
 
+  /**
+   * Returns the consenter that relays envelopes to another, if any. A full link delays responses too, and envelopes that overtook those
+   * in its backlog would all have to be sent again. They therefore wait for another election timeout before they follow the detour.
+   */
+  bulkRelay(to: number, now: number, hasBacklog: () => boolean): number | undefined {
+    const { detour } = this.link(to)
+    return detour === undefined || (now - detour.since < this.electionTimeout && hasBacklog()) ? undefined : detour.via
+  }
+
   /** Records a message that arrived directly. */
   heard(from: number, now: number): void {
     const link = this.link(from)

@@ -167,6 +167,10 @@ export class RaftOrdering implements LeaderDriver {
     this.link.sendForHost(to, message)
   }
 
+  backlog(to: string): number {
+    return this.link.backlogForHost(to)
+  }
+
   receive(from: string, bytes: Uint8Array, identity: Uint8Array): void {
     if (this.state === 'serving' || this.state === 'leaving') this.link.receive(from, bytes, identity)
   }
