@@ -14,6 +14,7 @@ import { membersOf } from './member-list.ts'
 import { type BatchPosition, positionOf } from './position.ts'
 import { decodeMessage, encodeMessage, type ProtocolMessage } from './protocol-messages.ts'
 import { type BootstrapResult, ProtocolStore } from './protocol-store.ts'
+import { RepetitionFilter } from './repetition-filter.ts'
 import { type OpenBatch, sealBatch } from './sealed-batch.ts'
 
 /** Larger messages are not urgent: heartbeats that queue behind a batch would trigger an election. */
@@ -39,6 +40,7 @@ export class ProtocolDriver implements LeaderDriver {
   private readonly listed: ReadonlyMap<string, string>
   private readonly store: ProtocolStore
   private readonly sequence: BatchSequence
+  private readonly repetitions: RepetitionFilter
   /** Resolves when the protocol has started. */
   private readonly started = Promise.withResolvers<void>()
   private readonly stopping = Promise.withResolvers<void>()
@@ -67,6 +69,7 @@ export class ProtocolDriver implements LeaderDriver {
     this.isConsenter = this.listed.has(host.node)
     this.store = new ProtocolStore(host)
     this.sequence = new BatchSequence(pipeline, !isStateless)
+    this.repetitions = new RepetitionFilter(host, deps.timing.electionTimeout / 2)
   }
 
   get unavailableReason(): string | undefined {
@@ -111,8 +114,11 @@ export class ProtocolDriver implements LeaderDriver {
     if (this.isStopped) return
     const { host } = this
     const bytes = encodeMessage(host.genesisHash, message)
+    // A position stays behind the batches on their way, or the member would fetch their blocks too.
+    const isUrgent = bytes.length <= URGENT_MESSAGE_BYTES && message.kind !== 'forward' && message.kind !== 'position'
     if (to === host.node) void this.started.promise.then(() => this.handle(to, decodeMessage(host.genesisHash, bytes)!))
-    else host.send(to, bytes, bytes.length <= URGENT_MESSAGE_BYTES && message.kind !== 'forward')
+    else if (isUrgent || this.repetitions.admits(to, bytes.length, message.kind === 'protocol' ? message.data : null))
+      host.send(to, bytes, isUrgent)
   }
 
   receive(from: string, bytes: Uint8Array, identity: Uint8Array): void {
