@@ -15,7 +15,7 @@ export const kitFormats = {
   /** Reads a message of a plugin on `orderingFromLeader`. */
   message(genesisHash: Uint8Array, bytes: Uint8Array): unknown {
     const message = decodeMessage(genesisHash, bytes)
-    return message?.kind === 'protocol' ? message.data : message
+    return message !== undefined && 'data' in message ? message.data : message
   },
 
   /** Reads the state file of `orderingFromLeader`, or frames of the vote log of `orderingFromQuorum`. */

@@ -48,6 +48,14 @@ export function readPlainData(reader: ByteReader): unknown {
   }
 }
 
+/** Returns a copy of plain data in which each Uint8Array is replaced. */
+export function mapBytes(data: unknown, replace: (bytes: Uint8Array) => Uint8Array): unknown {
+  if (data instanceof Uint8Array) return replace(data)
+  if (Array.isArray(data)) return data.map((each) => mapBytes(each, replace))
+  if (!isRecord(data) || !isPlain(data)) return data
+  return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, mapBytes(value, replace)]))
+}
+
 function isPlain(value: unknown): boolean {
   if (isRecord(value)) return Object.prototype.toString.call(value) === '[object Object]'
   return typeof value === 'object' || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value)

@@ -8,17 +8,19 @@ import type { Awaitable, Logger } from '@heddle/api/utilities'
 import { messageOf } from '@heddle/api/utilities'
 import type { BatchProposal, LeaderDriver, LeaderPipeline, LeaderTiming } from '../leader/driver.ts'
 import { violation } from '../violation.ts'
+import { Abridger } from './abridger.ts'
 import { BatchSequence } from './batch-sequence.ts'
 import { BootstrapProbe } from './bootstrap-probe.ts'
 import { membersOf } from './member-list.ts'
 import { type BatchPosition, positionOf } from './position.ts'
 import { decodeMessage, encodeMessage, type ProtocolMessage } from './protocol-messages.ts'
 import { type BootstrapResult, ProtocolStore } from './protocol-store.ts'
-import { RepetitionFilter } from './repetition-filter.ts'
 import { type OpenBatch, sealBatch } from './sealed-batch.ts'
 
 /** Larger messages are not urgent: heartbeats that queue behind a batch would trigger an election. */
 const URGENT_MESSAGE_BYTES = 1024
+/** These stay in order, however small. A position that overtook batches would make the member fetch their blocks too. */
+const NEVER_URGENT: readonly ProtocolMessage['kind'][] = ['forward', 'abridged', 'position']
 
 export interface ProtocolDriverDeps {
   readonly pipeline: LeaderPipeline
@@ -40,7 +42,7 @@ export class ProtocolDriver implements LeaderDriver {
   private readonly listed: ReadonlyMap<string, string>
   private readonly store: ProtocolStore
   private readonly sequence: BatchSequence
-  private readonly repetitions: RepetitionFilter
+  private readonly abridger: Abridger
   /** Resolves when the protocol has started. */
   private readonly started = Promise.withResolvers<void>()
   private readonly stopping = Promise.withResolvers<void>()
@@ -69,7 +71,7 @@ export class ProtocolDriver implements LeaderDriver {
     this.isConsenter = this.listed.has(host.node)
     this.store = new ProtocolStore(host)
     this.sequence = new BatchSequence(pipeline, !isStateless)
-    this.repetitions = new RepetitionFilter(host, deps.timing.electionTimeout / 2)
+    this.abridger = new Abridger(host, deps.timing.electionTimeout / 2)
   }
 
   get unavailableReason(): string | undefined {
@@ -114,11 +116,10 @@ export class ProtocolDriver implements LeaderDriver {
     if (this.isStopped) return
     const { host } = this
     const bytes = encodeMessage(host.genesisHash, message)
-    // A position stays behind the batches on their way, or the member would fetch their blocks too.
-    const isUrgent = bytes.length <= URGENT_MESSAGE_BYTES && message.kind !== 'forward' && message.kind !== 'position'
+    const isUrgent = bytes.length <= URGENT_MESSAGE_BYTES && !NEVER_URGENT.includes(message.kind)
+    if (!isUrgent) this.abridger.sent(to, bytes.length)
     if (to === host.node) void this.started.promise.then(() => this.handle(to, decodeMessage(host.genesisHash, bytes)!))
-    else if (isUrgent || this.repetitions.admits(to, bytes.length, message.kind === 'protocol' ? message.data : null))
-      host.send(to, bytes, isUrgent)
+    else host.send(to, bytes, isUrgent)
   }
 
   receive(from: string, bytes: Uint8Array, identity: Uint8Array): void {
@@ -212,8 +213,10 @@ export class ProtocolDriver implements LeaderDriver {
     if (!this.members.includes(from)) {
       if (message.kind !== 'excluded') this.send(from, { kind: 'excluded' })
     } else if (message.kind === 'excluded') this.haltAsExcluded(from)
-    else if (message.kind === 'protocol') this.call('receive', () => this.protocol!.receive?.(from, message.data))
-    else if (message.kind === 'position-request') this.reportPosition(from)
+    else if ('data' in message) {
+      const restored = from === this.host.node ? message : this.abridger.restore(from, message.data)
+      if (restored !== undefined) this.call('receive', () => this.protocol!.receive?.(from, restored.data))
+    } else if (message.kind === 'position-request') this.reportPosition(from)
     else if (message.kind === 'position' && this.askedAt.delete(from)) void this.advanceTo(message.position)
     else if (message.kind === 'forward' || message.kind === 'forward-ack') this.pipeline.receive(from, message)
   }
@@ -239,7 +242,7 @@ export class ProtocolDriver implements LeaderDriver {
         if (this.deps.isStateless) throw new TypeError('a stateless protocol cannot save a state')
         return this.save({ state })
       },
-      send: (to, data) => this.send(to, { kind: 'protocol', data }),
+      send: (to, data) => this.send(to, to === host.node ? { kind: 'protocol', data } : this.abridger.abridge(to, data)),
       setTimer: (name, delay, task) =>
         pipeline.timers.set(`protocol ${name}`, clock.monotonic() + delay, () => this.call(`timer ${name}`, task)),
       setLeader: (leader, term) => this.call('setLeader', () => this.setLeader(leader, term)),

@@ -20,7 +20,8 @@ export interface ProbeResponse {
 
 /** A message between the orderers of a protocol that uses the host's formats. */
 export type ProtocolMessage =
-  | { readonly kind: 'protocol'; readonly data: unknown }
+  /** See `Abridger`. Release 0.4 ignores an abridged message, as if it were lost. */
+  | { readonly kind: 'protocol' | 'abridged'; readonly data: unknown }
   | { readonly kind: 'position-request' }
   | { readonly kind: 'position'; readonly position: BatchPosition }
   | { readonly kind: 'probe-request'; readonly id: number }
@@ -42,6 +43,7 @@ const KINDS = [
   'probe-request',
   'probe-response',
   'excluded',
+  'abridged',
 ] as const
 /** Every message carries this many bytes of the genesis hash, which separates networks that use the same names. */
 const CHAIN_ID_BYTES = 16
@@ -50,7 +52,7 @@ const CHAIN_ID_BYTES = 16
 export function encodeMessage(genesisHash: Uint8Array, message: ProtocolMessage): Uint8Array {
   const writer = new ByteWriter(message.kind === 'forward' ? pipelineMessages.sizeOf(message) : undefined)
   writer.u8(VERSION).raw(genesisHash.subarray(0, CHAIN_ID_BYTES)).u8(KINDS.indexOf(message.kind))
-  if (message.kind === 'protocol') writePlainData(writer, message.data)
+  if ('data' in message) writePlainData(writer, message.data)
   else if (message.kind === 'position') writePosition(writer, message.position)
   else if (message.kind === 'probe-request') writer.varint(message.id)
   else if (message.kind === 'probe-response') writeProbeResponse(writer, message)
@@ -75,7 +77,7 @@ export function decodeMessage(genesisHash: Uint8Array, bytes: Uint8Array): Proto
 
 function read(kind: ProtocolMessage['kind'] | undefined, reader: ByteReader): ProtocolMessage | undefined {
   if (kind === undefined) return undefined
-  if (kind === 'protocol') return { kind, data: readPlainData(reader) }
+  if (kind === 'protocol' || kind === 'abridged') return { kind, data: readPlainData(reader) }
   if (kind === 'position') return { kind, position: readPosition(reader) }
   if (kind === 'probe-request') return { kind, id: reader.varint() }
   if (kind === 'probe-response') return readProbeResponse(reader)
