@@ -86,6 +86,9 @@ export const LOG_READ_MAX_BACKOFF_MS = 5_000
 export const LOG_READ_RECOVERED_AFTER_MS = 1_000
 /** The deadline of one append. It exceeds the request timeouts of common log clients, whose errors say more. */
 export const LOG_APPEND_TIMEOUT_MS = 120_000
+/** Appends shrink, down to this many bytes, if they take longer than this. One that hits the log's timeout would be sent again in full. */
+export const LOG_APPEND_MIN_BYTES = 64 * 1024
+export const LOG_APPEND_TARGET_MS = 2_500
 export const LOG_APPEND_INITIAL_BACKOFF_MS = 20
 export const LOG_APPEND_MAX_BACKOFF_MS = 1_000
 /** Failing appends are logged only after this long, because a change of the log's leader takes a few seconds. */

@@ -103,3 +103,31 @@ it("cuts the batch with the record that uses up this orderer's share of the cost
   await Promise.all([400, 400, 10, 5_000, 10].map(push))
   expect(cuts).toEqual([false, false, true, false, true, false])
 })
+
+it('sizes its appends so that a slow link carries each within a few seconds', async () => {
+  const clock = manualClock()
+  const durations: number[] = []
+  const append = async (records: readonly Uint8Array[]) => {
+    // The link has 1 Mbit/s.
+    durations.push(records.reduce((sum, { length }) => sum + length, 0) / 125)
+    clock.advance(durations.at(-1)!)
+    return Uint8Array.of(1)
+  }
+  const producer = new LogProducer({
+    log: { start: async () => {}, stop: async () => {}, append, async *read() {} },
+    clock,
+    logger: silentLogger,
+    producer: Uint8Array.of(1),
+    chain: Uint8Array.of(2),
+    after: new Uint8Array(0),
+    limits: { records: 500, bytes: 4 << 20, retryFor: 30_000, parallel: 1 },
+    mayCut: () => false,
+    blockShare: () => 1_000,
+    onFatalError: () => {},
+  })
+  const record = { class: 0, serial: 1, configSequence: 0, envelope: new Uint8Array(20_000), blockNumber: 0 }
+  const push = () =>
+    new Promise<void>((appended, failed) => producer.push({ ...record, isAbandoned: () => false, appended, failed }))
+  await Promise.all(Array.from({ length: 200 }, push))
+  expect(Math.max(...durations)).toBeLessThan(3_000)
+})

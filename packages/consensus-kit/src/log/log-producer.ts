@@ -4,6 +4,8 @@ import { LogError } from '@heddle/api/internal/ordering/errors'
 import {
   LOG_APPEND_INITIAL_BACKOFF_MS,
   LOG_APPEND_MAX_BACKOFF_MS,
+  LOG_APPEND_MIN_BYTES,
+  LOG_APPEND_TARGET_MS,
   LOG_APPEND_WARN_AFTER_MS,
 } from '@heddle/api/internal/ordering/limits'
 import type { OrderedLog, Position } from '@heddle/api/internal/ports/ordered-log'
@@ -11,6 +13,7 @@ import type { Cost } from '@heddle/api/ledger'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Clock, Logger } from '@heddle/api/utilities'
 import { backoffDelay, messageOf, microtask, sleep } from '@heddle/api/utilities'
+import { TransferWindow } from '../batching/transfer-window.ts'
 import { compareBytes, RecordClass } from './log-record.ts'
 import { encodeRecords, type RecordFields } from './log-record-codec.ts'
 
@@ -73,6 +76,8 @@ export class LogProducer {
    * endorsers of a large consortium alone could use up this orderer's share of each block.
    */
   private readonly uncut = new BlockCost()
+  /** The bytes of one append. */
+  private readonly window: TransferWindow
   private inFlight = 0
   private scheduled = false
   /** Whether the current run of append failures has been logged. */
@@ -81,6 +86,8 @@ export class LogProducer {
 
   constructor(deps: LogProducerDeps) {
     this.deps = deps
+    const max = deps.limits.bytes
+    this.window = new TransferWindow({ min: LOG_APPEND_MIN_BYTES, initial: Math.min(max, 4 * LOG_APPEND_MIN_BYTES), max })
   }
 
   get queued(): number {
@@ -117,7 +124,7 @@ export class LogProducer {
     const { limits } = this.deps
     if (this.queue.length === 0 || this.abort.signal.aborted) return false
     if (this.inFlight === 0) return true
-    return this.inFlight < limits.parallel && (this.queue.length >= limits.records || this.bytes >= limits.bytes)
+    return this.inFlight < limits.parallel && (this.queue.length >= limits.records || this.bytes >= this.window.size)
   }
 
   private flush(): void {
@@ -140,7 +147,7 @@ export class LogProducer {
     while (count < this.queue.length && count < limits.records) {
       const { envelope, cost } = this.queue[count]!
       // Only the last record of an append can cut the batch.
-      if (count > 0 && (bytes + envelope.length > limits.bytes || this.uncut.total >= share)) break
+      if (count > 0 && (bytes + envelope.length > this.window.size || this.uncut.total >= share)) break
       bytes += envelope.length
       if (cost !== undefined) this.uncut.add(cost)
       count++
@@ -155,9 +162,12 @@ export class LogProducer {
 
   /** @param maybeAppended whether some of the records may already be in the log */
   private async append(queued: readonly QueuedRecord[], maybeAppended = false): Promise<void> {
-    const { producer, chain } = this.deps
+    const { producer, chain, clock } = this.deps
     const records = encodeRecords(queued, producer, chain, this.cutsAfter(queued))
+    const start = clock.monotonic()
     const error = await this.tryAppend(records, maybeAppended)
+    const bytes = records.reduce((sum, { length }) => sum + length, 0)
+    this.window.finished(bytes, clock.monotonic() - start, LOG_APPEND_TARGET_MS)
     this.failure = undefined
     if (error?.code === 'ORDER_OUTCOME_UNKNOWN' && isPermanent(error.cause)) {
       for (const record of queued) record.failed(error)
