@@ -11,7 +11,7 @@ export interface RaftOptions extends BatchingConfig {
   readonly maxInflightBlocks?: number
   /** Bytes of entries after which the log is compacted. For new channels. */
   readonly snapshotInterval?: number
-  /** Milliseconds that an envelope waits for a leader before the client is asked to try another orderer. */
+  /** Milliseconds that an envelope waits for a leader, or behind others, before the client is asked to retry. */
   readonly submitTimeout?: number
   /** Milliseconds after which the outcome of a submission is reported as unknown. */
   readonly outcomeTimeout?: number
@@ -75,7 +75,7 @@ export const optionsSchema: OptionsSchema = {
       100,
       600_000,
       'submitTimeout',
-      'Milliseconds that an envelope waits for a leader before it is rejected.',
+      'Milliseconds that an envelope waits for a leader, or behind others, before it is rejected.',
     ),
     outcomeTimeout: integer(100, 3_600_000, 'outcomeTimeout', 'Milliseconds after which an outcome is reported as unknown.'),
     maxForwardedBytes: integer(
