@@ -1,4 +1,5 @@
 // Runs the default comparison, and writes its tables and plots into the guide to choosing consensus.
+// With the argument `links`, it prints and writes only the table of limited links.
 // With a report of `bench model --json` as its argument, it writes only the table of the model's errors.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,10 +7,18 @@ import process from 'node:process'
 import { compare, plots } from '@heddle/compare'
 import { GUIDE, sectionsOf, validationOf, withSections } from '../test/comparison-page.ts'
 import { root } from '../test/source-tree.ts'
+import { linkTable } from './link-figures.ts'
 
 const page = readFileSync(join(root, GUIDE), 'utf8')
-const [report] = process.argv.slice(2)
-writeFileSync(join(root, GUIDE), withSections(page, report ? validation(report) : await comparison()))
+const [argument] = process.argv.slice(2)
+const sections = argument === 'links' ? await links() : argument ? validation(argument) : await comparison()
+writeFileSync(join(root, GUIDE), withSections(page, sections))
+
+async function links(): Promise<Record<string, string>> {
+  const table = await linkTable((cells) => process.stderr.write(`${cells.join('  ')}\n`))
+  process.stdout.write(`${table}\n`)
+  return { links: table }
+}
 
 function validation(file: string): Record<string, string> {
   return { validation: validationOf(JSON.parse(readFileSync(file, 'utf8'))) }

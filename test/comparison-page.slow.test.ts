@@ -27,9 +27,12 @@ it('the command takes options of a plugin and a matrix of regions', async () => 
     '3',
     '--duration',
     '500',
+    '--seeds',
+    '2',
   ]
   const table = await heddle('raft={"heartbeat":50}', 'bft', ...conditions)
   expect(table).toMatch(/nodes in eu, us, up to 40 ms apart/)
   expect(table).toMatch(/raft=\{"heartbeat":50\} +3 +yes +yes +\d/)
+  expect(table).toContain('the seeds 1 to 2')
   expect(table).toContain('bft: skipped: it needs at least 4 nodes')
 })

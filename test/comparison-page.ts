@@ -1,13 +1,13 @@
 // The generated parts of the guide to choosing consensus.
 import type { Comparison } from '@heddle/compare'
 import type { BenchmarkReport } from '@heddle/testkit/benchmark'
-import { growthTable, scenarioTable, type Table } from '../packages/compare/src/report/tables.ts'
+import { growthTable, scenarioTables, type Table } from '../packages/compare/src/report/tables.ts'
 
 export const GUIDE = 'docs/guides/choose-consensus.md'
 
 /** Returns the generated sections of a comparison, by name. */
 export function sectionsOf({ scenarios, results, model }: Comparison): Record<string, string> {
-  const tables = [...scenarios.map((scenario) => scenarioTable(scenario, results)), growthTable(results) ?? []].flat()
+  const tables = [...scenarios.flatMap((scenario) => scenarioTables(scenario, results)), growthTable(results) ?? []].flat()
   return {
     ...Object.fromEntries(tables.map((table) => [table.title, markdownOf(table)])),
     model: model.map((note) => `- ${note}`).join('\n'),
@@ -36,16 +36,11 @@ export function withSections(page: string, sections: Readonly<Record<string, str
   )
 }
 
-/** The columns of work would make the tables of faults too wide for a page. */
 function markdownOf({ description, header, rows, notes }: Table): string {
-  const width = header.indexOf('Pause ms') + 1 || header.length
-  const grid = gridOf(
-    header.slice(0, width),
-    rows.map((cells) => cells.slice(0, width)),
-  )
+  const grid = gridOf(header, rows)
   return [description, grid, ...(notes.length > 0 ? [notes.map((note) => `- ${note}`).join('\n')] : [])].join('\n\n')
 }
 
-function gridOf(header: readonly string[], rows: readonly (readonly string[])[]): string {
+export function gridOf(header: readonly string[], rows: readonly (readonly string[])[]): string {
   return [header, header.map((_, i) => (i === 0 ? '---' : '---:')), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
 }

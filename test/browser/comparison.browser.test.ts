@@ -13,7 +13,7 @@ beforeAll(async () => {
   const broken = { use: '../../packages/compare/test/broken.fixture.ts', options: { flaw: 'throws' }, label: 'broken' }
   const plugins = ['raft', { use: 'bft', label: HOSTILE }, broken]
   const scenarios = [{ name: '<b>narrow', bandwidth: 50, size: 60_000, load: 5 }, 'malicious-leader' as const]
-  html = formatPage(await compare({ plugins, scenarios, nodes: [4, 5], duration: 1_000, base: import.meta.url }))
+  html = formatPage(await compare({ plugins, scenarios, nodes: [4, 5], duration: 1_000, seeds: 2, base: import.meta.url }))
   await once(server.listen(0, '127.0.0.1'), 'listening')
 }, 300_000)
 afterAll(() => void server.close())
@@ -26,8 +26,8 @@ it.each(['light', 'dark'] as const)(
     await seeText(page, /broken: halts: .*<img src=x/)
     await seeText(page, '<b>narrow')
     expect(await page.locator('img, script, b').count()).toBe(0)
-    expect(await page.locator('svg').count()).toBe(8)
-    expect(await page.locator('svg text').filter({ hasText: '<img src=x' }).count()).toBe(8)
+    expect(await page.locator('svg').count()).toBe(9)
+    expect(await page.locator('svg text').filter({ hasText: '<img src=x' }).count()).toBe(9)
     await checkWidths(page, `comparison-${colorScheme}`)
   },
 )

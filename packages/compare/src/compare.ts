@@ -37,6 +37,8 @@ export interface CompareOptions extends Partial<Conditions> {
   readonly nodes?: number | readonly number[]
   /** The same seed gives the same figures. Default: 1. */
   readonly seed?: number
+  /** How many seeds each scenario runs with, counting up from `seed`. They show how much of a figure is chance. Default: 3. */
+  readonly seeds?: number
   /** How many plugins run at a time. Default: one for each core. */
   readonly jobs?: number
   /** The real milliseconds without progress after which a plugin counts as hung. Default: 30,000. */
@@ -64,12 +66,13 @@ const MAX_STORED_BYTES = 1e9
  */
 export async function compare(options: CompareOptions = {}): Promise<Comparison> {
   const { plugins = DEFAULT_PLUGINS, scenarios: choices, nodes, seed = 1, jobs = availableParallelism(), ...rest } = options
-  const { timeout = 30_000, base, onResult, ...changes } = rest
+  const { seeds = 3, timeout = 30_000, base, onResult, ...changes } = rest
   const isCustom = (changes.latency ?? changes.faults) !== undefined
   const scenarios = resolveScenarios(choices ?? (isCustom ? [{ name: 'custom' }] : (Object.keys(SCENARIOS) as [])), changes)
   const contenders = plugins.map((each) => labeled(typeof each === 'string' ? { use: each } : each))
   const sizes = nodes === undefined ? undefined : [nodes].flat()
-  check(contenders, scenarios, sizes ?? DEFAULT_NODES, { seed, jobs, timeout })
+  check(contenders, scenarios, sizes ?? DEFAULT_NODES, { seed, seeds, jobs, timeout })
+  const allSeeds = Array.from({ length: seeds }, (_, i) => seed + i)
 
   const results: Result[] = []
   const report = (result: Result): void => {
@@ -85,7 +88,7 @@ export async function compare(options: CompareOptions = {}): Promise<Comparison>
       await using thread = new PluginThread({ module, options }, timeout)
       const loaded = await thread.load().catch(messageOf)
       hasKafka ||= typeof loaded !== 'string' && loaded.isKafka
-      const runner = typeof loaded === 'string' ? undefined : new ScenarioRunner(thread, loaded.nodes, sizes, seed)
+      const runner = typeof loaded === 'string' ? undefined : new ScenarioRunner(thread, loaded.nodes, sizes, allSeeds)
       for (const scenario of scenarios) {
         const grows = scenario === scenarios.find(({ faults }) => faults.length === 0)
         report({ plugin, scenario: scenario.name, ...((await runner?.run(scenario, grows)) ?? skipped(String(loaded))) })
@@ -96,7 +99,7 @@ export async function compare(options: CompareOptions = {}): Promise<Comparison>
   const sorted = scenarios.flatMap(({ name }) =>
     contenders.map(({ label }) => results.find(({ scenario, plugin }) => scenario === name && plugin === label)!),
   )
-  return { seed, scenarios, results: sorted, model: modelNotes(scenarios, hasKafka) }
+  return { seed, seeds, scenarios, results: sorted, model: modelNotes(scenarios, hasKafka) }
 }
 
 function labeled(contender: Contender): Contender & { readonly label: string } {
@@ -109,14 +112,16 @@ function check(
   contenders: readonly { readonly label: string }[],
   scenarios: readonly Scenario[],
   sizes: readonly number[],
-  { seed, jobs, timeout }: Record<'seed' | 'jobs' | 'timeout', number>,
+  { seed, seeds, jobs, timeout }: Record<'seed' | 'seeds' | 'jobs' | 'timeout', number>,
 ): void {
   const lists = { plugins: contenders.map(({ label }) => label), scenarios: scenarios.map(({ name }) => name), nodes: sizes }
   for (const [name, list] of Object.entries<readonly unknown[]>(lists))
     if (list.length === 0 || new Set(list).size < list.length)
       throw badOptions(`${name} must be a list that is not empty and has no repetitions, not [${list.join(', ')}]`)
-  if (![...sizes, seed, jobs].every(Number.isInteger)) throw badOptions('nodes, seed and jobs must be whole numbers')
+  if (![...sizes, seed, seeds, jobs].every(Number.isInteger))
+    throw badOptions('nodes, seed, seeds and jobs must be whole numbers')
   for (const size of sizes) checkRange('nodes', size, [1, MAX_NODES])
+  checkRange('seeds', seeds, [1, 1000])
   checkRange('jobs', jobs, [1, 1024])
   checkRange('timeout', timeout, [1, MAX_TIMER_MS])
   for (const { name, load, duration, size } of scenarios)

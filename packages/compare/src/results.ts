@@ -11,27 +11,55 @@ export interface Latencies {
   readonly percentiles: readonly number[]
 }
 
-/** How a plugin copes with a load that doubles from step to step. Loads are in transactions per second. */
+/** The lowest and the highest value of a figure among the seeds. */
+export type Range = readonly [min: number, max: number]
+
+/** One run of a load curve. */
+export interface LoadStep {
+  readonly load: number
+  /** The median latency in milliseconds. */
+  readonly p50: number
+  /** The transactions divided by the time until the last commit, less the median latency of the first step. It is at most the load. */
+  readonly rate: number
+  readonly leaderChanges: number
+}
+
+/** How a plugin copes with a burst and with a rising load. Loads and rates are in transactions per second. */
 export interface LoadCurve {
-  readonly steps: readonly { readonly load: number; readonly p50: number }[]
-  /** The load at which the median latency is twice that of the scenario, interpolated between two steps. Null if it is beyond the last step. */
-  readonly risesAt: number | null
-  /** The rate at which it commits a burst of up to 3,000 transactions. It includes one latency, so distant nodes sustain more. Null if it has failed. */
+  /** The number of transactions in the burst: 3,000, or as many as make 32 MB. No step has more. */
+  readonly burst: number
+  /** The median rate at which it commits the burst. It includes one latency, so distant nodes sustain more. Null if a burst has failed. */
   readonly capacity: number | null
-  /** Why the burst or a step has failed, or that the scenario's own load is too high. */
+  readonly capacities?: Range
+  /** The bytes sent between orderers for each byte ordered, in the worst of the bursts. */
+  readonly amplification?: number
+  /** The most changes of leader in any burst or step. None of them has a fault. */
+  readonly leaderChanges?: number
+  /** With the first seed, the load doubles until the plugin is saturated. The last step has at least three times the `peak`. */
+  readonly steps: readonly LoadStep[]
+  /** The load at which the median latency is twice that of the first step, interpolated between two steps. Null if no step has that. */
+  readonly risesAt: number | null
+  /** The highest rate up to saturation, and the rate in the last step. Both are missing if a burst or a step has failed. */
+  readonly peak?: number
+  readonly overloaded?: number
+  /** Why a burst or a step has failed, or that the scenario's own load is too high. */
   readonly problem?: string
 }
 
 /** The figures for one size of the cluster. */
 export interface GrowthStep {
   readonly nodes: number
-  /** The median latency in milliseconds, and the work for each transaction. Both are missing if there is a `problem`. */
+  /** The median latency in milliseconds, and the work as in `Result`. They are missing if there is a `problem`. */
   readonly p50?: number
   readonly perTransaction?: Work
+  readonly amplification?: number
   readonly problem?: string
 }
 
-/** One plugin in one scenario. The figures are missing unless it stayed live. */
+/**
+ * One plugin in one scenario. The figures are those of its median seed: by the pause if there are faults, and otherwise by the median
+ * latency. If it fails with any seed, the result is that failure, without figures.
+ */
 export interface Result {
   /** The label of the plugin. */
   readonly plugin: string
@@ -51,6 +79,10 @@ export interface Result {
   readonly pause?: number
   /** The work of all orderers, divided by the number of transactions. */
   readonly perTransaction?: Work
+  /** The bytes sent between orderers for each byte ordered. One copy for each of three followers makes 3. */
+  readonly amplification?: number
+  /** How much the figures differ among the seeds. */
+  readonly spread?: { readonly [figure in 'p50' | 'p99' | 'amplification']: Range } & { readonly pause?: Range }
   /** With faults: for each hundredth of the run, its start and the longest latency of the transactions sent in it, in milliseconds. */
   readonly timeline?: readonly (readonly [sentAt: number, latency: number])[]
   /** Without faults: the same scenario under a rising load. */
@@ -61,7 +93,9 @@ export interface Result {
 
 /** The result of `compare`, as JSON data. */
 export interface Comparison {
+  /** The first of `seeds` consecutive seeds. */
   readonly seed: number
+  readonly seeds: number
   readonly scenarios: readonly Scenario[]
   /** One entry for each scenario and plugin, in that order. */
   readonly results: readonly Result[]

@@ -66,6 +66,9 @@ const RANGES = {
   cpu: [0, 1_000],
 } as const
 const MAX_LATENCY_MS = 60_000
+/** The most transactions of a burst, and their bytes. They keep it to a few seconds of real time, and still fill six blocks. */
+const BURST_TRANSACTIONS = 3_000
+const BURST_BYTES = 32_000_000
 
 /**
  * Returns complete scenarios, with `changes` applied to each.
@@ -81,6 +84,11 @@ export function resolveScenarios(choices: readonly ScenarioChoice[], changes: Pa
   })
   for (const scenario of scenarios) check(scenario)
   return scenarios
+}
+
+/** Returns the number of transactions in the burst of a scenario. It does not depend on the plugin or on the links. */
+export function burstOf({ size }: Pick<Conditions, 'size'>): number {
+  return Math.min(BURST_TRANSACTIONS, Math.floor(BURST_BYTES / size))
 }
 
 /** Returns the latencies of a scenario from each region to each. */

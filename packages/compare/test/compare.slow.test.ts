@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { type CompareOptions, compare, formatPage, formatTables } from '../dist/index.js'
 import { HOSTILE } from './broken.fixture.ts'
 
-const SHORT = { duration: 1_000, load: 50, base: import.meta.url }
+const SHORT = { duration: 1_000, load: 50, seeds: 1, base: import.meta.url }
 const broken = (flaw: string) => ({ use: './broken.fixture.ts', options: { flaw }, label: flaw })
 const run = async (options: CompareOptions) => (await compare({ ...SHORT, ...options })).results
 
@@ -50,8 +50,9 @@ it('finds the capacity of an uplink, the load at which latency rises, and the gr
   // The leader sends each transaction to two followers: 200 Mbit/s carry 250 a second.
   expect(raft!.load!.capacity).toSatisfy((rate: number) => rate > 150 && rate <= 250)
   expect(raft!.load!.risesAt).toSatisfy((rate: number) => rate > 20 && rate <= 250)
-  const [three, five] = raft!.growth!.map(({ perTransaction }) => perTransaction!.bytes / 50_000)
-  expect([Math.floor(three!), Math.floor(five!)]).toEqual([2, 4])
+  const [three, five] = raft!.growth!.map(({ amplification }) => amplification)
+  // One copy for each follower, one forward for most transactions, and headers.
+  expect([Math.floor(three!), Math.round(five!)]).toEqual([2, 5])
 })
 
 it('lists a plugin that cannot run with the reason, and fails only the row of one that throws, hangs or exits', async () => {
@@ -99,9 +100,23 @@ it('reports a fork that only a heavy load causes, and a plugin that is not deter
   expect(dice).toMatchObject({ safe: true, problem: expect.stringMatching(/^two runs of the same seed differ/) })
 })
 
-it('says when the load of a scenario is more than a plugin can carry', async () => {
+it('sends the whole burst on a narrow uplink, and drives the load from below its capacity to far above', async () => {
   const [raft] = await run({ plugins: ['raft'], nodes: 3, bandwidth: 2, load: 100, scenarios: ['data-center'] })
-  expect(raft!.load).toMatchObject({ risesAt: raft!.load!.capacity, problem: expect.stringMatching(/exceeds the rate/) })
+  const { burst, capacity, peak, steps, problem } = raft!.load!
+  expect([burst, problem]).toEqual([3_000, expect.stringMatching(/exceeds the rate/)])
+  // The leader sends each transaction to two followers: 2 Mbit/s carry 40 a second.
+  for (const rate of [capacity!, peak!]) expect(rate).toSatisfy((each: number) => each > 25 && each <= 40)
+  expect(steps[0]!.load).toBeLessThan(capacity!)
+  expect(steps.at(-1)!.load).toBeGreaterThanOrEqual(3 * peak!)
+})
+
+it('gives the figures of the median seed, and their range', async () => {
+  const options = { plugins: ['raft'], scenarios: ['crashed-leader'] } as const
+  const alone = await Promise.all([4, 5, 6].map(async (seed) => (await run({ ...options, seed }))[0]!))
+  const [low, middle, high] = alone.sort((a, b) => a.pause! - b.pause!)
+  const [together] = await run({ ...options, seed: 4, seeds: 3 })
+  expect(low!.pause).toBeLessThan(high!.pause!)
+  expect(together).toMatchObject({ latency: middle!.latency, spread: { pause: [low!.pause, high!.pause] } })
 })
 
 it('measures the pause also under a load that sends nothing after the fault', async () => {
@@ -117,6 +132,7 @@ describe('it refuses', () => {
     [{ load: Number.NaN }, /load must be a number/],
     [{ latency: -1 }, /a latency must be a number/],
     [{ latency: { eu: [1, 40], us: [40] } }, /latency matrix/],
+    [{ seeds: 0 }, /seeds must be a number from 1/],
     [{ nodes: 2.5 }, /whole numbers/],
     [{ nodes: [] }, /nodes must be a list that is not empty/],
     [{ plugins: ['raft', 'raft'] }, /no repetitions/],

@@ -6,7 +6,7 @@ import { loadPackage, workingDirectory } from '../packages/load.ts'
 import { badArgument, jsonObject, pathOrName } from '../plugin/tools.ts'
 
 /** The options that are plain numbers. `compare` checks their ranges. */
-const NUMBERS = ['load', 'size', 'duration', 'bandwidth', 'syncTime', 'cpu', 'seed', 'jobs'] as const
+const NUMBERS = ['load', 'size', 'duration', 'bandwidth', 'syncTime', 'cpu', 'seed', 'seeds', 'jobs'] as const
 
 export interface CompareCommandOptions
   extends Partial<Record<(typeof NUMBERS)[number] | 'scenario' | 'nodes' | 'latency' | 'fault' | 'html', string>> {

@@ -114,6 +114,7 @@ function compareCommand(plugin: Command, output: Output): void {
       'some of crashed-leader, crashed-follower, partition, slow-leader, slow-follower, message-loss, malicious-leader',
     )
     .option('--seed <number>', 'the same seed gives the same figures (default: 1)')
+    .option('--seeds <count>', 'number of seeds for each scenario, which give the spread of its figures (default: 3)')
     .option('--jobs <count>', 'number of plugins that run at a time (default: one per core)')
     .option('--html <file>', 'also write a page with plots')
     .option('--json', 'print one JSON object')

@@ -28,18 +28,18 @@ export function modelNotes(scenarios: readonly Scenario[], hasKafka: boolean): s
   const { message, kilobyte, submission, block, transaction, signature, verification } = CPU_COSTS
   const notes = [
     'Each plugin runs unchanged in the real orderer code, in virtual time, on a model of the network, the disks and the cores. There are no peers, so the figures leave out endorsement and validation.',
-    'Latency counts from the submission until the block is durable on the orderer beside the client. Clients are spread over the orderers, and on a BFT channel they send to all. Their messages are not counted.',
+    'Latency counts from the submission until the block is durable on the orderer beside the client. Clients are spread over the orderers, and on a BFT channel they send to all. Clients have links of their own, so their messages are neither charged nor counted. A client sends a refused transaction again, and its latency includes that.',
     `CPU time is charged by fixed prices, not measured: ${message} µs plus ${kilobyte} µs per kB to send a message and again to receive it, ${submission} µs for a submission, ${block} µs for a block plus ${transaction} µs per transaction, ${signature} µs for a signature, and ${verification} µs on a second core for a verification. The time of a plugin's own code, including its own cryptography, is not charged. The capacity and the latencies in a data center depend most on these prices.`,
     'Against real processes on a small VM, the median latency of Raft and BFT was 6% and 14% too low at 40 ms between nodes, and over 80% too low without a delay. In a data center, use it only to rank plugins.',
-    "A node's messages share its uplink. TCP's congestion control, garbage collection and the throughput of disks are not modeled. A sync takes 0.5 to 1.5 times its given time, and one in 50 takes ten times as long.",
+    "Every message between nodes is charged to its sender's uplink, with the headers of TLS, TCP, IP and Ethernet. A node's busy connections get equal shares of its uplink. TCP's slow start and acknowledgments, garbage collection and the throughput of disks are not modeled. A sync takes 0.5 to 1.5 times its given time, and one in 50 takes ten times as long.",
   ]
   if (scenarios.some(({ faults }) => faults.length > 0))
     notes.push(
-      'A fault lasts to the end, and the clients of a struck node move to another at once. Live means that all transactions were committed within 30 s of the last. Each verdict and pause is from one run; `heddle plugin simulate` searches for bugs.',
+      'A fault lasts to the end, and the clients of a struck node move to another at once. Live means that all transactions were committed, and that after the load no 30 s passed without a commit. A verdict holds for these seeds only; `heddle plugin simulate` searches for bugs.',
     )
   if (hasKafka)
     notes.push(
-      'The orderers of kafka use a model of three brokers, which never fail or sync and have unlimited cores and bandwidth. A fault strikes the first orderer, so its rows do not show the failover of a broker.',
+      'The orderers of kafka use a model of three brokers, which never fail or sync and have unlimited cores. They have the same uplinks as orderers, and their messages are counted. A fault strikes the first orderer, so its rows do not show the failover of a broker.',
     )
   return notes
 }

@@ -1,6 +1,6 @@
 import type { Comparison } from '../results.ts'
 import { type Figure, plots } from './plots.ts'
-import { COLUMNS, growthTable, scenarioTable, type Table } from './tables.ts'
+import { COLUMNS, growthTable, scenarioTables, seedsOf, type Table } from './tables.ts'
 
 const STYLE = `
 :root { color-scheme: light dark; background: Canvas; font: 15px/1.5 system-ui, sans-serif }
@@ -9,6 +9,7 @@ h2 { margin: 2.5rem 0 0 }
 p, li { max-width: 52rem; overflow-wrap: anywhere }
 .table { overflow-x: auto }
 table { border-collapse: collapse; font-variant-numeric: tabular-nums }
+td { white-space: nowrap }
 th, td { padding: .25rem .55rem; text-align: right; border-bottom: 1px solid #8885 }
 th:first-child { text-align: left; padding-left: 0 }
 tbody th { font-weight: normal; overflow-wrap: anywhere; min-width: 8rem }
@@ -20,12 +21,12 @@ const list = (items: readonly string[]): string => `<ul>${items.map((item) => `<
 
 /** Returns a comparison as one HTML page with tables and plots. It has no script, and loads nothing. */
 export function formatPage(comparison: Comparison): string {
-  const { scenarios, results, model, seed } = comparison
+  const { scenarios, results, model } = comparison
   const figures = plots(comparison)
-  const section = (table: Table | undefined, scenario?: string): string =>
-    table === undefined
+  const section = (tables: readonly Table[], scenario?: string): string =>
+    tables.length === 0
       ? ''
-      : `<h2>${escaped(table.title)}</h2><p>${escaped(table.description)}</p>${formatTable(table)}${formatFigures(figures.filter((each) => each.scenario === scenario))}`
+      : `<h2>${escaped(tables[0]!.title)}</h2>${tables.map((table) => `<p>${escaped(table.description)}</p>${formatTable(table)}`).join('')}${formatFigures(figures.filter((each) => each.scenario === scenario))}`
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -34,11 +35,11 @@ export function formatPage(comparison: Comparison): string {
 <title>Comparison of ordering plugins</title>
 <style>${STYLE}</style>
 <h1>Comparison of ordering plugins</h1>
-<p>These figures are simulated, with the seed ${seed}. Read <a href="#model">what the model includes</a> before you rely on one.</p>
+<p>These figures are simulated, with ${seedsOf(comparison)}. Read <a href="#model">what the model includes</a> before you rely on one.</p>
 ${formatTable(overview(comparison))}
 <p>${escaped(COLUMNS)}</p>
-${scenarios.map((scenario) => section(scenarioTable(scenario, results), scenario.name)).join('\n')}
-${section(growthTable(results))}
+${scenarios.map((scenario) => section(scenarioTables(scenario, results), scenario.name)).join('\n')}
+${section([growthTable(results) ?? []].flat())}
 <h2 id="model">What the model includes</h2>
 ${list(model)}
 </html>

@@ -42,11 +42,19 @@ const SCENARIO_CHARTS: readonly Chart[] = [
   },
   {
     kind: 'load',
-    title: 'Latency under a rising load; a dashed line is the capacity',
+    title: 'Latency under a rising load; a dashed line is the peak rate',
     x: logarithmic('Load (transactions/s)'),
     y: logarithmic('Median latency (ms)'),
     pointsOf: ({ load }) => load?.steps.map((step) => [step.load, Math.max(step.p50, MIN_MS)]),
-    limitOf: ({ load }) => load?.capacity,
+    limitOf: ({ load }) => load?.peak,
+    hasDots: true,
+  },
+  {
+    kind: 'rate',
+    title: 'Commits under a rising load, to saturation and beyond',
+    x: logarithmic('Load (transactions/s)'),
+    y: logarithmic('Commits (transactions/s)'),
+    pointsOf: ({ load }) => load?.steps.map((step) => [step.load, step.rate]),
     hasDots: true,
   },
   {

@@ -1,6 +1,6 @@
 import type { Work } from '@heddle/testkit/simulator'
-import type { Comparison, Result } from '../results.ts'
-import type { Scenario } from '../scenarios.ts'
+import type { Comparison, Range, Result } from '../results.ts'
+import { burstOf, type Scenario } from '../scenarios.ts'
 import { describeScenario } from './model.ts'
 
 /** A table of a report. Its first column has the plugins. */
@@ -21,38 +21,63 @@ const WORK: Record<string, (work: Work) => number> = {
   Verifications: ({ verifications }) => verifications,
 }
 
+const AMPLIFICATION = 'Sent/ordered'
+
 const NUMBER = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 3 })
 const TERMINAL_COLUMNS = 120
 
 const shown = (value: number | null | undefined): string => (value === undefined || value === null ? '-' : NUMBER.format(value))
 const verdict = (holds: boolean | null): string => (holds === null ? '-' : holds ? 'yes' : 'NO')
 const workCells = (work: Work | undefined): string[] => Object.values(WORK).map((of) => shown(work && of(work)))
-const riseOf = (load: Result['load']): string =>
-  load?.risesAt === null ? `> ${shown(load.steps.at(-1)!.load)}` : shown(load?.risesAt)
+/** Shows a figure with its range among the seeds, unless all agree. */
+const spanned = (value: number | null | undefined, range: Range | undefined): string =>
+  range === undefined || range[0] === range[1] ? shown(value) : `${shown(value)} (${shown(range[0])}-${shown(range[1])})`
 const note = (plugin: string, problem: string): string => `${plugin}: ${problem}`
 
-/** Returns the table of a scenario. */
-export function scenarioTable(scenario: Scenario, all: readonly Result[]): Table {
+/** Returns the tables of a scenario: its results, its work, and without faults the same under a heavy load. */
+export function scenarioTables(scenario: Scenario, all: readonly Result[]): Table[] {
   const results = all.filter((each) => each.scenario === scenario.name)
   const hasFaults = scenario.faults.length > 0
-  const own = hasFaults ? ['Pause ms'] : ['Rises at tx/s', 'Capacity tx/s']
-  return {
+  const own: Table = {
     title: scenario.name,
     description: describeScenario(scenario),
-    header: ['Plugin', 'Nodes', 'Safe', 'Live', 'p50 ms', 'p99 ms', ...own, ...Object.keys(WORK)],
-    rows: results.map(({ plugin, nodes, safe, live, latency, pause, load, perTransaction }) => [
+    header: ['Plugin', 'Nodes', 'Safe', 'Live', 'p50 ms', 'p99 ms', ...(hasFaults ? ['Pause ms'] : []), AMPLIFICATION],
+    rows: results.map(({ plugin, nodes, safe, live, latency, pause, amplification, spread }) => [
       plugin,
       shown(nodes),
       verdict(safe),
       verdict(live),
-      ...[latency?.p50, latency?.p99].map(shown),
-      ...(hasFaults ? [shown(pause)] : [riseOf(load), shown(load?.capacity)]),
-      ...workCells(perTransaction),
+      spanned(latency?.p50, spread?.p50),
+      spanned(latency?.p99, spread?.p99),
+      ...(hasFaults ? [spanned(pause, spread?.pause)] : []),
+      spanned(amplification, spread?.amplification),
     ]),
-    notes: results.flatMap(({ plugin, problem, skipped, load }) =>
-      [skipped ? `skipped: ${problem}` : problem, load?.problem].flatMap((text) => (text ? note(plugin, text) : [])),
+    notes: results.flatMap(({ plugin, problem, skipped }) =>
+      problem ? note(plugin, skipped ? `skipped: ${problem}` : problem) : [],
     ),
   }
+  const loaded = results.flatMap(({ load, ...result }) => (load === undefined ? [] : { ...result, load }))
+  if (loaded.length === 0) return [own]
+  const work: Table = {
+    title: `${scenario.name}-work`,
+    description: 'The work of all orderers, for each transaction.',
+    header: ['Plugin', ...Object.keys(WORK)],
+    rows: loaded.map(({ plugin, perTransaction }) => [plugin, ...workCells(perTransaction)]),
+    notes: [],
+  }
+  const heavy: Table = {
+    title: `${scenario.name}-load`,
+    description: `Transactions/s under a rising load, and in a burst of ${burstOf(scenario)} transactions.`,
+    header: ['Plugin', 'Rises at', 'Peak', 'Overloaded', 'Burst', `${AMPLIFICATION} in the burst`, 'Leader changes'],
+    rows: loaded.map(({ plugin, load }) => [
+      plugin,
+      ...[load.risesAt, load.peak, load.overloaded].map(shown),
+      spanned(load.capacity, load.capacities),
+      ...[load.amplification, load.leaderChanges].map(shown),
+    ]),
+    notes: loaded.flatMap(({ plugin, load }) => (load.problem ? note(plugin, load.problem) : [])),
+  }
+  return [own, work, heavy]
 }
 
 /** Returns the table of the work by the number of nodes, if any plugin has run with several. */
@@ -61,22 +86,32 @@ export function growthTable(results: readonly Result[]): Table | undefined {
   if (steps.length === 0) return undefined
   return {
     title: 'growth',
-    description: `The scenario ${steps[0]!.scenario} with more nodes.`,
-    header: ['Plugin', 'Nodes', 'p50 ms', ...Object.keys(WORK)],
-    rows: steps.map(({ plugin, nodes, p50, perTransaction }) => [plugin, shown(nodes), shown(p50), ...workCells(perTransaction)]),
+    description: `The scenario ${steps[0]!.scenario} with more nodes. The work is that of all orderers, for each transaction.`,
+    header: ['Plugin', 'Nodes', 'p50 ms', AMPLIFICATION, ...Object.keys(WORK)],
+    rows: steps.map(({ plugin, nodes, p50, amplification, perTransaction }) => [
+      plugin,
+      ...[nodes, p50, amplification].map(shown),
+      ...workCells(perTransaction),
+    ]),
     notes: steps.flatMap(({ plugin, problem }) => (problem ? note(plugin, problem) : [])),
   }
 }
 
 /** What the columns mean. */
 export const COLUMNS =
-  'Messages, kB, syncs, signatures and verifications are those of all orderers, for each transaction. The latency rises at the load where its median has doubled, which may be because batches are left to fill. The capacity is the rate at which a burst is committed; distant nodes sustain more. The pause is the longest time after the fault in which transactions waited and none was committed.'
+  'A figure is that of the median seed, with the range among the seeds in parentheses. Sent/ordered is the bytes sent between orderers for each byte ordered: one copy for each of three followers makes 3. The latency rises at the load where its median has doubled, which may be because batches are left to fill. The load doubles until the plugin falls behind; the peak is its highest rate of commits until then, and overloaded is its rate under at least three times the peak. The rate in a burst includes one latency, so distant nodes sustain more. Leader changes are the most in any of these runs, none of which has a fault. The pause is the longest time after the fault in which transactions waited and none was committed.'
 
-/** Returns a comparison as text for a terminal: a table for each scenario, and what the model includes. */
-export function formatTables({ scenarios, results, model, seed }: Comparison): string {
-  const tables = [...scenarios.map((scenario) => scenarioTable(scenario, results)), growthTable(results)]
+/** Names the seeds of a comparison. */
+export function seedsOf({ seed, seeds }: Comparison): string {
+  return seeds === 1 ? `the seed ${seed}` : `the seeds ${seed} to ${seed + seeds - 1}`
+}
+
+/** Returns a comparison as text for a terminal: the tables of each scenario, and what the model includes. */
+export function formatTables(comparison: Comparison): string {
+  const { scenarios, results, model } = comparison
+  const tables = [...scenarios.flatMap((scenario) => scenarioTables(scenario, results)), growthTable(results)]
   const sections = tables.flatMap((table) => (table === undefined ? [] : formatTable(table).join('\n')))
-  const notes = [COLUMNS, ...model, `The seed is ${seed}.`].map((text) => wrap(`- ${text}`))
+  const notes = [COLUMNS, ...model, `The figures are simulated with ${seedsOf(comparison)}.`].map((text) => wrap(`- ${text}`))
   return `${[...sections, notes.join('\n')].join('\n\n')}\n`
 }
 

@@ -3,13 +3,15 @@ import { expect, it } from 'vitest'
 import { figuresOf } from './figures.ts'
 
 const work = { messages: 12, bytes: 400, syncs: 2, signatures: 0, verifications: 4 }
+const counts = { envelopeBytes: 40, leaderChanges: 0, refusals: 0, unknownOutcomes: 0 }
 const figures = (transactions: Measurement['transactions'], rest: Partial<Measurement> = {}) =>
-  figuresOf({ safe: true, live: true, transactions, work, faultAt: 100, ...rest }, { duration: 10_000 } as Experiment)
+  figuresOf({ safe: true, live: true, transactions, work, faultAt: 100, ...counts, ...rest }, { duration: 10_000 } as Experiment)
 
 it('divides the work among the transactions', () => {
-  const { latency, perTransaction } = figures([1, 2, 3, 4].map((ms) => [0, ms]))
+  const { latency, perTransaction, amplification } = figures([1, 2, 3, 4].map((ms) => [0, ms]))
   expect(latency).toMatchObject({ p50: 2, p90: 4, max: 4 })
   expect(perTransaction).toEqual({ messages: 3, bytes: 100, syncs: 0.5, signatures: 0, verifications: 1 })
+  expect(amplification).toBe(2.5)
 })
 
 it.each<[string, Measurement['transactions'], number]>([

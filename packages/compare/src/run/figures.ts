@@ -1,15 +1,17 @@
 import { percentile } from '@heddle/testkit/benchmark'
 import type { Experiment, Measurement, Work } from '@heddle/testkit/simulator'
-import type { Result } from '../results.ts'
+import type { Range, Result } from '../results.ts'
 
 const TIMELINE_POINTS = 100
 /** A problem quotes the errors of a plugin, which may be of any length. */
 const MAX_PROBLEM_LENGTH = 400
 
 /** The part of a result that one run gives. */
-export interface Figures extends Pick<Result, 'safe' | 'live' | 'problem' | 'latency' | 'pause' | 'perTransaction' | 'timeline'> {
-  /** The number of transactions, if all were committed. */
-  readonly transactions?: number
+export interface Figures
+  extends Pick<Result, 'safe' | 'live' | 'problem' | 'latency' | 'pause' | 'perTransaction' | 'amplification' | 'timeline'> {
+  /** The time of the last commit. */
+  readonly endsAt?: number
+  readonly leaderChanges?: number
 }
 
 /** Rounds to a number of significant digits. */
@@ -17,18 +19,30 @@ export function round(value: number, digits = 3): number {
   return Number(value.toPrecision(digits))
 }
 
+/** Returns the middle value, or the lower of two. */
+export function median(values: readonly number[]): number {
+  return percentile(values, 0.5)
+}
+
+export function rangeOf(values: readonly number[]): Range {
+  return [Math.min(...values), Math.max(...values)]
+}
+
 /** Summarizes a run. */
-export function figuresOf({ transactions, faultAt, work, problem, ...verdict }: Measurement, { duration }: Experiment): Figures {
+export function figuresOf(measurement: Measurement, { duration }: Experiment): Figures {
+  const { safe, live, problem, transactions, faultAt, work, envelopeBytes, leaderChanges } = measurement
   const done = transactions.filter((each): each is [number, number] => each[1] !== null)
   const timeline = faultAt !== undefined && { timeline: timelineOf(done, duration) }
-  const always = { ...verdict, ...timeline, ...(problem && { problem: problem.slice(0, MAX_PROBLEM_LENGTH) }) }
-  if (verdict.live !== true) return always
+  const always = { safe, live, ...timeline, ...(problem && { problem: problem.slice(0, MAX_PROBLEM_LENGTH) }) }
+  if (live !== true) return always
   const latencies = done.map(([, latency]) => latency)
   const percentiles = Array.from({ length: 100 }, (_, i) => round(percentile(latencies, (i + 1) / 100)))
   const perTransaction = Object.entries(work).map(([name, total]) => [name, round(total / done.length)])
   return {
     ...always,
-    transactions: done.length,
+    endsAt: done.reduce((last, [sentAt, latency]) => Math.max(last, sentAt + latency), 0),
+    leaderChanges,
+    amplification: round(work.bytes / (done.length * envelopeBytes)),
     latency: { p50: percentiles[49]!, p90: percentiles[89]!, p99: percentiles[98]!, max: percentiles[99]!, percentiles },
     ...(faultAt !== undefined && { pause: round(pauseOf(done, faultAt)) }),
     perTransaction: Object.fromEntries(perTransaction) as Work,

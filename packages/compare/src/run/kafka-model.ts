@@ -1,3 +1,4 @@
+import type { Transport } from '@heddle/api/transport'
 import { ByteReader, ByteWriter } from '@heddle/api/utilities'
 import { definePlugin, LogError, type OrderedLog, orderingFromLog, type PluginContext } from '@heddle/consensus-kit'
 import type { OrderingSubject, World } from '@heddle/testkit/simulator'
@@ -27,17 +28,21 @@ export function kafkaModel(
 
 function startBrokers(world: World): object {
   const { network, scheduler } = world
-  const transport = network.connect({ name: BROKER, identity: new Uint8Array(0) }, { alive: true, pausedUntil: 0, id: -1 })
+  const [transport, ...replicas] = [BROKER, ...REPLICAS].map((name) =>
+    network.connect({ name, identity: new Uint8Array(0) }, { alive: true, pausedUntil: 0, id: -1 }),
+  ) as [Transport, ...Transport[]]
+  for (const replica of replicas) replica.onRequest(ROUTE.service, ROUTE.channel, async () => new Uint8Array(0))
   const records: Uint8Array[] = []
   let replicated = 0
+  let appended = Promise.resolve()
   let grown = Promise.withResolvers<void>()
   transport.onRequest(ROUTE.service, ROUTE.channel, async (_, request) => {
     const end = records.push(...decode(request))
-    // Each replica sends a fetch request, and gets the records.
-    world.count('messages', 2 * REPLICAS.length)
-    world.count('bytes', request.length * REPLICAS.length)
-    const roundTrip = Math.max(...REPLICAS.map((name) => network.delay(BROKER, name) + network.delay(name, BROKER)))
-    await new Promise<void>((resolve) => scheduler.after(2 * HANDLING_MS + roundTrip, undefined, resolve))
+    // Real replicas fetch the records, which takes the same messages. An append is complete only after those before it.
+    const copied = Promise.all([appended, ...REPLICAS.map((to) => transport.request({ ...ROUTE, to }, request))])
+    appended = copied.then(() => {})
+    await copied
+    await new Promise<void>((resolve) => scheduler.after(2 * HANDLING_MS, undefined, resolve))
     replicated = end
     grown.resolve()
     grown = Promise.withResolvers()
@@ -51,7 +56,7 @@ function startBrokers(world: World): object {
       yield encode(page)
     }
   })
-  void transport.start()
+  for (const broker of [transport, ...replicas]) void broker.start()
   return {}
 }
 

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Experiment } from '@heddle/testkit/simulator'
 import type { GrowthStep, Result } from '../results.ts'
 import { matrixOf, type Scenario } from '../scenarios.ts'
-import type { Figures } from './figures.ts'
+import { type Figures, median, rangeOf } from './figures.ts'
 import { loadCurve } from './load-curve.ts'
 import type { PluginThread } from './plugin-thread.ts'
 import type { Loaded } from './worker.ts'
@@ -26,16 +26,16 @@ export class ScenarioRunner {
   private readonly range: Required<Loaded['nodes']>
   /** The first is that of every scenario. */
   private readonly sizes: readonly number[]
-  private readonly seed: number
+  private readonly seeds: readonly number[]
   private isDeterministic: boolean | undefined
 
   /** @param sizes the numbers of nodes, if the caller has chosen them */
-  constructor(thread: PluginThread, range: Loaded['nodes'], sizes: readonly number[] | undefined, seed: number) {
+  constructor(thread: PluginThread, range: Loaded['nodes'], sizes: readonly number[] | undefined, seeds: readonly number[]) {
     const { min, max = Number.POSITIVE_INFINITY } = range
     this.thread = thread
     this.range = { min, max }
     this.sizes = [...new Set(sizes ?? DEFAULT_NODES.map((size) => Math.min(Math.max(size, min), max)))]
-    this.seed = seed
+    this.seeds = seeds
   }
 
   /** @param grows whether the other sizes run too */
@@ -43,11 +43,12 @@ export class ScenarioRunner {
     const nodes = this.sizes[0]!
     const refusal = this.refusalOf(nodes)
     if (refusal !== undefined) return { nodes, ...skipped(refusal) }
-    const experiment: Experiment = { ...conditions, latency: matrixOf(conditions), nodes, seed: this.seed }
-    const { transactions: __, ...figures } = await this.thread.run(experiment)
-    if (figures.latency === undefined) return { nodes, skipped: false, ...figures }
+    const experiment: Experiment = { ...conditions, latency: matrixOf(conditions), nodes, seed: this.seeds[0]! }
+    const { typical, spread } = await this.runSeeds(experiment)
+    const { endsAt: __, leaderChanges: ___, ...figures } = typical
+    if (spread === undefined) return { nodes, skipped: false, ...figures }
     this.isDeterministic ??= await this.repeats(shortened({ ...experiment, faults: [] }, REPEATED_TRANSACTIONS))
-    const outcome = { nodes, skipped: false, ...(!this.isDeterministic && { problem: NOT_DETERMINISTIC }), ...figures }
+    const outcome = { nodes, skipped: false, ...(!this.isDeterministic && { problem: NOT_DETERMINISTIC }), ...figures, spread }
     if (experiment.faults.length > 0) return outcome
     let { safe } = figures
     const run = async (each: Experiment): Promise<Figures> => {
@@ -55,12 +56,12 @@ export class ScenarioRunner {
       if (result.safe === false) safe = false
       return result
     }
-    const load = await loadCurve(experiment, figures.latency.p50, run)
+    const load = await loadCurve(experiment, typical, this.seeds, run)
     if (!grows || this.sizes.length === 1) return { ...outcome, load, safe }
     const growth: GrowthStep[] = []
     for (const size of this.sizes.toSorted((a, b) => a - b)) {
       const refused = this.refusalOf(size)
-      const { latency, perTransaction, problem }: Partial<Figures> =
+      const { latency, perTransaction, amplification, problem }: Partial<Figures> =
         refused !== undefined
           ? { problem: refused }
           : size === nodes
@@ -68,11 +69,36 @@ export class ScenarioRunner {
             : await run(shortened({ ...experiment, nodes: size }, GROWTH_TRANSACTIONS))
       growth.push(
         latency && perTransaction && problem === undefined
-          ? { nodes: size, p50: latency.p50, perTransaction }
+          ? { nodes: size, p50: latency.p50, perTransaction, amplification: amplification! }
           : { nodes: size, problem: problem! },
       )
     }
     return { ...outcome, load, growth, safe }
+  }
+
+  /** Returns the worst failure among the seeds, or else the median run and the spread. */
+  private async runSeeds(experiment: Experiment): Promise<{ typical: Figures; spread?: Result['spread'] }> {
+    const runs: Figures[] = []
+    for (const seed of this.seeds) {
+      const figures = await this.thread.run({ ...experiment, seed })
+      const named = figures.problem !== undefined && runs.length > 0 && { problem: `${figures.problem} (seed ${seed})` }
+      // A run without figures may have cost a whole timeout, and no other seed can make up for it.
+      if (figures.latency === undefined)
+        return { typical: { ...figures, ...named, ...(runs.some(({ safe }) => !safe) && { safe: false }) } }
+      runs.push({ ...figures, ...named })
+    }
+    const rank = ({ pause, latency }: Figures): number => pause ?? latency!.p50
+    const range = (of: (run: Figures) => number | undefined) => rangeOf(runs.map((run) => of(run)!))
+    const { safe, problem } = runs.find((run) => !run.safe) ?? runs[0]!
+    return {
+      typical: { ...runs.find((run) => rank(run) === median(runs.map(rank)))!, safe, ...(problem && { problem }) },
+      spread: {
+        p50: range(({ latency }) => latency?.p50),
+        p99: range(({ latency }) => latency?.p99),
+        amplification: range(({ amplification }) => amplification),
+        ...(experiment.faults.length > 0 && { pause: range(({ pause }) => pause) }),
+      },
+    }
   }
 
   private refusalOf(nodes: number): string | undefined {

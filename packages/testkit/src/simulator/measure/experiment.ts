@@ -22,6 +22,8 @@ export interface Experiment {
   readonly size: number
   /** How long the clients send. */
   readonly duration: number
+  /** The exact number of transactions. Their arrivals are then stretched to fill the duration. Default: as many as arrive in it. */
+  readonly transactions?: number
   /** The one-way latency from each region to each. The nodes are placed in the regions in turn. */
   readonly latency: readonly (readonly number[])[]
   /** What each node can send, in megabits per second. */

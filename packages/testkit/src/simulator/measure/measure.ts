@@ -30,7 +30,7 @@ export async function measure(
   experiment: Experiment,
   { options, onProgress }: { readonly options?: unknown; readonly onProgress?: () => void } = {},
 ): Promise<Measurement> {
-  const { latency, load, duration, faults, seed } = experiment
+  const { latency, duration, faults, seed } = experiment
   const scheduler = new Scheduler()
   const plan = faultFreePlan(subject, { ...experiment, latency: 0, options: await optionsOf(subject, options) })
   const world = new SimWorld(subject, plan, scheduler, new Rng(`measurement ${seed}`), (own) => new Machines(own, experiment))
@@ -79,7 +79,7 @@ export async function measure(
     if (!(await drain(0, 'before the load'))) return
     ;[start, before, leaderChanges] = [scheduler.now, workOf(world), 0]
     clients.refusals = clients.unknownOutcomes = 0
-    clients.run(load, duration)
+    clients.run(experiment)
     if (!(await run(start + FAULT_SHARE * duration))) return
     const leader = leaderOf(world)
     clients.avoid(injectFaults(world, machines, faults, leader))

@@ -52,15 +52,22 @@ export class SteadyClients {
   }
 
   /** Sends `load` transactions per second, as a Poisson process. Every plugin gets the same arrivals. */
-  run(load: number, duration: number): void {
+  run({ load, duration, transactions }: Experiment): void {
     const { scheduler, rng } = this.world
-    const [arrivals, end] = [rng.fork('arrivals'), scheduler.now + duration]
-    const next = (): void => {
-      this.transactions.push(this.send(arrivals.pick(this.homes)))
-      const gap = arrivals.exponential(1000 / load)
-      if (scheduler.now + gap < end) scheduler.after(gap, undefined, next)
+    const arrivals = rng.fork('arrivals')
+    const times: number[] = []
+    const homes: number[] = []
+    let end = 0
+    while (transactions === undefined ? end < duration : times.length < transactions) {
+      times.push(end)
+      homes.push(arrivals.between(0, 1))
+      end += arrivals.exponential(1000 / load)
     }
-    scheduler.after(0, undefined, next)
+    const stretch = transactions === undefined ? 1 : duration / end
+    for (const [i, time] of times.entries())
+      scheduler.after(time * stretch, undefined, () => {
+        this.transactions.push(this.send(this.homes[Math.floor(homes[i]! * this.homes.length)]!))
+      })
   }
 
   /** Sends one more transaction of the load. */
