@@ -37,7 +37,8 @@ async function server(options: Parameters<TestNetwork['node']>[1] = {}) {
 
 /** Sends a message and a request to `b`, and returns 'admitted' or the error code and reason. */
 async function attempt(a: TcpTransport) {
-  a.send(route, bytes('x'))
+  // An urgent message shares the connection of the request.
+  a.send({ ...route, urgent: true }, bytes('x'))
   const error = await a.request(route, bytes('x')).then(
     () => undefined,
     (reason: { code: string; data: { reason?: string } }) => reason,

@@ -90,6 +90,12 @@ export class Dialer {
     }
   }
 
+  /** Returns the bytes of a route's one-way messages that are still on their way. Those of a lost connection no longer count. */
+  backlog(route: RouteName): number {
+    if (this.currentLink !== undefined) return this.currentLink.backlog(route)
+    return this.queued.reduce((sum, each) => (each.route.key === route.key ? sum + each.message.length : sum), 0)
+  }
+
   /**
    * Returns the connection once it is established.
    *

@@ -26,6 +26,7 @@ export const FrameType = {
   /** Grants a stream's source more credit, as a 4-byte count of bytes. */
   CREDIT: 10,
   PING: 11,
+  /** Answers the ping `id`. With the ID 0 it may come unasked. */
   PONG: 12,
   /** The last frame on a connection. The body is the reason. */
   BYE: 13,
@@ -201,6 +202,7 @@ export interface Hello {
   readonly streamWindow: number
 }
 
+/** `messages` carries urgent messages and requests. `streams` carries streams and the other messages. A receiver accepts all on both. */
 export type Lane = 'messages' | 'streams'
 
 export function encodeHello(hello: Hello): Buffer {

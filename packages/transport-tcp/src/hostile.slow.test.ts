@@ -265,7 +265,7 @@ describe('members that violate the TCP protocol', () => {
     raw.send(FrameType.CANCEL, 0, 7)
     raw.send(FrameType.PONG, 0, 7)
     raw.send(FrameType.PING, 0, 8)
-    expect((await raw.frame(FrameType.PONG))?.id).toBe(8)
+    expect(await raw.frame(FrameType.PONG, ({ id }) => id === 8)).toBeDefined()
     expect(metrics.value(...VIOLATIONS)).toBeUndefined()
     raw.socket.destroy()
   })

@@ -1,5 +1,6 @@
 import { serviceKey } from '@heddle/api/transport'
 import { CHUNK_BYTES, decodeRoute, Flag, type Frame, FrameError, FrameType, MAX_ROUTES } from './frame.ts'
+import { MIN_CLIENT_PROGRESS_BYTES } from './limits.ts'
 
 /** A complete message, request, response or stream item. */
 export interface CompleteTransfer {
@@ -37,7 +38,7 @@ interface PartialTransfer {
    */
   buffer: Buffer
   received: number
-  /** When the stall check first saw this transfer. */
+  /** When the stall check first saw this transfer, or last saw progress. */
   since: number | undefined
 }
 
@@ -52,6 +53,8 @@ export class Inbox {
   /** The total announced size of the incomplete large transfers. */
   private reserved = 0
   private held = 0
+  /** The bytes of large transfers that have arrived since the stall check last saw progress. */
+  private progress = 0
 
   constructor(maxBytes: number, budget: Budget) {
     this.maxBytes = maxBytes
@@ -123,10 +126,15 @@ export class Inbox {
     return this.partialTransfers.has(partialKey(type, id))
   }
 
-  /** Returns whether a transfer has been incomplete for more than `limit` milliseconds. Call it every few seconds. */
+  /**
+   * Returns whether a transfer has been incomplete for more than `limit` milliseconds without progress. Transfers share the link, so the
+   * progress of any of them counts. Call it every few seconds.
+   */
   isStalled(now: number, limit: number): boolean {
+    const hasProgressed = this.progress >= MIN_CLIENT_PROGRESS_BYTES
+    if (hasProgressed) this.progress = 0
     for (const partial of this.partialTransfers.values()) {
-      partial.since ??= now
+      if (hasProgressed || partial.since === undefined) partial.since = now
       if (now - partial.since > limit) return true
     }
     return false
@@ -165,6 +173,7 @@ export class Inbox {
     partial.buffer.set(chunk, partial.received)
     partial.received = end
     this.held += chunk.length
+    this.progress += chunk.length
   }
 }
 

@@ -14,7 +14,7 @@ export interface TcpLimits {
   readonly maxOpenRequestBytes: number
   /** Maximum total size of the large responses that callers have not taken yet, across all connections. */
   readonly maxUnreadResponseBytes: number
-  /** The time allowed to receive one message from a client, whose buffer comes out of a budget shared with other clients. */
+  /** The time in which a client must finish a message or send `MIN_CLIENT_PROGRESS_BYTES`, because clients share the buffers' budget. */
   readonly clientTransferTimeout: number
   /** Maximum number of one-way messages queued for one receiver. Beyond it, the oldest is dropped. */
   readonly maxQueue: number
@@ -64,7 +64,7 @@ export const defaultLimits = (): TcpLimits => ({
   maxOpenRequestBytes: scaledToMemory(512 << 20),
   // One largest message. An organization's first response is accepted whatever its size.
   maxUnreadResponseBytes: scaledToMemory(128 << 20),
-  // Enough for the largest message at 1 MB/s.
+  // A client must therefore send about 9 kB/s.
   clientTransferTimeout: 30_000,
   maxQueue: 4096,
   // Half a second at 1 Gbit/s. Older consensus messages are useless.
@@ -108,8 +108,21 @@ export const UNRESPONSIVE_AFTER_INTERVALS = 3
  */
 export const MAX_CONNECTIONS_PER_NODE_LANE = 3
 
-/** Maximum number of queued pongs. A well-behaved remote side pings only every few seconds. */
+/** Maximum number of queued pongs. A well-behaved remote side has far fewer unanswered pings. */
 export const MAX_QUEUED_PONGS = 1000
+
+/**
+ * A sender asks the receiver to confirm its messages after this many bytes, or this long after a smaller amount. Asking after every
+ * message would double the writes on a fast link.
+ */
+export const CONFIRM_AFTER_BYTES = 64 * 1024
+export const CONFIRM_AFTER_MS = 10
+
+/** Maximum number of unanswered pings that ask for a confirmation. They cover 16 MiB, which is more than sockets buffer by default. */
+export const MAX_PENDING_CONFIRMATIONS = 256
+
+/** The bytes of large messages that restart a client's `clientTransferTimeout`. */
+export const MIN_CLIENT_PROGRESS_BYTES = 256 * 1024
 
 /** Maximum number of cached channel admission decisions, which is more than any network has channels. */
 export const MAX_CACHED_ADMISSIONS = 4096

@@ -9,6 +9,7 @@ import { FRAME_COST_BYTES, FRAMES_PER_TURN, LINGER_MS, MAX_QUEUED_PONGS, type Tc
 import { OutboundCalls } from './outbound-calls.ts'
 import { Outbox, type RouteName } from './outbox.ts'
 import type { StreamReader } from './stream-reader.ts'
+import { UnconfirmedBytes } from './unconfirmed-bytes.ts'
 
 export interface LinkDeps {
   readonly self: string
@@ -44,6 +45,7 @@ export class Link {
   private readonly deps: LinkDeps
   private readonly socket: TLSSocket
   private readonly outbox: Outbox
+  private readonly unconfirmed: UnconfirmedBytes
   private readonly frames: FrameReader
   private readonly outbound: OutboundCalls | undefined
   private readonly inbound: InboundCalls | undefined
@@ -56,6 +58,8 @@ export class Link {
   private lastReceived: number
   /** When a call was last made or seen in flight. */
   private lastUsed: number
+  /** When the remote side was last told that its data arrives. */
+  private lastAcknowledged: number
   private pinged = false
   private written = 0
   private writtenAt: number
@@ -74,11 +78,16 @@ export class Link {
     this.frames = frames
     frames.limit = MAX_FRAME_BYTES
     this.maxMessage = Math.min(hello.maxMessageBytes, limits.maxMessageBytes)
+    this.unconfirmed = new UnconfirmedBytes(deps.clock, (id) => this.ping(id))
     this.outbox = new Outbox(socket, {
       maxQueue: limits.maxQueue,
       maxQueueBytes: limits.maxQueueBytes,
       maxPartialBytes: hello.maxMessageBytes,
       dropped: () => deps.counts.dropped(),
+      written: ({ key }, bytes) => {
+        // The other lane carries the urgent messages, which are not part of a backlog.
+        if (hello.lane === 'streams') this.unconfirmed.written(key, bytes)
+      },
     })
     const outbox = this.outbox
     const { maxRequests, streamWindow } = limits
@@ -119,6 +128,7 @@ export class Link {
     this.lastReceived = deps.clock.monotonic()
     this.writtenAt = this.lastReceived
     this.lastUsed = this.lastReceived
+    this.lastAcknowledged = this.lastReceived
     this.scheduleHealthCheck()
   }
 
@@ -135,6 +145,11 @@ export class Link {
   send(route: RouteName, message: Uint8Array): void {
     if (message.length > this.maxMessage) this.deps.counts.dropped()
     else this.outbox.message(route, message)
+  }
+
+  /** Returns the bytes of a route's one-way messages that are queued, or written and not yet confirmed. */
+  backlog(route: RouteName): number {
+    return this.outbox.queuedBytes(route) + this.unconfirmed.of(route.key)
   }
 
   request(
@@ -212,6 +227,7 @@ export class Link {
     this.outbound?.close(reason, unsent(reason))
     this.inbound?.close(reason)
     this.outbox.close()
+    this.unconfirmed.close()
     this.deps.closed(reason)
   }
 
@@ -222,7 +238,19 @@ export class Link {
       if (this.outbox.controls >= MAX_QUEUED_PONGS) throw new FrameError('too many pings')
       this.outbox.control(FrameType.PONG, 0, id)
     } else if (type === FrameType.BYE) this.onBye(frame.body)
-    else if (type !== FrameType.PONG) (this.outbound ?? this.inbound)!.handleFrame(frame)
+    else if (type === FrameType.PONG) this.unconfirmed.onPong(id)
+    else {
+      this.acknowledge()
+      const calls = this.outbound ?? this.inbound!
+      calls.handleFrame(frame)
+    }
+  }
+
+  /** Sends a pong unasked while data arrives. On a slow link, the sender's ping may wait behind that data for longer than any timeout. */
+  private acknowledge(): void {
+    if (this.lastReceived - this.lastAcknowledged < this.deps.limits.heartbeatInterval || this.outbox.controls > 0) return
+    this.lastAcknowledged = this.lastReceived
+    this.outbox.control(FrameType.PONG, 0, 0)
   }
 
   private onBye(body: Buffer): void {
@@ -322,7 +350,9 @@ export class Link {
       this.written = bytesWritten
       this.writtenAt = now
     }
-    if (now - this.writtenAt >= pingInterval + pingTimeout) return true
+    // On a slow link, the kernel accepts the next write only after many seconds, so a node that is heard from is not judged by that.
+    // A client is, because its unread responses hold memory that other clients need.
+    if ((this.paused || !this.peer.isNode) && now - this.writtenAt >= pingInterval + pingTimeout) return true
     if (this.paused) return false
     if (this.pinged && now - this.lastReceived >= pingInterval + pingTimeout) return true
     if (!this.pinged && now - this.lastReceived >= pingInterval) {
@@ -341,8 +371,8 @@ export class Link {
     if (this.failureDetector.isUnresponsive) microtask(() => this.outbound!.notifyUnresponsive())
   }
 
-  private ping(): void {
-    this.outbox.control(FrameType.PING, 0, 0)
+  private ping(id = 0): void {
+    this.outbox.control(FrameType.PING, 0, id)
   }
 }
 

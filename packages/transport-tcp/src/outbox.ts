@@ -117,11 +117,13 @@ export interface OutboxOptions {
   readonly maxPartialBytes: number
   /** Called when a message is dropped because the receiver is slow. */
   readonly dropped: () => void
+  /** Called when bytes of a one-way message leave the queue. A control frame that it queues follows them in the same write. */
+  readonly written?: (route: RouteName, bytes: number) => void
 }
 
 /**
  * The target size of one write. Only one write is in flight at a time. Data that is queued meanwhile goes into the next
- * write as one contiguous buffer, and urgent data can still move ahead of it.
+ * write as one contiguous buffer, and control frames can still move ahead of it.
  */
 const BATCH_BYTES = 256 * 1024
 /** How far a batch may exceed that size: small frames up to one record, one more frame, and their route names. */
@@ -201,6 +203,11 @@ export class Outbox {
   /** The number of queued one-way messages. */
   get queued(): number {
     return this.messageCount
+  }
+
+  /** Returns the number of queued bytes of a route's one-way messages. */
+  queuedBytes(route: RouteName): number {
+    return this.messages.get(route.key)?.bytes ?? 0
   }
 
   /** The number of queued bytes of stream items. */
@@ -312,7 +319,7 @@ export class Outbox {
         controls++
       }
       this.controlFrames = controls === this.controlFrames.length ? [] : this.controlFrames.slice(controls)
-      while (batch.used < BATCH_BYTES) {
+      while (batch.used < BATCH_BYTES && this.controlFrames.length === 0) {
         const flow = this.ready.shift()
         if (flow === undefined) break
         this.chunk(flow)
@@ -353,6 +360,7 @@ export class Outbox {
       transfer.offset += length
       transfer.started = true
       flow.bytes -= length
+      if (type === FrameType.MESSAGE) this.options.written?.(transfer.route!, length)
       if (counts) {
         flow.credit -= length
         this.queuedItemBytes -= length

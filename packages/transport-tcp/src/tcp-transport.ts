@@ -41,9 +41,9 @@ export interface TcpTransportOptions extends TransportOptions {
  * network's membership.
  *
  * Each side dials its own connections, so the nodes need not agree on which one connects. Requests go over the caller's
- * connections, and responses return on them. A node opens two connections to another on first use: one for messages and
- * requests, and one for streams. Data written to a socket cannot be overtaken, so this keeps megabytes of blocks in the
- * kernel's buffers from delaying consensus. Within a connection, transfers are interleaved chunk by chunk.
+ * connections, and responses return on them. A node opens two connections to another on first use: one for urgent messages
+ * and requests, and one for streams and all other messages. Data written to a socket cannot be overtaken, so this keeps megabytes of
+ * blocks and batches in the kernel's buffers from delaying heartbeats and votes. Within a connection, transfers are interleaved chunk by chunk.
  */
 export class TcpTransport implements RemoteTransport {
   readonly self: string
@@ -58,8 +58,6 @@ export class TcpTransport implements RemoteTransport {
   private readonly links = new Set<Link>()
   private readonly perPeer = new Map<string, Set<Link>>()
   private readonly routes = new Map<string, Map<string, RouteName>>()
-  /** The same routes with separate queues for urgent messages, because transfers on one route are sent in order. */
-  private readonly urgentRoutes = new Map<string, Map<string, RouteName>>()
   private readonly budgets: CallerBudgets
   private readonly counts: LinkCounts
   private readonly stopWatching: () => void
@@ -145,11 +143,11 @@ export class TcpTransport implements RemoteTransport {
     this.checkSize(message)
     if (this.state !== 'started') return
     if (route.to === this.self) this.local.send(route, message)
-    else this.dialers.dialer(route.to, route.channel, 'messages')?.send(this.routeName(route), message)
+    else this.dialers.dialer(route.to, route.channel, route.urgent ? 'messages' : 'streams')?.send(this.routeName(route), message)
   }
 
-  backlog(): number {
-    return 0
+  backlog(route: Route): number {
+    return this.dialers.dialer(route.to, route.channel, 'streams')?.backlog(this.routeName(route)) ?? 0
   }
 
   onMessage(service: string, channel: string, handler: MessageHandler): void {
@@ -369,12 +367,11 @@ export class TcpTransport implements RemoteTransport {
     }
   }
 
-  private routeName({ service, channel, urgent = false, maxResponseBytes }: Route): RouteName {
-    const routes = urgent ? this.urgentRoutes : this.routes
-    let channels = routes.get(service)
+  private routeName({ service, channel, maxResponseBytes }: Route): RouteName {
+    let channels = this.routes.get(service)
     if (channels === undefined) {
       channels = new Map()
-      routes.set(service, channels)
+      this.routes.set(service, channels)
     }
     let name = channels.get(channel)
     if (name === undefined) {
@@ -384,7 +381,7 @@ export class TcpTransport implements RemoteTransport {
         service === ''
       if (tooLong)
         throw new TransportError('TRANSPORT_NO_SERVICE', 'the name of a service or channel is too long', { service, channel })
-      name = { key: `${serviceKey(service, channel)}${urgent ? '\0urgent' : ''}`, service, channel }
+      name = { key: serviceKey(service, channel), service, channel }
       channels.set(channel, name)
     }
     return maxResponseBytes === undefined ? name : { ...name, maxResponseBytes }
