@@ -223,6 +223,28 @@ testSuiteDetects<Ends>(
       }),
     ],
     [
+      'queues urgent messages behind the others',
+      /an urgent message does not wait/,
+      atA((a) => {
+        let backlog = 0
+        return {
+          backlog: () => backlog,
+          send: (route, message) => {
+            backlog += message.length
+            setImmediate(() => {
+              backlog -= message.length
+              a.send(route, message)
+            })
+          },
+        }
+      }),
+    ],
+    [
+      'reports no backlog while messages wait',
+      /the backlog of a route counts/,
+      atA((a) => ({ send: (route, message) => void setTimeout(() => a.send(route, message), 100) })),
+    ],
+    [
       'throws for an unknown destination',
       /silently drops a message/,
       atA((a) => ({

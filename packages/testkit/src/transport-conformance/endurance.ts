@@ -1,12 +1,20 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { buffer } from 'node:stream/consumers'
+import type { Transport } from '@heddle/api/transport'
 import type { Rules } from '../test-api.ts'
-import { awaiting, progress } from '../wait.ts'
+import { awaiting, progress, turn, until } from '../wait.ts'
 import type { TransportSubject } from './subject.ts'
 
 const route = { to: 'b', service: 'echo', channel: 'c' }
 const EMPTY = new Uint8Array(0)
+/** Far more than a busy machine needs to move some megabytes. */
+const DELIVERY_TIMEOUT_MS = 30_000
+const BULK = new Uint8Array(60_000)
+
+function sendBulk(from: Transport, count: number): void {
+  for (let i = 0; i < count; i++) from.send(route, BULK)
+}
 
 /** The rules for what a call, a burst or a stop leaves behind. */
 export const enduranceRules: Rules<TransportSubject> = {
@@ -44,6 +52,52 @@ export const enduranceRules: Rules<TransportSubject> = {
       assert.deepEqual(new Set(got), new Set(sent))
       assert.deepEqual(got.filter(isOrdinary), sent.filter(isOrdinary))
     }
+  },
+
+  'an urgent message does not wait for a backlog of other messages': async ({ a, b }) => {
+    const backlogs: number[] = []
+    let arrived = 0
+    b.onMessage('echo', 'c', (_from, message) => {
+      if (message.length === 0) backlogs.push(a.backlog(route))
+      arrived++
+    })
+    // The first messages open the connections.
+    for (const urgent of [false, true]) a.send({ ...route, urgent }, Uint8Array.of(1))
+    await until(DELIVERY_TIMEOUT_MS, () => arrived === 2, 'the first messages')
+    sendBulk(a, 500)
+    const before = a.backlog(route)
+    a.send({ ...route, urgent: true }, EMPTY)
+    await until(DELIVERY_TIMEOUT_MS, () => arrived === 503, 'all messages')
+    assert.ok(backlogs[0]! >= before / 4, `the urgent message arrived when ${backlogs[0]} of ${before} bytes were left`)
+  },
+
+  'the backlog of a route counts its messages until they have arrived, and no others': async ({ a, b }) => {
+    let arrived = 0
+    b.onMessage('echo', 'c', (_from, { length }) => {
+      arrived += length
+    })
+    let sent = 0
+    for (const count of [1, 50, 1]) {
+      a.send({ ...route, urgent: true }, EMPTY)
+      sendBulk(a, count)
+      sent += count * BULK.length
+      for (const other of [{ to: 'nobody' }, { service: 'other' }, { channel: 'other' }])
+        assert.equal(a.backlog({ ...route, ...other }), 0)
+      await until(DELIVERY_TIMEOUT_MS, () => a.backlog(route) === 0, 'the backlog to reach 0')
+      // A receiver may hold a message that has arrived for one more turn of the event loop.
+      await turn()
+      assert.equal(arrived, sent, 'the backlog was 0 before the message had arrived')
+    }
+    a.send({ ...route, urgent: true }, new Uint8Array(100))
+    assert.equal(a.backlog(route), 0, 'an urgent message counts')
+  },
+
+  'the backlog forgets the messages to a node that has stopped': async ({ a, b }) => {
+    b.onRequest('echo', 'c', async () => EMPTY)
+    await a.request(route, EMPTY)
+    sendBulk(a, 100)
+    await b.stop()
+    await until(DELIVERY_TIMEOUT_MS, () => a.backlog(route) === 0, 'the backlog to reach 0')
   },
 
   "finishes the handler's iterator when the reader stops": async ({ a, b }) => {
