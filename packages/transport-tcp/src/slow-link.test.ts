@@ -84,6 +84,16 @@ it.each(['peer', 'client'] as const)('a request of a %s that takes a minute to s
   expect(reports).toBe(0)
 })
 
+it('a message that fills the buffers of its socket for a minute arrives', async () => {
+  const { a, uplink, messages, received, runUntil } = await world('caller')
+  uplink.bytesPerSecond = 20_000
+  a.send(route, new Uint8Array(20 << 20))
+  await runUntil(() => received('server') > 1_200_000 || a.backlog(route) === 0)
+  uplink.bytesPerSecond *= 400
+  await runUntil(() => a.backlog(route) === 0)
+  expect(messages).toEqual([20 << 20])
+})
+
 it('a stream item that stays in the buffers of its source for a minute is no failure', async () => {
   const { a, uplink, received, run, runUntil } = await world('server')
   const items = Array.fromAsync(a.stream(route, Uint8Array.of(10)))
