@@ -1,3 +1,4 @@
+import { buffer } from 'node:stream/consumers'
 import { manualClock } from '@heddle/api/utilities'
 import { MemoryMetrics } from '@heddle/sdk'
 import { expect, it, onTestFinished } from 'vitest'
@@ -49,7 +50,7 @@ async function world(slowSide: 'caller' | 'server', role: 'peer' | 'client' = 'p
     await runUntil(() => isSettled)
     return task
   }
-  await run(Promise.all([a.request(route, EMPTY), Array.fromAsync(a.stream(route, EMPTY))]))
+  await run(Promise.all([a.request(route, EMPTY), buffer(a.stream(route, EMPTY))]))
   return { a, clock, uplink, proxy, messages, received, run, runUntil }
 }
 
@@ -96,10 +97,10 @@ it('a message that fills the buffers of its socket for a minute arrives', async 
 
 it('a stream item that stays in the buffers of its source for a minute is no failure', async () => {
   const { a, uplink, received, run, runUntil } = await world('server')
-  const items = Array.fromAsync(a.stream(route, Uint8Array.of(10)))
-  await Promise.race([items, runUntil(() => received('caller') > 2_400_000)])
+  const item = buffer(a.stream(route, Uint8Array.of(10)))
+  await Promise.race([item, runUntil(() => received('caller') > 2_400_000)])
   uplink.bytesPerSecond *= 100
-  expect((await run(items)).map(({ length }) => length)).toEqual([10 << 20])
+  expect((await run(item)).length).toBe(10 << 20)
 })
 
 it('pongs that are forged, repeated or withheld confirm nothing twice, and bound the pings', () => {
