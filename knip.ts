@@ -33,6 +33,7 @@ export default {
         'test/system/{histories,support/killing}/chaincode.ts',
         'test/system/fabric/chaincode-server.ts',
         'test/system/flood/main.ts',
+        'test/system/slow-links/transport.ts',
         'test/system/kubernetes/load-process.ts',
         'test/types.ts',
       ],
