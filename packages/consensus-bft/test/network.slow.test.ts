@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { SerializedIdentity } from '@heddle/api/model'
 import { systemClock } from '@heddle/api/utilities'
+import { quorumWire } from '@heddle/consensus-kit/quorum'
 import { manualClock } from '@heddle/sdk'
 import { configEdits } from '@heddle/sdk/admin'
 import { textsOf, until } from '@heddle/testkit'
@@ -63,8 +64,8 @@ describe('leader change', () => {
   })
 
   it('replaces a leader that keeps producing blocks without one envelope', async () => {
-    await using bft = await BftNetwork.start({ ...STEADY, censorshipTimeout: 300 })
-    bft.isLost = (_, to, { type }) => to === FIRST && type === 'forward'
+    await using bft = await BftNetwork.start({ ...STEADY, censorshipTimeout: 300, outcomeTimeout: 300_000 })
+    bft.isLost = (_, to, { type }) => to === FIRST && type === 'pieces'
     let isOrdered = false
     const censored = bft.broadcast(THIRD, await bft.envelope('censored')).finally(() => {
       isOrdered = true
@@ -105,13 +106,21 @@ describe('envelopes', () => {
     expect(bft.names.map((name) => bft.status(name).pending)).toEqual([0, 0, 0, 0])
   })
 
-  it('get an unknown outcome while no quorum is reachable', async () => {
+  it('are refused if no other consenter has them, and otherwise get an unknown outcome, while there is no quorum', async () => {
     await using bft = await BftNetwork.start(STEADY)
     const timeouts = { roundTimeout: 150, heartbeat: 20, censorshipTimeout: 200, outcomeTimeout: 300 }
     await bft.network.channel('main').update((config) => configEdits.setConsensusMetadata(config, bftMetadata(timeouts)))
     await bft.leveled()
     bft.isLost = () => true
-    await expect(bft.broadcast(SECOND, await bft.envelope('lost'))).rejects.toMatchObject({ code: 'ORDER_OUTCOME_UNKNOWN' })
+    await expect(bft.broadcast(SECOND, await bft.envelope('lost'))).rejects.toMatchObject({ duty: 'retry' })
+    const { host, service } = bft.probe(SECOND)
+    const [shared, other] = [await bft.envelope('shared'), bft.probe(THIRD).host]
+    service.receive(
+      THIRD,
+      quorumWire.encode(host.genesisHash, 1, { type: 'have', ids: [quorumWire.idOf(shared)] }),
+      other.identity,
+    )
+    await expect(bft.broadcast(SECOND, shared)).rejects.toMatchObject({ code: 'ORDER_OUTCOME_UNKNOWN' })
     await expect.poll(() => bft.probe(SECOND).service.notReadyReason).toBe('only 1 consenters are reachable, and a block needs 3')
   })
 

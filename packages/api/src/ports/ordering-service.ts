@@ -250,7 +250,7 @@ export interface SubmissionChecker {
    * @param submission its envelope is a CONFIG envelope, or the client's CONFIG_UPDATE envelope from inside one
    * @throws OrderError
    */
-  recheckConfig(submission: Pick<Submission, 'envelope'>): Promise<ConfigSubmission>
+  recheckConfig(submission: Submission): Promise<ConfigSubmission>
 }
 
 /** Lets a plugin validate what other orderers propose, and find envelopes that are already ordered. */

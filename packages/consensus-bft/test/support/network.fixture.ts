@@ -1,10 +1,10 @@
 import { EnvelopeView } from '@heddle/api/ledger'
 import { type Logger, silentLogger } from '@heddle/api/utilities'
 import { type ChannelHost, definePlugin, type OrderingService } from '@heddle/consensus-kit'
+import { type QuorumMessage, quorumWire } from '@heddle/consensus-kit/quorum'
 import { createNetwork, type Network } from '@heddle/sdk'
 import { MemoryMetrics } from '@heddle/sdk/testing'
 import { plainEnvelope, until } from '@heddle/testkit'
-import { codec, type WireMessage } from '../../sim/wire.ts'
 import bft, { type BftOptions } from '../../src/index.ts'
 
 export const WAIT_TIMEOUT_MS = 100_000
@@ -42,13 +42,17 @@ const counter = {
 /** A network in this process whose orderers run the BFT plugin with real certificates, and can be observed and disturbed. */
 export class BftNetwork {
   network!: Network
-  /** Returns whether a message between orderers is lost. */
-  isLost: (from: string, to: string, message: WireMessage) => boolean = () => false
+  /** Returns whether a message between orderers is lost. The `type` of a vote is its step. */
+  isLost: (from: string, to: string, about: { readonly type: string; readonly message: QuorumMessage }) => boolean = () => false
   private readonly probes = new Map<string, Probe>()
-  private nonces = 0
+  /** The number of the last envelope, which is also its transaction ID. */
+  nonces = 0
 
-  static async start(options: BftOptions, config: Partial<Parameters<typeof createNetwork>[0]> = {}): Promise<BftNetwork> {
-    const running = new BftNetwork()
+  static async start(
+    options: BftOptions,
+    config: Partial<Parameters<typeof createNetwork>[0]> = {},
+    running = new BftNetwork(),
+  ): Promise<BftNetwork> {
     const use = definePlugin<'ordering', BftOptions>({
       ...bft,
       async create(context, given) {
@@ -126,9 +130,10 @@ export class BftNetwork {
     const overrides: Partial<ChannelHost> = {
       environment: { ...host.environment, metrics, logger },
       send: (to, bytes, urgent) => {
-        const decoded = codec.decodeMessage(host.genesisHash, bytes)
-        if (typeof decoded === 'string') throw new Error(`the plugin sent a message that is ${decoded}`)
-        if (!this.isLost(host.node, to, decoded.message)) host.send(to, bytes, urgent)
+        const message = quorumWire.decode(host.genesisHash, bytes)
+        if (message === undefined) throw new Error('the plugin sent a message that cannot be decoded')
+        if (!this.isLost(host.node, to, { type: message.type === 'vote' ? message.step : message.type, message }))
+          host.send(to, bytes, urgent)
       },
     }
     const observed = new Proxy({} as ChannelHost, {

@@ -3,6 +3,7 @@ import { SmartBftOptions } from '@heddle/api/model'
 import type { OptionsSchema } from '@heddle/api/utilities'
 import { type BatchingConfig, batchingProperties } from '../batching/batch-pacer.ts'
 import { BftError } from './errors.ts'
+import { RESENDS_PER_TIMEOUT } from './limits.ts'
 
 /** The timeouts of a channel, in milliseconds. They are stored in its configuration, so that all consenters use the same. */
 export interface BftTimeouts {
@@ -10,7 +11,7 @@ export interface BftTimeouts {
   readonly roundTimeout: number
   /** The interval of heartbeats and retransmissions, and the resolution of the other timeouts. */
   readonly heartbeat: number
-  /** How long an envelope that the leader does not seem to have waits before it is forwarded to the leader. */
+  /** How long a consenter waits for a client's copy of an envelope that another one has announced, before it fetches the envelope. */
   readonly forwardDelay: number
   /** How long a leader may produce blocks without a waiting envelope before a consenter complains. */
   readonly censorshipTimeout: number
@@ -35,6 +36,11 @@ const MIN_HEARTBEATS_PER_ROUND = 3
 /** Fabric stores the heartbeat interval as a timeout and a count. This is its default count. */
 const HEARTBEAT_COUNT = 10
 
+/** Returns the milliseconds after which a consenter suspects that an envelope is stuck. No leader must be blamed before that. */
+export function repeatInterval({ roundTimeout, censorshipTimeout }: BftTimeouts): number {
+  return Math.min(roundTimeout, censorshipTimeout) / RESENDS_PER_TIMEOUT
+}
+
 const timeout = (name: keyof BftTimeouts, description: string) => ({
   type: 'integer',
   minimum: 1,
@@ -55,7 +61,7 @@ export const bftOptionsSchema: OptionsSchema = {
     heartbeat: timeout('heartbeat', 'Milliseconds between heartbeats; at most a third of roundTimeout.'),
     forwardDelay: timeout(
       'forwardDelay',
-      'Milliseconds before an envelope that the leader does not seem to have is forwarded to it.',
+      'Milliseconds before a consenter fetches an envelope that another one has and no client has brought.',
     ),
     censorshipTimeout: timeout(
       'censorshipTimeout',

@@ -1,19 +1,22 @@
 import { seededRandom, silentLogger } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
-import { OpenHeights } from '../agreement/open-heights.ts'
-import { UNSIGNED } from '../agreement/types.ts'
-import type { QuorumHost, QuorumProtocol, Value, Vote } from './ports.ts'
-import { ProtocolAgreement } from './protocol-agreement.ts'
-import { fromValue, toValue, type VoteMessage, type VotingMessage, type VotingRecord } from './vote-format.ts'
+import { type HeightMessage, UNSIGNED, type VoteMessage } from '../format/messages.ts'
+import type { VoteRecord } from '../format/records.ts'
+import { namedBatch, toValue } from '../format/values.ts'
+import { MAX_EXTENSION_TIMEOUTS } from '../limits.ts'
+import type { QuorumHost, QuorumProtocol, Value, Vote } from '../protocol/ports.ts'
+import { Committee } from './committee.ts'
+import { OpenHeights } from './open-heights.ts'
 
 const TIMEOUT_TICKS = 4
 const TICK_MS = 100
 /** Steps whose votes only make the protocol run a task. */
 const WAKES = [...'abcdefgh']
-const batch = [Uint8Array.of(1)]
 const named = (digit: string, proposer: number): Value => toValue({ digest: digit.repeat(64), proposer, isConfig: false })
 /** Consenter 1 leads round 0, and consenter 2 round 1. */
 const [X, Y] = [named('a', 1), named('b', 1)]
+const batch = namedBatch(X, [Uint8Array.of(1)])
+const { ids } = batch
 
 const vote = (step: string, value: Value | undefined, rest: Partial<VoteMessage> = {}): VoteMessage => ({
   type: 'vote',
@@ -24,7 +27,7 @@ const vote = (step: string, value: Value | undefined, rest: Partial<VoteMessage>
   lockRound: undefined,
   signature: UNSIGNED,
   proof: [],
-  batch: step === 'proposal' ? batch : undefined,
+  ids: step === 'proposal' ? ids : [],
   ...rest,
 })
 const quote = (signers: number[], step: string, value: Value | undefined, round = 0): Vote[] =>
@@ -32,10 +35,10 @@ const quote = (signers: number[], step: string, value: Value | undefined, round 
 
 /** One of four consenters, with an immediate disk. The test plays its protocol at height 1. */
 class Consenter {
-  readonly records: VotingRecord[]
+  readonly records: VoteRecord[]
   readonly received: string[] = []
   readonly accused: number[] = []
-  readonly core: OpenHeights<VotingMessage, VotingRecord>
+  readonly core: OpenHeights
   readonly id: number
   host!: QuorumHost
   isValid = true
@@ -44,7 +47,7 @@ class Consenter {
   private wakes = 0
   private task: ((host: QuorumHost) => unknown) | undefined
 
-  constructor(id: number, records: readonly VotingRecord[] = [], overrides: Partial<QuorumProtocol> = {}) {
+  constructor(id: number, records: readonly VoteRecord[] = [], overrides: Partial<QuorumProtocol> = {}) {
     this.id = id
     this.records = [...records]
     const join = (host: QuorumHost): QuorumProtocol => {
@@ -60,7 +63,7 @@ class Consenter {
         ...overrides,
       }
     }
-    const deps = {
+    const setup = {
       steps: ['yes', ...WAKES],
       join,
       halt: (error: Error) => {
@@ -68,16 +71,15 @@ class Consenter {
       },
       environment: { logger: silentLogger, random: seededRandom('') },
     }
-    const open = (host: ConstructorParameters<typeof ProtocolAgreement>[0]) => new ProtocolAgreement(host, deps)
     const tip = { number: 0, proposer: undefined }
     this.core = new OpenHeights({
       self: id,
-      consenters: [1, 2, 3, 4],
+      committee: new Committee([1, 2, 3, 4]),
       timeoutTicks: TIMEOUT_TICKS,
       tickMs: TICK_MS,
       tip,
       records,
-      open,
+      setup,
     })
   }
 
@@ -87,17 +89,17 @@ class Consenter {
     return this.receive(3, vote(WAKES[this.wakes++]!, undefined))
   }
 
-  receive(senders: number | number[], message: VotingMessage): string[] {
+  receive(senders: number | number[], message: HeightMessage): string[] {
     return [senders].flat().flatMap((from) => {
       const dropped = this.core.step(from, message)
       return dropped === undefined ? this.drain() : [`dropped: ${dropped}`, ...this.drain()]
     })
   }
 
-  tick(count: number, hasWork = true, hearsLeader = true): string[] {
+  tick(count: number, hasWork = true, hearsLeader = true, isTransferring = false): string[] {
     return Array.from({ length: count }, () => {
-      if (hearsLeader) this.core.heard(this.core.leader)
-      this.core.tick(hasWork)
+      if (hearsLeader) this.core.heard(this.core.first.leader)
+      this.core.tick({ hasWork, isTransferring })
       return this.drain()
     }).flat()
   }
@@ -107,7 +109,7 @@ class Consenter {
     this.records.push(...records)
     this.accused.push(...equivocations.map(({ consenter }) => consenter))
     for (const { message } of votes) this.core.step(this.id, message)
-    for (const each of validations) this.core.validated(each, this.isValid)
+    for (const each of validations) this.core.validated(each, this.isValid ? batch : undefined)
     const lines = [...messages, ...votes].map(
       ({ message, to }) =>
         (message.type === 'vote' ? `${message.step} r${message.round}` : message.type) + (to ? ` to ${to}` : ''),
@@ -122,7 +124,7 @@ class Consenter {
 }
 
 /** Returns a consenter that has heard of each value from one other. */
-function knowing(id: number, records: readonly VotingRecord[] = []): Consenter {
+function knowing(id: number, records: readonly VoteRecord[] = []): Consenter {
   const node = new Consenter(id, records)
   node.drain()
   for (const [round, value] of [X, Y].entries()) node.receive(2, vote('yes', value, { round }))
@@ -205,11 +207,18 @@ describe('a restart', () => {
   it('keeps the round, the state and the batch of each value that the consenter has voted for', () => {
     const before = new Consenter(4)
     before.receive(1, vote('proposal', X))
-    before.act((host) => [host.vote({ step: 'yes', value: X }), host.enterRound(3), host.save({ lock: X, bytes: batch[0] })])
+    before.act((host) => [
+      host.vote({ step: 'yes', value: X }),
+      host.enterRound(3),
+      host.save({ lock: X, bytes: Uint8Array.of(1) }),
+    ])
     const node = new Consenter(4, before.records)
     node.drain()
     expect(node.host).toMatchObject({ round: 3, state: { lock: X } })
-    expect(node.receive([2, 2], { type: 'batch-request', height: 1, value: X })).toEqual(['batch to 2', 'dropped: late'])
+    const request = { type: 'batch-request', height: 1, value: X } as const
+    expect(node.receive(2, request), 'a height that has just begun needs no help').toEqual(['dropped: late'])
+    node.tick(1)
+    expect(node.receive([2, 2], request)).toEqual(['batch to 2', 'dropped: late'])
   })
 
   it('lets the protocol quote the votes in its state', () => {
@@ -221,7 +230,15 @@ describe('a restart', () => {
 
   it('keeps the decision, so that the consenter can still show it to others', () => {
     const before = new Consenter(4)
-    expect(before.decide(X)).toEqual(['decision r0', 'seal'])
+    expect(before.decide(X)).toEqual(['seal'])
+    expect(before.tick(1)).toContain('decision r0')
+    expect(new Consenter(4, before.records).drain()).toEqual(['decision r0', 'seal'])
+  })
+
+  it('keeps the decision at once if the saved state may count on it', () => {
+    const before = new Consenter(4)
+    before.decide(X)
+    before.act((host) => host.save({ isDone: true }))
     expect(new Consenter(4, before.records).drain()).toEqual(['decision r0', 'seal'])
   })
 })
@@ -230,11 +247,11 @@ describe('proposals', () => {
   it('are built when the host has a batch, unless the round has ended', () => {
     const node = new Consenter(1)
     expect(node.act((host) => host.propose())).toEqual([])
-    node.core.propose('a'.repeat(64), false, batch)
+    node.core.propose('a'.repeat(64), batch)
     expect(node.drain()).toEqual(['proposal r0'])
     expect(node.host.proposal(0)?.value).toBe(X)
     node.act((host) => [host.enterRound(4), host.propose(), host.enterRound(5)])
-    expect(node.core.canPropose).toBe(false)
+    expect(node.core.latest.canPropose).toBe(false)
   })
 
   it('of an earlier value wait for its batch, which the host fetches', () => {
@@ -242,8 +259,8 @@ describe('proposals', () => {
     node.receive([1, 3], vote('yes', X))
     expect(node.act((host) => [host.enterRound(1), host.propose({ value: X, proof: host.votes('yes', 0) })])).toEqual([])
     expect(node.tick(2)).toEqual([3, 4, 1, 3].map((id) => `batch-request to ${id}`))
-    expect(node.receive(3, { type: 'batch', height: 1, value: Y, batch })).toEqual(['dropped: late'])
-    expect(node.receive(3, { type: 'batch', height: 1, value: X, batch })).toEqual(['proposal r1'])
+    expect(node.receive(3, { type: 'batch', height: 1, value: Y, ids })).toEqual(['dropped: late'])
+    expect(node.receive(3, { type: 'batch', height: 1, value: X, ids })).toEqual(['proposal r1'])
   })
 
   it('reach the protocol only if they are valid, and otherwise their leader has failed', () => {
@@ -266,7 +283,7 @@ describe('proposals', () => {
   it('are requested by a consenter that lacks one, whatever it has voted, and served once per period', () => {
     const [leader, follower] = [new Consenter(1), knowing(4)]
     leader.act((host) => host.propose())
-    leader.core.propose('a'.repeat(64), false, batch)
+    leader.core.propose('a'.repeat(64), batch)
     leader.drain()
     follower.act((host) => host.vote({ step: 'yes', value: X }))
     expect(follower.tick(1)).toEqual(['proposal-request to 1', 'yes r0'])
@@ -281,7 +298,7 @@ describe('proposals', () => {
   it('are logged as evidence without their batches', () => {
     const { core } = new Consenter(4)
     for (const value of [X, Y]) core.step(1, vote('proposal', value, { round: 1000 }))
-    expect(core.takeOutput().equivocations[0]!.evidence).toMatchObject([X, Y].map((value) => ({ message: { value, batch: [] } })))
+    expect(core.takeOutput().equivocations[0]!.evidence).toMatchObject([X, Y].map((value) => ({ value, ids: [] })))
   })
 
   it('count once: a second one is evidence against its leader', () => {
@@ -411,6 +428,27 @@ describe('time', () => {
     expect(fired).toEqual(['a'])
   })
 
+  it('stands still while a batch is arriving, but only for so long in each round', () => {
+    const node = new Consenter(4)
+    let fired = 0
+    for (const round of [1, 2]) {
+      node.act((host) => [host.enterRound(round), host.setTimer('a', 0, () => fired++)])
+      node.tick(MAX_EXTENSION_TIMEOUTS * TIMEOUT_TICKS, true, true, true)
+      expect(fired).toBe(round - 1)
+      node.tick(1, true, true, true)
+      expect(fired).toBe(round)
+    }
+  })
+
+  it('reports a leader that has left to an idle protocol only if it asks for that', () => {
+    const nodes = [new Consenter(4), new Consenter(4, [], { replacesIdleLeader: true })]
+    for (const node of nodes) node.core.left(1)
+    expect(nodes.map((node) => [node.tick(1, false, false), node.failures])).toEqual([
+      [[], 0],
+      [[], 1],
+    ])
+  })
+
   it('reports a silent leader once per round', () => {
     const node = new Consenter(4)
     node.tick(3 * TIMEOUT_TICKS, true, false)
@@ -421,9 +459,8 @@ describe('time', () => {
 it('a decided block is complete once its batch has been fetched and a quorum has sealed it', () => {
   const node = new Consenter(4)
   node.decide(X)
-  for (const from of [1, 2])
-    node.core.step(from, { type: 'seal', height: 1, value: fromValue(X), nonce: UNSIGNED, signature: UNSIGNED })
-  expect([node.core.sealed, node.tick(1, false)]).toEqual([undefined, expect.arrayContaining(['batch-request to 1'])])
-  node.receive(1, { type: 'batch', height: 1, value: X, batch })
-  expect(node.core.sealed).toMatchObject({ height: 1, batch, seals: { length: 3 } })
+  for (const from of [1, 2]) node.core.step(from, { type: 'seal', height: 1, value: X, nonce: UNSIGNED, signature: UNSIGNED })
+  expect([node.core.first.block, node.tick(1, false)]).toEqual([undefined, expect.arrayContaining(['batch-request to 1'])])
+  node.receive(1, { type: 'batch', height: 1, value: X, ids })
+  expect([node.core.first.block, node.core.first.seals.quorum?.length]).toEqual([{ value: X, batch }, 3])
 })

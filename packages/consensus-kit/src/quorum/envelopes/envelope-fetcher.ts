@@ -13,9 +13,8 @@ import {
   MAX_ANNOUNCED_IDS,
   MAX_IDS_PER_MESSAGE,
   MAX_PIECE_BYTES,
-  RESENDS_PER_TIMEOUT,
 } from '../limits.ts'
-import type { BftTimeouts } from '../options.ts'
+import { type BftTimeouts, repeatInterval } from '../options.ts'
 import type { EnvelopePool, PoolEntry } from './envelope-pool.ts'
 import type { ForwardIntake } from './forward-intake.ts'
 
@@ -136,8 +135,7 @@ export class EnvelopeFetcher {
         want.needs.push({ height, found })
         const download = want.downloads.get(source) ?? this.downloadOf(want, source, now)
         // A transfer from another source gets a little time to finish, but that source may be stalling.
-        download.dueAt =
-          startedOf(want) > 0 && download.pieces === undefined ? now + timeouts().roundTimeout / RESENDS_PER_TIMEOUT : now
+        download.dueAt = startedOf(want) > 0 && download.pieces === undefined ? now + repeatInterval(timeouts()) : now
         source.announced.delete(download)
         source.proposed.add(download)
       }
@@ -288,7 +286,7 @@ export class EnvelopeFetcher {
     Object.assign(download, {
       pieces: undefined,
       received: 0,
-      dueAt: now + this.deps.timeouts().roundTimeout / RESENDS_PER_TIMEOUT,
+      dueAt: now + repeatInterval(this.deps.timeouts()),
     })
   }
 

@@ -1,6 +1,7 @@
 import { extractConfigUpdate } from '@heddle/api/internal/channel/config-envelope'
 import { isVerdict } from '@heddle/api/internal/model/errors'
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
+import { submissionOf } from '@heddle/api/internal/ordering/submission'
 import { type Block, EnvelopeView } from '@heddle/api/ledger'
 import { HeaderType } from '@heddle/api/model'
 import { type ChannelHost, OrderError, type Ordered, type Submission } from '@heddle/api/ordering-service'
@@ -270,7 +271,7 @@ export function isOnlyHere({ holders, sharedAt, handle }: PoolEntry): boolean {
 
 /** Applies the rule by which consenters judge a proposal to one envelope, and returns what this consenter would propose for it. */
 export async function check(host: ChannelHost, envelope: EnvelopeView): Promise<Submission> {
-  if (isConfigUpdate(envelope)) return host.recheckConfig({ envelope })
+  if (isConfigUpdate(envelope)) return host.recheckConfig(submissionOf(envelope, host.config.sequence))
   return (await host.verify({ envelopes: [envelope], isConfig: false }))[0]!
 }
 

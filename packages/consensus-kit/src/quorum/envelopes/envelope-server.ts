@@ -8,10 +8,9 @@ import {
   FREE_COPIES,
   MAX_PIECE_BYTES,
   PIECES_MESSAGE_BYTES,
-  RESENDS_PER_TIMEOUT,
   SERVED_HEIGHTS,
 } from '../limits.ts'
-import type { BftTimeouts } from '../options.ts'
+import { type BftTimeouts, repeatInterval } from '../options.ts'
 import type { EnvelopePool } from './envelope-pool.ts'
 
 export interface EnvelopeServerDeps {
@@ -102,7 +101,7 @@ export class EnvelopeServer {
     if (entry === undefined) return undefined
     // An envelope that a quorum has is about to be proposed. If it is not, the leader may lack it.
     if (entry.availableAt === undefined) return entry.waiters.length > 0 ? entry.envelope : undefined
-    return now - entry.availableAt >= this.deps.timeouts().roundTimeout / RESENDS_PER_TIMEOUT ? entry.envelope : undefined
+    return now - entry.availableAt >= repeatInterval(this.deps.timeouts()) ? entry.envelope : undefined
   }
 
   private noteServed(to: number, id: string, envelope: EnvelopeView, end: number, now: number): void {

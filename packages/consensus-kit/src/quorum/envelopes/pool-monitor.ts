@@ -1,6 +1,6 @@
 import { type Clock, microtask } from '@heddle/api/utilities'
-import { ALWAYS_REPEATED_IDS, PROPOSAL_WINDOW_BYTES, RESENDS_PER_TIMEOUT } from '../limits.ts'
-import type { BftTimeouts } from '../options.ts'
+import { ALWAYS_REPEATED_IDS, PROPOSAL_WINDOW_BYTES } from '../limits.ts'
+import { type BftTimeouts, repeatInterval } from '../options.ts'
 import { type EnvelopePool, isOnlyHere, type PoolEntry } from './envelope-pool.ts'
 
 export interface PoolMonitorDeps {
@@ -46,20 +46,20 @@ export class PoolMonitor {
   tick(): void {
     const { pool, clock, announce } = this.deps
     const { roundTimeout, heartbeat, censorshipTimeout } = this.deps.timeouts()
-    const now = clock.monotonic()
+    const [now, period] = [clock.monotonic(), repeatInterval(this.deps.timeouts())]
     const repeated: string[] = []
     let [position, longestWait, isLate] = [0, 0, false]
     this.announceFresh()
     for (const entry of pool.queue) {
       const age = now - entry.arrivedAt
-      if (age < roundTimeout / RESENDS_PER_TIMEOUT) break
+      if (age < period) break
       if (this.expire(entry, now)) continue
       const wait = now - Math.max(entry.availableAt ?? now, this.incumbentSince)
       longestWait = Math.max(longestWait, wait)
       isLate ||= wait >= censorshipTimeout / 2 && pool.busyUpTo > entry.arrivedAt + roundTimeout
       // Each repetition waits as long as all before it, so that a backlog does not fill the links with ids.
       const sinceLast = now - entry.announcedAt!
-      if (sinceLast < (position++ < ALWAYS_REPEATED_IDS ? 0 : age / 2) || sinceLast < roundTimeout / RESENDS_PER_TIMEOUT) continue
+      if (sinceLast < (position++ < ALWAYS_REPEATED_IDS ? 0 : age / 2) || sinceLast < period) continue
       entry.announcedAt = now
       repeated.push(entry.id)
       if (pool.isStale(entry)) void pool.recheck(entry)
@@ -85,8 +85,9 @@ export class PoolMonitor {
 
   /** Drops an envelope that has not advanced for too long, and returns whether it did. One whose bytes are still leaving may take any time. */
   private expire(entry: PoolEntry, now: number): boolean {
-    const { censorshipTimeout, outcomeTimeout } = this.deps.timeouts()
-    const limit = isOnlyHere(entry) ? censorshipTimeout : outcomeTimeout
+    const { outcomeTimeout } = this.deps.timeouts()
+    // A refusal comes early enough for the client to try again.
+    const limit = isOnlyHere(entry) ? Math.ceil(outcomeTimeout / 3) : outcomeTimeout
     if (now - (entry.availableAt ?? entry.sharedAt ?? entry.arrivedAt) < limit) return false
     const reason = isOnlyHere(entry)
       ? `no other consenter has fetched the envelope within ${limit} ms, because the links are busy or down; send it again later`

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
+import type { QuorumMessage, VoteMessage } from './messages.ts'
 import { quorumWire } from './quorum-wire.ts'
-import type { VoteMessage } from './vote-format.ts'
 
 const GENESIS = new Uint8Array(32).fill(7)
 const number = fc.oneof(fc.nat(3), fc.maxSafeNat())
@@ -11,23 +11,37 @@ const value = fc
   .record({ digest: fc.uint8Array({ minLength: 32, maxLength: 32 }), proposer: number, isConfig: fc.boolean() })
   .map(({ digest, ...rest }) => quorumWire.toValue({ digest: Buffer.from(digest).toString('hex'), ...rest }))
 const statement = { step: fc.constantFrom('a', 'prevote'), round: number, value: optional(value), lockRound: optional(number) }
+const id = bytes.map(quorumWire.idOf)
+const ids = fc.array(id)
 const votes = fc.record({
   ...statement,
   type: fc.constant('vote' as const),
   height: number,
   signature: bytes,
   proof: fc.array(fc.record({ ...statement, signer: number, signature: bytes }), { maxLength: 3 }),
-  batch: fc.constant(undefined),
+  ids: fc.constant([]),
 })
-const proposals = fc
-  .tuple(votes, value, fc.array(bytes))
-  .map(([vote, value, batch]) => ({ ...vote, step: 'proposal', value, batch }))
-const messages: fc.Arbitrary<VoteMessage> = fc.oneof(votes, proposals)
+const proposals = fc.tuple(votes, value, ids).map(([vote, value, ids]) => ({ ...vote, step: 'proposal', value, ids }))
+const signedMessages: fc.Arbitrary<VoteMessage> = fc.oneof(votes, proposals)
+const messages = fc.oneof(
+  signedMessages,
+  ...Object.entries({
+    seal: { height: number, value, nonce: bytes, signature: bytes },
+    heartbeat: { height: number },
+    leave: {},
+    have: { ids },
+    'piece-request': { requests: fc.array(fc.record({ id, offset: number, length: number })) },
+    pieces: { pieces: fc.array(fc.record({ id, offset: number, bytes })) },
+    'proposal-request': { height: number, round: number },
+    'batch-request': { height: number, value },
+    batch: { height: number, value, ids },
+  }).map(([type, fields]) => fc.record({ type: fc.constant(type), ...fields })),
+) as fc.Arbitrary<QuorumMessage>
 const plain = (each: unknown): string =>
   JSON.stringify(each, (_, inner) => (inner instanceof Uint8Array ? [...inner] : (inner?.data ?? inner)))
-const encode = (message: VoteMessage): Uint8Array => quorumWire.encode(GENESIS, 0, message)
+const encode = (message: QuorumMessage): Uint8Array => quorumWire.encode(GENESIS, 0, message)
 
-it('a vote is decoded as it was encoded', () => {
+it('a message is decoded as it was encoded', () => {
   fc.assert(
     fc.property(messages, (message) => {
       expect(JSON.parse(plain(quorumWire.decode(GENESIS, encode(message))))).toEqual(JSON.parse(plain(message)))
@@ -43,7 +57,7 @@ it('damaged bytes are refused, or are the only encoding of another message', () 
       fc.pre(at % valid.length !== 9)
       const damaged = Uint8Array.from(valid).with(at % valid.length, byte)
       const decoded = quorumWire.decode(GENESIS, damaged)
-      if (decoded !== undefined) expect([...quorumWire.encode(GENESIS, 0, decoded as VoteMessage)]).toEqual([...damaged])
+      if (decoded !== undefined) expect([...quorumWire.encode(GENESIS, 0, decoded)]).toEqual([...damaged])
       expect(quorumWire.decode(GENESIS, valid.subarray(0, at % valid.length))).toBeUndefined()
     }),
     { numRuns: 500 },
@@ -53,10 +67,25 @@ it('damaged bytes are refused, or are the only encoding of another message', () 
 it('a signature covers the height and every field of the statement', () => {
   const signed = ({ height, step, round, value, lockRound }: VoteMessage) => ({ height, step, round, value, lockRound })
   fc.assert(
-    fc.property(messages, messages, fc.constantFrom('height', 'step', 'round', 'value', 'lockRound'), (a, other, field) => {
-      const b = { ...a, [field]: other[field] }
-      const isSame = Buffer.compare(quorumWire.statementOf(a.height, a), quorumWire.statementOf(b.height, b)) === 0
-      expect(isSame).toBe(plain(signed(a)) === plain(signed(b)))
-    }),
+    fc.property(
+      signedMessages,
+      signedMessages,
+      fc.constantFrom('height', 'step', 'round', 'value', 'lockRound'),
+      (a, other, field) => {
+        const b = { ...a, [field]: other[field] }
+        const isSame = Buffer.compare(quorumWire.statementOf(a.height, a), quorumWire.statementOf(b.height, b)) === 0
+        expect(isSame).toBe(plain(signed(a)) === plain(signed(b)))
+      },
+    ),
+  )
+})
+
+it('seals and heartbeats have the bytes of release 0.4, which therefore follows the blocks of an upgraded quorum', () => {
+  const [value, signature] = [quorumWire.toValue({ digest: 'ab'.repeat(32), proposer: 3, isConfig: true }), Uint8Array.of(1, 2)]
+  const base64 = (message: QuorumMessage) =>
+    Buffer.from(quorumWire.encode(new Uint8Array(32).fill(5), 6, message)).toString('base64')
+  expect(base64({ type: 'heartbeat', height: 300 })).toBe('AQUFBQUFBQUFBgasAg==')
+  expect(base64({ type: 'seal', height: 300, value, nonce: signature, signature })).toBe(
+    'AQUFBQUFBQUFBgOsAqurq6urq6urq6urq6urq6urq6urq6urq6urq6urq6urAwECAQICAQI=',
   )
 })

@@ -137,7 +137,7 @@ export class PluginHost implements ChannelHost {
     }
   }
 
-  recheckConfig(submission: Pick<Submission, 'envelope'>): Promise<ConfigSubmission> {
+  recheckConfig(submission: Submission): Promise<ConfigSubmission> {
     return this.deps.configs.recompute(submission.envelope)
   }
 

@@ -113,7 +113,7 @@ export async function reconfigure(
 ): Promise<void> {
   const { host, service, signer } = process
   const { update } = await applied(attack, harmlessEdit(attack))
-  let submission = await host.recheckConfig({ envelope: new EnvelopeView(update) })
+  let submission = await host.recheckConfig(submissionOf(host, update))
   if (id !== undefined) {
     const header = {
       channelHeader: ChannelHeader.encode({ type: HeaderType.CONFIG, channelId: CHANNEL, txId: id.txId }),

@@ -2,35 +2,32 @@ import { type Disk, durableMarkPath, seededRandom } from '@heddle/api/utilities'
 import { memoryDisk } from '@heddle/sdk/testing'
 import { faultyDisk } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
-import { VoteLog } from '../../consensus-kit/src/quorum/replica/vote-log.ts'
-import { codec } from '../sim/wire.ts'
-import type { VoteRecord } from '../src/types.ts'
+import { encodeRecord, type VoteRecord } from '../format/records.ts'
+import { namedBatch, toValue } from '../format/values.ts'
+import { VoteLog } from './vote-log.ts'
 
 const FIRST_SEGMENT = 'votes/votes-0000000001'
 const round = (height: number, number = 1): VoteRecord => ({ type: 'round', height, round: number })
 
 function open(disk: Disk, durableTip = () => 0, segmentBytes = 1 << 20) {
-  return VoteLog.open({ codec, environment: { disk, random: seededRandom('salt') }, folder: 'votes', segmentBytes, durableTip })
+  return VoteLog.open({ environment: { disk, random: seededRandom('salt') }, folder: 'votes', segmentBytes, durableTip })
 }
 
 describe('the vote log', () => {
   it('returns every kind of record for the heights after the durable tip', async () => {
     const disk = memoryDisk()
-    const value = { digest: 'ab'.repeat(32), proposer: 3, isConfig: true }
-    const signature = Uint8Array.of(1, 2)
-    const certificate = { round: 0, value, prepares: [{ signer: 4, signature }] }
-    const reports = [{ signer: 2, lock: { round: 0, value }, signature }]
+    const value = toValue({ digest: 'ab'.repeat(32), proposer: 3, isConfig: true })
+    const statement = { step: 'prepare', round: 1, value, lockRound: 0 }
     const records: VoteRecord[] = [
       round(2),
-      { type: 'proposal', height: 2, round: 1, value, batch: [Uint8Array.of(7)], reports, certificate, signature },
-      { type: 'lock', height: 2, certificate },
+      { type: 'batch', height: 2, value, batch: namedBatch(value, [Uint8Array.of(7)]) },
+      { type: 'own-vote', height: 2, ...statement, proof: [{ ...statement, signer: 4, signature: Uint8Array.of(1, 2) }], to: 2 },
+      { type: 'state', height: 2, state: Uint8Array.of(3) },
     ]
     const { log } = await open(disk)
     await Promise.all([log.append([round(1)]), log.append(records)])
     await log.close()
-    const plain = (each: unknown) =>
-      JSON.parse(JSON.stringify(each, (_, field) => (field?.type === 'Buffer' ? { ...field.data } : field)))
-    expect(plain((await open(disk, () => 1)).records)).toEqual(plain(records))
+    expect((await open(disk, () => 1)).records.map(encodeRecord)).toEqual(records.map(encodeRecord))
   })
 
   it('keeps a segment until its blocks are durable, and reports the heights that it has forgotten', async () => {

@@ -1,0 +1,75 @@
+import { type Experiment, measure, type World } from '@heddle/testkit/simulator'
+import { describe, expect, it } from 'vitest'
+import plugin from '../src/index.ts'
+
+// The times are virtual, so the results do not depend on the machine.
+const CLUSTER = { nodes: 4, seed: 1, latency: [[50]], syncTime: 2, cpu: 1, faults: [] } as const
+const FOLLOWERS = CLUSTER.nodes - 1
+
+type Load = Pick<Experiment, 'bandwidth' | 'size' | 'duration' | 'routing'> & { readonly factor: number }
+
+/** Offers `factor` times what the leader's uplink can send to each follower, and checks what must hold under any load. */
+async function run({ factor, ...given }: Load, script = (_: World): unknown => undefined) {
+  const capacity = (given.bandwidth * 125_000) / FOLLOWERS
+  const prepare = (world: World) => {
+    script(world)
+    return {}
+  }
+  const measurement = await measure({ plugin, prepare }, { ...CLUSTER, ...given, load: (factor * capacity) / given.size })
+  expect(measurement).toMatchObject({ safe: true, live: true, leaderChanges: 0, unknownOutcomes: 0 })
+  const { transactions, envelopeBytes, work } = measurement
+  const bytes = transactions.length * envelopeBytes
+  const seconds = Math.max(...transactions.map(([sentAt, latency]) => sentAt + latency!)) / 1000
+  return { ...measurement, share: bytes / seconds / capacity, copies: work.bytes / bytes / FOLLOWERS }
+}
+
+/** Sends envelopes to one node at a time, and resolves with their outcomes. */
+function burst({ scheduler, nodes, clients }: World, time: number, node: number, count: number, size: number): Promise<string[]> {
+  const send = () =>
+    nodes[node]!.host!.broadcast(clients.create(size).bytes).then(
+      () => 'ordered',
+      (error: { code: string }) => error.code,
+    )
+  return new Promise((resolve) =>
+    scheduler.after(time, undefined, () => resolve(Promise.all(Array.from({ length: count }, send)))),
+  )
+}
+
+describe('BFT on slow links', () => {
+  it.each<Load>([
+    { routing: 'all', bandwidth: 1, size: 3_000, factor: 1, duration: 10_000 },
+    { routing: 'all', bandwidth: 10, size: 10_000, factor: 3, duration: 3_000 },
+    { routing: 'one', bandwidth: 1, size: 10_000, factor: 6, duration: 15_000 },
+    { routing: 'one', bandwidth: 10, size: 10_000, factor: 1, duration: 5_000 },
+    // Bursts of 4 MB.
+    { routing: 'all', bandwidth: 1, size: 50_000, factor: 1_000, duration: 100 },
+    { routing: 'one', bandwidth: 1, size: 50_000, factor: 1_000, duration: 100 },
+  ])('fills the links, and sends each envelope at most about once to each consenter: %o', async (load) => {
+    const { share, copies } = await run(load)
+    expect(share).toBeGreaterThan(0.7)
+    expect(copies).toBeLessThan(1.5)
+  })
+
+  // Node 0 leads. The load goes to all, so the leader has learned to trust its links when the burst comes.
+  describe.each([0, 2])('beside a steady load, at node %i', (node) => {
+    const steady: Load = { routing: 'all', bandwidth: 1, size: 3_000, factor: 0.2, duration: 40_000 }
+
+    it('refuses the part of a burst that the links cannot carry in time', async () => {
+      let outcomes: Promise<string[]> | undefined
+      const { transactions } = await run(steady, (world) => {
+        outcomes = burst(world, 5_000, node, 80, 50_000)
+      })
+      expect(new Set(await outcomes)).toEqual(new Set(['ordered', 'ORDERER_OVERLOADED']))
+      expect(Math.max(...transactions.map(([sentAt, latency]) => (sentAt > 30_000 ? latency! : 0)))).toBeLessThan(1_000)
+    })
+
+    it('orders an envelope that takes longer than all timeouts, and the others meanwhile', async () => {
+      let outcomes: Promise<string[]> | undefined
+      const { transactions } = await run({ ...steady, duration: 90_000 }, (world) => {
+        outcomes = burst(world, 5_000, node, 1, 2_000_000)
+      })
+      expect(await outcomes).toEqual(['ordered'])
+      expect(Math.max(...transactions.map(([, latency]) => latency!))).toBeLessThan(5_000)
+    })
+  })
+})
