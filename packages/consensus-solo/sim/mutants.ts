@@ -65,8 +65,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'host: config block overtakes earlier envelopes',
     file: 'packages/consensus-kit/src/leader/leader-intake.ts',
-    find: '    this.flush()\n    this.cut.push',
-    replace: '    this.cut.push',
+    find: '    this.flush()\n    this.dueConfig =',
+    replace: '    this.dueConfig =',
     focus: { faults: ['config-update'] },
   },
 ]
