@@ -2,6 +2,7 @@ import solo from '@heddle/consensus-solo'
 import { describe, expect, it } from 'vitest'
 import { completeSubject } from '../src/simulator/complete-subject.ts'
 import { neverFired } from '../src/simulator/never-fired.ts'
+import type { PlanLimits } from '../src/simulator/plan.ts'
 import { planOf, simulate } from '../src/simulator/simulate.ts'
 import type { OrderingSubject } from '../src/simulator/subject.ts'
 import { viewstamped } from './viewstamped.fixture.ts'
@@ -66,6 +67,49 @@ describe('a subject', () => {
         'faults: power-failure-on-promise',
       ]),
     )
+  })
+})
+
+describe('slow links', () => {
+  /** Runs only the burst. Each envelope that a node is given makes it send `waste` needless copies to another node. */
+  async function burst(waste: number, limits: Partial<PlanLimits> = {}) {
+    const subject: OrderingSubject = {
+      plugin,
+      plan: () => ({ nodes: 3, ...limits }),
+      prepare: () => ({
+        started({ host, incarnation, index }) {
+          const broadcast = host!.broadcast.bind(host)
+          const route = { to: `orderer${(index + 1) % 3}`, service: 'waste', channel: '' }
+          host!.broadcast = (bytes, signal) => {
+            for (let i = 0; i < waste; i++) incarnation!.transport.send(route, bytes as Uint8Array)
+            return broadcast(bytes, signal)
+          }
+        },
+      }),
+    }
+    const plan = planOf(subject, 0, { faults: ['slow links'] })
+    const slowLinks = { ...plan.slowLinks!, underFaults: false, envelopes: 10, size: 20_000, firstSize: 0, bandwidth: 100 }
+    return simulate(subject, { ...plan, slowLinks, faults: [], lasting: undefined, duration: 5_000, envelopes: 1 })
+  }
+
+  it('are in some plans with several nodes, unless the subject declines them', () => {
+    const count = (limits: Partial<PlanLimits>) => plansOf({ plugin, plan: () => limits }).filter((plan) => plan.slowLinks).length
+    expect(count({ nodes: 3 })).toSatisfy((seeds: number) => seeds > 0 && seeds < 10)
+    expect([count({ nodes: 1 }), count({ nodes: 3, toleratesSlowLinks: false })]).toEqual([0, 0])
+  })
+
+  it('pass a plugin that sends each envelope about once', async () => {
+    expect(await burst(0)).toMatchObject({ violations: [], counts: { 'bursts with bounded traffic': 1 } })
+  })
+
+  it('expose needless copies, beyond the number that the subject allows', async () => {
+    expect((await burst(5)).violations).toMatchObject([{ checker: 'bounded traffic' }])
+    expect((await burst(5, { trafficFactor: 100 })).violations).toEqual([])
+  })
+
+  it('expose a channel that does not recover while they stay slow', async () => {
+    const { violations } = await burst(200, { trafficFactor: 1e6 })
+    expect(violations).toMatchObject([{ checker: 'liveness', message: expect.stringMatching(/slow links/) }])
   })
 })
 

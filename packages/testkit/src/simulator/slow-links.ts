@@ -97,7 +97,8 @@ export async function runBurst(world: BurstWorld, links: SlowLinks): Promise<voi
   await world.settle(() => {
     if (!hasFaultyNodes) checkTraffic()
     const open = burst.filter(isOpen).length
-    return open > 0 ? `${open} of ${burst.length} envelopes of a burst are not ordered on slow links` : world.unsettled()
+    const reason = open > 0 ? `${open} of ${burst.length} envelopes are not ordered` : world.unsettled()
+    return reason && `in a burst on slow links, ${reason}`
   }, RECOVERY_FACTOR * neededMs)
   if (violations.length > 0) return
   const next = honest.map((node) => clients.send(node))

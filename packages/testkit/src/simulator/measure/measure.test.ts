@@ -1,8 +1,10 @@
+import { OrderError } from '@heddle/consensus-kit'
 import solo from '@heddle/consensus-solo'
 import { expect, it } from 'vitest'
 import { viewstamped } from '../../../test/viewstamped.fixture.ts'
 import { percentile } from '../../benchmark/report.ts'
 import type { OrderingSubject } from '../subject.ts'
+import { wireBytes } from '../uplink.ts'
 import type { Experiment } from './experiment.ts'
 import { CPU_COSTS } from './machines.ts'
 import { measure } from './measure.ts'
@@ -49,4 +51,36 @@ it('lets an altered transaction pass the checksum of a batch, so that a crash-to
 it('is not live once the faults exceed what the protocol tolerates', async () => {
   const measurement = await measure(replicated, { ...FREE, duration: 5_000, faults: ['crashed-leader', 'crashed-follower'] })
   expect(measurement).toMatchObject({ safe: true, live: false, faultAt: 1_000 })
+})
+
+it('commits an exact burst at the rate of the uplink, and counts its bytes with their headers', async () => {
+  const experiment = { ...FREE, transactions: 40, duration: 1, size: 10_000, bandwidth: 10 }
+  const { live, transactions, work, envelopeBytes, leaderChanges } = await measure(replicated, experiment)
+  expect([live, transactions.length, leaderChanges]).toEqual([true, 40, 0])
+  // The leader sends two copies, at 1,250 bytes per millisecond.
+  const leaderBytes = 2 * 40 * wireBytes(envelopeBytes)
+  expect(Math.max(...transactions.map(([, latency]) => latency!))).toBeGreaterThan((0.99 * leaderBytes) / 1_250)
+  expect(work.bytes).toBeGreaterThan(leaderBytes)
+})
+
+it('counts a change of leader', async () => {
+  expect(await measure(replicated, { ...FREE, duration: 5_000, faults: ['crashed-leader'] })).toMatchObject({ leaderChanges: 1 })
+})
+
+it('retries refused transactions in turn, so that a long refusal costs few attempts', async () => {
+  const refusing: OrderingSubject = {
+    plugin: solo,
+    prepare: ({ scheduler }) => ({
+      started({ host }) {
+        const broadcast = host!.broadcast.bind(host)
+        const isClosed = () => scheduler.now > 1_000 && scheduler.now < 11_000
+        host!.broadcast = (bytes) =>
+          isClosed() ? Promise.reject(new OrderError('ORDER_UNAVAILABLE', 'closed')) : broadcast(bytes)
+      },
+    }),
+  }
+  const { live, refusals, unknownOutcomes } = await measure(refusing, { ...FREE, nodes: 1, transactions: 200, duration: 2_000 })
+  expect([live, unknownOutcomes]).toEqual([true, 0])
+  // About 100 are refused when they arrive, and then one in each 100 ms.
+  expect(refusals).toSatisfy((count: number) => count > 150 && count < 300)
 })
