@@ -81,7 +81,9 @@ export async function runBurst(world: BurstWorld, links: SlowLinks): Promise<voi
   const neededMs = (burstBytes * (nodes.length - 1)) / links.bandwidth
   world.trace.record('clients', `send a burst of ${burstBytes} bytes, which takes the links ${Math.round(neededMs)} ms`)
   const rng = world.rng.fork('burst')
-  for (const record of burst) submit(world, record, rng.pick(honest), neededMs, rng)
+  // A protocol may spread the copies over the uplinks of all nodes that have an envelope, unless only one has.
+  const homes = world.plan.load.routing === 'one' ? [rng.pick(honest)] : honest
+  for (const record of burst) submit(world, record, rng.pick(homes), neededMs, rng)
 
   const checkTraffic = (): void => {
     // An envelope that is ordered twice may be sent twice.
