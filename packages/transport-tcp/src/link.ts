@@ -171,10 +171,11 @@ export class Link {
     route: RouteName,
     message: Uint8Array,
     onUnresponsive: (() => void) | undefined,
+    onProgress: ((bytes: number) => void) | undefined,
   ): { readonly reader: StreamReader; cancel(reason: Error): void } {
     if (this.closed !== undefined) throw unsent(this.closed)
     this.lastUsed = this.deps.clock.monotonic()
-    const reading = this.outbound!.stream(route, message, onUnresponsive)
+    const reading = this.outbound!.stream(route, message, onUnresponsive, onProgress)
     this.awaited()
     return reading
   }

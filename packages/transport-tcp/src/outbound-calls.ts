@@ -33,6 +33,7 @@ interface OpenStream {
   readonly flow: Flow
   readonly reader: StreamReader
   readonly onUnresponsive: (() => void) | undefined
+  readonly onProgress: ((bytes: number) => void) | undefined
 }
 
 /** Whether a frame is the first of several, and so begins with the length of the transfer. */
@@ -115,6 +116,7 @@ export class OutboundCalls {
     route: RouteName,
     message: Uint8Array,
     onUnresponsive: (() => void) | undefined,
+    onProgress: ((bytes: number) => void) | undefined,
   ): { readonly reader: StreamReader; cancel(reason: Error): void } {
     const id = this.nextId(route, message)
     const flow = this.outbox.flow()
@@ -123,7 +125,7 @@ export class OutboundCalls {
       body.writeUInt32BE(bytes)
       this.outbox.control(FrameType.CREDIT, 0, id, body)
     })
-    this.reading.set(id, { route, flow, reader, onUnresponsive })
+    this.reading.set(id, { route, flow, reader, onUnresponsive, onProgress })
     this.outbox.put(flow, FrameType.STREAM, id, message, { route })
     return {
       reader,
@@ -228,8 +230,9 @@ export class OutboundCalls {
       return
     }
     const arrived = this.inbox.take(frame)
-    if (!reading.reader.arrived(body.length - (hasLength(frame) ? 4 : 0)))
-      throw new FrameError('stream data beyond the granted credit')
+    const bytes = body.length - (hasLength(frame) ? 4 : 0)
+    if (!reading.reader.arrived(bytes)) throw new FrameError('stream data beyond the granted credit')
+    reading.onProgress?.(bytes)
     if (arrived !== undefined) reading.reader.item(arrived.data)
   }
 

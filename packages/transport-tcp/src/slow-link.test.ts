@@ -95,12 +95,13 @@ it('a message that fills the buffers of its socket for a minute arrives', async 
   expect(messages).toEqual([20 << 20])
 })
 
-it('a stream item that stays in the buffers of its source for a minute is no failure', async () => {
-  const { a, uplink, received, run, runUntil } = await world('server')
-  const item = buffer(a.stream(route, Uint8Array.of(10)))
-  await Promise.race([item, runUntil(() => received('caller') > 2_400_000)])
+it('a stream item that stays in the buffers of its source for a minute reports its progress, and is no failure', async () => {
+  const { a, uplink, run, runUntil } = await world('server')
+  let progress = 0
+  const item = buffer(a.stream(route, Uint8Array.of(10), undefined, undefined, (bytes) => (progress += bytes)))
+  await Promise.race([item, runUntil(() => progress > 2_400_000)])
   uplink.bytesPerSecond *= 100
-  expect((await run(item)).length).toBe(10 << 20)
+  expect([(await run(item)).length, progress]).toEqual([10 << 20, 10 << 20])
 })
 
 it('pongs that are forged, repeated or withheld confirm nothing twice, and bound the pings', () => {

@@ -165,14 +165,20 @@ export class TcpTransport implements RemoteTransport {
     this.handlers.register(this.handlers.requests, service, channel, handler)
   }
 
-  async *stream(route: Route, message: Uint8Array, signal?: AbortSignal, onUnresponsive?: () => void): AsyncIterable<Uint8Array> {
+  async *stream(
+    route: Route,
+    message: Uint8Array,
+    signal?: AbortSignal,
+    onUnresponsive?: () => void,
+    onProgress?: (bytes: number) => void,
+  ): AsyncIterable<Uint8Array> {
     if (route.to === this.self) {
       yield* this.local.stream(route, message, signal)
       return
     }
     const link = await this.linkFor('streams', route, message, signal, onUnresponsive)
     assertNotAborted(route, signal)
-    const { reader, cancel } = link.stream(this.routeName(route), message, onUnresponsive)
+    const { reader, cancel } = link.stream(this.routeName(route), message, onUnresponsive, onProgress)
     const onAbort = (): void => cancel(aborted(route, signal))
     signal?.addEventListener('abort', onAbort, { once: true })
     try {

@@ -62,8 +62,19 @@ export interface Transport extends Lifecycle {
     channel: string,
     handler: (from: RemoteNode, message: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>,
   ): void
-  /** Sends a request and yields its responses, with backpressure. `onUnresponsive` works as in `request`. */
-  stream(route: Route, message: Uint8Array, signal?: AbortSignal, onUnresponsive?: () => void): AsyncIterable<Uint8Array>
+  /**
+   * Sends a request and yields its responses, with backpressure. `onUnresponsive` works as in `request`.
+   *
+   * @param onProgress called with the size of each part of a response as it arrives, so that the caller can tell a slow link from a
+   * stall. A transport that receives responses whole need not call it.
+   */
+  stream(
+    route: Route,
+    message: Uint8Array,
+    signal?: AbortSignal,
+    onUnresponsive?: () => void,
+    onProgress?: (bytes: number) => void,
+  ): AsyncIterable<Uint8Array>
   onStream(
     service: string,
     channel: string,
