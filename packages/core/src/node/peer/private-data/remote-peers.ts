@@ -27,6 +27,8 @@ export class RemotePeers {
   private readonly deadlines: Deadlines
   private readonly reconcileDeadlines: Deadlines
   private readonly failures = new Map<string, { readonly at: number; readonly timedOut: boolean }>()
+  /** The most write sets in a request of reconciliation, for each peer with which one has timed out. */
+  private readonly reconcileSets = new Map<string, number>()
   private readonly stopping = new AbortController()
   private turn = 0
 
@@ -86,9 +88,24 @@ export class RemotePeers {
     })
   }
 
-  /** Sends one pull with the longer timeout of reconciliation. Returns the answers to the first references, at least one. */
-  reconcile(node: string, references: readonly ReferenceInput[], signal: AbortSignal): Promise<readonly Answer[]> {
-    return this.call(node, this.reconcileDeadlines, signal, (request) => this.request(node, PULL, references, request))
+  /**
+   * Sends one pull with the longer timeout of reconciliation. Returns the answers to the first references, at least one. A response that
+   * is too large for the link would time out every time, so after a timeout it asks for one write set, and for more while that is fast.
+   */
+  async reconcile(node: string, references: readonly ReferenceInput[], signal: AbortSignal): Promise<readonly Answer[]> {
+    const { clock } = this.deps.environment
+    const count = this.reconcileSets.get(node) ?? MAX_BATCH_SETS
+    const start = clock.monotonic()
+    const pull = (request: AbortSignal) => this.request(node, PULL, references.slice(0, count), request)
+    try {
+      const answers = await this.call(node, this.reconcileDeadlines, signal, pull)
+      if (count < MAX_BATCH_SETS && clock.monotonic() - start < RECONCILE_TIMEOUT_MS / 4)
+        this.reconcileSets.set(node, Math.min(MAX_BATCH_SETS, 2 * count))
+      return answers
+    } catch (error) {
+      if (this.isSlow(node)) this.reconcileSets.set(node, 1)
+      throw error
+    }
   }
 
   /** Fails the offers in flight and all later ones. */
