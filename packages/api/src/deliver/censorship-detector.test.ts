@@ -14,6 +14,8 @@ const block = (number: number, metadata = SIGNED): Block =>
 interface Behavior {
   /** How long the orderer takes to send each new block. */
   readonly blockMs?: number
+  /** The number of parts of 16 kB in which each block arrives, evenly over `blockMs`. Default: it arrives whole. */
+  readonly parts?: number
   readonly repeatsOldBlock?: boolean
   readonly forgesHeaders?: boolean
 }
@@ -28,14 +30,23 @@ function setUp(...behaviors: Behavior[]) {
     return !signal.aborted
   }
   const orderers = behaviors.map(
-    ({ blockMs = 0, repeatsOldBlock, forgesHeaders }, i): DeliverEndpoint => ({
+    ({ blockMs = 0, parts = 0, repeatsOldBlock, forgesHeaders }, i): DeliverEndpoint => ({
       name: `orderer${i}`,
-      async *deliver(from, signal) {
+      async *deliver(from, signal, _onAnnounced, _onUnresponsive, onProgress) {
+        const sendParts = async (): Promise<void> => {
+          for (let part = 0; part < parts && !signal.aborted; part++) {
+            await sleep(clock, blockMs / parts, signal)
+            onProgress!(16_000)
+          }
+        }
         seen.sources.push(`orderer${i}`)
+        if (parts > 0) await sendParts()
+        if (signal.aborted) return
         yield block(from)
         if (repeatsOldBlock) yield block(from)
         for (let number = from + 1; await exists(number, signal); number++) {
-          if (blockMs > 0) await sleep(clock, blockMs, signal)
+          if (parts > 0) await sendParts()
+          else if (blockMs > 0) await sleep(clock, blockMs, signal)
           if (!signal.aborted) yield block(number)
         }
       },
@@ -129,6 +140,25 @@ describe('a deliver client on a BFT channel', () => {
     chain.height = 6
     await pass(40)
     expect(sink.height).toBe(6)
+  })
+
+  it.each([true, false])('stays with a source on a slow link once a correct one must be slow (BFT: %s)', async (isBft) => {
+    const slow = { blockMs: 20_000, parts: 100 }
+    const { chain, sink, source, seen, pass } = setUp(slow, slow, slow, slow)
+    chain.height = 9
+    Object.assign(source, { isBft, ordered: isBft ? undefined : chain.height })
+    await pass(115)
+    expect([sink.height, seen.sources.length]).toEqual([9, isBft ? 3 : 2])
+  })
+
+  it('leaves a source that trickles a block each time that it is its turn, while the others are fast', async () => {
+    const { client, chain, sink, pass } = setUp({ blockMs: 20_000, parts: 100 }, {}, {}, {})
+    for (const height of [6, 7, 8]) {
+      chain.height = height
+      await pass(10)
+      expect(sink.height).toBe(height)
+      await client.stop()
+    }
   })
 
   it('opens header streams only from the moment that the channel uses BFT ordering', async () => {

@@ -17,7 +17,7 @@ export interface CensorshipDetectorDeps {
   readonly sink: Pick<BlockReceiver, 'height'>
   readonly clock: Clock
   readonly logger: Logger
-  /** Returns false while the peer, rather than the orderer, is holding up the block stream. */
+  /** Returns false while the peer or a slow link, rather than the orderer, is holding up the block stream. */
   readonly isAwaitingOrderer: () => boolean
 }
 

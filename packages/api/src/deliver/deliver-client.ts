@@ -6,7 +6,7 @@ import type { BlockVerdict, DeliverEndpoint, OrdererSource } from '../ports/diss
 import type { Logger } from '../ports/logger.ts'
 import type { Random } from '../ports/random.ts'
 import { IDLE_STREAM_MS } from './limits.ts'
-import { OrdererMonitor } from './orderer-monitor.ts'
+import { OrdererMonitor, type StreamWatch } from './orderer-monitor.ts'
 
 /** The destination of the blocks that a `DeliverClient` pulls. */
 export interface DeliverSink {
@@ -123,14 +123,20 @@ export class DeliverClient {
     const close = (): void => stream.abort()
     signal.addEventListener('abort', close, { once: true })
     this.orderer = name
-    let report: ReturnType<OrdererMonitor['watch']> | undefined
+    let watch: StreamWatch | undefined
     try {
       const last = sink.lastBlock === undefined ? Math.max(0, sink.height - 1) : await sink.lastBlock()
-      report = this.monitor.watch(name, last, stream)
+      watch = this.monitor.watch(name, last, stream)
       const onUnresponsive = (): void => this.monitor.onUnresponsive(name, stream)
       let next = last ?? sink.height
-      for await (const block of orderer.deliver(next, stream.signal, sink.preverify?.bind(sink), onUnresponsive)) {
-        report(true)
+      for await (const block of orderer.deliver(
+        next,
+        stream.signal,
+        sink.preverify?.bind(sink),
+        onUnresponsive,
+        watch.onProgress,
+      )) {
+        watch.onBlock()
         if (signal.aborted) return
         // A liar could repeat old blocks forever, and the peer would seem to be the one that is busy.
         const isRepeated = block.number < next++ && source.isBft === true
@@ -148,7 +154,7 @@ export class DeliverClient {
       logger.debug({ orderer: name, err: error }, 'deliver stream failed; failing over')
       this.monitor.onFailure(name, error)
     } finally {
-      report?.(false)
+      watch?.onEnd()
       this.orderer = undefined
       signal.removeEventListener('abort', close)
       stream.abort()

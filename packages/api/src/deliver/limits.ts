@@ -16,6 +16,13 @@ export const MIN_STALL_TIMEOUT_MS = 2000
 export const MAX_STALL_TIMEOUT_MS = 600_000
 export const STALL_POLL_INTERVAL_MS = 500
 
+/**
+ * How long a node remembers that its links are slow, and the lowest rate that it ever demands of a source, which is 128 kbit/s. At that
+ * rate, a block of 10 MB takes about this long. It also bounds the time that a faulty source can gain by sending junk.
+ */
+export const SOURCE_RATE_MEMORY_MS = 600_000
+export const MIN_SOURCE_BYTES_PER_MS = 16
+
 /** How often a peer on a BFT channel requests the next header from the orderers other than its source. */
 export const HEADER_INTERVAL_MS = 500
 /** How much later than its header a block may arrive without counting against the source. Orderers do not finish a block together. */

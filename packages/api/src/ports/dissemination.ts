@@ -159,6 +159,7 @@ export interface DeliverEndpoint {
    *
    * @param onAnnounced called with blocks that are not durable yet, for `preverify`. Only orderers in the same process call it.
    * @param onUnresponsive called when the endpoint misses its heartbeats. The stream stays open; fail over if there is another endpoint.
+   * @param onProgress called with the size of each part of a block as it arrives, if the endpoint can tell.
    * @throws OrderError if the endpoint rejects the request or fails
    */
   deliver(
@@ -166,6 +167,7 @@ export interface DeliverEndpoint {
     signal: AbortSignal,
     onAnnounced?: (block: Block) => void,
     onUnresponsive?: () => void,
+    onProgress?: (bytes: number) => void,
   ): AsyncIterable<Block>
   /** Yields blocks as `deliver` does, but may omit their transactions (Fabric's HEADER_WITH_SIG). Default: `deliver`. */
   headers?(from: number, signal: AbortSignal): AsyncIterable<Block>

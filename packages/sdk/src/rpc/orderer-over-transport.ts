@@ -73,8 +73,9 @@ export class RemoteOrderer implements BroadcastEndpoint, DeliverEndpoint {
     signal: AbortSignal,
     _announced?: (block: Block) => void,
     onUnresponsive?: () => void,
+    onProgress?: (bytes: number) => void,
   ): AsyncGenerator<Block, void, undefined> {
-    return this.follow(from, SeekContentType.BLOCK, signal, onUnresponsive)
+    return this.follow(from, SeekContentType.BLOCK, signal, onUnresponsive, onProgress)
   }
 
   /** An older orderer ignores the content type and sends complete blocks, which serve as well. */
@@ -87,6 +88,7 @@ export class RemoteOrderer implements BroadcastEndpoint, DeliverEndpoint {
     contentType: number,
     signal: AbortSignal,
     onUnresponsive?: () => void,
+    onProgress?: (bytes: number) => void,
   ): AsyncGenerator<Block, void, undefined> {
     const { node, channel, via } = this.deps
     const seek = SeekInfo.encode({
@@ -95,7 +97,7 @@ export class RemoteOrderer implements BroadcastEndpoint, DeliverEndpoint {
       behavior: SeekBehavior.BLOCK_UNTIL_READY,
       contentType,
     })
-    const blocks = via().stream({ to: node, service: DELIVER, channel }, seek, signal, onUnresponsive)
+    const blocks = via().stream({ to: node, service: DELIVER, channel }, seek, signal, onUnresponsive, onProgress)
     for await (const bytes of blocks) yield Block.decode(bytes)
   }
 

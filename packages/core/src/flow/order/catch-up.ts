@@ -1,7 +1,9 @@
 import type { IdentityProvider } from '@heddle/api'
 import { HeddleError } from '@heddle/api'
 import { BlockRefused } from '@heddle/api/dissemination'
+import { bftQuorum } from '@heddle/api/internal/channel/consenters'
 import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
+import { SourceRate } from '@heddle/api/internal/deliver/source-rate'
 import {
   CATCH_UP_BFT_SOURCE_TIMEOUT_MS,
   CATCH_UP_INITIAL_BACKOFF_MS,
@@ -47,9 +49,13 @@ export class CatchUp {
   private readonly deps: CatchUpDeps
   /** The sources that have timed out, the most recent last. They are tried after the others. */
   private readonly slow = new Set<string>()
+  private readonly rate: SourceRate
+  /** The number of open block streams. */
+  private streams = 0
 
   constructor(deps: CatchUpDeps) {
     this.deps = deps
+    this.rate = new SourceRate(deps.environment.clock)
   }
 
   /** @throws OrderError ORDER_CATCH_UP_FAILED if the blocks are still missing after several rounds */
@@ -65,7 +71,7 @@ export class CatchUp {
         if (chain.tip.number >= to || signal.aborted) return
         if (!pass.mayAsk(member)) continue
         try {
-          await this.pullFrom(member, Math.max(from, chain.tip.number + 1), to, pass, signal)
+          await this.pullFrom(member, from, to, pass, signal)
         } catch (error) {
           lastError = error
           if (error instanceof OrderError && error.code === 'ORDER_BLOCK_REFUSED') refusals.push(error)
@@ -126,7 +132,8 @@ export class CatchUp {
     const { chain, environment, channel } = this.deps
     const next = chain.tip.number + 1
     const probe = async (bounded: AbortSignal): Promise<boolean> => {
-      for await (const _ of fetchBlocks(environment.transport, node, { channel, from: next, to: next }, bounded)) return true
+      const range = { channel, from: next, to: next }
+      for await (const _ of fetchBlocks(environment.transport, node, range, bounded, SeekContentType.HEADER_WITH_SIG)) return true
       return false
     }
     return withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, probe, { signal }).catch(() => false)
@@ -160,9 +167,13 @@ export class CatchUp {
   }
 
   private async pullFrom(member: string, from: number, to: number, round: SourceRound, signal: AbortSignal): Promise<void> {
-    const { chain } = this.deps
+    const { chain, environment } = this.deps
+    // On slow links, a second stream would carry the same blocks for as long as the first one.
+    while (this.streams > 0 && this.rate.isSlow && !signal.aborted)
+      await sleep(environment.clock, CATCH_UP_INITIAL_BACKOFF_MS, signal)
+    if (chain.tip.number >= to) return
     let durable = Promise.resolve()
-    for await (const fetched of this.fetchInTime(member, from, to, round, signal)) {
+    for await (const fetched of this.fetchInTime(member, Math.max(from, chain.tip.number + 1), to, round, signal)) {
       // Consensus may have decided this block in the meantime.
       if (fetched.number <= chain.tip.number) continue
       const { block, next } = await verifyFetchedBlock(fetched, chain.tip, chain.config, this.deps)
@@ -187,13 +198,15 @@ export class CatchUp {
     round: SourceRound,
     signal: AbortSignal,
   ): AsyncGenerator<Block> {
-    const { environment, channel } = this.deps
-    const deadline = new SourceDeadline(environment.clock, round.timeoutMs)
+    const { environment, channel, chain, members } = this.deps
+    const deadline = new SourceDeadline(environment.clock, round.timeoutMs, this.rate)
     const bounded = AbortSignal.any([signal, deadline.signal])
     let number = from
+    this.streams++
     try {
       deadline.startWaiting()
-      for await (const block of fetchBlocks(environment.transport, member, { channel, from, to }, bounded)) {
+      const range = { channel, from, to, onProgress: deadline.onProgress }
+      for await (const block of fetchBlocks(environment.transport, member, range, bounded)) {
         // Repeating an old block would otherwise earn the source time forever.
         if (block.number !== number)
           throw new OrderError('ORDER_BLOCK_REFUSED', `received block ${block.number}, expected block ${number}`, { number })
@@ -206,12 +219,15 @@ export class CatchUp {
     } catch (error) {
       if (!deadline.signal.aborted) throw error
     } finally {
+      this.streams--
       deadline.cancel()
       round.charge(member, deadline)
     }
     if (!deadline.signal.aborted) return
     this.slow.delete(member)
     this.slow.add(member)
+    // Any number of peers may be faulty, so only orderers show that the links are slow.
+    if (members().includes(member)) deadline.tooSlow(member, chain.isBft ? bftQuorum(members().length).faults : 0)
     throw new OrderError('ORDER_CATCH_UP_FAILED', `${member} did not send block ${number} in time`, { from: number, to })
   }
 }
@@ -263,6 +279,14 @@ async function verifyFetchedBlock(
   }
 }
 
+interface BlockRequest {
+  readonly channel: string
+  readonly from: number
+  readonly to: number
+  /** See `Transport.stream`. */
+  readonly onProgress?: (bytes: number) => void
+}
+
 /**
  * Yields blocks `from` to `to` from another node, unverified. Throws, possibly midway, if the node does not have all of
  * them.
@@ -270,7 +294,7 @@ async function verifyFetchedBlock(
 export async function* fetchBlocks(
   transport: Transport,
   member: string,
-  { channel, from, to }: { readonly channel: string; readonly from: number; readonly to: number },
+  { channel, from, to, onProgress }: BlockRequest,
   signal: AbortSignal,
   contentType: number = SeekContentType.BLOCK,
 ): AsyncGenerator<Block, void, undefined> {
@@ -280,6 +304,6 @@ export async function* fetchBlocks(
     behavior: SeekBehavior.FAIL_IF_NOT_READY,
     contentType,
   })
-  for await (const bytes of transport.stream({ to: member, service: 'deliver', channel }, request, signal))
+  for await (const bytes of transport.stream({ to: member, service: 'deliver', channel }, request, signal, undefined, onProgress))
     yield Block.decode(bytes)
 }

@@ -2,7 +2,7 @@ import type { BlockStore } from '@heddle/api/block-store'
 import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
 import { COMPARE_CHAINS_TIMEOUT_MS } from '@heddle/api/internal/ordering/limits'
 import { Block } from '@heddle/api/ledger'
-import { SeekBehavior, SeekInfo } from '@heddle/api/model'
+import { SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
 import type { ChainComparison, Tip } from '@heddle/api/ordering-service'
 import type { Environment } from '@heddle/api/utilities'
 import { fetchBlocks } from './catch-up.ts'
@@ -13,7 +13,9 @@ export interface CompareChainsDeps {
   readonly store: BlockStore
 }
 
-const NEWEST = { start: { newest: {} }, stop: { newest: {} }, behavior: SeekBehavior.FAIL_IF_NOT_READY }
+/** A header has the block's hash, and arrives in time on a slow link too. */
+const HEADER = SeekContentType.HEADER_WITH_SIG
+const NEWEST = { start: { newest: {} }, stop: { newest: {} }, behavior: SeekBehavior.FAIL_IF_NOT_READY, contentType: HEADER }
 
 /** Implements `BlockPuller.compareChains`. */
 export async function compareChains(
@@ -29,7 +31,7 @@ export async function compareChains(
       if (bytes === undefined) return []
       const newest = Block.decode(bytes)
       const range = { channel, from: tip.number, to: tip.number }
-      const theirs = newest.number <= tip.number ? newest : await first(fetchBlocks(transport, orderer, range, bounded))
+      const theirs = newest.number <= tip.number ? newest : await first(fetchBlocks(transport, orderer, range, bounded, HEADER))
       const ours = theirs && (theirs.number === tip.number ? tip.headerHash : (await store.get(theirs.number))?.hash())
       if (theirs === undefined || ours === undefined) return []
       return [{ orderer, tip: newest.number, compared: theirs.number, agrees: Buffer.compare(ours, theirs.hash()) === 0 }]

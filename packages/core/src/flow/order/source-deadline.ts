@@ -1,3 +1,4 @@
+import type { SourceRate } from '@heddle/api/internal/deliver/source-rate'
 import {
   CATCH_UP_BYTES_PER_MS,
   CATCH_UP_MS_PER_BLOCK,
@@ -8,18 +9,23 @@ import type { Clock, Timer } from '@heddle/api/utilities'
 
 /**
  * Limits how long catch-up waits for one source. Waiting uses up the time, and each block restores a little, so a source
- * that trickles blocks expires like one that stalls. The time spent verifying and storing blocks does not count.
+ * that trickles blocks expires like one that stalls. The time spent verifying and storing blocks does not count. Once the links
+ * are known to be slow, the parts of a block restore time as they arrive.
  */
 export class SourceDeadline {
   private readonly clock: Clock
   private readonly timeoutMs: number
+  private readonly rate: SourceRate
   private readonly abort = new AbortController()
   private remainingMs: number
+  /** The bytes that have arrived, and the time spent waiting for them. */
+  private readonly total = { bytes: 0, waitedMs: 0 }
   private since = 0
   private timer: Timer | undefined
 
-  constructor(clock: Clock, timeoutMs: number) {
+  constructor(clock: Clock, timeoutMs: number, rate: SourceRate) {
     this.clock = clock
+    this.rate = rate
     this.timeoutMs = timeoutMs
     this.remainingMs = timeoutMs
   }
@@ -39,11 +45,26 @@ export class SourceDeadline {
     this.timer = this.clock.setTimer(Math.max(0, this.remainingMs), () => this.abort.abort())
   }
 
+  /** Credits a part of a block, which cannot be verified yet. */
+  readonly onProgress = (bytes: number): void => {
+    this.total.bytes += bytes
+    const earnedMs = bytes / this.rate.bytesPerMs
+    if (earnedMs === 0) return
+    const isWaiting = this.timer !== undefined
+    this.cancel()
+    this.restore(earnedMs)
+    if (isWaiting) this.startWaiting()
+  }
+
   /** Credits a block that has been verified. */
   credit(block: Block): void {
     const bytes = block.data.reduce((sum, entry) => sum + entry.length, 0)
-    const earnedMs = CATCH_UP_MS_PER_BLOCK + bytes / CATCH_UP_BYTES_PER_MS
-    this.remainingMs = Math.min(this.timeoutMs, this.remainingMs + earnedMs)
+    this.restore(CATCH_UP_MS_PER_BLOCK + bytes / CATCH_UP_BYTES_PER_MS)
+  }
+
+  /** Reports to the `SourceRate` that the source is given up. */
+  tooSlow(source: string, faults: number): void {
+    this.rate.tooSlow(source, this.total.bytes, this.total.waitedMs, faults)
   }
 
   /** Stops waiting. */
@@ -51,7 +72,13 @@ export class SourceDeadline {
     if (this.timer === undefined) return
     this.timer.cancel()
     this.timer = undefined
-    this.remainingMs -= this.clock.monotonic() - this.since
+    const waitedMs = this.clock.monotonic() - this.since
+    this.remainingMs -= waitedMs
+    this.total.waitedMs += waitedMs
+  }
+
+  private restore(earnedMs: number): void {
+    this.remainingMs = Math.min(this.timeoutMs, this.remainingMs + earnedMs)
   }
 }
 

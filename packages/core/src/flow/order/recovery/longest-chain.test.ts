@@ -172,6 +172,23 @@ it('gives a member no more time to stall because it lists more peers', async () 
   expect(stalls).toBe(CATCH_UP_TIMEOUTS_PER_ORGANIZATION)
 })
 
+it('gives its only source more time after each pull that brought no block', async () => {
+  const clock = new ManualClock()
+  const waits: number[] = []
+  let since: number | undefined
+  const onStall = (): void => {
+    if (since !== undefined) waits.push(Math.floor((clock.monotonic() - since) / CATCH_UP_SOURCE_TIMEOUT_MS))
+    since = clock.monotonic()
+  }
+  const starting = start(common, { slow: { blocks: long, onStall } }, recovering, { clock })
+  while (waits.length < 3) {
+    await settled()
+    clock.advance(CATCH_UP_SOURCE_TIMEOUT_MS / 10)
+  }
+  await using _ = await starting
+  expect(waits).toEqual([1, 2, 4])
+})
+
 it('fetches from its own organization first', async () => {
   await using orderer = await start(common, { foreign: { blocks: fork }, 'own.OrdererMSP': { blocks: long } }, recovering)
   await expect.poll(() => orderer.host.status().halted).toEqual(diverged(4))

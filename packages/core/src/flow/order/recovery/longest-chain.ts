@@ -3,6 +3,7 @@ import { HeddleError } from '@heddle/api'
 import type { BlockStore } from '@heddle/api/block-store'
 import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
 import {
+  CATCH_UP_ROUNDS,
   RECOVERY_FIRST_WARNING_MS,
   RECOVERY_MAX_EMPTY_PULLS,
   RECOVERY_PROBE_TIMEOUT_MS,
@@ -57,6 +58,8 @@ export class LongestChainSearch {
   /** The latest finding for each node. One that agrees is not asked again, because this chain only grows. */
   private readonly findings = new Map<string, Finding>()
   private readonly emptyPulls = new Map<string, number>()
+  /** The consecutive pulls that brought no block. Each doubles the time for a source, since the only one may be a peer on a slow link. */
+  private fruitlessPulls = 0
 
   constructor(deps: LongestChainDeps, rules: SearchRules) {
     this.deps = deps
@@ -184,7 +187,8 @@ export class LongestChainSearch {
   private async pull(proofs: readonly { readonly node: string; readonly block: number }[], signal: AbortSignal): Promise<void> {
     const { catchUp, chain, environment, mspIdOf } = this.deps
     await this.rules.beforePull()
-    const round = catchUp.round()
+    const round = catchUp.round(Math.min(this.fruitlessPulls, CATCH_UP_ROUNDS - 1))
+    const start = chain.tip.number
     // Any orderer can sign a second chain for the time in which the channel tolerated only crashes, and the first one fetched is kept.
     const isForeign = (node: string): number => Number(mspIdOf(node) !== mspIdOf(environment.transport.self))
     const withheld = []
@@ -197,6 +201,7 @@ export class LongestChainSearch {
       if (isExhausted && chain.tip.number > before && chain.tip.number >= block) this.findings.set(node, { kind: 'agrees' })
       else if (!isExhausted || this.countEmptyPull(node) >= RECOVERY_MAX_EMPTY_PULLS) withheld.push(proof)
     }
+    this.fruitlessPulls = chain.tip.number > start ? 0 : this.fruitlessPulls + 1
     if (withheld.length === 0) return
     // On a busy channel, a member could otherwise keep this orderer out by proving each new block and delivering none.
     const agreeing = this.others().filter((other) => this.hasAgreed(other))
