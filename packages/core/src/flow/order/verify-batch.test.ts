@@ -2,7 +2,7 @@ import type { IdentityProvider } from '@heddle/api'
 import type { Signer } from '@heddle/api/identity'
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
 import { EnvelopeView } from '@heddle/api/ledger'
-import { type Config, ConfigEnvelope, Envelope, HeaderType, Payload } from '@heddle/api/model'
+import { ChannelHeader, type Config, ConfigEnvelope, Envelope, HeaderType, Payload } from '@heddle/api/model'
 import { describe, expect, it, vi } from 'vitest'
 import { ordererAdmin, updateTo } from '../../../test/support/channel/plain-channel.fixture.ts'
 import { plainProvider, plainSigner } from '../../../test/support/channel/plain-identity.fixture.ts'
@@ -58,18 +58,30 @@ describe('a proposed batch of transactions', () => {
     expect(await verify(orderers, ...batch.slice(1))).toHaveLength(2)
   })
 
-  it('keeps the prices of release 0.4, as does all else that another orderer has accepted', async () => {
+  it('is held to the prices that release 0.4 did not have, but a block from that release is stored', async () => {
     await using orderers = await BftOrderers.create()
     const plans = [{ ranges: [summarizedRange(4)] }, { metadata: { key: `raw:${'p'.repeat(400_000)}` } }]
     const batch = await Promise.all(plans.map((cc) => transaction({ cc })))
-    expect(await verify(orderers, ...batch)).toHaveLength(2)
-    await orderers.order([await orderers.wrapped(await update(orderers))], true)
-    for (const bytes of batch) {
-      await expect(orderers.first.host.broadcast(bytes)).rejects.toEqual(code('ORDER_TOO_LARGE'))
-      expect(await orderers.host().recheck(orderers.host().forwarded(bytes, false, 0))).toMatchObject({ configSequence: 1 })
-    }
+    for (const bytes of batch) await expect(verify(orderers, bytes)).rejects.toEqual(code('ORDER_TOO_LARGE'))
     await orderers.order(batch)
-    expect(await orderers.first.host.broadcast(batch[0]!)).toEqual({ blockNumber: 2, isCopy: true })
+    expect(await orderers.first.host.broadcast(batch[0]!)).toEqual({ blockNumber: 1, isCopy: true })
+  })
+
+  it('is rejected if it has the ID of a config transaction, before and after that block is durable', async () => {
+    await using orderers = await BftOrderers.create()
+    const config = new EnvelopeView(await orderers.wrapped(await update(orderers)))
+    const { channelHeader, signatureHeader } = Payload.decode(config.payload).header!
+    const header = {
+      signatureHeader,
+      channelHeader: ChannelHeader.encode({ ...ChannelHeader.decode(channelHeader), type: HeaderType.MESSAGE }),
+    }
+    const twin = Envelope.encode({ payload: Payload.encode({ header }), signature: config.signature })
+    orderers.first.store.hold()
+    const { durable } = orderers.host().decide(await orderers.signed({ envelopes: [config], isConfig: true }))
+    await expect(verify(orderers, twin)).rejects.toEqual(code('ORDER_DUPLICATE_TRANSACTION'))
+    orderers.first.store.release()
+    await durable
+    await expect(verify(orderers, twin)).rejects.toEqual(code('ORDER_DUPLICATE_TRANSACTION'))
   })
 
   it('may be a single envelope above the preferred size', async () => {
