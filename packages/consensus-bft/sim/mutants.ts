@@ -26,9 +26,10 @@ export const mutants: readonly Mutant[] = [
   {
     // The host refuses the blocks of the previous mutant at once. This one collects enough seals, so only twins expose it.
     name: 'bft: quorum of 2f+1 at five consenters, except for seals',
-    file: `${kit}/protocol/vote-store.ts`,
-    find: '    this.committee = committee\n',
-    replace: '    this.committee = Object.assign(Object.create(committee), { quorum: 2 * committee.faults + 1 })\n',
+    file: `${kit}/agreement/height.ts`,
+    find: 'this.seals = new Seals(context)',
+    replace: `this.seals = new Seals(context)
+    context = { ...context, committee: Object.assign(Object.create(context.committee), { quorum: 2 * context.committee.faults + 1 }) }`,
     focus: twins(5),
     seed: 4,
   },
