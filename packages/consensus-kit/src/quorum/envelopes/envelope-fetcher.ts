@@ -1,7 +1,7 @@
 import { MAX_CONFIG_SIZE_FACTOR } from '@heddle/api/internal/ordering/limits'
 import { EnvelopeView } from '@heddle/api/ledger'
 import { type ChannelHost, OrderError } from '@heddle/api/ordering-service'
-import { BoundedMap, type Clock } from '@heddle/api/utilities'
+import type { Clock } from '@heddle/api/utilities'
 import { TransferWindow } from '../../batching/transfer-window.ts'
 import type { Candidate } from '../agreement/types.ts'
 import type { EnvelopePiece, PieceRequest } from '../format/messages.ts'
@@ -85,8 +85,8 @@ export class EnvelopeFetcher {
   private readonly deps: EnvelopeFetcherDeps
   private readonly wants = new Map<string, Want>()
   private readonly sources = new Map<number, Source>()
-  /** An announcement often crosses the block. */
-  private readonly ordered = new BoundedMap<string, true>(MAX_ANNOUNCED_IDS)
+  /** The latest ordered ids, and those before them. An announcement often crosses the block. */
+  private ordered = [new Set<string>(), new Set<string>()] as const
 
   constructor(deps: EnvelopeFetcherDeps) {
     this.deps = deps
@@ -100,7 +100,7 @@ export class EnvelopeFetcher {
     for (const id of ids) {
       const entry = pool.get(id)
       if (entry !== undefined) pool.addHolder(entry, from)
-      else if (this.ordered.has(id)) continue
+      else if (this.ordered[0].has(id) || this.ordered[1].has(id)) continue
       else if (source.announced.size >= MAX_ANNOUNCED_IDS || sizeOf(id) > this.maxBytes(1)) dropped('overflow')
       else {
         const want = this.wantOf(id)
@@ -154,8 +154,9 @@ export class EnvelopeFetcher {
 
   /** Stops fetching the envelopes of a new block, and those of the other batches that were proposed for it. */
   stored(number: number, ids: readonly string[]): void {
+    if (2 * this.ordered[0].size >= MAX_ANNOUNCED_IDS) this.ordered = [new Set(), this.ordered[0]]
     for (const id of ids) {
-      this.ordered.set(id, true)
+      this.ordered[0].add(id)
       const want = this.wants.get(id)
       if (want?.needs.every(({ height }) => height <= number)) this.forget(want)
     }
