@@ -20,9 +20,10 @@ export { LogError } from '@heddle/api/internal/ordering/errors'
 export { MAX_CONFIG_SIZE_FACTOR } from '@heddle/api/internal/ordering/limits'
 export { replayKey } from '@heddle/api/internal/ordering/replay-key'
 export { queueWeight, submissionOf } from '@heddle/api/internal/ordering/submission'
+export type { OrderingCapabilities } from '@heddle/api/internal/ports/consenter'
 export type { LeaderHost, LeaderProtocol } from '@heddle/api/internal/ports/leader-protocol'
 export type { LogChannel, LogRecord, OrderedLog, OrderedLogProvider, Position } from '@heddle/api/internal/ports/ordered-log'
-export type { OrderingCapabilities, OrderingLoad } from '@heddle/api/internal/ports/ordering-service'
+export type { OrderingLoad } from '@heddle/api/internal/ports/ordering-service'
 export type { GenesisNode } from '@heddle/api/internal/ports/plugin'
 export {
   type Batch,

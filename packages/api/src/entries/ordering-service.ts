@@ -4,6 +4,7 @@
 // `@heddle/api/ordering-service`: the port of ordering plugins. They import `@heddle/consensus-kit`, which has these names too.
 
 export { OrderError } from '../ordering/errors.ts'
+export type { Consenter } from '../ports/consenter.ts'
 export type {
   Batch,
   BatchDigest,
@@ -16,7 +17,6 @@ export type {
   ChainComparison,
   ChannelHost,
   ConfigSubmission,
-  Consenter,
   ConsenterInfo,
   Decided,
   Decision,

@@ -1,6 +1,6 @@
 import type { OrderingService, PluginContext } from '@heddle/api'
 import { awaitAll } from '@heddle/api/internal/concurrency/await-all'
-import type { OrderingCapabilities } from '@heddle/api/internal/ports/ordering-service'
+import type { OrderingCapabilities } from '@heddle/api/internal/ports/consenter'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { ChannelHost, Consenter, OrderingConfig, Tip } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'

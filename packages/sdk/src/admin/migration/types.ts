@@ -1,4 +1,4 @@
-import type { OrderingCapabilities } from '@heddle/api/internal/ports/ordering-service'
+import type { OrderingCapabilities } from '@heddle/api/internal/ports/consenter'
 import type { ConfigSignature } from '@heddle/api/model'
 import type { NetworkConfig, OrderingDefinition } from '@heddle/core/internal/config/definition'
 import type { MissingSignatures } from '../../inspect/update-preview.ts'

@@ -1,4 +1,4 @@
-import type { OrderingCapabilities } from '@heddle/api/internal/ports/ordering-service'
+import type { OrderingCapabilities } from '@heddle/api/internal/ports/consenter'
 import type {
   NodeAddressConfig,
   OrdererOrganizationConfig,

@@ -6,7 +6,7 @@ import {
   RECOVERY_RETRY_INTERVAL_MS,
   RECOVERY_WARNING_INTERVAL_MS,
 } from '@heddle/api/internal/ordering/limits'
-import type { OrderingCapabilities } from '@heddle/api/internal/ports/ordering-service'
+import type { OrderingCapabilities } from '@heddle/api/internal/ports/consenter'
 import type { Consenter, Recovery } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import { sleep } from '@heddle/api/utilities'
