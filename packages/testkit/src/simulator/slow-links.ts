@@ -30,6 +30,8 @@ export function withSlowLinks(plan: Plan, limits: PlanLimits, rng: Rng, focus: F
   const share = plan.byzantine?.faulty.length === 0 ? HONEST_BYZANTINE_SEED_SHARE : SEED_SHARE
   const isDrawn = rng.chance(share) || focus.faults?.includes(SLOW_LINKS) === true
   if (!isDrawn || plan.nodes === 1 || limits.toleratesSlowLinks === false) return plan
+  // The burst raises the channel's size limit, which would make the envelope of this attack valid.
+  if (plan.faults.some((fault) => fault.kind === 'attack' && fault.behavior === 'oversized envelope')) return plan
   // What a leader can send to each follower, in bytes per millisecond. With four nodes, its uplink has 0.5 to 2.4 Mbit/s.
   const capacity = rng.magnitude(20, 100)
   const envelopes = rng.int(40, 120)
