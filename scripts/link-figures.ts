@@ -4,13 +4,13 @@ import raft from '@heddle/consensus-raft'
 import { type Experiment, measure, type OrderingSubject } from '@heddle/testkit/simulator'
 import { gridOf } from '../test/comparison-page.ts'
 
-const CONDITIONS = { nodes: 4, size: 10_000, duration: 40_000, latency: [[50]], syncTime: 1, cpu: 1, faults: [] }
+const CONDITIONS = { nodes: 4, size: 10_000, duration: 20_000, latency: [[50]], syncTime: 1, cpu: 1, faults: [] }
 const FOLLOWERS = CONDITIONS.nodes - 1
 const SEEDS = [1, 2, 3]
 const CLIENTS = [
-  { name: 'raft', plugin: raft, routing: 'one' },
+  { name: 'raft', plugin: raft, routing: 'follower' },
   { name: 'bft', plugin: bft, routing: 'all' },
-  { name: 'bft', plugin: bft, routing: 'one' },
+  { name: 'bft', plugin: bft, routing: 'follower' },
 ] as const
 
 /** Returns the table of the worst figures among the seeds. */

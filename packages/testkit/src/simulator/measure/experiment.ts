@@ -33,10 +33,11 @@ export interface Experiment {
   /** A factor on `CPU_COSTS`. With 0, computing takes no time. */
   readonly cpu: number
   /**
-   * Whether the clients of a BFT channel send each transaction to all consenters, as Heddle's and Fabric's gateways do, or only to the
-   * orderer beside them, as the clients of other channels always do. Default: `all`.
+   * Where clients send a transaction. With `all`, those of a BFT channel send it to all consenters, as Heddle's and Fabric's gateways do,
+   * and those of other channels to the orderer beside them. With `one`, all clients do the latter. With `follower`, they are moreover all
+   * beside the same follower, whose uplink must then carry every transaction. Default: `all`.
    */
-  readonly routing?: 'all' | 'one'
+  readonly routing?: 'all' | 'one' | 'follower'
   /** They strike together, after a fifth of the duration. */
   readonly faults: readonly MeasuredFault[]
 }

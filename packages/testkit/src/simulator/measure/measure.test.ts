@@ -84,3 +84,18 @@ it('retries refused transactions in turn, so that a long refusal costs few attem
   // About 100 are refused when they arrive, and then one in each 100 ms.
   expect(refusals).toSatisfy((count: number) => count > 150 && count < 300)
 })
+
+it('can put all clients beside one follower, which forwards every transaction', async () => {
+  const bytesOf = async (routing: 'one' | 'follower') => {
+    const { work, envelopeBytes } = await measure(replicated, {
+      ...FREE,
+      routing,
+      transactions: 30,
+      duration: 3_000,
+      size: 50_000,
+    })
+    return work.bytes / (30 * wireBytes(envelopeBytes))
+  }
+  expect(await bytesOf('follower')).toBeGreaterThan(3)
+  expect(await bytesOf('one')).toBeLessThan(3)
+})

@@ -79,6 +79,8 @@ export async function measure(
     if (!(await drain(0, 'before the load'))) return
     ;[start, before, leaderChanges] = [scheduler.now, workOf(world), 0]
     clients.refusals = clients.unknownOutcomes = 0
+    const follower = world.nodes.findLast((node) => node !== leaderOf(world))
+    if (experiment.routing === 'follower') clients.avoid(world.nodes.filter((node) => node !== follower))
     clients.run(experiment)
     if (!(await run(start + FAULT_SHARE * duration))) return
     const leader = leaderOf(world)

@@ -42,11 +42,11 @@ export class SteadyClients {
   private readonly rng: Rng
   private homes: readonly SimNode[]
 
-  constructor(world: SimWorld, machines: Machines, { size, routing }: Experiment) {
+  constructor(world: SimWorld, machines: Machines, { size, routing = 'all' }: Experiment) {
     this.world = world
     this.machines = machines
     this.size = size
-    this.sendsToAll = world.plan.byzantine !== undefined && routing !== 'one'
+    this.sendsToAll = world.plan.byzantine !== undefined && routing === 'all'
     this.rng = world.rng.fork('steady clients')
     this.homes = world.nodes
   }
