@@ -1,7 +1,7 @@
 import { slowProxy, Uplink } from '../../../packages/transport-tcp/test/support/uplink.fixture.ts'
 
 /** The one-way delay of every link. */
-export const DELAY_MS = 50
+const DELAY_MS = 50
 
 /** The address at which one node reaches another, by their names. */
 export type Routes = Record<string, Record<string, { readonly host: string; readonly port: number }>>

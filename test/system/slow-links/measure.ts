@@ -18,7 +18,7 @@ export interface Experiment extends Layout {
 }
 
 /** What became of a steady load. The capacity is the leader's uplink divided by its followers. */
-export interface Phase {
+interface Phase {
   readonly ordered: number
   /** The envelopes that the client was told to send again. */
   readonly refused: number
