@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { HeddleError, systemClock } from '@heddle/sdk'
-import { type BroadcastEndpoint, QuorumBroadcaster } from '@heddle/sdk/host'
+import { HeddleError } from '@heddle/sdk'
+import type { BroadcastEndpoint } from '@heddle/sdk/host'
 import { eventually } from '../support/eventually.ts'
 import { type OpenLinks, proxyLinks } from './links.ts'
 import { type Layout, SlowNetwork } from './network.ts'
@@ -20,9 +20,11 @@ export interface Experiment extends Layout {
 /** What became of a steady load. The capacity is the leader's uplink divided by its followers. */
 interface Phase {
   readonly ordered: number
-  /** The envelopes that the client was told to send again. */
+  /** Those of them that at most f consenters accepted. A gateway cannot tell that from a lie, and reports an unknown outcome. */
+  readonly unconfirmed: number
+  /** The envelopes that no orderer has reported as ordered. */
   readonly refused: number
-  /** The number of all other outcomes, by error code. */
+  /** The orderers' errors that do not tell the client to retry, by code. */
   readonly failures: Readonly<Record<string, number>>
   /** The bytes ordered per second, from the first envelope to the last outcome, as a fraction of the capacity. */
   readonly throughput: number
@@ -46,20 +48,27 @@ export interface Measurement {
 class Outcomes {
   ordered = 0
   orderedBytes = 0
+  unconfirmed = 0
   refused = 0
   readonly failures: Record<string, number> = {}
 
-  async send(network: SlowNetwork, orderer: BroadcastEndpoint, bytes: number): Promise<void> {
+  async send(network: SlowNetwork, orderers: readonly BroadcastEndpoint[], bytes: number): Promise<void> {
     const envelope = await network.envelope(bytes)
-    try {
-      await orderer.broadcast(envelope, AbortSignal.timeout(OUTCOME_TIMEOUT_MS))
-      this.ordered++
-      this.orderedBytes += envelope.bytes.length
-    } catch (error) {
+    const signal = AbortSignal.timeout(OUTCOME_TIMEOUT_MS)
+    const answers = await Promise.allSettled(orderers.map((orderer) => orderer.broadcast(envelope, signal)))
+    const errors: unknown[] = answers.flatMap((answer) => (answer.status === 'rejected' ? [answer.reason] : []))
+    for (const error of errors) {
       if (!(error instanceof HeddleError)) throw error
-      if (error.duty === 'retry') this.refused++
-      else this.failures[error.code] = (this.failures[error.code] ?? 0) + 1
+      if (error.duty !== 'retry') this.failures[error.code] = (this.failures[error.code] ?? 0) + 1
     }
+    const successes = orderers.length - errors.length
+    if (successes === 0) {
+      this.refused++
+      return
+    }
+    this.ordered++
+    this.orderedBytes += envelope.bytes.length
+    if (successes <= (orderers.length - 1) / 3) this.unconfirmed++
   }
 }
 
@@ -68,17 +77,17 @@ export async function measure(experiment: Experiment, openLinks: OpenLinks = pro
   const network = await SlowNetwork.open(experiment, openLinks)
   try {
     await network.start(...network.orderers)
-    const orderer = await warmedUp(network, experiment)
+    const orderers = await warmedUp(network, experiment)
     const storedBefore = await storedOnAll(network)
     const leaderChanges = async () =>
       Math.max(...(await network.ordererMetrics(`heddle_${experiment.ordering}_leader_changes_total`)))
     const changesBefore = await leaderChanges()
-    const full = await offer(network, orderer, experiment, 1)
-    const overload = await offer(network, orderer, experiment, 3)
+    const full = await offer(network, orderers, experiment, 1)
+    const overload = await offer(network, orderers, experiment, 3)
     const recovery = Object.assign(new Outcomes(), { slowestMs: 0 })
     for (let i = 0; i < RECOVERY_ENVELOPES; i++) {
       const start = performance.now()
-      await recovery.send(network, orderer, experiment.envelopeBytes)
+      await recovery.send(network, orderers, experiment.envelopeBytes)
       recovery.slowestMs = Math.max(recovery.slowestMs, performance.now() - start)
     }
     const stored = (await storedOnAll(network)) - storedBefore
@@ -88,15 +97,12 @@ export async function measure(experiment: Experiment, openLinks: OpenLinks = pro
   }
 }
 
-/** Returns the endpoint of the experiment, once it has ordered an envelope. */
-async function warmedUp(network: SlowNetwork, { sendTo, envelopeBytes }: Experiment): Promise<BroadcastEndpoint> {
+/** Returns the orderers to which the client sends, once an envelope has been ordered. */
+async function warmedUp(network: SlowNetwork, { sendTo, envelopeBytes }: Experiment): Promise<BroadcastEndpoint[]> {
   const orderers = await network.connect()
   await eventually('an envelope is ordered', async () => orderers[0]!.broadcast(await network.envelope(envelopeBytes)))
   const leader = await network.leader()
-  if (sendTo !== 'all') return orderers.findLast(({ node }) => (node === leader) === (sendTo === 'leader'))!
-  const faults = Math.floor((orderers.length - 1) / 3)
-  const consenters = { names: new Set(network.orderers), faults, quorum: Math.ceil((orderers.length + faults + 1) / 2) }
-  return new QuorumBroadcaster(systemClock).endpoint({ orderers, consenters, configSequence: 0 })
+  return sendTo === 'all' ? orderers : orderers.filter(({ node }) => (node === leader) === (sendTo === 'leader')).slice(-1)
 }
 
 /** Returns the number of envelopes in the chain, once all orderers have them. */
@@ -108,9 +114,15 @@ function storedOnAll(network: SlowNetwork): Promise<number> {
 }
 
 /** Sends envelopes at a multiple of the capacity, whatever their outcomes are. */
-async function offer(network: SlowNetwork, orderer: BroadcastEndpoint, experiment: Experiment, load: number): Promise<Phase> {
-  const { megabits, orderers, envelopeBytes, seconds } = experiment
-  const capacity = (megabits * 1e6) / 8 / (orderers - 1)
+async function offer(
+  network: SlowNetwork,
+  orderers: readonly BroadcastEndpoint[],
+  experiment: Experiment,
+  load: number,
+): Promise<Phase> {
+  const { megabits, envelopeBytes, seconds } = experiment
+  const followers = experiment.orderers - 1
+  const capacity = (megabits * 1e6) / 8 / followers
   const intervalMs = (1000 * envelopeBytes) / (load * capacity)
   const outcomes = new Outcomes()
   const sending: Promise<void>[] = []
@@ -119,15 +131,15 @@ async function offer(network: SlowNetwork, orderer: BroadcastEndpoint, experimen
   for (let dueMs = 0; dueMs < seconds * 1000; dueMs += intervalMs) {
     const earlyMs = start + dueMs - performance.now()
     if (earlyMs > 0) await sleep(earlyMs)
-    sending.push(outcomes.send(network, orderer, envelopeBytes))
+    sending.push(outcomes.send(network, orderers, envelopeBytes))
   }
   await Promise.all(sending)
   const elapsed = Math.max(seconds, (performance.now() - start) / 1000)
   // The copies for the slowest follower count too.
   await storedOnAll(network)
-  const { ordered, orderedBytes, refused, failures } = outcomes
-  const copies = (network.links.sentBytes() - sentBefore) / (orderedBytes * (orderers - 1))
-  return { ordered, refused, failures, throughput: orderedBytes / elapsed / capacity, copies }
+  const { ordered, orderedBytes, unconfirmed, refused, failures } = outcomes
+  const copies = (network.links.sentBytes() - sentBefore) / (orderedBytes * followers)
+  return { ordered, unconfirmed, refused, failures, throughput: orderedBytes / elapsed / capacity, copies }
 }
 
 /** Returns a table in Markdown. Cells with two figures give those for the full load and for three times that load. */
@@ -140,6 +152,7 @@ export function formatTable(measurements: readonly Measurement[]): string {
     'Committed',
     'Bytes sent',
     'Refused',
+    'Unconfirmed',
     'Failed',
     'Leader changes',
     'Latency afterward',
@@ -154,6 +167,7 @@ export function formatTable(measurements: readonly Measurement[]): string {
       both(({ throughput }) => `${Math.round(100 * throughput)}%`),
       both(({ copies }) => `${copies.toFixed(2)} ×`),
       both(({ refused }) => refused),
+      both(({ unconfirmed }) => unconfirmed),
       both(({ failures }) => Object.values(failures).reduce((sum, count) => sum + count, 0)),
       leaderChanges,
       `${Math.round(recovery.slowestMs)} ms`,
