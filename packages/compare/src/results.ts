@@ -35,11 +35,11 @@ export interface LoadCurve {
   readonly amplification?: number
   /** The most changes of leader in any burst or step. None of them has a fault. */
   readonly leaderChanges?: number
-  /** With the first seed, the load doubles until the plugin is saturated. The last step has at least three times the `peak`. */
+  /** With the first seed, the load doubles until the plugin is saturated. The last step has at least three times the highest rate until then. */
   readonly steps: readonly LoadStep[]
   /** The load at which the median latency is twice that of the first step, interpolated between two steps. Null if no step has that. */
   readonly risesAt: number | null
-  /** The highest rate up to saturation, and the rate in the last step. Both are missing if a burst or a step has failed. */
+  /** The highest rate in any step, and the rate in the last step. Both are missing if a burst or a step has failed. */
   readonly peak?: number
   readonly overloaded?: number
   /** Why a burst or a step has failed, or that the scenario's own load is too high. */

@@ -107,7 +107,7 @@ it('sends the whole burst on a narrow uplink, and drives the load from below its
   // The leader sends each transaction to two followers: 2 Mbit/s carry 40 a second.
   for (const rate of [capacity!, peak!]) expect(rate).toSatisfy((each: number) => each > 25 && each <= 40)
   expect(steps[0]!.load).toBeLessThan(capacity!)
-  expect(steps.at(-1)!.load).toBeGreaterThanOrEqual(3 * peak!)
+  expect(steps.at(-1)!.load).toBeGreaterThan(2.5 * peak!)
 })
 
 it('gives the figures of the median seed, and their range', async () => {

@@ -170,6 +170,13 @@ export const mutants: readonly Mutant[] = [
     focus: { lasting: 'narrow network', options: { electionTimeout: 400, heartbeat: 80 } },
   },
   {
+    name: 'raft: messages repeated while the first copy still waits',
+    file: 'packages/core/src/flow/order/plugin-host.ts',
+    find: "return this.environment.transport.backlog({ to, service: 'order', channel: this.channel })",
+    replace: 'return 0',
+    focus: { faults: ['slow links'], nodes: 3 },
+  },
+  {
     name: 'raft: config change without a barrier',
     file: `${leader}/leader-intake.ts`,
     find: 'return this.ready && !this.configInFlight',

@@ -99,7 +99,7 @@ export function growthTable(results: readonly Result[]): Table | undefined {
 
 /** What the columns mean. */
 export const COLUMNS =
-  'A figure is that of the median seed, with the range among the seeds in parentheses. Sent/ordered is the bytes sent between orderers for each byte ordered: one copy for each of three followers makes 3. The latency rises at the load where its median has doubled, which may be because batches are left to fill. The load doubles until the plugin falls behind; the peak is its highest rate of commits until then, and overloaded is its rate under at least three times the peak. The rate in a burst includes one latency, so distant nodes sustain more. Leader changes are the most in any of these runs, none of which has a fault. The pause is the longest time after the fault in which transactions waited and none was committed.'
+  'A figure is that of the median seed, with the range among the seeds in parentheses. Sent/ordered is the bytes sent between orderers for each byte ordered: one copy for each of three followers makes 3. The latency rises at the load where its median has doubled, which may be because batches are left to fill. The load doubles until the plugin falls behind; a last step then offers at least three times its best rate so far. The peak is the highest rate of commits in any step, and overloaded is the rate in the last. The rate in a burst includes one latency, so distant nodes sustain more. Leader changes are the most in any of these runs, none of which has a fault. The pause is the longest time after the fault in which transactions waited and none was committed.'
 
 /** Names the seeds of a comparison. */
 export function seedsOf({ seed, seeds }: Comparison): string {

@@ -57,8 +57,8 @@ export async function loadCurve(
   let isLive = steps.length > 0 || (await step(round(FIRST_SHARE * capacity, 2), MIN_STEP_MS))
   while (isLive && !isSaturated(steps.at(-1)!))
     isLive = await step(2 * steps.at(-1)!.load, Math.max(MIN_STEP_MS, STEP_LATENCIES * steps[0]!.p50))
-  const peak = Math.max(0, ...steps.map(({ rate }) => rate))
-  if (isLive) isLive = await step(round(Math.max(OVERLOAD_FACTOR * peak, 2 * steps.at(-1)!.load), 2), OVERLOAD_MS)
+  const peak = (): number => Math.max(...steps.map(({ rate }) => rate))
+  if (isLive) isLive = await step(round(Math.max(OVERLOAD_FACTOR * peak(), 2 * steps.at(-1)!.load), 2), OVERLOAD_MS)
   return {
     burst,
     capacity,
@@ -67,7 +67,7 @@ export async function loadCurve(
     leaderChanges: Math.max(...[...bursts, ...steps].map(({ leaderChanges }) => leaderChanges!)),
     steps,
     risesAt: crossing(steps),
-    ...(isLive && { peak, overloaded: steps.at(-1)!.rate }),
+    ...(isLive && { peak: peak(), overloaded: steps.at(-1)!.rate }),
     ...(problem && { problem }),
   }
 }
