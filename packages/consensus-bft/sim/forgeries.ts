@@ -180,7 +180,7 @@ export const forgeries: Behaviors = {
   'false announcements': exchanging((forger, message, from) => {
     const { rng } = forger.attack
     if (message.type === 'have')
-      forger.send({ type: 'have', ids: [...message.ids.slice(0, 100), quorumWire.idOf(rng.bytes(200))] })
+      forger.send({ type: 'have', isOwn: true, ids: [...message.ids.slice(0, 100), quorumWire.idOf(rng.bytes(200))] })
     if (message.type !== 'piece-request' || rng.chance(0.5)) return
     const pieces = message.requests.map(({ id, offset, length }) => ({ id, offset, bytes: new Uint8Array(length) }))
     forger.send({ type: 'pieces', pieces: pieces.slice(0, 10) }, [from])

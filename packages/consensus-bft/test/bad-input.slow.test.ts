@@ -114,7 +114,7 @@ describe('a consenter drops and counts', () => {
     await expectDrop('wrong-chain', () => deliver(second, vote, { genesisHash: new Uint8Array(32) }))
     await expectDrop('wrong-config', () => deliver(second, vote, { sequence: 99 }))
     await expectDrop('oversized', () => deliver(second, new Uint8Array(ABSOLUTE_MAX_BYTES)))
-    await expectDrop('overflow', () => deliver(second, { type: 'have', ids: ['f'.repeat(72)] }))
+    await expectDrop('overflow', () => deliver(second, { type: 'have', isOwn: true, ids: ['f'.repeat(72)] }))
     const { identity } = bft.network.organization('Org1').identity('client')
     await expectDrop('not-consenter', () =>
       deliver({ ...second, host: Object.create(second.host, { identity: { value: identity } }) }, vote),
@@ -143,7 +143,8 @@ describe('a consenter drops and counts', () => {
 
   it('announced envelopes that are invalid, or are not those of their ids', async () => {
     const [, second] = nodes
-    const announce = (envelope: Uint8Array) => () => deliver(second, { type: 'have', ids: [quorumWire.idOf(envelope)] })
+    const announce = (envelope: Uint8Array) => () =>
+      deliver(second, { type: 'have', isOwn: true, ids: [quorumWire.idOf(envelope)] })
     const valid = await bft.envelope('valid')
     const invalid = [Uint8Array.from(valid).with(-1, valid.at(-1)! ^ 1), Uint8Array.of(1, 2, 3)]
     supply(second, invalid)

@@ -117,7 +117,7 @@ describe('envelopes', () => {
     const [shared, other] = [await bft.envelope('shared'), bft.probe(THIRD).host]
     service.receive(
       THIRD,
-      quorumWire.encode(host.genesisHash, 1, { type: 'have', ids: [quorumWire.idOf(shared)] }),
+      quorumWire.encode(host.genesisHash, 1, { type: 'have', isOwn: true, ids: [quorumWire.idOf(shared)] }),
       other.identity,
     )
     await expect(bft.broadcast(SECOND, shared)).rejects.toMatchObject({ code: 'ORDER_OUTCOME_UNKNOWN' })

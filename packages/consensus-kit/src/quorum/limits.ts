@@ -52,8 +52,8 @@ export const PIECES_MESSAGE_BYTES = 16 * 1024
 export const LARGE_ENVELOPE_BYTES = 64 * 1024
 /** Bounds the lists of an announcement, a request and its answer. */
 export const MAX_IDS_PER_MESSAGE = 1024
-/** The missing envelopes of one consenter that are remembered, and the ordered ones: as many as an orderer accepts from its clients. */
-export const MAX_ANNOUNCED_IDS = 20_000
+/** The missing envelopes in each of the four queues for one consenter, and the ordered ones that are at least remembered. */
+export const MAX_ANNOUNCED_IDS = 10_000
 /** This many of the oldest envelopes are announced again in each period, so that a consenter that has restarted soon has work. */
 export const ALWAYS_REPEATED_IDS = 16
 /** The copies of an envelope that a consenter gets at full speed: one, and one after a restart. Any others come at the given rate. */

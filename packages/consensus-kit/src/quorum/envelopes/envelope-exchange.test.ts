@@ -6,7 +6,7 @@ import { manualClock } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
 import type { EnvelopePiece, PieceRequest } from '../format/messages.ts'
 import { idOf, namedBatch, toValue } from '../format/values.ts'
-import { CONFIG_REST_FACTOR, FREE_COPIES, INVALID_FORWARD_MS, MAX_CONFIG_REST_MS } from '../limits.ts'
+import { CONFIG_REST_FACTOR, FREE_COPIES, INVALID_FORWARD_MS, MAX_ANNOUNCED_IDS, MAX_CONFIG_REST_MS } from '../limits.ts'
 import { DEFAULT_TIMEOUTS } from '../options.ts'
 import { EnvelopeExchange } from './envelope-exchange.ts'
 import { ForwardIntake } from './forward-intake.ts'
@@ -92,7 +92,7 @@ class Node {
   }
 
   have(from: number, ...envelopes: Uint8Array[]): void {
-    this.exchange.receive(from, { type: 'have', ids: envelopes.map(idOf) })
+    this.exchange.receive(from, { type: 'have', isOwn: true, ids: envelopes.map(idOf) })
   }
 
   /** Returns the bytes that a request for a whole envelope brings. */
@@ -157,7 +157,7 @@ describe('an announced envelope', () => {
     await node.pass(roundTimeout / 4)
     node.answer(3, b)
     expect((await fetched)[0]!.bytes).toEqual(Uint8Array.from(b))
-    await node.pass(roundTimeout)
+    await node.pass(roundTimeout / 2)
     node.answer(2, a)
     await settled()
     expect(node.exchange.pool.get(idOf(a))?.holders).toEqual([1, 2])
@@ -173,10 +173,30 @@ describe('an announced envelope', () => {
     expect(node.exchange.pool.size).toBe(2)
   })
 
-  it('is not requested any more from a holder that has fallen silent', async () => {
+  it("does not wait behind those that its holder has merely fetched, if it is that holder's own", async () => {
+    const node = new Node()
+    const ids = Array.from({ length: MAX_ANNOUNCED_IDS }, (_, i) => idOf(envelopeOf(`junk${i}`, 1000)))
+    node.exchange.receive(1, { type: 'have', isOwn: false, ids })
+    node.have(1, a)
+    await node.pass(heartbeat)
+    expect(node.requests[0]!.id).toBe(idOf(a))
+  })
+
+  it('joins the pool although another consenter has proposed it', async () => {
+    const node = new Node()
+    node.have(1, a)
+    await node.pass(heartbeat)
+    void node.exchange.fetcher.fetch({ height: 1, round: 1, value: VALUE, ids: [idOf(a)], from: 2 })
+    node.answer(1, a)
+    await settled()
+    expect(node.exchange.pool.size).toBe(1)
+  })
+
+  it('is requested a few times from a holder that has fallen silent, and then not any more', async () => {
     const node = new Node()
     node.have(1, a)
     await node.pass(outcomeTimeout + heartbeat)
+    expect(node.requests).toHaveLength(6)
     node.requests.length = 0
     await node.pass(outcomeTimeout)
     expect(node.requests).toEqual([])
@@ -196,6 +216,17 @@ describe('a consenter that keeps asking', () => {
       await node.pass(heartbeat)
     }
     expect(copies).toBe(FREE_COPIES + 1)
+  })
+
+  it('cannot keep a client waiting', async () => {
+    const node = new Node()
+    const outcome = node.submit(a)
+    for (let passed = 0; passed < outcomeTimeout + 2 * roundTimeout; passed += roundTimeout) {
+      node.link.backlog = 0
+      node.ask(1, a)
+      await node.pass(roundTimeout)
+    }
+    expect(await Promise.race([outcome, settled()])).toBe('ORDER_OUTCOME_UNKNOWN')
   })
 
   it('gets an envelope that is about to be ordered only from its proposer, and none that this one has merely fetched', async () => {

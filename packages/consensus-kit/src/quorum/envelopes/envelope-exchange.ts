@@ -64,7 +64,7 @@ export class EnvelopeExchange {
   }
 
   receive(from: number, message: EnvelopeMessage): void {
-    if (message.type === 'have') this.fetcher.announced(from, message.ids)
+    if (message.type === 'have') this.fetcher.announced(from, message)
     else if (message.type === 'pieces') this.fetcher.received(from, message.pieces)
     else this.server.serve(from, message.requests)
   }

@@ -45,6 +45,8 @@ interface Want {
 interface Download {
   readonly want: Want
   readonly source: Source
+  /** The source's queue that has it. */
+  queue: Set<Download>
   dueAt: number
   /** Undefined until the first request. */
   pieces: Uint8Array[] | undefined
@@ -60,13 +62,17 @@ interface Outstanding extends PieceRequest {
 
 class Source {
   readonly window = new TransferWindow(FETCH_WINDOW_BYTES)
-  /** The downloads of the batches that it has proposed, and of the other envelopes that it has announced, oldest first. */
+  /** The downloads of the batches that it has proposed. */
   readonly proposed = new Set<Download>()
-  readonly announced = new Set<Download>()
+  /**
+   * Those of the other envelopes that it has announced, by when they are due. Its own clients' come first, because a faulty consenter can
+   * give it any number of others. Large ones come one at a time, so that small ones pass and the memory for pieces is bounded.
+   */
+  readonly announced = [true, false].flatMap((isOwn) =>
+    [true, false].map((isLarge) => ({ isOwn, isLarge, queue: new Set<Download>() })),
+  )
   readonly outstanding = new Map<Download, Outstanding>()
   outstandingBytes = 0
-  /** It sends one large envelope at a time, so that small ones pass and the memory for pieces is bounded. */
-  large: Download | undefined
   readonly id: number
 
   constructor(id: number) {
@@ -93,19 +99,21 @@ export class EnvelopeFetcher {
   }
 
   /** Notes which envelopes a consenter has. A missing one is fetched after `forwardDelay`, unless its client brings it first. */
-  announced(from: number, ids: readonly string[]): void {
+  announced(from: number, { ids, isOwn }: { readonly ids: readonly string[]; readonly isOwn: boolean }): void {
     const { pool, clock, timeouts, dropped } = this.deps
     const source = this.sourceOf(from)
     const dueAt = clock.monotonic() + timeouts().forwardDelay
     for (const id of ids) {
       const entry = pool.get(id)
+      const isLarge = sizeOf(id) > LARGE_ENVELOPE_BYTES
+      const { queue } = source.announced.find((each) => each.isOwn === isOwn && each.isLarge === isLarge)!
       if (entry !== undefined) pool.addHolder(entry, from)
       else if (this.ordered[0].has(id) || this.ordered[1].has(id)) continue
-      else if (source.announced.size >= MAX_ANNOUNCED_IDS || sizeOf(id) > this.maxBytes(1)) dropped('overflow')
+      else if (queue.size >= MAX_ANNOUNCED_IDS || sizeOf(id) > this.maxBytes(1)) dropped('overflow')
       else {
         const want = this.wantOf(id)
         if (!want.holders.includes(from)) want.holders.push(from)
-        if (want.envelope === undefined && !want.downloads.has(source)) source.announced.add(this.downloadOf(want, source, dueAt))
+        if (want.envelope === undefined && !want.downloads.has(source)) enqueue(want, source, queue, dueAt)
       }
     }
   }
@@ -133,11 +141,9 @@ export class EnvelopeFetcher {
         }
         const want = this.wantOf(id)
         want.needs.push({ height, found })
-        const download = want.downloads.get(source) ?? this.downloadOf(want, source, now)
         // A transfer from another source gets a little time to finish, but that source may be stalling.
-        download.dueAt = startedOf(want) > 0 && download.pieces === undefined ? now + repeatInterval(timeouts()) : now
-        source.announced.delete(download)
-        source.proposed.add(download)
+        const isElsewhere = startedOf(want) > 0 && want.downloads.get(source)?.pieces === undefined
+        enqueue(want, source, source.proposed, isElsewhere ? now + repeatInterval(timeouts()) : now)
       }
       this.request(source)
     })
@@ -154,7 +160,7 @@ export class EnvelopeFetcher {
 
   /** Stops fetching the envelopes of a new block, and those of the other batches that were proposed for it. */
   stored(number: number, ids: readonly string[]): void {
-    if (2 * this.ordered[0].size >= MAX_ANNOUNCED_IDS) this.ordered = [new Set(), this.ordered[0]]
+    if (this.ordered[0].size >= MAX_ANNOUNCED_IDS) this.ordered = [new Set(), this.ordered[0]]
     for (const id of ids) {
       this.ordered[0].add(id)
       const want = this.wants.get(id)
@@ -200,17 +206,24 @@ export class EnvelopeFetcher {
     const now = clock.monotonic()
     for (const source of this.sources.values()) {
       if (source.outstanding.values().some(({ askedAt }) => now - askedAt >= outcomeTimeout))
-        for (const download of [...source.announced, ...source.outstanding.keys()]) this.refused(download, now)
-      const overdue = [...source.outstanding.values().filter(({ repeatAt }) => now >= repeatAt)]
-      for (const request of overdue) request.repeatAt = now + roundTimeout / 2
-      if (overdue.length > 0) send(source.id, overdue)
+        for (const download of new Set([...source.announced.flatMap(({ queue }) => [...queue]), ...source.outstanding.keys()]))
+          this.refused(download, now)
+      const overdue = [...source.outstanding].filter(([, { repeatAt }]) => now >= repeatAt)
+      // Unless a round waits, the pauses double, or one message with invented ids would buy a long stream of requests.
+      for (const [{ queue }, request] of overdue)
+        request.repeatAt = now + (queue === source.proposed ? roundTimeout / 2 : now - request.askedAt)
+      if (overdue.length > 0)
+        send(
+          source.id,
+          overdue.map(([, request]) => request),
+        )
       this.request(source)
     }
   }
 
   private request(source: Source): void {
     const { clock, timeouts, intake, send } = this.deps
-    const [now, { roundTimeout }] = [clock.monotonic(), timeouts()]
+    const [now, { roundTimeout, forwardDelay }] = [clock.monotonic(), timeouts()]
     const { window, outstanding } = source
     const requests: Outstanding[] = []
     const isFull = (limit: number): boolean => source.outstandingBytes >= limit || outstanding.size >= MAX_IDS_PER_MESSAGE
@@ -234,25 +247,30 @@ export class EnvelopeFetcher {
       if (!outstanding.has(download) && now >= download.dueAt) ask(download)
     }
     const mayStart = intake.hasRoom(source.id)
-    for (const download of source.announced) {
-      if (isFull(window.size) || outstanding.size >= MAX_IDS_PER_MESSAGE / 2 || now < download.dueAt) break
-      if (download.pieces === undefined) {
-        const { want } = download
-        // A faulty source can be slow on purpose, so others join it in time. One of f + 1 is correct.
-        const started = startedOf(want)
-        const isCovered =
-          started > 0 && (now - want.startedAt < roundTimeout || 3 * started >= this.deps.host.config.consenters.length)
-        const isLarge = sizeOf(want.id) > LARGE_ENVELOPE_BYTES
-        if (!mayStart || isCovered || (isLarge && source.large !== undefined)) continue
-        if (isLarge) source.large = download
+    for (const { queue, isLarge } of source.announced)
+      for (const download of queue) {
+        if (isFull(window.size) || outstanding.size >= MAX_IDS_PER_MESSAGE / 2 || now < download.dueAt) break
+        if (download.pieces === undefined && !mayStart) break
+        if (download.pieces === undefined && this.isCovered(download.want, now)) {
+          // It goes to the end, so that no message makes this loop long.
+          enqueue(download.want, source, queue, now + forwardDelay)
+          continue
+        }
+        if (!outstanding.has(download)) ask(download)
+        if (isLarge) break
       }
-      if (!outstanding.has(download)) ask(download)
-    }
     if (requests.length > 0) send(source.id, requests)
   }
 
+  /** A faulty source can be slow on purpose, so others join it well within a round. One of f + 1 is correct. */
+  private isCovered(want: Want, now: number): boolean {
+    const { host, timeouts } = this.deps
+    const started = startedOf(want)
+    return started > 0 && (now - want.startedAt < repeatInterval(timeouts()) || 3 * started >= host.config.consenters.length)
+  }
+
   private complete(download: Download, now: number): void {
-    const { want, source, pieces } = download
+    const { want, pieces } = download
     // The copy lets the rest of the messages be collected.
     const bytes = new Uint8Array(download.received)
     let offset = 0
@@ -266,12 +284,16 @@ export class EnvelopeFetcher {
       return
     }
     const envelope = new EnvelopeView(bytes)
+    // It joins the pool unless only proposers have named it. Otherwise a faulty one could keep it out by proposing it in vain.
+    const sponsor = want.downloads
+      .values()
+      .find(({ source, queue }) => queue !== source.proposed && this.deps.intake.hasRoom(source.id))?.source
     this.forget(want)
-    for (const { found } of want.needs) found(envelope)
-    if (want.needs.length > 0) return
+    for (const { found } of want.needs.splice(0)) found(envelope)
+    if (sponsor === undefined) return
     want.envelope = envelope
     this.wants.set(want.id, want)
-    void this.deps.intake.admit(source.id, want.id, envelope).then((dropped) => {
+    void this.deps.intake.admit(sponsor.id, want.id, envelope).then((dropped) => {
       if (this.wants.get(want.id) === want) this.forget(want)
       if (dropped !== undefined) this.deps.dropped(dropped)
     })
@@ -279,7 +301,7 @@ export class EnvelopeFetcher {
 
   /** The source of a proposed batch is asked again later. Any other may announce the envelope again. */
   private refused(download: Download, now: number): void {
-    if (!download.source.proposed.has(download)) {
+    if (download.queue !== download.source.proposed) {
       this.drop(download)
       return
     }
@@ -300,9 +322,7 @@ export class EnvelopeFetcher {
   private drop(download: Download): void {
     const { want, source } = download
     this.release(download)
-    source.proposed.delete(download)
-    source.announced.delete(download)
-    if (source.large === download) source.large = undefined
+    download.queue.delete(download)
     want.downloads.delete(source)
     if (want.downloads.size === 0) this.wants.delete(want.id)
   }
@@ -318,12 +338,6 @@ export class EnvelopeFetcher {
     return this.wants.get(id)!
   }
 
-  private downloadOf(want: Want, source: Source, dueAt: number): Download {
-    const download = { want, source, dueAt, pieces: undefined, received: 0 }
-    want.downloads.set(source, download)
-    return download
-  }
-
   private sourceOf(consenter: number): Source {
     if (!this.sources.has(consenter)) this.sources.set(consenter, new Source(consenter))
     return this.sources.get(consenter)!
@@ -334,6 +348,14 @@ export class EnvelopeFetcher {
     const { absoluteMaxBytes, preferredMaxBytes } = this.deps.host.config.batchSize
     return (envelopes > 1 ? preferredMaxBytes : MAX_CONFIG_SIZE_FACTOR * absoluteMaxBytes) + envelopes * ENVELOPE_OVERHEAD_BYTES
   }
+}
+
+/** Puts the download of an envelope from a source at the end of one of its queues. */
+function enqueue(want: Want, source: Source, queue: Set<Download>, dueAt: number): void {
+  const download = want.downloads.get(source) ?? { want, source, queue, dueAt, pieces: undefined, received: 0 }
+  download.queue.delete(download)
+  want.downloads.set(source, Object.assign(download, { queue, dueAt }))
+  queue.add(download)
 }
 
 /** Returns the number of sources that are sending an envelope. */

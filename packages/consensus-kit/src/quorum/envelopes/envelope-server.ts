@@ -74,10 +74,13 @@ export class EnvelopeServer {
       if (envelope !== undefined) {
         const account = this.accountOf(envelope, to)
         const isOnItsWay = account.offset === offset && account.position >= sent - backlog
-        if (isOnItsWay || (account.bytes >= FREE_COPIES * envelope.bytes.length && !this.takeExtra(to, bytes.length, now)))
-          continue
+        const isExtra = account.bytes >= FREE_COPIES * envelope.bytes.length
+        if (isOnItsWay || (isExtra && !this.takeExtra(to, bytes.length, now))) continue
         Object.assign(account, { bytes: account.bytes + bytes.length, offset, position: sent + served })
-        this.noteServed(to, id, envelope, offset + bytes.length, now)
+        // Further copies are no progress, or a faulty consenter could keep a client waiting forever.
+        const entry = isExtra ? undefined : this.deps.pool.get(id)
+        if (entry !== undefined) entry.sharedAt = now
+        this.noteServed(to, id, envelope, offset + bytes.length)
       }
       pieces.push({ id, offset, bytes })
       served += bytes.length
@@ -104,9 +107,7 @@ export class EnvelopeServer {
     return now - entry.availableAt >= repeatInterval(this.deps.timeouts()) ? entry.envelope : undefined
   }
 
-  private noteServed(to: number, id: string, envelope: EnvelopeView, end: number, now: number): void {
-    const entry = this.deps.pool.get(id)
-    if (entry !== undefined) entry.sharedAt = now
+  private noteServed(to: number, id: string, envelope: EnvelopeView, end: number): void {
     const other = this.unfinished.get(to)
     if (end < envelope.bytes.length) {
       if (envelope.bytes.length >= (other?.envelope.bytes.length ?? 0)) this.unfinished.set(to, { id, envelope })

@@ -8,7 +8,7 @@ export interface PoolMonitorDeps {
   readonly clock: Clock
   readonly timeouts: () => BftTimeouts
   /** Tells all consenters that this one has these envelopes. */
-  readonly announce: (ids: readonly string[], isRepeat: boolean) => void
+  readonly announce: (entries: readonly PoolEntry[], isRepeat: boolean) => void
 }
 
 /** Watches the envelopes that wait: it announces them, gives up on those that do not advance, and notices a leader that leaves them out. */
@@ -47,7 +47,7 @@ export class PoolMonitor {
     const { pool, clock, announce } = this.deps
     const { roundTimeout, heartbeat, censorshipTimeout } = this.deps.timeouts()
     const [now, period] = [clock.monotonic(), repeatInterval(this.deps.timeouts())]
-    const repeated: string[] = []
+    const repeated: PoolEntry[] = []
     let [position, longestWait, isLate] = [0, 0, false]
     this.announceFresh()
     for (const entry of pool.queue) {
@@ -61,7 +61,7 @@ export class PoolMonitor {
       const sinceLast = now - entry.announcedAt!
       if (sinceLast < (position++ < ALWAYS_REPEATED_IDS ? 0 : age / 2) || sinceLast < period) continue
       entry.announcedAt = now
-      repeated.push(entry.id)
+      repeated.push(entry)
       if (pool.isStale(entry)) void pool.recheck(entry)
     }
     announce(repeated, true)
@@ -77,10 +77,7 @@ export class PoolMonitor {
     this.fresh = []
     this.freshBytes = 0
     this.isScheduled = false
-    this.deps.announce(
-      waiting.map(({ id }) => id),
-      false,
-    )
+    this.deps.announce(waiting, false)
   }
 
   /** Drops an envelope that has not advanced for too long, and returns whether it did. One whose bytes are still leaving may take any time. */

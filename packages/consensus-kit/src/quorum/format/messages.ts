@@ -64,9 +64,9 @@ export interface EnvelopePiece {
   readonly bytes: Uint8Array
 }
 
-/** A message by which consenters share their envelopes. `have` names some that wait at the sender. */
+/** A message by which consenters share their envelopes. `have` names some that wait at the sender, which its clients have brought if `isOwn`. */
 export type EnvelopeMessage =
-  | { readonly type: 'have'; readonly ids: readonly string[] }
+  | { readonly type: 'have'; readonly ids: readonly string[]; readonly isOwn: boolean }
   | { readonly type: 'piece-request'; readonly requests: readonly PieceRequest[] }
   | { readonly type: 'pieces'; readonly pieces: readonly EnvelopePiece[] }
 
@@ -149,6 +149,7 @@ function writeBody(writer: ByteWriter, body: QuorumMessage): ByteWriter {
     case 'leave':
       return writer
     case 'have':
+      writer.u8(Number(body.isOwn))
       return writeIds(body.ids)
     case 'piece-request':
       return writeList(writer, body.requests, ({ id, offset, length }) => writeId(id).varint(offset).varint(length))
@@ -174,7 +175,7 @@ function readBody(type: QuorumMessage['type'], reader: ByteReader, maxEnvelopes:
   const list = <T>(read: () => T): T[] => readList(reader, MAX_IDS_PER_MESSAGE, read)
   const signature = (): Uint8Array => readSignature(reader, maxSignature)
   if (type === 'leave') return { type }
-  if (type === 'have') return { type, ids: list(readId) }
+  if (type === 'have') return { type, isOwn: reader.u8() !== 0, ids: list(readId) }
   if (type === 'piece-request')
     return { type, requests: list(() => ({ id: readId(), offset: reader.varint(), length: reader.varint() })) }
   if (type === 'pieces') return { type, pieces: list(() => ({ id: readId(), offset: reader.varint(), bytes: reader.bytes() })) }

@@ -1,6 +1,7 @@
 import { findConsenter } from '@heddle/api/internal/channel/consenters'
 import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'
+import type { PoolEntry } from '../envelopes/envelope-pool.ts'
 import { decodeMessage, type EnvelopeMessage, encodeMessage, type QuorumMessage } from '../format/messages.ts'
 import { ID_BYTES } from '../format/values.ts'
 import { MAX_HEIGHTS_AHEAD, MAX_IDS_PER_MESSAGE, MAX_PIECE_BYTES, OVERHEAD_SIGNATURES_PER_CONSENTER } from '../limits.ts'
@@ -50,13 +51,14 @@ export class ClusterLink {
   }
 
   /** Tells the others which envelopes this consenter has. A repetition skips those whose links are still busy. */
-  announce(ids: readonly string[], isRepeat: boolean): void {
+  announce(entries: readonly PoolEntry[], isRepeat: boolean): void {
     const { host } = this.deps
-    if (ids.length === 0) return
+    if (entries.length === 0) return
     const nodes = host.config.consenters.flatMap((each) => host.nodeOf(each) ?? [])
     const receivers = nodes.filter((node) => !isRepeat || host.backlog(node) < MAX_PIECE_BYTES)
-    for (let at = 0; at < ids.length; at += MAX_IDS_PER_MESSAGE)
-      this.sendTo(receivers, { type: 'have', ids: ids.slice(at, at + MAX_IDS_PER_MESSAGE) })
+    for (const [isOwn, some] of Map.groupBy(entries, ({ waiters }) => waiters.length > 0))
+      for (let at = 0; at < some.length; at += MAX_IDS_PER_MESSAGE)
+        this.sendTo(receivers, { type: 'have', isOwn, ids: some.slice(at, at + MAX_IDS_PER_MESSAGE).map(({ id }) => id) })
   }
 
   /** Returns how many bytes of bulk data were sent to a consenter in all, and how many of those are still on their way. */

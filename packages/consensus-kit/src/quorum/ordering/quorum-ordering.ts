@@ -95,7 +95,7 @@ export class QuorumOrdering implements OrderingService {
       timeouts,
       signal: this.stopping.signal,
       send: (message, to) => this.link.send(message, to),
-      announce: (ids, isRepeat) => this.link.announce(ids, isRepeat),
+      announce: (entries, isRepeat) => this.link.announce(entries, isRepeat),
       progress: (to) => this.link.progress(to),
       dropped: (reason) => metrics.dropped(reason),
       added: (entry) => this.proposer.arrived(entry),
