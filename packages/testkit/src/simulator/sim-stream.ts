@@ -2,6 +2,9 @@ import { type Route, TransportError } from '@heddle/api/transport'
 import type { Rng } from './rng.ts'
 import type { Owner, Scheduler } from './scheduler.ts'
 
+/** A large response arrives in parts of this size, as it does over TLS. */
+const PART_BYTES = 16 * 1024
+
 /** What a link needs from `SimNetwork`. */
 export interface LinkNetwork {
   readonly scheduler: Scheduler
@@ -83,7 +86,7 @@ export class SimLink {
   }
 
   /** Runs the remote handler and returns its response once that has arrived. */
-  async call<T>(work: () => Promise<T>, lengthOf: (response: T) => number): Promise<T> {
+  async call<T>(work: () => Promise<T>, lengthOf: (response: T) => number, onProgress?: (bytes: number) => void): Promise<T> {
     // A handler's error is delayed like a response.
     const response = await this.race(
       work().then(
@@ -91,7 +94,7 @@ export class SimLink {
         (error: unknown) => ({ error }),
       ),
     )
-    await this.travel('response', 'error' in response ? 0 : lengthOf(response.value), () => undefined)
+    await this.travel('response', 'error' in response ? 0 : lengthOf(response.value), () => undefined, onProgress)
     if ('error' in response) throw response.error
     return response.value
   }
@@ -103,7 +106,12 @@ export class SimLink {
     if (!this.abort.signal.aborted) this.abort.abort(this.error)
   }
 
-  private travel<T>(what: 'request' | 'response', length: number, arrive: () => T): Promise<T> {
+  private travel<T>(
+    what: 'request' | 'response',
+    length: number,
+    arrive: () => T,
+    onProgress?: (bytes: number) => void,
+  ): Promise<T> {
     const { network, self, owner } = this.transport
     const { to } = this.route
     const broken = network.isCut(self, to) || network.isCut(to, self) || network.rng.chance(network.traits.breaks)
@@ -119,7 +127,17 @@ export class SimLink {
           }
         }
         const [sender, receiver] = what === 'request' ? [self, to] : [to, self]
-        network.carry(this, sender, receiver, length, () => network.scheduler.after(network.delay(self, to), owner, arrived))
+        const send = (rest: number): void => {
+          const part = Math.min(rest, PART_BYTES)
+          network.carry(this, sender, receiver, part, () => {
+            network.scheduler.after(network.delay(self, to), owner, () => {
+              if (this.error === undefined && part > 0) onProgress?.(part)
+              if (part === rest) arrived()
+            })
+            if (part < rest && this.error === undefined) send(rest - part)
+          })
+        }
+        send(length)
       }),
     )
   }

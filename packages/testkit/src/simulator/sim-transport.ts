@@ -95,7 +95,7 @@ export class SimTransport implements Transport {
     register(this.self, this.requests, { service, channel }, handler)
   }
 
-  async *stream(route: Route, message: Uint8Array, signal?: AbortSignal): AsyncIterable<Uint8Array> {
+  async *stream(...[route, message, signal, , onProgress]: Parameters<Transport['stream']>): AsyncIterable<Uint8Array> {
     const link = this.openLink(route, signal)
     let responses: AsyncIterator<Uint8Array> | undefined
     try {
@@ -109,6 +109,7 @@ export class SimTransport implements Transport {
         const response = await link.call(
           () => responses!.next(),
           (item) => item.value?.length ?? 0,
+          onProgress,
         )
         if (response.done === true) return
         yield accepted(response.value, route)

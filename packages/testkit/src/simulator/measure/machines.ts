@@ -103,7 +103,7 @@ export class Machines implements Interposer {
         inner.onRequest(service, channel, async (from, message, signal) =>
           handled(await handler(from, await handled(message), signal)),
         ),
-      stream: (route, message, signal) => map(inner.stream(route, message, signal), handled),
+      stream: (...call) => map(inner.stream(...call), handled),
       onStream: (service, channel, handler) =>
         inner.onStream(service, channel, (from, message, signal) => map(handler(from, message, signal), handled)),
     })
