@@ -76,7 +76,7 @@ describe('leader change', () => {
   })
 
   it('orders the block that was locked when all consenters were killed', async () => {
-    await using bft = await BftNetwork.start(STEADY)
+    await using bft = await BftNetwork.start(QUICK)
     const height = await bft.leveled()
     const committed = new Set<string>()
     bft.isLost = (from, _, { type }) => type === 'commit' && committed.add(from).size > 0

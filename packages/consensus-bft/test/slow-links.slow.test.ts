@@ -1,3 +1,4 @@
+import { ByteWriter } from '@heddle/api/utilities'
 import { type Experiment, measure, type World } from '@heddle/testkit/simulator'
 import { describe, expect, it } from 'vitest'
 import plugin from '../src/index.ts'
@@ -50,10 +51,10 @@ describe('BFT on slow links', () => {
     expect(copies).toBeLessThan(1.5)
   })
 
+  const steady: Load = { routing: 'all', bandwidth: 1, size: 3_000, factor: 0.2, duration: 40_000 }
+
   // Node 0 leads. The load goes to all, so the leader has learned to trust its links when the burst comes.
   describe.each([0, 2])('beside a steady load, at node %i', (node) => {
-    const steady: Load = { routing: 'all', bandwidth: 1, size: 3_000, factor: 0.2, duration: 40_000 }
-
     it('refuses the part of a burst that the links cannot carry in time', async () => {
       let outcomes: Promise<string[]> | undefined
       const { transactions } = await run(steady, (world) => {
@@ -71,5 +72,48 @@ describe('BFT on slow links', () => {
       expect(await outcomes).toEqual(['ordered'])
       expect(Math.max(...transactions.map(([, latency]) => latency!))).toBeLessThan(5_000)
     })
+  })
+
+  it('does not send a configuration that the others can compute from the update', async () => {
+    const { transactions, work } = await run({ ...steady, duration: 20_000 }, ({ scheduler, network, administrator }) => {
+      const addPolicy = (name: string, padding: number) =>
+        administrator.change((config) => {
+          const { policies } = config.channelGroup!.groups.get('Orderer')!
+          const admins = policies.get('Admins')!
+          // The padding is field 15 of the policy, which no reader knows.
+          const unknown = new ByteWriter().u8(0x7a).bytes(new Uint8Array(padding)).done()
+          policies.set(name, {
+            ...admins,
+            version: 0,
+            policy: { ...admins.policy!, value: Buffer.concat([admins.policy!.value, unknown]) },
+          })
+        })
+      network.setBandwidth(Number.POSITIVE_INFINITY)
+      scheduler.after(2_000, undefined, () => addPolicy('Large', 1_000_000))
+      scheduler.after(8_000, undefined, () => network.setBandwidth(125))
+      scheduler.after(10_000, undefined, () => addPolicy('Small', 0))
+    })
+    expect(Math.max(...transactions.map(([, latency]) => latency!))).toBeLessThan(2_000)
+    expect(work.bytes).toBeLessThan(5_000_000)
+  })
+
+  it('lets a consenter fetch a block that takes many timeouts to arrive, about once', async () => {
+    let received = 0
+    const experiment = { ...CLUSTER, bandwidth: 1, routing: 'all', size: 1_000, load: 1, duration: 60_000 } as const
+    const prepare = (world: World) => {
+      const { scheduler, nodes, network, clients } = world
+      scheduler.after(4_000, undefined, () => nodes[3]!.end(false))
+      scheduler.after(5_000, undefined, () => {
+        const { bytes } = clients.create(3_000_000)
+        for (const { host } of nodes.slice(0, 3)) void host!.broadcast(bytes)
+      })
+      scheduler.after(10_000, undefined, () => {
+        network.onTraffic = (_, to, bytes) => (received += to === nodes[3]!.name ? bytes : 0)
+        nodes[3]!.start()
+      })
+      return {}
+    }
+    expect(await measure({ plugin, prepare }, experiment)).toMatchObject({ safe: true, live: true })
+    expect(received).toSatisfy((bytes: number) => bytes > 3_000_000 && bytes < 4_500_000)
   })
 })

@@ -192,6 +192,20 @@ describe('an announced envelope', () => {
     expect(node.exchange.pool.size).toBe(1)
   })
 
+  it('extends a round only when it is nearly there, and keeps arriving after the round has failed', async () => {
+    const node = new Node()
+    node.have(1, large)
+    void node.exchange.fetcher.fetch({ height: 1, round: 0, value: VALUE, ids: [idOf(large)], from: 1 })
+    node.answer(1, large)
+    expect(node.exchange.isTransferring(false)).toBe(false)
+    while (node.requests[0]!.offset < large.length / 3) node.answer(1, large)
+    expect(node.exchange.isTransferring(false)).toBe(true)
+    node.store(a)
+    node.answer(1, large)
+    await settled()
+    expect(node.exchange.pool.size).toBe(1)
+  })
+
   it('is requested a few times from a holder that has fallen silent, and then not any more', async () => {
     const node = new Node()
     node.have(1, a)

@@ -54,9 +54,9 @@ export class EnvelopeExchange {
     this.server = new EnvelopeServer({ ...deps, pool, send: (to, pieces) => send({ type: 'pieces', pieces }, to) })
   }
 
-  /** Whether the envelopes of a proposal have recently moved from or to this consenter. */
-  get isTransferring(): boolean {
-    return this.isRecent(Math.max(this.fetcher.batchMovedAt, this.server.batchMovedAt))
+  /** Whether the envelopes of a proposal have recently moved to this consenter, or from it as the leader. */
+  isTransferring(isLeader: boolean): boolean {
+    return isLeader ? this.isRecent(this.server.batchMovedAt) : this.isReceiving && this.fetcher.isNearlyDone
   }
 
   get isReceiving(): boolean {

@@ -5,7 +5,7 @@ import type { Clock } from '@heddle/api/utilities'
 import { TransferWindow } from '../../batching/transfer-window.ts'
 import type { Candidate } from '../agreement/types.ts'
 import type { EnvelopePiece, PieceRequest } from '../format/messages.ts'
-import { idOf, sizeOf } from '../format/values.ts'
+import { CONFIG_PARTS, fromValue, idOf, sizeOf } from '../format/values.ts'
 import {
   ENVELOPE_OVERHEAD_BYTES,
   FETCH_WINDOW_BYTES,
@@ -13,6 +13,7 @@ import {
   MAX_ANNOUNCED_IDS,
   MAX_IDS_PER_MESSAGE,
   MAX_PIECE_BYTES,
+  PROPOSAL_WINDOW_BYTES,
 } from '../limits.ts'
 import { type BftTimeouts, repeatInterval } from '../options.ts'
 import type { EnvelopePool, PoolEntry } from './envelope-pool.ts'
@@ -35,8 +36,9 @@ interface Want {
   readonly downloads: Map<Source, Download>
   /** The proposed batches that wait for it. */
   needs: { readonly height: number; readonly found: (envelope: EnvelopeView) => void }[]
-  /** When a source was last asked for its first piece. */
+  /** When a source was last asked for its first piece, and when any was last asked. */
   startedAt: number
+  askedAt: number
   /** Set while it is being validated for the pool. */
   envelope: EnvelopeView | undefined
 }
@@ -45,8 +47,8 @@ interface Want {
 interface Download {
   readonly want: Want
   readonly source: Source
-  /** The source's queue that has it. */
-  queue: Set<Download>
+  /** Its queue, if the source has announced the envelope. */
+  queue: Set<Download> | undefined
   dueAt: number
   /** Undefined until the first request. */
   pieces: Uint8Array[] | undefined
@@ -98,6 +100,19 @@ export class EnvelopeFetcher {
     this.deps = deps
   }
 
+  /**
+   * Whether a proposed batch lacks no more than a correct leader sends along. More is missing only if a consenter has claimed envelopes that
+   * it does not have, and waiting for those would let it hold up every round.
+   */
+  get isNearlyDone(): boolean {
+    const missingOf = ({ proposed }: Source) =>
+      proposed.values().reduce((sum, { want, received }) => sum + sizeOf(want.id) - received, 0)
+    return this.sources
+      .values()
+      .map(missingOf)
+      .some((bytes) => bytes > 0 && bytes <= PROPOSAL_WINDOW_BYTES.max)
+  }
+
   /** Notes which envelopes a consenter has. A missing one is fetched after `forwardDelay`, unless its client brings it first. */
   announced(from: number, { ids, isOwn }: { readonly ids: readonly string[]; readonly isOwn: boolean }): void {
     const { pool, clock, timeouts, dropped } = this.deps
@@ -113,22 +128,28 @@ export class EnvelopeFetcher {
       else {
         const want = this.wantOf(id)
         if (!want.holders.includes(from)) want.holders.push(from)
-        if (want.envelope === undefined && !want.downloads.has(source)) enqueue(want, source, queue, dueAt)
+        if (want.envelope === undefined) {
+          const download = downloadOf(want, source, dueAt)
+          download.queue ??= queue.add(download)
+        }
       }
     }
   }
 
   /**
-   * Resolves with the envelopes of a proposed batch. It never does if the chain reaches its height first.
+   * Resolves with the parts of a proposed batch. It never does if the chain reaches its height first.
    *
    * @throws OrderError ORDER_BAD_DECISION if no valid batch is so large
    */
-  fetch({ height, ids, from }: Candidate): Promise<readonly EnvelopeView[]> {
+  fetch({ height, value, ids, from }: Candidate): Promise<readonly EnvelopeView[]> {
     const { pool, clock, timeouts } = this.deps
     const bytes = ids.reduce((sum, id) => sum + sizeOf(id), 0)
-    if (bytes > this.maxBytes(ids.length))
+    const { isConfig } = fromValue(value)
+    if (isConfig ? ids.length > CONFIG_PARTS || bytes > this.maxBytes(1) : bytes > this.maxBytes(ids.length))
       return Promise.reject(new OrderError('ORDER_BAD_DECISION', `the batch has ${bytes} bytes`))
-    const envelopes = ids.map((id) => (pool.get(id) ?? this.wants.get(id))?.envelope)
+    const envelopes = ids.map(
+      (id) => (pool.get(id) ?? this.wants.get(id))?.envelope ?? (isConfig ? pool.configData(id) : undefined),
+    )
     let missing = envelopes.filter((envelope) => envelope === undefined).length
     if (missing === 0) return Promise.resolve(envelopes as EnvelopeView[])
     const [source, now] = [this.sourceOf(from), clock.monotonic()]
@@ -141,9 +162,10 @@ export class EnvelopeFetcher {
         }
         const want = this.wantOf(id)
         want.needs.push({ height, found })
+        const download = downloadOf(want, source, now)
         // A transfer from another source gets a little time to finish, but that source may be stalling.
-        const isElsewhere = startedOf(want) > 0 && want.downloads.get(source)?.pieces === undefined
-        enqueue(want, source, source.proposed, isElsewhere ? now + repeatInterval(timeouts()) : now)
+        download.dueAt = startedOf(want) > 0 && download.pieces === undefined ? now + repeatInterval(timeouts()) : now
+        source.proposed.add(download)
       }
       this.request(source)
     })
@@ -168,9 +190,12 @@ export class EnvelopeFetcher {
     }
     for (const source of this.sources.values())
       for (const download of source.proposed) {
-        const { want } = download
+        const { want, queue } = download
         want.needs = want.needs.filter(({ height }) => height > number)
-        if (want.needs.length === 0) this.drop(download)
+        if (want.needs.length > 0) continue
+        // The first of a queue keeps its pieces, or rounds that fail could keep a large envelope from ever arriving.
+        if (queue?.values().next().value === download) source.proposed.delete(download)
+        else this.drop(download)
       }
   }
 
@@ -210,8 +235,8 @@ export class EnvelopeFetcher {
           this.refused(download, now)
       const overdue = [...source.outstanding].filter(([, { repeatAt }]) => now >= repeatAt)
       // Unless a round waits, the pauses double, or one message with invented ids would buy a long stream of requests.
-      for (const [{ queue }, request] of overdue)
-        request.repeatAt = now + (queue === source.proposed ? roundTimeout / 2 : now - request.askedAt)
+      for (const [download, request] of overdue)
+        request.repeatAt = now + (source.proposed.has(download) ? roundTimeout / 2 : now - request.askedAt)
       if (overdue.length > 0)
         send(
           source.id,
@@ -230,6 +255,7 @@ export class EnvelopeFetcher {
     const ask = (download: Download): void => {
       const { want, received: offset } = download
       if (download.pieces === undefined) [download.pieces, want.startedAt] = [[], now]
+      want.askedAt = now
       const length = Math.min(sizeOf(want.id) - offset, Math.ceil(window.size / 2), MAX_PIECE_BYTES)
       source.outstandingBytes += length
       requests.push({
@@ -249,24 +275,29 @@ export class EnvelopeFetcher {
     const mayStart = intake.hasRoom(source.id)
     for (const { queue, isLarge } of source.announced)
       for (const download of queue) {
-        if (isFull(window.size) || outstanding.size >= MAX_IDS_PER_MESSAGE / 2 || now < download.dueAt) break
-        if (download.pieces === undefined && !mayStart) break
-        if (download.pieces === undefined && this.isCovered(download.want, now)) {
-          // It goes to the end, so that no message makes this loop long.
-          enqueue(download.want, source, queue, now + forwardDelay)
-          continue
+        if (isFull(window.size) || outstanding.size >= MAX_IDS_PER_MESSAGE / 2) break
+        if (!source.proposed.has(download) && !outstanding.has(download)) {
+          const isNew = download.pieces === undefined
+          if (now < download.dueAt || (isNew && !mayStart)) break
+          if (isNew && this.isCovered(download.want, now)) {
+            // It goes to the end, so that no message makes this loop long.
+            queue.delete(download)
+            queue.add(Object.assign(download, { dueAt: now + forwardDelay }))
+            continue
+          }
+          ask(download)
         }
-        if (!outstanding.has(download)) ask(download)
         if (isLarge) break
       }
     if (requests.length > 0) send(source.id, requests)
   }
 
-  /** A faulty source can be slow on purpose, so others join it well within a round. One of f + 1 is correct. */
+  /** A faulty source can be slow on purpose, so others join it in time, and sooner if it stalls. One of f + 1 is correct. */
   private isCovered(want: Want, now: number): boolean {
     const { host, timeouts } = this.deps
     const started = startedOf(want)
-    return started > 0 && (now - want.startedAt < repeatInterval(timeouts()) || 3 * started >= host.config.consenters.length)
+    const isPrompt = now - want.askedAt < repeatInterval(timeouts()) && now - want.startedAt < timeouts().roundTimeout
+    return started > 0 && (isPrompt || 3 * started >= host.config.consenters.length)
   }
 
   private complete(download: Download, now: number): void {
@@ -284,10 +315,10 @@ export class EnvelopeFetcher {
       return
     }
     const envelope = new EnvelopeView(bytes)
-    // It joins the pool unless only proposers have named it. Otherwise a faulty one could keep it out by proposing it in vain.
-    const sponsor = want.downloads
-      .values()
-      .find(({ source, queue }) => queue !== source.proposed && this.deps.intake.hasRoom(source.id))?.source
+    // The round may fail. A faulty proposer must not keep another's envelope out of the pool, and a large one is not fetched twice.
+    const isKept = (each: Download): boolean =>
+      each.queue !== undefined && (bytes.length > LARGE_ENVELOPE_BYTES || !each.source.proposed.has(each))
+    const sponsor = want.downloads.values().find((each) => isKept(each) && this.deps.intake.hasRoom(each.source.id))?.source
     this.forget(want)
     for (const { found } of want.needs.splice(0)) found(envelope)
     if (sponsor === undefined) return
@@ -301,7 +332,7 @@ export class EnvelopeFetcher {
 
   /** The source of a proposed batch is asked again later. Any other may announce the envelope again. */
   private refused(download: Download, now: number): void {
-    if (download.queue !== download.source.proposed) {
+    if (!download.source.proposed.has(download)) {
       this.drop(download)
       return
     }
@@ -322,7 +353,8 @@ export class EnvelopeFetcher {
   private drop(download: Download): void {
     const { want, source } = download
     this.release(download)
-    download.queue.delete(download)
+    source.proposed.delete(download)
+    download.queue?.delete(download)
     want.downloads.delete(source)
     if (want.downloads.size === 0) this.wants.delete(want.id)
   }
@@ -334,7 +366,7 @@ export class EnvelopeFetcher {
 
   private wantOf(id: string): Want {
     if (!this.wants.has(id))
-      this.wants.set(id, { id, holders: [], downloads: new Map(), needs: [], startedAt: 0, envelope: undefined })
+      this.wants.set(id, { id, holders: [], downloads: new Map(), needs: [], startedAt: 0, askedAt: 0, envelope: undefined })
     return this.wants.get(id)!
   }
 
@@ -350,12 +382,10 @@ export class EnvelopeFetcher {
   }
 }
 
-/** Puts the download of an envelope from a source at the end of one of its queues. */
-function enqueue(want: Want, source: Source, queue: Set<Download>, dueAt: number): void {
-  const download = want.downloads.get(source) ?? { want, source, queue, dueAt, pieces: undefined, received: 0 }
-  download.queue.delete(download)
-  want.downloads.set(source, Object.assign(download, { queue, dueAt }))
-  queue.add(download)
+function downloadOf(want: Want, source: Source, dueAt: number): Download {
+  const download = want.downloads.get(source) ?? { want, source, queue: undefined, dueAt, pieces: undefined, received: 0 }
+  want.downloads.set(source, download)
+  return download
 }
 
 /** Returns the number of sources that are sending an envelope. */

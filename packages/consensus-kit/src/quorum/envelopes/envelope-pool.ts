@@ -6,7 +6,7 @@ import { type Block, EnvelopeView } from '@heddle/api/ledger'
 import { HeaderType } from '@heddle/api/model'
 import { type ChannelHost, OrderError, type Ordered, type Submission } from '@heddle/api/ordering-service'
 import { type Clock, type InFlightHandle, InFlightMap, InFlightSet } from '@heddle/api/utilities'
-import { idOf } from '../format/values.ts'
+import { idOf, sizeOf } from '../format/values.ts'
 
 /** A valid envelope that is not in the chain yet. */
 export interface PoolEntry {
@@ -86,6 +86,15 @@ export class EnvelopePool {
 
   get(id: string): PoolEntry | undefined {
     return this.entries.get(id)
+  }
+
+  /** Returns the data with this id among the config transactions that this consenter would propose. */
+  configData(id: string): EnvelopeView | undefined {
+    for (const { envelope, submission } of this.queued) {
+      const data = isConfigUpdate(envelope) ? submission.envelope.data : undefined
+      if (data?.length === sizeOf(id) && idOf(data) === id) return new EnvelopeView(data)
+    }
+    return undefined
   }
 
   isStale({ submission }: PoolEntry): boolean {

@@ -1,7 +1,7 @@
 import type { EnvelopeView } from '@heddle/api/ledger'
 import type { Clock } from '@heddle/api/utilities'
 import type { EnvelopePiece, PieceRequest } from '../format/messages.ts'
-import type { NamedBatch } from '../format/values.ts'
+import { type NamedBatch, partsOf } from '../format/values.ts'
 import {
   EXTRA_COPY_BYTES_PER_MS,
   FETCH_WINDOW_BYTES,
@@ -93,7 +93,7 @@ export class EnvelopeServer {
 
   private find(to: number, id: string, now: number): EnvelopeView | undefined {
     for (const each of this.shared) {
-      each.index ??= new Map(each.batch.ids.map((id, i) => [id, each.batch.envelopes[i]!]))
+      each.index ??= new Map(partsOf(each.batch).map((part, i) => [each.batch.ids[i]!, part]))
       if (!each.index.has(id)) continue
       this.batchMovedAt = now
       return each.index.get(id)

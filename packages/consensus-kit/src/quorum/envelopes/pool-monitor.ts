@@ -85,7 +85,7 @@ export class PoolMonitor {
     const { outcomeTimeout } = this.deps.timeouts()
     // A refusal comes early enough for the client to try again.
     const limit = isOnlyHere(entry) ? Math.ceil(outcomeTimeout / 3) : outcomeTimeout
-    if (now - (entry.availableAt ?? entry.sharedAt ?? entry.arrivedAt) < limit) return false
+    if (now - Math.max(entry.availableAt ?? entry.arrivedAt, entry.sharedAt ?? entry.arrivedAt) < limit) return false
     const reason = isOnlyHere(entry)
       ? `no other consenter has fetched the envelope within ${limit} ms, because the links are busy or down; send it again later`
       : `the envelope was not ordered within ${limit} ms`

@@ -1,6 +1,6 @@
 import { HeaderType } from '@heddle/api/model'
 import type { BlockCutter } from '@heddle/api/ordering-service'
-import { ID_BYTES, idOf, type NamedBatch } from '../format/values.ts'
+import { ID_BYTES, type NamedBatch, named } from '../format/values.ts'
 import type { EnvelopePool, PoolEntry } from './envelope-pool.ts'
 
 /** A leader's choice for a block. */
@@ -31,7 +31,7 @@ export function selectBatch(
     const isAvailable = entry.availableAt !== undefined
     if (pool.isStale(entry) || keys.has(entry.key) || (!isAvailable && entry.waiters.length === 0)) return false
     if (!isAvailable || isCautious) {
-      const size = entry.envelope.bytes.length
+      const size = entry.submission.envelope.bytes.length
       // A client's later envelopes do not overtake its earlier ones.
       if ((isWindowFull && !isAvailable) || bytes + size > window) {
         if (isAvailable) tooLarge ??= entry
@@ -58,8 +58,10 @@ export function selectBatch(
   entries ??= cutter.pending > 0 ? cutter.cut() : tooLarge && [tooLarge]
   if (entries === undefined) return undefined
   const envelopes = entries.map(({ submission }) => submission.envelope)
-  const ids = isConfig(entries[0]!) ? [idOf(envelopes[0]!.bytes)] : entries.map(({ id }) => id)
-  return { entries, batch: { envelopes, ids, isConfig: isConfig(entries[0]!) }, bytes: Math.max(bytes, ids.length * ID_BYTES) }
+  const batch = isConfig(entries[0]!)
+    ? named({ envelopes, isConfig: true })
+    : { envelopes, ids: entries.map(({ id }) => id), isConfig: false }
+  return { entries, batch, bytes: Math.max(bytes, batch.ids.length * ID_BYTES) }
 }
 
 const isConfig = ({ submission }: PoolEntry): boolean => submission.envelope.type === HeaderType.CONFIG

@@ -93,7 +93,7 @@ export function readList<T>(reader: ByteReader, limit: number, read: () => T): T
   return Array.from({ length }, read)
 }
 
-function readFlag(reader: ByteReader): boolean {
+export function readFlag(reader: ByteReader): boolean {
   const flag = reader.u8()
   if (flag > 1) throw new MalformedError('flag is neither 0 nor 1')
   return flag === 1

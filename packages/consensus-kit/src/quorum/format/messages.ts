@@ -8,6 +8,7 @@ import { MAX_IDS_PER_MESSAGE } from '../limits.ts'
 import type { Value, Vote } from '../protocol/ports.ts'
 import {
   PROPOSAL,
+  readFlag,
   readList,
   readProof,
   readSignature,
@@ -175,7 +176,7 @@ function readBody(type: QuorumMessage['type'], reader: ByteReader, maxEnvelopes:
   const list = <T>(read: () => T): T[] => readList(reader, MAX_IDS_PER_MESSAGE, read)
   const signature = (): Uint8Array => readSignature(reader, maxSignature)
   if (type === 'leave') return { type }
-  if (type === 'have') return { type, isOwn: reader.u8() !== 0, ids: list(readId) }
+  if (type === 'have') return { type, isOwn: readFlag(reader), ids: list(readId) }
   if (type === 'piece-request')
     return { type, requests: list(() => ({ id: readId(), offset: reader.varint(), length: reader.varint() })) }
   if (type === 'pieces') return { type, pieces: list(() => ({ id: readId(), offset: reader.varint(), bytes: reader.bytes() })) }

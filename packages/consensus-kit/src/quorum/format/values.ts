@@ -14,7 +14,7 @@ export interface BlockValue {
   readonly isConfig: boolean
 }
 
-/** A batch, with the id of each envelope. Messages carry only the ids. */
+/** A batch, with the id of each of its `partsOf`. Messages carry only the ids. */
 export interface NamedBatch extends Batch {
   readonly envelopes: readonly EnvelopeView[]
   readonly ids: readonly string[]
@@ -23,6 +23,7 @@ export interface NamedBatch extends Batch {
 const VALUE = /^([0-9a-f]{64})\/(0|[1-9]\d{0,15})(\/config)?$/
 /** The size of an envelope's id in a message. */
 export const ID_BYTES = 36
+export const CONFIG_PARTS = 3
 
 export function toValue({ digest, proposer, isConfig }: BlockValue): Value {
   return `${digest}/${proposer}${isConfig ? '/config' : ''}` as Value
@@ -50,8 +51,22 @@ export function sizeOf(id: string): number {
   return Number.parseInt(id.slice(64), 16)
 }
 
+/**
+ * Returns the units in which a valid batch travels: its envelopes, or the bytes of its config transaction before, in and after the data. The
+ * data has the whole new configuration, but a consenter that has the update computes the same bytes, so only the rest must cross a link.
+ */
+export function partsOf({ envelopes, isConfig }: Omit<NamedBatch, 'ids'>): readonly EnvelopeView[] {
+  if (!isConfig) return envelopes
+  const { bytes, data } = envelopes[0]!
+  const start = data.byteOffset - bytes.byteOffset
+  return [bytes.subarray(0, start), data, bytes.subarray(start + data.length)].map((part) => new EnvelopeView(part))
+}
+
+export function named(batch: Omit<NamedBatch, 'ids'>): NamedBatch {
+  return { ...batch, ids: partsOf(batch).map(({ bytes }) => idOf(bytes)) }
+}
+
 /** Returns the batch of a value from its serialized envelopes. */
 export function namedBatch(value: Value, envelopes: readonly Uint8Array[]): NamedBatch {
-  const views = envelopes.map((bytes) => new EnvelopeView(bytes))
-  return { envelopes: views, ids: envelopes.map(idOf), isConfig: fromValue(value).isConfig }
+  return named({ envelopes: envelopes.map((bytes) => new EnvelopeView(bytes)), isConfig: fromValue(value).isConfig })
 }

@@ -3,7 +3,7 @@ import type { ChannelHost } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'
 import type { PoolEntry } from '../envelopes/envelope-pool.ts'
 import { decodeMessage, type EnvelopeMessage, encodeMessage, type QuorumMessage } from '../format/messages.ts'
-import { ID_BYTES } from '../format/values.ts'
+import { CONFIG_PARTS, ID_BYTES } from '../format/values.ts'
 import { MAX_HEIGHTS_AHEAD, MAX_IDS_PER_MESSAGE, MAX_PIECE_BYTES, OVERHEAD_SIGNATURES_PER_CONSENTER } from '../limits.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { BftMetrics } from './bft-metrics.ts'
@@ -126,7 +126,8 @@ export class ClusterLink {
   private dispatch(node: string, bytes: Uint8Array, identity: Uint8Array): string | undefined {
     const { host, claimed, exchange } = this.deps
     if (bytes.length > this.maxMessageBytes) return 'oversized'
-    const decoded = decodeMessage(host.genesisHash, bytes, host.config.batchSize.maxMessageCount, host.maxSignatureBytes)
+    const maxIds = Math.max(CONFIG_PARTS, host.config.batchSize.maxMessageCount)
+    const decoded = decodeMessage(host.genesisHash, bytes, maxIds, host.maxSignatureBytes)
     if (typeof decoded === 'string') return decoded
     const { sequence, message } = decoded
     const sender = findConsenter(host.config, identity)?.id

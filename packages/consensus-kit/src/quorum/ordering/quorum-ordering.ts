@@ -343,7 +343,7 @@ export class QuorumOrdering implements OrderingService {
       if (replica !== undefined) {
         this.watchIncumbent(replica)
         this.metrics.reachable.set(replica.core.reachable)
-        replica.tick({ hasWork: this.pool.hasWork, isTransferring: exchange.isTransferring })
+        replica.tick({ hasWork: this.pool.hasWork, isTransferring: exchange.isTransferring(this.leader === replica.self) })
         this.proposer.resume(true)
       }
       this.metrics.poolSize.set(this.pool.size)

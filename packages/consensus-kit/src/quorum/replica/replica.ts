@@ -1,5 +1,5 @@
 import { replayKey } from '@heddle/api/internal/ordering/replay-key'
-import type { EnvelopeView } from '@heddle/api/ledger'
+import { EnvelopeView } from '@heddle/api/ledger'
 import { type ChannelHost, type Decided, OrderError, type Tip } from '@heddle/api/ordering-service'
 import { asBuffer } from '@heddle/api/utilities'
 import { Committee } from '../agreement/committee.ts'
@@ -7,7 +7,7 @@ import { OpenHeights, type OpenHeightsOptions } from '../agreement/open-heights.
 import type { Candidate, DropReason, Equivocation, Outgoing, TickState } from '../agreement/types.ts'
 import { consenterMetadata, proposerOf } from '../format/block-metadata.ts'
 import type { HeightMessage } from '../format/messages.ts'
-import { fromValue, type NamedBatch } from '../format/values.ts'
+import { fromValue, type NamedBatch, named } from '../format/values.ts'
 import { MessageSigner, type Parent } from './message-signer.ts'
 import type { VoteLog } from './vote-log.ts'
 
@@ -30,7 +30,7 @@ export interface ReplicaEvents {
 export interface ReplicaDeps extends Omit<OpenHeightsOptions, 'committee' | 'tip'> {
   readonly host: ChannelHost
   readonly log: VoteLog
-  /** Resolves with the envelopes of a candidate. It never does if the chain reaches the candidate's height first. */
+  /** Resolves with the parts of a candidate. It never does if the chain reaches the candidate's height first. */
   readonly fetch: (candidate: Candidate) => Promise<readonly EnvelopeView[]>
   readonly events: ReplicaEvents
 }
@@ -190,14 +190,17 @@ export class Replica {
   private async validate(candidate: Candidate): Promise<void> {
     const { height, ids } = candidate
     const { digest, isConfig } = fromValue(candidate.value)
-    const envelopes = await this.deps.fetch(candidate).catch((error: OrderError) => error)
-    const batch = { envelopes: envelopes instanceof OrderError ? [] : envelopes, ids, isConfig }
-    let found = envelopes instanceof OrderError ? envelopes : await this.check(height, batch)
+    const fetched = await this.deps.fetch(candidate).catch((error: OrderError) => error)
+    const parts = fetched instanceof OrderError ? [] : fetched
+    const envelopes = isConfig ? [new EnvelopeView(Buffer.concat(parts.map(({ bytes }) => bytes)))] : parts
+    const batch = { envelopes, ids, isConfig }
+    let found = fetched instanceof OrderError ? fetched : await this.check(height, batch)
     if (this.isStopped || height <= this.tip.number) return
     if (typeof found === 'string' && found !== digest)
       found = new OrderError('ORDER_BAD_DECISION', 'the envelopes are not those of the proposed value')
     if (found instanceof OrderError) this.deps.events.rejected(candidate, found)
-    this.core.validated(candidate, found === digest ? batch : undefined)
+    // A faulty leader may have split a config transaction otherwise than this consenter will serve it.
+    this.core.validated(candidate, found !== digest ? undefined : isConfig ? named(batch) : batch)
     this.flush()
   }
 

@@ -16,7 +16,7 @@ function open(disk: Disk, durableTip = () => 0, segmentBytes = 1 << 20) {
 describe('the vote log', () => {
   it('returns every kind of record for the heights after the durable tip', async () => {
     const disk = memoryDisk()
-    const value = toValue({ digest: 'ab'.repeat(32), proposer: 3, isConfig: true })
+    const value = toValue({ digest: 'ab'.repeat(32), proposer: 3, isConfig: false })
     const statement = { step: 'prepare', round: 1, value, lockRound: 0 }
     const records: VoteRecord[] = [
       round(2),
