@@ -135,7 +135,8 @@ const tasks = {
     steps: () => [['scripts/benchmark-docs.ts', args]],
   },
   'docs:comparison': {
-    about: 'write the results in docs/guides/choose-consensus.md; with `links`, its table of limited links; with a report of `bench model`, its errors',
+    about:
+      'write the results in docs/guides/choose-consensus.md; with `links`, its table of limited links; with a report of `bench model`, its errors',
     steps: () => [['scripts/comparison-docs.ts', args]],
   },
   'docs:reference': {

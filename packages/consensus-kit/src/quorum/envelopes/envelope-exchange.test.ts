@@ -122,8 +122,14 @@ class Node {
     this.exchange.stored(Block.create(++this.blocks, new Uint8Array(32), envelopes), Promise.resolve())
   }
 
-  select(window: number, isCautious = false): string[] | undefined {
-    const selection = selectBatch(this.exchange.pool, new BatchCutter(() => this.config.batchSize), window, isCautious)
+  select(window: number, isCautious = false, followsConfig = false): string[] | undefined {
+    const selection = selectBatch(
+      this.exchange.pool,
+      new BatchCutter(() => this.config.batchSize),
+      window,
+      isCautious,
+      followsConfig,
+    )
     return selection?.batch.envelopes.map(({ txId }) => txId)
   }
 
@@ -206,6 +212,30 @@ describe('an announced envelope', () => {
     expect(node.exchange.pool.size).toBe(1)
   })
 
+  it('does not wait for the turn of a faulty holder, if it is a config update', async () => {
+    const node = new Node()
+    const victim = update('victim')
+    await node.admit(1, update('junk'))
+    node.have(1, victim)
+    await node.pass(heartbeat)
+    node.answer(1, victim)
+    await node.pass(roundTimeout / 4)
+    expect(node.exchange.pool.size).toBe(1)
+    node.have(2, victim)
+    await settled()
+    expect(node.exchange.pool.get(idOf(victim))?.holders).toEqual([1, 2])
+  })
+
+  it('does not keep the message that has brought it', async () => {
+    const node = new Node()
+    const message = Buffer.concat([a, new Uint8Array(100_000)])
+    node.have(1, a)
+    await node.pass(heartbeat)
+    node.answer(1, message.subarray(0, a.length))
+    await settled()
+    expect(node.exchange.pool.get(idOf(a))!.envelope.bytes.buffer.byteLength).toBe(a.length)
+  })
+
   it('is requested a few times from a holder that has fallen silent, and then not any more', async () => {
     const node = new Node()
     node.have(1, a)
@@ -283,6 +313,12 @@ describe('a leader', () => {
     expect(node.select(1000)).toEqual(['a'])
     node.store(a)
     expect(await Promise.all(outcomes)).toEqual(['ordered', 'ORDER_DUPLICATE_TRANSACTION'])
+  })
+
+  it('lets config updates and other envelopes take turns, whichever are older', () => {
+    const node = new Node()
+    for (const envelope of [a, update('u'), b]) void node.submit(envelope, 1, 2)
+    expect([node.select(1000), node.select(1000, false, true)]).toEqual([['u'], ['a', 'b']])
   })
 
   it('gives its own clients half of a batch, however many envelopes were fetched before theirs', async () => {

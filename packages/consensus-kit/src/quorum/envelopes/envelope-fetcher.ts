@@ -2,13 +2,11 @@ import { MAX_CONFIG_SIZE_FACTOR } from '@heddle/api/internal/ordering/limits'
 import { EnvelopeView } from '@heddle/api/ledger'
 import { type ChannelHost, OrderError } from '@heddle/api/ordering-service'
 import type { Clock } from '@heddle/api/utilities'
-import { TransferWindow } from '../../batching/transfer-window.ts'
 import type { Candidate } from '../agreement/types.ts'
 import type { EnvelopePiece, PieceRequest } from '../format/messages.ts'
 import { CONFIG_PARTS, fromValue, idOf, sizeOf } from '../format/values.ts'
 import {
   ENVELOPE_OVERHEAD_BYTES,
-  FETCH_WINDOW_BYTES,
   LARGE_ENVELOPE_BYTES,
   MAX_ANNOUNCED_IDS,
   MAX_IDS_PER_MESSAGE,
@@ -16,6 +14,7 @@ import {
   PROPOSAL_WINDOW_BYTES,
 } from '../limits.ts'
 import { type BftTimeouts, repeatInterval } from '../options.ts'
+import { type Download, downloadOf, type Outstanding, Source, startedOf, type Want } from './downloads.ts'
 import type { EnvelopePool, PoolEntry } from './envelope-pool.ts'
 import type { ForwardIntake } from './forward-intake.ts'
 
@@ -27,59 +26,6 @@ export interface EnvelopeFetcherDeps {
   readonly timeouts: () => BftTimeouts
   readonly send: (to: number, requests: readonly PieceRequest[]) => void
   readonly dropped: (reason: string) => void
-}
-
-/** An envelope that another consenter has named and this one lacks. */
-interface Want {
-  readonly id: string
-  readonly holders: number[]
-  readonly downloads: Map<Source, Download>
-  /** The proposed batches that wait for it. */
-  needs: { readonly height: number; readonly found: (envelope: EnvelopeView) => void }[]
-  /** When a source was last asked for its first piece, and when any was last asked. */
-  startedAt: number
-  askedAt: number
-  /** Set while it is being validated for the pool. */
-  envelope: EnvelopeView | undefined
-}
-
-/** The transfer of one envelope from one source. Pieces of different sources are not mixed, so that a false one can be blamed. */
-interface Download {
-  readonly want: Want
-  readonly source: Source
-  /** Its queue, if the source has announced the envelope. */
-  queue: Set<Download> | undefined
-  dueAt: number
-  /** Undefined until the first request. */
-  pieces: Uint8Array[] | undefined
-  received: number
-}
-
-/** A request in flight. `load` is its length plus what was in flight ahead of it. */
-interface Outstanding extends PieceRequest {
-  readonly askedAt: number
-  readonly load: number
-  repeatAt: number
-}
-
-class Source {
-  readonly window = new TransferWindow(FETCH_WINDOW_BYTES)
-  /** The downloads of the batches that it has proposed. */
-  readonly proposed = new Set<Download>()
-  /**
-   * Those of the other envelopes that it has announced, by when they are due. Its own clients' come first, because a faulty consenter can
-   * give it any number of others. Large ones come one at a time, so that small ones pass and the memory for pieces is bounded.
-   */
-  readonly announced = [true, false].flatMap((isOwn) =>
-    [true, false].map((isLarge) => ({ isOwn, isLarge, queue: new Set<Download>() })),
-  )
-  readonly outstanding = new Map<Download, Outstanding>()
-  outstandingBytes = 0
-  readonly id: number
-
-  constructor(id: number) {
-    this.id = id
-  }
 }
 
 /**
@@ -117,7 +63,7 @@ export class EnvelopeFetcher {
   announced(from: number, { ids, isOwn }: { readonly ids: readonly string[]; readonly isOwn: boolean }): void {
     const { pool, clock, timeouts, dropped } = this.deps
     const source = this.sourceOf(from)
-    const dueAt = clock.monotonic() + timeouts().forwardDelay
+    const now = clock.monotonic()
     for (const id of ids) {
       const entry = pool.get(id)
       const isLarge = sizeOf(id) > LARGE_ENVELOPE_BYTES
@@ -129,9 +75,11 @@ export class EnvelopeFetcher {
         const want = this.wantOf(id)
         if (!want.holders.includes(from)) want.holders.push(from)
         if (want.envelope === undefined) {
-          const download = downloadOf(want, source, dueAt)
+          const download = downloadOf(want, source, now + timeouts().forwardDelay)
           download.queue ??= queue.add(download)
         }
+        // A config update waits for its sponsor's turn, which a faulty one can put off.
+        else if (!want.sponsors.includes(from) && now - want.startedAt! >= repeatInterval(timeouts())) this.admit(want, from)
       }
     }
   }
@@ -217,7 +165,8 @@ export class EnvelopeFetcher {
       }
       source.window.finished(request.load, now - request.askedAt, timeouts().roundTimeout / 3)
       if (download.want.needs.length > 0) this.batchMovedAt = now
-      download.pieces!.push(bytes)
+      // A view would keep the whole message.
+      download.pieces!.push(new Uint8Array(bytes))
       download.received += bytes.length
       if (download.received === sizeOf(id)) this.complete(download, now)
     }
@@ -254,8 +203,8 @@ export class EnvelopeFetcher {
     const isFull = (limit: number): boolean => source.outstandingBytes >= limit || outstanding.size >= MAX_IDS_PER_MESSAGE
     const ask = (download: Download): void => {
       const { want, received: offset } = download
-      if (download.pieces === undefined) [download.pieces, want.startedAt] = [[], now]
-      want.askedAt = now
+      download.pieces ??= []
+      want.startedAt ??= now
       const length = Math.min(sizeOf(want.id) - offset, Math.ceil(window.size / 2), MAX_PIECE_BYTES)
       source.outstandingBytes += length
       requests.push({
@@ -292,23 +241,18 @@ export class EnvelopeFetcher {
     if (requests.length > 0) send(source.id, requests)
   }
 
-  /** A faulty source can be slow on purpose, so others join it in time, and sooner if it stalls. One of f + 1 is correct. */
+  /** A faulty source can be slow on purpose, so others join it: well within a round if one of them must be correct, and f + 1 at most. */
   private isCovered(want: Want, now: number): boolean {
     const { host, timeouts } = this.deps
+    const hasCorrect = (count: number): boolean => 3 * count >= host.config.consenters.length
+    const patience = hasCorrect(want.holders.length) ? repeatInterval(timeouts()) : timeouts().roundTimeout
     const started = startedOf(want)
-    const isPrompt = now - want.askedAt < repeatInterval(timeouts()) && now - want.startedAt < timeouts().roundTimeout
-    return started > 0 && (isPrompt || 3 * started >= host.config.consenters.length)
+    return started > 0 && (now - want.startedAt! < patience || hasCorrect(started))
   }
 
   private complete(download: Download, now: number): void {
     const { want, pieces } = download
-    // The copy lets the rest of the messages be collected.
-    const bytes = new Uint8Array(download.received)
-    let offset = 0
-    for (const piece of pieces!) {
-      bytes.set(piece, offset)
-      offset += piece.length
-    }
+    const bytes = pieces!.length === 1 ? pieces![0]! : new Uint8Array(Buffer.concat(pieces!))
     if (idOf(bytes) !== want.id) {
       this.deps.dropped('forged')
       this.refused(download, now)
@@ -324,7 +268,12 @@ export class EnvelopeFetcher {
     if (sponsor === undefined) return
     want.envelope = envelope
     this.wants.set(want.id, want)
-    void this.deps.intake.admit(sponsor.id, want.id, envelope).then((dropped) => {
+    this.admit(want, sponsor.id)
+  }
+
+  private admit(want: Want, sponsor: number): void {
+    want.sponsors.push(sponsor)
+    void this.deps.intake.admit(sponsor, want.id, want.envelope!).then((dropped) => {
       if (this.wants.get(want.id) === want) this.forget(want)
       if (dropped !== undefined) this.deps.dropped(dropped)
     })
@@ -365,8 +314,7 @@ export class EnvelopeFetcher {
   }
 
   private wantOf(id: string): Want {
-    if (!this.wants.has(id))
-      this.wants.set(id, { id, holders: [], downloads: new Map(), needs: [], startedAt: 0, askedAt: 0, envelope: undefined })
+    if (!this.wants.has(id)) this.wants.set(id, { id, holders: [], downloads: new Map(), needs: [], sponsors: [] })
     return this.wants.get(id)!
   }
 
@@ -380,15 +328,4 @@ export class EnvelopeFetcher {
     const { absoluteMaxBytes, preferredMaxBytes } = this.deps.host.config.batchSize
     return (envelopes > 1 ? preferredMaxBytes : MAX_CONFIG_SIZE_FACTOR * absoluteMaxBytes) + envelopes * ENVELOPE_OVERHEAD_BYTES
   }
-}
-
-function downloadOf(want: Want, source: Source, dueAt: number): Download {
-  const download = want.downloads.get(source) ?? { want, source, queue: undefined, dueAt, pieces: undefined, received: 0 }
-  want.downloads.set(source, download)
-  return download
-}
-
-/** Returns the number of sources that are sending an envelope. */
-function startedOf({ downloads }: Want): number {
-  return downloads.values().reduce((count, { pieces }) => count + Number(pieces !== undefined), 0)
 }

@@ -51,6 +51,8 @@ interface Waiter {
 export class EnvelopePool {
   /** If the last block was full, the latest arrival among its envelopes. One that this node never had counts as new. */
   busyUpTo = Number.POSITIVE_INFINITY
+  /** The config updates in the queue. */
+  readonly updates = new Set<PoolEntry>()
   private readonly deps: EnvelopePoolDeps
   private readonly entries = new InFlightMap<string, PoolEntry>()
   /** Envelopes that share a replay key stay apart, or none of them might ever reach a quorum. */
@@ -90,9 +92,9 @@ export class EnvelopePool {
 
   /** Returns the data with this id among the config transactions that this consenter would propose. */
   configData(id: string): EnvelopeView | undefined {
-    for (const { envelope, submission } of this.queued) {
-      const data = isConfigUpdate(envelope) ? submission.envelope.data : undefined
-      if (data?.length === sizeOf(id) && idOf(data) === id) return new EnvelopeView(data)
+    for (const { submission } of this.updates) {
+      const { data } = submission.envelope
+      if (data.length === sizeOf(id) && idOf(data) === id) return new EnvelopeView(data)
     }
     return undefined
   }
@@ -240,6 +242,7 @@ export class EnvelopePool {
     if (this.decided?.has(key) !== true) {
       entry.handle = this.queued.add(entry)
       this.queuedBytes += envelope.bytes.length
+      if (isConfigUpdate(envelope)) this.updates.add(entry)
     }
     this.deps.added(entry)
     if (this.isStale(entry)) void this.recheck(entry)
@@ -248,6 +251,7 @@ export class EnvelopePool {
   private dequeue(entry: PoolEntry): void {
     if (entry.handle === undefined) return
     this.queued.delete(entry.handle)
+    this.updates.delete(entry)
     this.queuedBytes -= entry.envelope.bytes.length
     if (entry.availableAt !== undefined) this.available--
     entry.handle = undefined

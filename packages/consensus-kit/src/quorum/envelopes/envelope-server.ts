@@ -77,9 +77,10 @@ export class EnvelopeServer {
         const isExtra = account.bytes >= FREE_COPIES * envelope.bytes.length
         if (isOnItsWay || (isExtra && !this.takeExtra(to, bytes.length, now))) continue
         Object.assign(account, { bytes: account.bytes + bytes.length, offset, position: sent + served })
-        // Further copies are no progress, or a faulty consenter could keep a client waiting forever.
-        const entry = isExtra ? undefined : this.deps.pool.get(id)
-        if (entry !== undefined) entry.sharedAt = now
+        // Further copies and tiny pieces are no progress, or a faulty consenter could keep a client waiting forever.
+        const isProgress = !isExtra && bytes.length >= Math.min(envelope.bytes.length, FETCH_WINDOW_BYTES.min / 2)
+        const entry = this.deps.pool.get(id)
+        if (entry !== undefined && (isProgress || entry.sharedAt === undefined)) entry.sharedAt = now
         this.noteServed(to, id, envelope, offset + bytes.length)
       }
       pieces.push({ id, offset, bytes })

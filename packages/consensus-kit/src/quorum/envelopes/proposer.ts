@@ -102,7 +102,7 @@ export class Proposer {
     const replica = this.deps.replica()
     if (replica?.core.latest.canPropose !== true) return 'ready'
     const { number: height, round } = replica.core.latest
-    const selection = selectBatch(pool, host.cutter(), this.window.size, round > 0)
+    const selection = selectBatch(pool, host.cutter(), this.window.size, round > 0, host.tip.lastConfig === host.tip.number)
     if (selection === undefined) return pool.queue.size === 0 ? 'ready' : 'starved'
     const { entries, batch, bytes } = selection
     const at = clock.monotonic()

@@ -1,4 +1,3 @@
-import { HeaderType } from '@heddle/api/model'
 import type { BlockCutter } from '@heddle/api/ordering-service'
 import { ID_BYTES, type NamedBatch, named } from '../format/values.ts'
 import type { EnvelopePool, PoolEntry } from './envelope-pool.ts'
@@ -17,12 +16,14 @@ export interface Selection {
  *
  * @param window the bytes that a quorum is expected to receive in time, of ids and again of envelopes
  * @param isCautious whether to assume that the others have nothing, because a round has failed and one of them may have lied
+ * @param followsConfig whether other envelopes go before a config update. The two kinds take turns, so neither can keep the other out.
  */
 export function selectBatch(
   pool: EnvelopePool,
   cutter: BlockCutter<PoolEntry>,
   window: number,
   isCautious: boolean,
+  followsConfig: boolean,
 ): Selection | undefined {
   const keys = new Set<string>()
   let [bytes, isWindowFull] = [0, false]
@@ -48,23 +49,28 @@ export function selectBatch(
   // Fetched envelopes have bypassed the fair shares of this node's ingress, so they take turns with those that passed it.
   const isSubmitted = oldest.waiters.length > 0
   const among = (submitted: boolean) =>
-    Iterator.from(pool.queue).filter((entry) => entry.waiters.length > 0 === submitted && takes(entry))
-  let entries: readonly PoolEntry[] | undefined
-  for (const entry of alternate(among(isSubmitted), among(!isSubmitted))) {
-    if (isConfig(entry)) entries = cutter.pending === 0 ? [entry] : cutter.cut()
-    else entries = cutter.ordered(entry, entry.submission.size, entry.submission.cost)[0]
-    if (entries !== undefined || cutter.pending * ID_BYTES >= window) break
+    Iterator.from(pool.queue).filter(
+      (entry) => entry.waiters.length > 0 === submitted && !pool.updates.has(entry) && takes(entry),
+    )
+  const transactions = (): readonly PoolEntry[] | undefined => {
+    for (const entry of alternate(among(isSubmitted), among(!isSubmitted))) {
+      const [full] = cutter.ordered(entry, entry.submission.size, entry.submission.cost)
+      if (full !== undefined) return full
+      if (cutter.pending * ID_BYTES >= window) break
+    }
+    return cutter.pending > 0 ? cutter.cut() : undefined
   }
-  entries ??= cutter.pending > 0 ? cutter.cut() : tooLarge && [tooLarge]
+  const update = (): readonly PoolEntry[] | undefined => alone(pool.updates.values().find(takes))
+  const entries = (followsConfig ? (transactions() ?? update()) : (update() ?? transactions())) ?? alone(tooLarge)
   if (entries === undefined) return undefined
   const envelopes = entries.map(({ submission }) => submission.envelope)
-  const batch = isConfig(entries[0]!)
+  const batch = pool.updates.has(entries[0]!)
     ? named({ envelopes, isConfig: true })
     : { envelopes, ids: entries.map(({ id }) => id), isConfig: false }
   return { entries, batch, bytes: Math.max(bytes, batch.ids.length * ID_BYTES) }
 }
 
-const isConfig = ({ submission }: PoolEntry): boolean => submission.envelope.type === HeaderType.CONFIG
+const alone = (entry: PoolEntry | undefined): readonly PoolEntry[] | undefined => entry && [entry]
 
 function* alternate<T>(first: IteratorObject<T>, second: IteratorObject<T>): Generator<T> {
   for (const each of first) {
