@@ -12,6 +12,8 @@ const SATURATED_SHARE = 0.75
 /** The last step has this multiple of the highest rate. It lasts longer than a plugin's timeouts, if its transactions suffice. */
 const OVERLOAD_FACTOR = 3
 const OVERLOAD_MS = 30_000
+/** It has at most this many bursts of transactions, and the other steps one. A plugin on fast links needs a few seconds to reach its rate. */
+const OVERLOAD_BURSTS = 4
 /** If the load of the scenario is close to the capacity or above it, the steps start at this share of the capacity. */
 const FIRST_SHARE = 0.25
 /** At this load, in transactions per second, every step is a burst. */
@@ -44,8 +46,8 @@ export async function loadCurve(
       : undefined
 
   const steps = base.load <= FIRST_SHARE * capacity ? [stepOf(base, own)] : []
-  const step = async (load: number, duration: number): Promise<boolean> => {
-    const transactions = Math.min(burst, Math.max(MIN_TRANSACTIONS, Math.round((load * duration) / 1000)))
+  const step = async (load: number, duration: number, bursts = 1): Promise<boolean> => {
+    const transactions = Math.min(bursts * burst, Math.max(MIN_TRANSACTIONS, Math.round((load * duration) / 1000)))
     const experiment = { ...base, load, duration: (1000 * transactions) / load, transactions }
     const figures = await run(experiment)
     if (figures.latency === undefined) problem = `at ${load} transactions/s: ${figures.problem}`
@@ -58,7 +60,8 @@ export async function loadCurve(
   while (isLive && !isSaturated(steps.at(-1)!))
     isLive = await step(2 * steps.at(-1)!.load, Math.max(MIN_STEP_MS, STEP_LATENCIES * steps[0]!.p50))
   const peak = (): number => Math.max(...steps.map(({ rate }) => rate))
-  if (isLive) isLive = await step(round(Math.max(OVERLOAD_FACTOR * peak(), 2 * steps.at(-1)!.load), 2), OVERLOAD_MS)
+  if (isLive)
+    isLive = await step(round(Math.max(OVERLOAD_FACTOR * peak(), 2 * steps.at(-1)!.load), 2), OVERLOAD_MS, OVERLOAD_BURSTS)
   return {
     burst,
     capacity,
