@@ -91,6 +91,15 @@ describe('Raft on slow links', () => {
     expect(Math.max(...transactions.map(([sentAt, latency]) => (sentAt > 30_000 ? latency! : 0)))).toBeLessThan(1_000)
   })
 
+  it('leaves others as much time as a large envelope has taken from them', async () => {
+    const codes: string[] = []
+    await run({ bandwidth: 1, size: 3_000, factor: 0.1, duration: 45_000 }, (world) => {
+      for (const time of [10_000, 25_000, 40_000])
+        at(world, time, 'leader', (node) => void send(world, node, 500_000).then(([code]) => codes.push(code)))
+    })
+    expect(codes).toEqual(['ordered', 'ORDERER_OVERLOADED', 'ordered'])
+  })
+
   it.each(['leader', 'follower'] as const)('orders an envelope that takes longer than all timeouts at a %s', async (role) => {
     const size = 3_000_000
     let outcome: Promise<[string, number]> | undefined

@@ -7,8 +7,8 @@ export const DEFAULT_IN_FLIGHT_CAPACITY = 256 * 1024 * 1024
 export const DEFAULT_WAIT_LIMIT_MS = 10_000
 /** The fraction of that half for which an envelope must have waited before others are refused. A burst or an election takes less. */
 export const ADMISSION_GRACE_FRACTION = 1 / 5
-/** The `queueWeight` that is admitted however slow consensus has been: about 20 ordinary transactions, which show when it is fast again. */
-export const MIN_ADMISSION_WEIGHT = 256 * 1024
+/** The `queueWeight` that is admitted however slow consensus has been: one more ordinary transaction, which shows when it is fast again. */
+export const MIN_ADMISSION_WEIGHT = 16 * 1024
 /** The envelopes that may wait for a slow key's verification. Anyone can forge them, so they must leave most of the above to the others. */
 export const MAX_PENDING_SLOW_SIGNATURES = 1_000
 /** The config updates of one submitter that may be queued or in flight, and the bytes beyond which no further one is queued. */

@@ -90,7 +90,7 @@ export class LeaderIntake {
     this.packer = deps.host.cutter()
     const { host, driver } = deps
     const hasBacklog = (): boolean => host.members.some((member) => member !== host.node && host.backlog(member) > 0)
-    this.window = new ProposalWindow(host.environment.clock, () => driver.timing, hasBacklog)
+    this.window = new ProposalWindow(host.environment.clock, () => driver.timing, hasBacklog, deps.submitTimeout / 2)
     const intake = this
     const load = {
       get ingress() {
@@ -348,6 +348,10 @@ export class LeaderIntake {
     const room = this.window.room()
     if (this.proposed.length >= timing.maxInflightBlocks) return undefined
     if (due.length === 0) return this.dueConfig
+    if (isInstant !== true && this.window.refuses(first.submission.size)) {
+      this.reject(due.shift()!, overloaded())
+      return 'again'
+    }
     packer.cut()
     for (const item of due) {
       const { size, cost } = item.submission

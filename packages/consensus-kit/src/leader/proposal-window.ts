@@ -9,12 +9,20 @@ export class ProposalWindow {
   /** The proposals on their way, each with its block, its size, and that size plus those ahead of it. */
   private transfers: { readonly number: number; readonly bytes: number; readonly total: number; readonly at: number }[] = []
   private bytes = 0
+  private restUntil = Number.NEGATIVE_INFINITY
 
   constructor(
     private readonly clock: Clock,
     private readonly timing: () => LeaderTiming,
     private readonly hasBacklog: () => boolean,
+    /** The time for which one proposal may hold up the others. */
+    private readonly patienceMs: number,
   ) {}
+
+  /** After a large proposal has held up the others, they get as much time for themselves. One client could otherwise take all of it. */
+  refuses(size: number): boolean {
+    return size > PROPOSAL_WINDOW.initial && this.clock.monotonic() < this.restUntil
+  }
 
   /** Returns the bytes that the next batch may have. While nothing is on its way, one envelope of any size may be proposed. */
   room(): { readonly bytes: number; readonly isIdle: boolean; readonly isAmple: boolean } {
@@ -38,11 +46,9 @@ export class ProposalWindow {
     while (this.transfers.length > 0 && this.transfers[0]!.number <= number) {
       const { bytes, total, at } = this.transfers.shift()!
       this.bytes -= bytes
-      this.window.finished(
-        total,
-        this.clock.monotonic() - at,
-        Math.max(MIN_PROPOSAL_TARGET_MS, 2 * this.timing().electionTimeout),
-      )
+      const elapsed = this.clock.monotonic() - at
+      if (bytes > PROPOSAL_WINDOW.initial && elapsed > this.patienceMs) this.restUntil = at + 2 * elapsed
+      this.window.finished(total, elapsed, Math.max(MIN_PROPOSAL_TARGET_MS, 2 * this.timing().electionTimeout))
     }
   }
 
