@@ -10,7 +10,8 @@ export interface Want {
   readonly downloads: Map<Source, Download>
   /** The proposed batches that wait for it. */
   needs: { readonly height: number; readonly found: (envelope: EnvelopeView) => void }[]
-  /** When a source was first asked for it. */
+  /** How often a source was asked for its first piece, and when that last counted. */
+  starts: number
   startedAt?: number
   /** Set while it is being validated for the pool, on the quotas of its sponsors. */
   envelope?: EnvelopeView

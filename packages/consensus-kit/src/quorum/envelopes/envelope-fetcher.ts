@@ -196,15 +196,16 @@ export class EnvelopeFetcher {
   }
 
   private request(source: Source): void {
-    const { clock, timeouts, intake, send } = this.deps
+    const { host, clock, timeouts, intake, send } = this.deps
     const [now, { roundTimeout, forwardDelay }] = [clock.monotonic(), timeouts()]
     const { window, outstanding } = source
     const requests: Outstanding[] = []
     const isFull = (limit: number): boolean => source.outstandingBytes >= limit || outstanding.size >= MAX_IDS_PER_MESSAGE
     const ask = (download: Download): void => {
       const { want, received: offset } = download
+      // Faulty sources could otherwise take turns in starting, and keep a correct one waiting forever.
+      if (download.pieces === undefined && want.starts++ < host.config.consenters.length) want.startedAt = now
       download.pieces ??= []
-      want.startedAt ??= now
       const length = Math.min(sizeOf(want.id) - offset, Math.ceil(window.size / 2), MAX_PIECE_BYTES)
       source.outstandingBytes += length
       requests.push({
@@ -314,7 +315,7 @@ export class EnvelopeFetcher {
   }
 
   private wantOf(id: string): Want {
-    if (!this.wants.has(id)) this.wants.set(id, { id, holders: [], downloads: new Map(), needs: [], sponsors: [] })
+    if (!this.wants.has(id)) this.wants.set(id, { id, holders: [], downloads: new Map(), needs: [], starts: 0, sponsors: [] })
     return this.wants.get(id)!
   }
 
