@@ -149,8 +149,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'bft: ids of a proposal not compared with its value',
     file: replica,
-    find: 'found === digest ? batch : undefined',
-    replace: 'envelopes instanceof OrderError ? undefined : batch',
+    find: 'found !== digest ? undefined :',
+    replace: 'fetched instanceof OrderError ? undefined :',
     focus: attack('ids of another batch'),
     seed: 0,
   },

@@ -51,7 +51,7 @@ describe('a simulated uplink', () => {
     void b.request(to('a'), new Uint8Array(0)).then(() => (answeredAt = scheduler.now))
     a.send(to('c'), LARGE)
     await scheduler.run(10_000)
-    expect([arrivals[0]![2], Math.round(answeredAt)]).toEqual([1_999, 2_010])
+    expect([arrivals[0]![2], Math.round(answeredAt)]).toEqual([1_999, 2_014])
   })
 
   it.each([

@@ -214,11 +214,10 @@ describe('an announced envelope', () => {
 
   it('does not wait for the turn of a faulty holder, if it is a config update', async () => {
     const node = new Node()
-    const victim = update('victim')
-    await node.admit(1, update('junk'))
-    node.have(1, victim)
+    const [junk, victim] = [update('junk'), update('victim')]
+    node.have(1, junk, victim)
     await node.pass(heartbeat)
-    node.answer(1, victim)
+    node.answer(1, junk, victim)
     await node.pass(roundTimeout / 4)
     expect(node.exchange.pool.size).toBe(1)
     node.have(2, victim)

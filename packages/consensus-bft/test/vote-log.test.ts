@@ -2,9 +2,9 @@ import { type Disk, durableMarkPath, seededRandom } from '@heddle/api/utilities'
 import { memoryDisk } from '@heddle/sdk/testing'
 import { faultyDisk } from '@heddle/testkit'
 import { describe, expect, it } from 'vitest'
-import { encodeRecord, type VoteRecord } from '../format/records.ts'
-import { namedBatch, toValue } from '../format/values.ts'
-import { VoteLog } from './vote-log.ts'
+import { encodeRecord, type VoteRecord } from '../../consensus-kit/src/quorum/format/records.ts'
+import { namedBatch, toValue } from '../../consensus-kit/src/quorum/format/values.ts'
+import { VoteLog } from '../../consensus-kit/src/quorum/replica/vote-log.ts'
 
 const FIRST_SEGMENT = 'votes/votes-0000000001'
 const round = (height: number, number = 1): VoteRecord => ({ type: 'round', height, round: number })
