@@ -96,6 +96,8 @@ async function applied(
   { node, world }: Attack,
   edit: (config: Config) => Config,
 ): Promise<{ update: Uint8Array; content: ConfigEnvelope }> {
+  // The update itself is valid, so the others may order it, and the chain would never be idle.
+  if (world.healed) throw new Error('the administrator signs no more updates')
   const current = node.host!.config
   const update = await world.administrator.sign(current.config, edit(current.config))
   return { update, content: ConfigEnvelope.decode((await applyConfigUpdate(current, update, keyedHashProvider)).configEnvelope) }
