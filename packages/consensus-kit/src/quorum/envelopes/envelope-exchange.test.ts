@@ -1,6 +1,6 @@
 import { BatchCutter } from '@heddle/api/internal/ordering/block-cutter'
 import { Block, EnvelopeView } from '@heddle/api/ledger'
-import { ChannelHeader, Envelope, HeaderType, Payload } from '@heddle/api/model'
+import { ChannelHeader, ConfigEnvelope, Envelope, HeaderType, Payload } from '@heddle/api/model'
 import { type ChannelHost, OrderError } from '@heddle/api/ordering-service'
 import { manualClock } from '@heddle/api/utilities'
 import { describe, expect, it } from 'vitest'
@@ -316,8 +316,11 @@ describe('a leader', () => {
 
   it('lets config updates and other envelopes take turns, whichever are older', () => {
     const node = new Node()
-    for (const envelope of [a, update('u'), b]) void node.submit(envelope, 1, 2)
-    expect([node.select(1000), node.select(1000, false, true)]).toEqual([['u'], ['a', 'b']])
+    const data = ConfigEnvelope.encode({ lastUpdate: Envelope.decode(update('u')) })
+    const header = { channelHeader: ChannelHeader.encode({ type: HeaderType.CONFIG, txId: 'u' }) }
+    const config = Envelope.encode({ payload: Payload.encode({ header, data }), signature: Uint8Array.of(1) })
+    for (const envelope of [a, config, b]) void node.submit(envelope)
+    expect([node.select(5000), node.select(5000, false, true)]).toEqual([['u'], ['a', 'b']])
   })
 
   it('gives its own clients half of a batch, however many envelopes were fetched before theirs', async () => {

@@ -242,7 +242,7 @@ export class EnvelopePool {
     if (this.decided?.has(key) !== true) {
       entry.handle = this.queued.add(entry)
       this.queuedBytes += envelope.bytes.length
-      if (isConfigUpdate(envelope)) this.updates.add(entry)
+      if (submission.envelope.type === HeaderType.CONFIG) this.updates.add(entry)
     }
     this.deps.added(entry)
     if (this.isStale(entry)) void this.recheck(entry)

@@ -56,7 +56,7 @@ function accepting(attack: Attack, isBad: (proposal: Uint8Array) => boolean): Ta
 
 /** A leader that proposes the envelope which `forge` returns. Once it is deposed, its plugin may forward the envelope too. */
 function proposing(
-  kind: 'transaction' | 'config',
+  kind: 'transaction' | 'update' | 'config',
   forge: (attack: Attack, process: FaultyProcess) => Promise<Uint8Array | undefined>,
 ): Behavior {
   return {
@@ -67,12 +67,14 @@ function proposing(
         const { host, service } = process
         const bytes = await forge(attack, process)
         if (bytes === undefined) return
-        forged.push(bytes)
+        // `orderingFromQuorum` names a config transaction by its parts.
+        forged.push(kind === 'config' ? new EnvelopeView(bytes).data : bytes)
         const submission = submissionOf(host, bytes)
         return kind === 'config' ? service.configure({ ...submission, next: host.config }) : service.submit(submission)
       }
       attack.every(attack.timeoutMs, (process) => {
-        if (attack.isLeader) inject(process).catch(() => {})
+        // The others may order the valid update that it has, and the chain would never be idle.
+        if (attack.isLeader && (kind === 'transaction' || !attack.world.healed)) inject(process).catch(() => {})
       })
       return accepting(attack, (proposal) => forged.some((bytes) => proposes(proposal, bytes)))
     },
@@ -96,8 +98,6 @@ async function applied(
   { node, world }: Attack,
   edit: (config: Config) => Config,
 ): Promise<{ update: Uint8Array; content: ConfigEnvelope }> {
-  // The update itself is valid, so the others may order it, and the chain would never be idle.
-  if (world.healed) throw new Error('the administrator signs no more updates')
   const current = node.host!.config
   const update = await world.administrator.sign(current.config, edit(current.config))
   return { update, content: ConfigEnvelope.decode((await applyConfigUpdate(current, update, keyedHashProvider)).configEnvelope) }
@@ -140,10 +140,7 @@ export const badBatches: Behaviors = {
     const ordered = world.clients.records.filter(({ blocks }) => blocks.length > 0)
     return ordered.length > 0 ? rng.pick(ordered).bytes : undefined
   }),
-  'config update as a transaction': proposing(
-    'transaction',
-    async (attack) => (await applied(attack, harmlessEdit(attack))).update,
-  ),
+  'config update as a transaction': proposing('update', async (attack) => (await applied(attack, harmlessEdit(attack))).update),
   'config with a false signature': proposing('config', async (attack, process) => {
     const { content } = await applied(attack, harmlessEdit(attack))
     return withFalseSignature(await wrap(attack, process, content), attack)
