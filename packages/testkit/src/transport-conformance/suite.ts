@@ -272,6 +272,18 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
     assert.deepEqual(await drain(a.stream(route, bytes('0'))), [])
   },
 
+  'a stream reports no more progress than has arrived': async ({ a, b }) => {
+    const item = new Uint8Array(200_000)
+    b.onStream('echo', 'c', async function* () {
+      yield item
+    })
+    let reported = 0
+    await drain(a.stream(route, bytes('')))
+    await drain(a.stream(route, bytes(''), undefined, undefined, (size) => (reported += size)))
+    // A source of blocks earns time by these bytes. Framing may count.
+    assert.ok(reported <= 1.1 * item.length, `${reported} bytes were reported for an item of ${item.length}`)
+  },
+
   'a slow reader applies backpressure to the stream': async ({ a, b }) => {
     let produced = 0
     b.onStream('echo', 'c', async function* () {
