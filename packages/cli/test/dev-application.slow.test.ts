@@ -76,10 +76,11 @@ it('redeploys only for a change to what the contract loads', async () => {
     Number(/"sequence": ?(\d+)/.exec(await folder.heddle('chaincode', 'query', 'committed', 'roles', '--json'))![1])
   await writeFile(join(project, 'events.json'), '{}')
   await writeFile(join(project, 'client.js'), "require('./index.js')")
-  await writeFile(join(project, 'index.js'), CONTRACT)
+  // A write that truncates is two changes on a busy machine.
+  await writeFile(join(project, 'index.js'), CONTRACT, { flag: 'r+' })
   expect(await sequence()).toBe(1)
   // Deployments run in order, so a needless one would be reported first, or else leave a higher sequence.
-  await writeFile(join(folder.path, 'rate.json'), '2')
+  await writeFile(join(folder.path, 'rate.json'), '2', { flag: 'r+' })
   await running.next('deployed')
   expect(await folder.heddle('query', 'roles', 'rate')).toBe('2')
   expect(await sequence()).toBe(2)
