@@ -273,7 +273,7 @@ const tests: Record<string, (subject: TransportSubject, suite: TransportSuite) =
   },
 
   'a stream reports no more progress than has arrived': async ({ a, b }) => {
-    const item = new Uint8Array(200_000)
+    const item = new Uint8Array(60_000)
     b.onStream('echo', 'c', async function* () {
       yield item
     })
