@@ -100,6 +100,11 @@ export class ModelTopic implements Topic {
     return [...this.meshPeers]
   }
 
+  /** The model delivers each message at once. */
+  isReceiving(): boolean {
+    return false
+  }
+
   unwritable(): readonly string[] {
     return []
   }

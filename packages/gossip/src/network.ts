@@ -61,6 +61,8 @@ export interface Topic {
   directRecipients(): readonly string[]
   /** Returns the peers with which full messages are exchanged. */
   mesh(): readonly string[]
+  /** Returns whether a part of a large message has arrived from a peer. */
+  isReceiving(peer: string): boolean
   /** Returns the admitted peers that have no writable stream. */
   unwritable(): readonly string[]
   /** Returns the number of duplicate messages received. */

@@ -2,6 +2,7 @@ import { Block } from '@heddle/api/ledger'
 import { type Logger, manualClock, seededRandom, silentLogger, sleep } from '@heddle/api/utilities'
 import { expect, it } from 'vitest'
 import { GossipError } from '../errors.ts'
+import { MAX_ARRIVAL_WAIT_MS } from '../limits/limits.ts'
 import type { OfferResult } from '../relay/chain.ts'
 import { CatchUp } from './catch-up.ts'
 import type { Pull } from './pull-plan.ts'
@@ -13,13 +14,17 @@ const LIMITS = { parallel: 4, perSource: 4, blocks: 8, bytes: 2 * MIB, windows: 
 
 interface Setup {
   readonly line?: number
+  readonly grace?: number
+  readonly isBlockArriving?: () => boolean
   readonly logger?: Logger
   /** Answers for the neighbors whose names start with `mallory`, which are one party, after `delay` milliseconds. */
   readonly hostile?: { readonly delay: number; readonly answer: (pull: Pull) => PulledBlocks }
 }
 
 /** Creates a gated chain and a neighbor that serves these blocks over a link of `line` bytes per second. */
-function setUp(blocks: readonly Block[], { line = Number.POSITIVE_INFINITY, logger = silentLogger, hostile }: Setup = {}) {
+function setUp(blocks: readonly Block[], setup: Setup = {}) {
+  const { logger = silentLogger, hostile, grace = 0, isBlockArriving = () => false } = setup
+  let { line = Number.POSITIVE_INFINITY } = setup
   const clock = manualClock()
   const taken: number[] = []
   const offsets: string[] = []
@@ -66,7 +71,8 @@ function setUp(blocks: readonly Block[], { line = Number.POSITIVE_INFINITY, logg
     clock,
     random: seededRandom('pulls'),
     logger,
-    grace: 0,
+    grace,
+    isBlockArriving,
     farLag: 4,
     maxBlockBytes: 100 * MIB,
     partyOf: (peer) => (peer.startsWith('mallory') ? 'Mallory' : peer),
@@ -98,7 +104,8 @@ it("pulls a neighbor's blocks in order, and large blocks in chunks", async () =>
   catchUp.onHeight('a', blocks.length)
   await until(() => taken.length === blocks.length)
   expect(taken).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
-  expect(offsets.filter((each) => each.startsWith('6@'))).toEqual(['6@0', '6@1', '6@2', '6@3', '6@4'])
+  const chunks = [0, 0.25, 1.25, 2.25, 3.25, 4.25].map((windows) => `6@${windows}`)
+  expect(offsets.filter((each) => each.startsWith('6@'))).toEqual(chunks)
   await catchUp.stop()
 })
 
@@ -134,7 +141,7 @@ it('requests less at a time on a link that is too slow for a full window', async
   await catchUp.stop()
 })
 
-it('shrinks the chunks of an announced block when the link slows down, and keeps that size for the next block', async () => {
+it('fits the chunks of an announced block to the link, and keeps that size for the next block', async () => {
   const { catchUp, carries } = setUp(chainOf([5 * MIB]))
   const { signal } = new AbortController()
   const lengthFrom = async (offset: number): Promise<number> => {
@@ -142,13 +149,29 @@ it('shrinks the chunks of an announced block when the link slows down, and keeps
     return answer.kind === 'part' ? answer.bytes.length : 0
   }
   catchUp.onHeight('a', 0)
-  expect(await lengthFrom(0)).toBe(2 * MIB)
+  for (const mebibytes of [0.25, 0.5, 1, 2]) expect(await lengthFrom(0)).toBe(mebibytes * MIB)
   carries(60_000)
   expect(await lengthFrom(2 * MIB)).toBe(MIB / 2)
   expect(await lengthFrom(0)).toBe(MIB / 2)
   // A neighbor that sends nothing of a block is not retried.
   carries(1)
   await expect(lengthFrom(0)).rejects.toMatchObject({ code: 'GOSSIP_STREAM_BROKEN' })
+  await catchUp.stop()
+})
+
+it.each([
+  { missing: 1, arrivesFor: 5_000, pulledAt: 5_000 },
+  { missing: 1, arrivesFor: Number.POSITIVE_INFINITY, pulledAt: MAX_ARRIVAL_WAIT_MS },
+  { missing: 4, arrivesFor: Number.POSITIVE_INFINITY, pulledAt: 0 },
+])('puts off a pull while a block arrives by gossip, within bounds: %o', async ({ missing, arrivesFor, pulledAt }) => {
+  const isBlockArriving = (): boolean => clock.monotonic() < arrivesFor
+  const { catchUp, clock, taken } = setUp(chainOf(new Array<number>(missing).fill(100)), { grace: 500, isBlockArriving })
+  catchUp.onHeight('a', missing)
+  for (; clock.monotonic() <= MAX_ARRIVAL_WAIT_MS; clock.advance(500)) {
+    for (let i = 0; i < 5; i++) await new Promise(setImmediate)
+    if (taken.length > 0) break
+  }
+  expect(clock.monotonic()).toBe(pulledAt)
   await catchUp.stop()
 })
 
@@ -173,7 +196,7 @@ it('drops a partial block once the chain has passed it', async () => {
   await until(() => offsets.length === 2)
   taken.push(0)
   for (let i = 0; i < 50; i++) await new Promise(setImmediate)
-  expect(offsets).toEqual(['0@0', '0@1'])
+  expect(offsets).toEqual(['0@0', '0@0.125'])
   expect((catchUp as unknown as { largeBytes: number }).largeBytes).toBe(0)
   await catchUp.stop()
 })

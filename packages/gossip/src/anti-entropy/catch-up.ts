@@ -1,6 +1,12 @@
 import type { Block } from '@heddle/api/ledger'
 import { type Clock, HeddleError, type Logger, type Random, type Timer } from '@heddle/api/utilities'
-import { CATCH_UP_STALL_MS, MAX_BUFFERED_LARGE_BYTES, STUCK_WARNING_MS, VERIFY_AHEAD_BLOCKS } from '../limits/limits.ts'
+import {
+  CATCH_UP_STALL_MS,
+  MAX_ARRIVAL_WAIT_MS,
+  MAX_BUFFERED_LARGE_BYTES,
+  STUCK_WARNING_MS,
+  VERIFY_AHEAD_BLOCKS,
+} from '../limits/limits.ts'
 import type { Chain } from '../relay/chain.ts'
 import { sizeOf } from '../wire/received-block.ts'
 import { type Pull, type PullLimits, PullPlan } from './pull-plan.ts'
@@ -14,6 +20,8 @@ export interface CatchUpDeps {
   readonly logger: Logger
   /** How long to wait for gossip before pulling a block that a neighbor has, in milliseconds. */
   readonly grace: number
+  /** Returns whether a block is arriving by gossip. A pull would then most likely bring a second copy over a slow link. */
+  readonly isBlockArriving: () => boolean
   /** The lag, in blocks, at which the peer pulls without waiting for gossip. */
   readonly farLag: number
   /** The maximum size of a block. */
@@ -44,6 +52,8 @@ export class CatchUp {
   private timer: Timer | undefined
   private lastNext = -1
   private behindSince: number | undefined
+  /** Until when an arriving block restarts the wait for gossip. */
+  private patientUntil = 0
   /** Like `behindSince`, but a new block does not reset it. */
   private trailingSince: number | undefined
   /** The chain height at the last check, and the time at which to warn if it has not changed. */
@@ -136,12 +146,14 @@ export class CatchUp {
       if (at !== undefined) this.wakeIn(at - now)
       return
     }
-    this.behindSince ??= now
+    if (this.behindSince === undefined) [this.behindSince, this.patientUntil] = [now, now + MAX_ARRIVAL_WAIT_MS]
     this.trailingSince ??= now
-    const waited = now - this.behindSince
-    if (best - next < farLag && waited < grace && this.plan.busy === 0) {
-      this.wakeIn(grace - waited)
-      return
+    if (best - next < farLag && this.plan.busy === 0) {
+      if (now - this.behindSince >= grace && now < this.patientUntil && this.deps.isBlockArriving()) this.behindSince = now
+      if (now - this.behindSince < grace) {
+        this.wakeIn(this.behindSince + grace - now)
+        return
+      }
     }
     for (const pull of this.plan.due(next, now)) this.start(pull)
     if (!hasNext) for (const pull of this.plan.backups(next, now, this.trailingSince)) this.start(pull)

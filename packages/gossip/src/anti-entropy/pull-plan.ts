@@ -3,6 +3,7 @@ import {
   BACKUP_PULL_FACTOR,
   BACKUP_PULL_INTERVAL_MS,
   FAST_RESPONSE_MS,
+  FIRST_PULL_BYTES,
   MAX_PULL_BACKOFF_FACTOR,
   MIN_PULL_BYTES,
 } from '../limits/limits.ts'
@@ -43,7 +44,7 @@ interface Source {
   busy: number
   failures: number
   backoffUntil: number
-  /** The response size to request. It shrinks on a slow link, where larger responses would time out. */
+  /** The response size to request. It follows the speed of the link, because a response that times out is wasted. */
   bytes: number
 }
 
@@ -82,7 +83,7 @@ export class PullPlan {
     const source = this.sources.get(peer)
     if (source !== undefined) source.height = height
     else {
-      const { bytes } = this.limits
+      const bytes = this.requestSize(peer)
       this.sources.set(peer, { party, height, busy: 0, failures: 0, backoffUntil: Number.NEGATIVE_INFINITY, bytes })
     }
   }
@@ -184,7 +185,7 @@ export class PullPlan {
 
   /** Returns the response size to request from a neighbor. */
   requestSize(peer: string): number {
-    return this.sources.get(peer)?.bytes ?? this.limits.bytes
+    return this.sources.get(peer)?.bytes ?? Math.min(FIRST_PULL_BYTES, this.limits.bytes)
   }
 
   /** Adapts the request size to the link. `milliseconds` is the response time, or undefined if the response was incomplete. */

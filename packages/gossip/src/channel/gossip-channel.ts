@@ -108,6 +108,7 @@ export class GossipChannel {
       random: this.random.fork('pulls'),
       logger: this.logger,
       grace: clock.manual === true ? 0 : options.antiEntropy.grace,
+      isBlockArriving: () => this.isBlockArriving,
       farLag: options.antiEntropy.farLag,
       maxBlockBytes: options.relay.maxBlockBytes,
       partyOf,
@@ -250,6 +251,7 @@ export class GossipChannel {
     this.isBackfilling = (this.isBackfilling || this.catchUp.isPruned) && this.catchUp.isBehind
     if (this.isBackfilling) deliver.start()
     else if (!leadership.leads) void deliver.stop()
+    if (this.isBlockArriving) leadership.extend()
     if (this.catchUp.stalledForMs > 2 * CATCH_UP_STALL_MS) leadership.distrust()
     const { leaderTimeout } = this.deps.options.election
     if (leadership.leads && deliver.failingForMs > leaderTimeout && this.ownNeighbors.length > 0) leadership.stepDown()
@@ -294,6 +296,14 @@ export class GossipChannel {
 
   private get ownNeighbors(): Session[] {
     return this.neighbors.filter(({ authenticated }) => authenticated?.mspId === this.host.mspId)
+  }
+
+  /** Whether a gossiped block is on its way. Other organizations do not count, because they could delay this peer on purpose. */
+  private get isBlockArriving(): boolean {
+    const { topic, relay } = this
+    return this.ownNeighbors.some(
+      ({ peer, isTransferring }) => relay.fetches.has(peer) || (isTransferring && topic?.isReceiving(peer)),
+    )
   }
 
   private get isBehindOwn(): boolean {

@@ -1,6 +1,7 @@
 import { seededRandom } from '@heddle/api/utilities'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { MAX_TRANSFER_EXTENSION } from '../limits/limits.ts'
 import { type Claim, Election, type ElectionEffect } from './election.ts'
 
 const TIMES = { claimInterval: 100, leaderTimeout: 500, startupGracePeriod: 300, cooldown: 1_000 }
@@ -81,6 +82,16 @@ describe('a follower', () => {
     b.onClaim(claim('c', 1), 0)
     return b
   }
+
+  it('waits for a leader whose claims may be behind a block, but not forever', () => {
+    const b = following()
+    let now = 0
+    for (; b.leader === 'c' && now < 100 * TIMES.leaderTimeout; now += TIMES.claimInterval) {
+      b.extend(now)
+      b.tick(now)
+    }
+    expect(now).toBe((MAX_TRANSFER_EXTENSION + 1) * TIMES.leaderTimeout)
+  })
 
   it('takes over after the leader timeout plus a random delay', () => {
     const b = following()

@@ -1,5 +1,5 @@
 import { BoundedMap, type Random, withJitter } from '@heddle/api/utilities'
-import { MAX_TRACKED_CLAIMANTS } from '../limits/limits.ts'
+import { MAX_TRACKED_CLAIMANTS, MAX_TRANSFER_EXTENSION } from '../limits/limits.ts'
 
 /** Election times, in milliseconds. */
 export interface ElectionTimes {
@@ -26,7 +26,7 @@ export type ElectionEffect = { readonly do: 'claim' | 'resign' } | { readonly do
 
 type Role =
   | { readonly is: 'waiting'; readonly until: number; readonly isLate?: boolean }
-  | { readonly is: 'following'; readonly leader: string; readonly until: number }
+  | { readonly is: 'following'; readonly leader: string; readonly claimedAt: number; readonly until: number }
   | { readonly is: 'leading'; readonly nextClaim: number }
 
 /**
@@ -146,6 +146,14 @@ export class Election {
     return this.follow(peer, now)
   }
 
+  /** Restarts the leader's timeout, up to a bound, because its claims may be waiting behind a block on a slow link. */
+  extend(now: number): ElectionEffect[] {
+    const { role, times } = this
+    if (role?.is === 'following' && now - role.claimedAt < MAX_TRANSFER_EXTENSION * times.leaderTimeout)
+      this.role = { ...role, until: this.notBefore(now + times.leaderTimeout) }
+    return []
+  }
+
   /** Stops following a leader that sends claims but no blocks. This peer takes over unless another does. */
   distrust(now: number): ElectionEffect[] {
     const { role } = this
@@ -181,7 +189,7 @@ export class Election {
   }
 
   private follow(leader: string, now: number): ElectionEffect[] {
-    this.role = { is: 'following', leader, until: this.notBefore(now + this.times.leaderTimeout) }
+    this.role = { is: 'following', leader, claimedAt: now, until: this.notBefore(now + this.times.leaderTimeout) }
     return []
   }
 

@@ -77,6 +77,10 @@ export class Leadership {
     this.run(this.election.onExplored(this.now))
   }
 
+  extend(): void {
+    this.run(this.election.extend(this.now))
+  }
+
   distrust(): void {
     this.run(this.election.distrust(this.now))
   }

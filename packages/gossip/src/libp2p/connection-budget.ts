@@ -17,6 +17,12 @@ interface Unread {
 
 const unreadOf = new WeakMap<object, Unread>()
 
+/** Returns about how many bytes a stream's reader has not taken, including an incomplete record or frame that may be for it. */
+export function unreadBytes(connection: CountedLink['connection'], stream: object): number {
+  const { maConn, decoder } = muxerOf(connection)!
+  return maConn.decoder.buffer.byteLength + decoder.buffer.byteLength + (unreadOf.get(stream)?.bytes ?? 0)
+}
+
 /** Stops counting a message that a reader has taken from a stream. If this returns a promise, the reader must wait for it. */
 export function takeMessage(stream: object, bytes: number): Promise<void> | undefined {
   const unread = unreadOf.get(stream)

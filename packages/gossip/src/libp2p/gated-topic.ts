@@ -1,7 +1,7 @@
 import { type GossipSub, gossipsub, type TopicValidatorResult } from '@chainsafe/libp2p-gossipsub'
 import { sha256 } from '@heddle/api/model'
 import type { Link, Topic, TopicHandlers } from '../network.ts'
-import { takeMessage } from './connection-budget.ts'
+import { takeMessage, unreadBytes } from './connection-budget.ts'
 import type { Connection, Libp2pLink } from './libp2p-link.ts'
 import type { ByteList } from './muxer.ts'
 
@@ -186,6 +186,11 @@ export class GatedTopic implements Topic {
 
   mesh(): readonly string[] {
     return this.gossip.getMeshPeers(this.name)
+  }
+
+  isReceiving(peer: string): boolean {
+    const [connection, stream] = [this.admitted.get(peer), this.gossip.streamsInbound.get(peer)?.rawStream]
+    return connection !== undefined && stream !== undefined && unreadBytes(connection, stream) >= SMALL_MESSAGE_BYTES
   }
 
   unwritable(): readonly string[] {

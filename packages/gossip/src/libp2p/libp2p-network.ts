@@ -84,6 +84,8 @@ export class Libp2pNetwork implements GossipNetwork {
         // The dial plan handles reconnection and backoff.
         reconnectRetries: 0,
       },
+      // It would abort a connection whose ping waits behind a block on a slow link. `Session` detects dead peers.
+      connectionMonitor: { enabled: false },
       services: {
         captureComponents: (all: unknown) => {
           components = all as GossipComponents

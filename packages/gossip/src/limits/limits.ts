@@ -45,7 +45,7 @@ export const STATE_UPDATE_DELAY_MS = { few: 50, many: 250 }
 export const FEW_NEIGHBORS = 12
 /** The traffic that indicates a large transfer in progress. Pings and similar traffic stay below it. */
 export const BULK_TRANSFER = { bytes: 4 * 1024, within: 1_000 }
-/** A large transfer can extend the heartbeat timeout by up to this factor. */
+/** A large transfer can extend the timeouts for heartbeats and for claims by up to this factor. */
 export const MAX_TRANSFER_EXTENSION = 12
 
 // Neighbors
@@ -86,8 +86,8 @@ export const CATCH_UP_STALL_MS = 5_000
 
 /** The number of cached header hashes, which identify most duplicates without a disk read. */
 export const CACHED_HEADER_HASHES = 512
-/** The extra wait for neighbors to confirm a large block, assuming 10 MB/s. */
-export const CONFIRM_WAIT_MS_PER_BYTE = 1 / 10_000
+/** The extra wait for neighbors to confirm a large block, assuming 0.8 Mbit/s. One that never got it pulls it much sooner. */
+export const CONFIRM_WAIT_MS_PER_BYTE = 1 / 100
 /** The limits on blocks that wait for confirmation before they are forwarded. */
 export const MAX_UNCONFIRMED_BLOCKS = 64
 export const MAX_UNCONFIRMED_BYTES = 32 * 1024 * 1024
@@ -127,6 +127,10 @@ export const BACKUP_PULL_INTERVAL_MS = 2_000
 export const BACKUP_PULL_FACTOR = 4
 /** The longest time for which a leader catches up from other organizations alone. They could supply old blocks slowly on purpose. */
 export const MAX_CATCH_UP_WAIT_MS = 30_000
+/** The longest time for which a pull is put off because a block is arriving by gossip. It may be another block, or junk. */
+export const MAX_ARRIVAL_WAIT_MS = 60_000
+/** The size of the first response that is requested from a neighbor. At 1 Mbit/s it arrives well within the timeout. */
+export const FIRST_PULL_BYTES = 256 * 1024
 /** A response faster than this doubles the size of the next request. */
 export const FAST_RESPONSE_MS = 1_500
 /** The maximum backoff, as a multiple of the initial one. */

@@ -131,6 +131,11 @@ export class Session {
     return silent > after && (now - this.lastTransferAt > after || silent > MAX_TRANSFER_EXTENSION * after)
   }
 
+  /** Whether block data has arrived in the current sample of `isUnresponsive`, or in the one before. */
+  get isTransferring(): boolean {
+    return this.lastTransferAt === this.lastSample.at || this.link.received - this.lastSample.bytes >= BULK_TRANSFER.bytes
+  }
+
   /**
    * Records a duplicate or otherwise useless message. Returns false if the remote peer exceeds the rate limit for such
    * messages.

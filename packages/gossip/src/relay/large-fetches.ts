@@ -39,6 +39,11 @@ export class LargeFetches {
     return timely.length === 0 ? undefined : Promise.race(timely.map(({ settled }) => settled))
   }
 
+  /** Returns whether the next block is being fetched from a party. */
+  has(party: string): boolean {
+    return this.fetches.values().some((fetch) => fetch.party === party && !fetch.isEvidence)
+  }
+
   /** Awaits the result of `blockedBy`. Resolves with false at once if too many of the neighbor's announcements are waiting. */
   async wait(from: string, blocker: Promise<void>): Promise<boolean> {
     if ([...this.waiting].filter((each) => each.from === from).length >= MAX_WAITING_ANNOUNCEMENTS) return false

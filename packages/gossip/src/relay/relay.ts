@@ -52,11 +52,11 @@ interface EarlyBlock {
 
 /** Decides which messages are forwarded: only verified ones, and each only once. See "Forwarding rules" in the README. */
 export class Relay {
+  readonly fetches: LargeFetches
   private readonly deps: RelayDeps
   private readonly early = new Map<number, EarlyBlock[]>()
   private earlyCount = 0
   private earlyBytes = 0
-  private readonly fetches: LargeFetches
   private readonly reader: MessageReader
 
   constructor(deps: RelayDeps) {
