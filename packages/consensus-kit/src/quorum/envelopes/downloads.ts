@@ -13,9 +13,10 @@ export interface Want {
   /** How often a source was asked for its first piece, and when that last counted. */
   starts: number
   startedAt?: number
-  /** Set while it is being validated for the pool, on the quotas of its sponsors. */
+  /** Set while it is being validated for the pool. */
   envelope?: EnvelopeView
-  readonly sponsors: number[]
+  /** The holders to whose quotas that validation is charged. */
+  readonly charged: number[]
 }
 
 /** The transfer of one envelope from one source. Pieces of different sources are not mixed, so that a false one can be blamed. */

@@ -169,6 +169,19 @@ describe('an announced envelope', () => {
     expect(node.exchange.pool.get(idOf(a))?.holders).toEqual([1, 2])
   })
 
+  it('comes from a second holder while the first one trickles it, and from no third', async () => {
+    const node = new Node()
+    const asked = new Set<number>()
+    const huge = envelopeOf('huge', 1_000_000)
+    for (const from of [1, 2, 3]) node.have(from, huge)
+    for (let passed = 0; passed < roundTimeout; passed += heartbeat) {
+      await node.pass(heartbeat)
+      for (const { to } of node.requests) asked.add(to)
+      node.answer(1, huge)
+    }
+    expect([...asked]).toEqual([1, 2])
+  })
+
   it('does not wait behind large ones', async () => {
     const node = new Node()
     node.have(1, large, envelopeOf('second', 500_000), a)

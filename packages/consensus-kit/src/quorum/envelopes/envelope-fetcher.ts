@@ -1,3 +1,4 @@
+import { bftQuorum } from '@heddle/api/internal/channel/consenters'
 import { MAX_CONFIG_SIZE_FACTOR } from '@heddle/api/internal/ordering/limits'
 import { EnvelopeView } from '@heddle/api/ledger'
 import { type ChannelHost, OrderError } from '@heddle/api/ordering-service'
@@ -78,8 +79,8 @@ export class EnvelopeFetcher {
           const download = downloadOf(want, source, now + timeouts().forwardDelay)
           download.queue ??= queue.add(download)
         }
-        // A config update waits for its sponsor's turn, which a faulty one can put off.
-        else if (!want.sponsors.includes(from) && now - want.startedAt! >= repeatInterval(timeouts())) this.admit(want, from)
+        // A config update waits for the turn of the holder that is charged for it, which a faulty one can put off.
+        else if (!want.charged.includes(from) && now - want.startedAt! >= repeatInterval(timeouts())) this.admit(want, from)
       }
     }
   }
@@ -229,7 +230,7 @@ export class EnvelopeFetcher {
         if (!source.proposed.has(download) && !outstanding.has(download)) {
           const isNew = download.pieces === undefined
           if (now < download.dueAt || (isNew && !mayStart)) break
-          if (isNew && this.isCovered(download.want, now)) {
+          if (isNew && this.hasEnoughSources(download.want, now)) {
             // It goes to the end, so that no message makes this loop long.
             queue.delete(download)
             queue.add(Object.assign(download, { dueAt: now + forwardDelay }))
@@ -243,17 +244,17 @@ export class EnvelopeFetcher {
   }
 
   /** A faulty source can be slow on purpose, so others join it: well within a round if one of them must be correct, and f + 1 at most. */
-  private isCovered(want: Want, now: number): boolean {
+  private hasEnoughSources(want: Want, now: number): boolean {
     const { host, timeouts } = this.deps
-    const hasCorrect = (count: number): boolean => 3 * count >= host.config.consenters.length
-    const patience = hasCorrect(want.holders.length) ? repeatInterval(timeouts()) : timeouts().roundTimeout
+    const { faults } = bftQuorum(host.config.consenters.length)
+    const patience = want.holders.length > faults ? repeatInterval(timeouts()) : timeouts().roundTimeout
     const started = startedOf(want)
-    return started > 0 && (now - want.startedAt! < patience || hasCorrect(started))
+    return started > 0 && (now - want.startedAt! < patience || started > faults)
   }
 
   private complete(download: Download, now: number): void {
     const { want, pieces } = download
-    const bytes = pieces!.length === 1 ? pieces![0]! : new Uint8Array(Buffer.concat(pieces!))
+    const bytes = pieces!.length === 1 ? pieces![0]! : Buffer.concat(pieces!)
     if (idOf(bytes) !== want.id) {
       this.deps.dropped('forged')
       this.refused(download, now)
@@ -263,18 +264,18 @@ export class EnvelopeFetcher {
     // The round may fail. A faulty proposer must not keep another's envelope out of the pool, and a large one is not fetched twice.
     const isKept = (each: Download): boolean =>
       each.queue !== undefined && (bytes.length > LARGE_ENVELOPE_BYTES || !each.source.proposed.has(each))
-    const sponsor = want.downloads.values().find((each) => isKept(each) && this.deps.intake.hasRoom(each.source.id))?.source
+    const holder = want.downloads.values().find((each) => isKept(each) && this.deps.intake.hasRoom(each.source.id))?.source
     this.forget(want)
     for (const { found } of want.needs.splice(0)) found(envelope)
-    if (sponsor === undefined) return
+    if (holder === undefined) return
     want.envelope = envelope
     this.wants.set(want.id, want)
-    this.admit(want, sponsor.id)
+    this.admit(want, holder.id)
   }
 
-  private admit(want: Want, sponsor: number): void {
-    want.sponsors.push(sponsor)
-    void this.deps.intake.admit(sponsor, want.id, want.envelope!).then((dropped) => {
+  private admit(want: Want, holder: number): void {
+    want.charged.push(holder)
+    void this.deps.intake.admit(holder, want.id, want.envelope!).then((dropped) => {
       if (this.wants.get(want.id) === want) this.forget(want)
       if (dropped !== undefined) this.deps.dropped(dropped)
     })
@@ -315,7 +316,7 @@ export class EnvelopeFetcher {
   }
 
   private wantOf(id: string): Want {
-    if (!this.wants.has(id)) this.wants.set(id, { id, holders: [], downloads: new Map(), needs: [], starts: 0, sponsors: [] })
+    if (!this.wants.has(id)) this.wants.set(id, { id, holders: [], downloads: new Map(), needs: [], starts: 0, charged: [] })
     return this.wants.get(id)!
   }
 

@@ -1,5 +1,5 @@
 import type { BlockCutter } from '@heddle/api/ordering-service'
-import { ID_BYTES, type NamedBatch, named } from '../format/values.ts'
+import { ID_BYTES, type NamedBatch, withIds } from '../format/values.ts'
 import type { EnvelopePool, PoolEntry } from './envelope-pool.ts'
 
 /** A leader's choice for a block. */
@@ -65,7 +65,7 @@ export function selectBatch(
   if (entries === undefined) return undefined
   const envelopes = entries.map(({ submission }) => submission.envelope)
   const batch = pool.updates.has(entries[0]!)
-    ? named({ envelopes, isConfig: true })
+    ? withIds({ envelopes, isConfig: true })
     : { envelopes, ids: entries.map(({ id }) => id), isConfig: false }
   return { entries, batch, bytes: Math.max(bytes, batch.ids.length * ID_BYTES) }
 }

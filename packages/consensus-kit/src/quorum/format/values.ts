@@ -23,6 +23,7 @@ export interface NamedBatch extends Batch {
 const VALUE = /^([0-9a-f]{64})\/(0|[1-9]\d{0,15})(\/config)?$/
 /** The size of an envelope's id in a message. */
 export const ID_BYTES = 36
+/** The number of `partsOf` a config transaction. */
 export const CONFIG_PARTS = 3
 
 export function toValue({ digest, proposer, isConfig }: BlockValue): Value {
@@ -54,6 +55,7 @@ export function sizeOf(id: string): number {
 /**
  * Returns the units in which a valid batch travels: its envelopes, or the bytes of its config transaction before, in and after the data. The
  * data has the whole new configuration, but a consenter that has the update computes the same bytes, so only the rest must cross a link.
+ * Those parts are views so that they can travel like envelopes. Only their `bytes` may be read.
  */
 export function partsOf({ envelopes, isConfig }: Omit<NamedBatch, 'ids'>): readonly EnvelopeView[] {
   if (!isConfig) return envelopes
@@ -62,11 +64,12 @@ export function partsOf({ envelopes, isConfig }: Omit<NamedBatch, 'ids'>): reado
   return [bytes.subarray(0, start), data, bytes.subarray(start + data.length)].map((part) => new EnvelopeView(part))
 }
 
-export function named(batch: Omit<NamedBatch, 'ids'>): NamedBatch {
+/** Returns a batch with the ids of its parts. */
+export function withIds(batch: Omit<NamedBatch, 'ids'>): NamedBatch {
   return { ...batch, ids: partsOf(batch).map(({ bytes }) => idOf(bytes)) }
 }
 
 /** Returns the batch of a value from its serialized envelopes. */
 export function namedBatch(value: Value, envelopes: readonly Uint8Array[]): NamedBatch {
-  return named({ envelopes: envelopes.map((bytes) => new EnvelopeView(bytes)), isConfig: fromValue(value).isConfig })
+  return withIds({ envelopes: envelopes.map((bytes) => new EnvelopeView(bytes)), isConfig: fromValue(value).isConfig })
 }

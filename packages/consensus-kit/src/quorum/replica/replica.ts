@@ -7,7 +7,7 @@ import { OpenHeights, type OpenHeightsOptions } from '../agreement/open-heights.
 import type { Candidate, DropReason, Equivocation, Outgoing, TickState } from '../agreement/types.ts'
 import { consenterMetadata, proposerOf } from '../format/block-metadata.ts'
 import type { HeightMessage } from '../format/messages.ts'
-import { fromValue, type NamedBatch, named } from '../format/values.ts'
+import { fromValue, type NamedBatch, withIds } from '../format/values.ts'
 import { MessageSigner, type Parent } from './message-signer.ts'
 import type { VoteLog } from './vote-log.ts'
 
@@ -200,7 +200,7 @@ export class Replica {
       found = new OrderError('ORDER_BAD_DECISION', 'the envelopes are not those of the proposed value')
     if (found instanceof OrderError) this.deps.events.rejected(candidate, found)
     // A faulty leader may have split a config transaction otherwise than this consenter will serve it.
-    this.core.validated(candidate, found !== digest ? undefined : isConfig ? named(batch) : batch)
+    this.core.validated(candidate, found !== digest ? undefined : isConfig ? withIds(batch) : batch)
     this.flush()
   }
 
