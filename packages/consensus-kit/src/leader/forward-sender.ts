@@ -173,7 +173,8 @@ export class ForwardSender {
   /** When `tick` is next due. */
   get deadline(): number {
     const session = this.session
-    if (session === undefined || (session.outstanding.size === 0 && session.awaitingSince === undefined))
+    // Unacknowledged envelopes can hold up new ones, even if nobody waits for them any more.
+    if (session === undefined || (session.outstanding.size + session.unacked.length === 0 && session.awaitingSince === undefined))
       return Number.POSITIVE_INFINITY
     const timeout =
       this.deps.retryInterval() * (session.outstanding.size > 0 && session.unacked.length > 0 ? 1 : REJECTION_POLL_RETRIES)

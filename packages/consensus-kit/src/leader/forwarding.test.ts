@@ -228,6 +228,28 @@ describe('forwarding', () => {
     expect(pair.taken).toEqual(['next'])
   })
 
+  it('forwards again after the callers of lost envelopes have given up, although a late response has arrived', async () => {
+    const pair = new Pair()
+    pair.sender.start(LEADER, 1)
+    pair.submit('first')
+    pair.sender.flush()
+    pair.wire.shift()!()
+    const acknowledge = pair.wire.shift()!
+    acknowledge()
+    pair.submissions.decided([Buffer.from('first')], 1, Promise.resolve())
+    await pair.flow()
+    const pending = pair.submit('lost')
+    pair.sender.flush()
+    pair.tick(2 * RETRY_MS)
+    pair.wire.length = 0
+    acknowledge()
+    pair.submissions.reject(pending, new Error('too late'))
+    pair.submit('next')
+    for (let i = 0; i < 8; i++) pair.tick(RETRY_MS)
+    await pair.flow()
+    expect(pair.taken).toEqual(['first', 'next'])
+  })
+
   it('an entry of a later term requeues only the envelopes sent to earlier leaders', () => {
     const pair = new Pair()
     const [first, second, third] = ['a', 'b', 'c'].map((text) => pair.submit(text))
