@@ -12,6 +12,7 @@ import type { LogChannel, LogRecord, OrderedLog } from '@heddle/consensus-kit'
 import { InProcessHub, memoryDisk } from '@heddle/sdk/testing'
 import { within } from '@heddle/testkit'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { slowProxy, Uplink } from '../../transport-tcp/test/support/uplink.fixture.ts'
 import { kafkaLogs } from '../src/cluster/kafka-logs.ts'
 import { FakeBroker } from './broker.fixture.ts'
 
@@ -460,4 +461,21 @@ describe('a reader whose leader is replaced', () => {
     abort.abort()
     expect(await within(60_000, next, 'the end')).toMatchObject({ done: true })
   })
+})
+
+it('appends and reads a record that takes longer to transfer than the request timeout', async () => {
+  const [up, down] = [new Uplink(125_000), new Uplink(125_000)]
+  using proxy = await slowProxy(Number(broker.address.split(':')[1]), { caller: up, server: down })
+  Object.defineProperty(broker, 'address', { value: `${proxy.host}:${proxy.port}` })
+  // The client adds 5 s to these timeouts, and each transfer takes 8 s.
+  const given = { ...options(broker), timeouts: { poll: 50, request: 50 } }
+  const logs = kafkaLogs({ node: 'orderer', environment: environmentOf({}) }, given)
+  stops.push(() => logs.stop())
+  const log = await logs.open('channel', about)
+  stops.push(() => log.stop())
+  await log.start()
+  const signal = AbortSignal.timeout(120_000)
+  await log.append([Buffer.alloc(1_000_000)], signal)
+  const { value } = await log.read(START, signal)[Symbol.asyncIterator]().next()
+  expect(value?.[0]?.data.length).toBe(1_000_000)
 })

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@heddle/api/utilities'
+import { type Clock, MAX_TIMER_MS, type Timer } from '@heddle/api/utilities'
 import {
   type API,
   apiVersionsV3,
@@ -8,10 +8,12 @@ import {
   describeConfigsV4,
   listOffsetsV7,
   metadataV12,
+  TimeoutError,
   Writer,
 } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
 import { codeOf, ErrorCode, isAuthFailure } from './failures.ts'
+import { MIN_UPLINK_BYTES_PER_MS } from './limits.ts'
 import { FETCH, PRODUCE } from './requests.ts'
 
 /** A broker's address. */
@@ -19,6 +21,9 @@ export interface Address {
   readonly host: string
   readonly port: number
 }
+
+/** The client library's options, with timeouts in milliseconds. */
+export type BrokerOptions = ConnectionOptions & { readonly connectTimeout: number; readonly requestTimeout: number }
 
 const CLIENT_SOFTWARE = ['heddle', '0.4.0'] as const
 
@@ -29,14 +34,19 @@ const REQUIRED_APIS = [PRODUCE, FETCH, ...[metadataV12, listOffsetsV7, createTop
 export class BrokerConnection {
   readonly address: Address
   private readonly connection: Connection
+  private readonly clock: Clock
+  private readonly timeoutMs: number
   private failure: Error | undefined
-  /** The number of requests in flight. */
+  /** The number of requests in flight, and their bytes. */
   private pending = 0
+  private pendingBytes = 0
   /** Whether the SASL session is about to expire. */
   private isExpiring = false
 
-  private constructor(address: Address, connection: Connection) {
+  private constructor(address: Address, connection: Connection, clock: Clock, timeoutMs: number) {
     this.address = address
+    this.clock = clock
+    this.timeoutMs = timeoutMs
     this.connection = connection
     connection.on('error', (error) => this.fail(error))
     // Called before the session expires. By default the client reauthenticates on the same connection, which brokers
@@ -49,18 +59,14 @@ export class BrokerConnection {
   }
 
   /** @throws the client library's error, or KafkaError KAFKA_BROKER_TOO_OLD */
-  static async open(
-    clientId: string,
-    address: Address,
-    options: ConnectionOptions & { readonly connectTimeout: number },
-    clock: Clock,
-  ): Promise<BrokerConnection> {
-    const connection = new Connection(clientId, options)
-    const opened = new BrokerConnection(address, connection)
+  static async open(clientId: string, address: Address, options: BrokerOptions, clock: Clock): Promise<BrokerConnection> {
+    // The library's timeout covers a whole transfer, so a large one over a slow link would be repeated forever.
+    const connection = new Connection(clientId, { ...options, requestTimeout: MAX_TIMER_MS })
+    const opened = new BrokerConnection(address, connection, clock, options.requestTimeout)
     // A hung broker still accepts connections, so the version check needs a timeout too.
     let timer: Timer | undefined
     try {
-      await connection.connect(address.host, address.port)
+      await opened.track(Promise.resolve(connection.connect(address.host, address.port)))
       timer = clock.setTimer(options.connectTimeout, () => opened.close())
       await opened.checkVersions()
       return opened
@@ -107,7 +113,7 @@ export class BrokerConnection {
         (error, response) => (error === null ? resolve(response as T) : reject(error)),
       )
     })
-    return this.track(response)
+    return this.track(response, request.length)
   }
 
   /** Sends a request that the client library encodes. */
@@ -116,14 +122,29 @@ export class BrokerConnection {
     return this.track(api.async(this.connection, ...args))
   }
 
-  private track<T>(response: Promise<T>): Promise<T> {
-    this.pending++
-    const done = (): void => {
-      this.pending--
-      this.closeIfDone()
+  /** Fails a request, and closes the connection, if nothing arrives for a timeout after a slow link could have sent the request. */
+  private track<T>(response: Promise<T>, bytes = 0): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    const received = (): number => this.connection.socket?.bytesRead ?? 0
+    let timer: Timer
+    const wait = (milliseconds: number): void => {
+      const before = received()
+      timer = this.clock.setTimer(milliseconds, () => {
+        if (received() > before) return wait(this.timeoutMs)
+        reject(new TimeoutError('Request timed out', { canRetry: true }))
+        this.close()
+      })
     }
-    response.then(done, done)
-    return response
+    this.pending++
+    this.pendingBytes += bytes
+    wait(this.timeoutMs + this.pendingBytes / MIN_UPLINK_BYTES_PER_MS)
+    response.then(resolve, reject)
+    return promise.finally(() => {
+      timer.cancel()
+      this.pending--
+      this.pendingBytes -= bytes
+      this.closeIfDone()
+    })
   }
 
   private closeIfDone(): void {

@@ -1,7 +1,7 @@
 import { backoffDelay, type Environment, sleep, withJitter } from '@heddle/api/utilities'
-import { type ConnectionOptions, metadataV12 } from '@platformatic/kafka'
+import { metadataV12 } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
-import { type Address, BrokerConnection } from './broker-connection.ts'
+import { type Address, BrokerConnection, type BrokerOptions } from './broker-connection.ts'
 import { codeOf, ErrorCode, isAuthFailure, messageOf, ResponseError, startError } from './failures.ts'
 import type { Settings } from './settings.ts'
 
@@ -68,7 +68,7 @@ export class Cluster {
   /** Opens a dedicated connection. */
   async connect(address: Address): Promise<BrokerConnection> {
     const { tls, sasl, timeouts, clientId } = this.settings
-    const options: ConnectionOptions & { readonly connectTimeout: number } = {
+    const options: BrokerOptions = {
       connectTimeout: timeouts.connect,
       requestTimeout: this.requestTimeoutMs,
       ...(tls === undefined ? {} : { tls, tlsServerName: tls.servername ?? !isIpAddress(address.host) }),

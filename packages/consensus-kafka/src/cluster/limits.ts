@@ -17,3 +17,5 @@ export const QUERY_TIMEOUT_MS = 2_000
 export const QUERY_RETRY_DELAY_MS = 250
 /** After this many consecutive corrupt batches, the corruption is assumed to be in the topic and not in transit. */
 export const MAX_CORRUPT_FETCHES = 3
+/** The slowest uplink, 0.8 Mbit/s, for which the timeout of a request is extended by the time that its bytes need. */
+export const MIN_UPLINK_BYTES_PER_MS = 100
