@@ -26,6 +26,8 @@ const report = (round: number, value?: Value, lockRound?: number): Claim => ({ s
 
 /** One consenter on the real host. Each method returns what it sends for the first time. */
 class Node {
+  /** Whether a batch that it asks for arrives. */
+  getsBatches = true
   private readonly consenter: DetachedConsenter
   private readonly seen = new Set<string>()
   private sent: string[] = []
@@ -57,7 +59,8 @@ class Node {
     const message = { value: undefined, lockRound: undefined, proof: [], ...claim, height: 1, signature: UNSIGNED, ids: [] }
     for (const from of [senders].flat()) this.consenter.receive(from, { ...message, type: 'vote' })
     const { missing } = this.consenter
-    if (missing !== undefined) this.consenter.receive(1, { type: 'batch', height: 1, value: missing, ids: [] })
+    if (missing !== undefined && this.getsBatches)
+      this.consenter.receive(1, { type: 'batch', height: 1, value: missing, ids: [] })
     return this.sent.splice(0)
   }
 
@@ -133,6 +136,13 @@ describe('leader change', () => {
   it('lets the new leader propose its own batch once a quorum reports no lock', () => {
     const node = new Node(2)
     node.receive([3, 4], complaint(1))
+    expect([node.receive(3, report(1)), node.receive(4, report(1))]).toEqual([[], ['proposal r1 f', 'prepare r1 f']])
+  })
+
+  it('does not keep the new leader waiting for the batch of a claimed lock, once a quorum reports none', () => {
+    const node = Object.assign(new Node(2), { getsBatches: false })
+    node.receive([3, 4], complaint(1))
+    node.receive(1, { ...report(1, A, 0), proof: signed([1, 4], prepare(A)) })
     expect([node.receive(3, report(1)), node.receive(4, report(1))]).toEqual([[], ['proposal r1 f', 'prepare r1 f']])
   })
 

@@ -51,9 +51,9 @@ export class Height {
     this.store = new VoteStore(context, () => this.round)
     this.batches = new BatchKeeper(context)
     this.own = new OwnVotes(context, this.batches)
-    const { seals, rules, store, own, provenance, proposals } = this
+    const { seals, rules, store, own, batches, provenance, proposals } = this
     const leaderOf = (round: number): number => this.leaderOf(round)
-    this.host = new ProtocolHost({ context, seals, provenance, rules, store, own, leaderOf, proposals })
+    this.host = new ProtocolHost({ context, seals, provenance, rules, store, own, batches, leaderOf, proposals })
     for (const record of context.records) if (record.type === 'own-vote' && record.step === DECISION) seals.decide(record.value!)
     this.protocol = context.setup.join(this.host)
     this.leaderOf(this.round)

@@ -100,7 +100,10 @@ export interface QuorumHost<Step extends string = string, State = unknown> {
    * certificates are plain data. The state is durable before any vote from the same call of the protocol, or a later one, leaves the node.
    */
   save(state: State): void
-  /** Proposes in the current round, which this consenter must lead. It may do so once, across restarts: ask `hasVoted('proposal')`. */
+  /**
+   * Proposes in the current round, which this consenter must lead. It may do so once, across restarts: ask `hasVoted('proposal')`. If this
+   * consenter lacks the batch of the value, the host fetches it first. Until it is there, the proposal does not count, and another replaces it.
+   */
   propose(draft?: ProposalDraft<Step>): void
   /**
    * Signs a vote, makes it durable, and sends it, also to this consenter. The host repeats it while the round is one of the last two. A

@@ -5,6 +5,7 @@ import type { Seals } from '../agreement/seals.ts'
 import type { HeightContext } from '../agreement/types.ts'
 import { DECISION, PROPOSAL } from '../format/fields.ts'
 import type { OwnVote } from '../format/records.ts'
+import type { BatchKeeper } from './batch-keeper.ts'
 import type { OwnVotes } from './own-votes.ts'
 import type { Certificate, Proposal, ProposalDraft, QuorumHost, Vote, VoteDraft } from './ports.ts'
 import type { Provenance } from './provenance.ts'
@@ -18,6 +19,7 @@ export interface ProtocolHostDeps {
   readonly rules: VoteRules
   readonly store: VoteStore
   readonly own: OwnVotes
+  readonly batches: Pick<BatchKeeper, 'get'>
   readonly leaderOf: (round: number) => number
   readonly proposals: ReadonlyMap<number, Proposal>
 }
@@ -122,7 +124,10 @@ export class ProtocolHost implements QuorumHost {
   }
 
   hasVoted(step: string, round = this.round): boolean {
-    return this.deps.own.has(step, round) || (step === PROPOSAL && this.pending?.round === round)
+    const { pending, deps } = this
+    if (step !== PROPOSAL || pending?.round !== round) return deps.own.has(step, round)
+    // A faulty consenter can name a value whose batch takes minutes to fetch, so the protocol may choose again meanwhile.
+    return pending.value === undefined || deps.batches.get(pending.value) !== undefined
   }
 
   decide(claimed: Certificate | undefined): void {
