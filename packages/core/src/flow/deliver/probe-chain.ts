@@ -37,6 +37,8 @@ export interface ChainProbeDeps {
   readonly store: Pick<BlockStore, 'get'>
   readonly tip: Pick<Tip, 'number' | 'headerHash'>
   readonly config: ChannelConfig
+  /** Called as the bytes of an answer arrive. */
+  readonly onProgress?: (bytes: number) => void
 }
 
 const AGREES: Finding = { kind: 'agrees' }
@@ -178,7 +180,7 @@ class ChainProbe {
   }
 
   private async fetch(at: number | 'newest', contentType: number): Promise<Block | 'missing' | 'pruned'> {
-    const { transport, channel, config } = this.deps
+    const { transport, channel, config, onProgress } = this.deps
     // A config block arrives whole even if only its header is requested.
     const maxResponseBytes = config.ordering.batchSize.absoluteMaxBytes + tipBytes(config)
     const route = {
@@ -190,7 +192,7 @@ class ChainProbe {
     const position = at === 'newest' ? { newest: {} } : { specified: { number: at } }
     const seek = SeekInfo.encode({ start: position, stop: position, behavior: SeekBehavior.FAIL_IF_NOT_READY, contentType })
     try {
-      for await (const bytes of transport.stream(route, seek, this.signal)) return Block.decode(bytes)
+      for await (const bytes of transport.stream(route, seek, this.signal, undefined, onProgress)) return Block.decode(bytes)
     } catch (error) {
       const code = error instanceof HeddleError ? error.code : undefined
       if (code === 'ORDER_BLOCK_NOT_FOUND') return 'missing'

@@ -227,7 +227,9 @@ export class CatchUp {
     this.slow.delete(member)
     this.slow.add(member)
     // Any number of peers may be faulty, so only orderers show that the links are slow.
-    if (members().includes(member)) deadline.tooSlow(member, chain.isBft ? bftQuorum(members().length).faults : 0)
+    const { bytes, waitedMs } = deadline.total
+    if (members().includes(member))
+      this.rate.tooSlow(member, bytes, waitedMs, chain.isBft ? bftQuorum(members().length).faults : 0)
     throw new OrderError('ORDER_CATCH_UP_FAILED', `${member} did not send block ${number} in time`, { from: number, to })
   }
 }

@@ -13,17 +13,17 @@ import type { Clock, Timer } from '@heddle/api/utilities'
  * are known to be slow, the parts of a block restore time as they arrive.
  */
 export class SourceDeadline {
+  /** The bytes that have arrived, and the time spent waiting for them. */
+  readonly total = { bytes: 0, waitedMs: 0 }
   private readonly clock: Clock
   private readonly timeoutMs: number
-  private readonly rate: SourceRate
+  private readonly rate: Pick<SourceRate, 'bytesPerMs'>
   private readonly abort = new AbortController()
   private remainingMs: number
-  /** The bytes that have arrived, and the time spent waiting for them. */
-  private readonly total = { bytes: 0, waitedMs: 0 }
   private since = 0
   private timer: Timer | undefined
 
-  constructor(clock: Clock, timeoutMs: number, rate: SourceRate) {
+  constructor(clock: Clock, timeoutMs: number, rate: Pick<SourceRate, 'bytesPerMs'>) {
     this.clock = clock
     this.rate = rate
     this.timeoutMs = timeoutMs
@@ -60,11 +60,6 @@ export class SourceDeadline {
   credit(block: Block): void {
     const bytes = block.data.reduce((sum, entry) => sum + entry.length, 0)
     this.restore(CATCH_UP_MS_PER_BLOCK + bytes / CATCH_UP_BYTES_PER_MS)
-  }
-
-  /** Reports to the `SourceRate` that the source is given up. */
-  tooSlow(source: string, faults: number): void {
-    this.rate.tooSlow(source, this.total.bytes, this.total.waitedMs, faults)
   }
 
   /** Stops waiting. */

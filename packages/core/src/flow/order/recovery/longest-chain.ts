@@ -2,6 +2,7 @@ import type { IdentityProvider } from '@heddle/api'
 import { HeddleError } from '@heddle/api'
 import type { BlockStore } from '@heddle/api/block-store'
 import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
+import { MIN_SOURCE_BYTES_PER_MS } from '@heddle/api/internal/deliver/limits'
 import {
   CATCH_UP_ROUNDS,
   RECOVERY_FIRST_WARNING_MS,
@@ -16,6 +17,7 @@ import { sleep } from '@heddle/api/utilities'
 import { type Finding, probeChain } from '../../deliver/probe-chain.ts'
 import { type CatchUp, fetchBlocks } from '../catch-up.ts'
 import type { OrderedChain } from '../ordered-chain.ts'
+import { SourceDeadline } from '../source-deadline.ts'
 
 export interface LongestChainDeps {
   readonly channel: string
@@ -126,9 +128,11 @@ export class LongestChainSearch {
   private async search(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.deps.environment
     let warnAt = clock.monotonic() + RECOVERY_FIRST_WARNING_MS
+    let advancedAt = clock.monotonic()
     while (!signal.aborted && this.deps.chain.halted === undefined) {
       const before = this.deps.chain.tip.number
-      await this.ask(this.waitingFor, signal)
+      // A node that answers slowly on purpose can at most double the time for which the search has been stuck anyway.
+      await this.ask(this.waitingFor, signal, clock.monotonic() - advancedAt)
       if (signal.aborted) return
       this.checkContradictions()
       const isOver = await this.isOver()
@@ -143,7 +147,10 @@ export class LongestChainSearch {
         if (isOver && this.deps.chain.tip.number === reached) return
       }
       // Nodes whose blocks another has supplied meanwhile are asked again at once.
-      if (this.deps.chain.tip.number > before) continue
+      if (this.deps.chain.tip.number > before) {
+        advancedAt = clock.monotonic()
+        continue
+      }
       this.rules.onDelay()
       if (clock.monotonic() >= warnAt) {
         warnAt = clock.monotonic() + RECOVERY_WARNING_INTERVAL_MS
@@ -166,8 +173,8 @@ export class LongestChainSearch {
   }
 
   /** Probes nodes, and then fetches from each that is ahead. */
-  private async ask(nodes: readonly string[], signal: AbortSignal): Promise<void> {
-    const findings = await probeAll(this.deps, nodes, signal)
+  private async ask(nodes: readonly string[], signal: AbortSignal, patienceMs = 0): Promise<void> {
+    const findings = await probeAll(this.deps, nodes, signal, patienceMs)
     for (const [i, node] of nodes.entries()) this.record(node, findings[i]!)
     const proofs = nodes.flatMap((node, i) => {
       const finding = findings[i]!
@@ -265,12 +272,32 @@ export async function lookBeyondTip(
   return findings.some(({ kind }) => kind === 'ahead') ? 'later' : 'unknown'
 }
 
-/** Probes nodes together, so that the silent ones share a timeout. */
-export function probeAll(deps: LongestChainDeps, nodes: readonly string[], signal: AbortSignal): Promise<Finding[]> {
+/**
+ * Probes nodes together, so that the silent ones share a timeout.
+ *
+ * @param patienceMs the time for a node whose answer keeps arriving. A config block comes whole, and can take minutes on a slow link.
+ */
+export function probeAll(
+  deps: LongestChainDeps,
+  nodes: readonly string[],
+  signal: AbortSignal,
+  patienceMs = 0,
+): Promise<Finding[]> {
   const { chain, environment } = deps
-  const probe = { ...deps, transport: environment.transport, tip: chain.tip, config: chain.config }
-  const run = (bounded: AbortSignal) => Promise.all(nodes.map((node) => probeChain(probe, node, bounded)))
-  return withTimeout(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, run, { signal })
+  const ask = (node: string, bounded: AbortSignal): Promise<Finding> => {
+    const deadline = new SourceDeadline(environment.clock, RECOVERY_PROBE_TIMEOUT_MS, { bytesPerMs: MIN_SOURCE_BYTES_PER_MS })
+    const probe = {
+      ...deps,
+      transport: environment.transport,
+      tip: chain.tip,
+      config: chain.config,
+      onProgress: deadline.onProgress,
+    }
+    deadline.startWaiting()
+    return probeChain(probe, node, AbortSignal.any([bounded, deadline.signal])).finally(() => deadline.cancel())
+  }
+  const askAll = (bounded: AbortSignal) => Promise.all(nodes.map((node) => ask(node, bounded)))
+  return withTimeout(environment.clock, Math.max(RECOVERY_PROBE_TIMEOUT_MS, patienceMs), askAll, { signal })
 }
 
 /** Returns those of some nodes that answer, and do not doubt their own chains. */
