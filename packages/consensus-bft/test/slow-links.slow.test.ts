@@ -1,6 +1,7 @@
 import { ByteWriter } from '@heddle/api/utilities'
 import { type Experiment, measure, type World } from '@heddle/testkit/simulator'
 import { describe, expect, it } from 'vitest'
+import { MAX_VOTE_LEAD } from '../../consensus-kit/src/quorum/limits.ts'
 import plugin from '../src/index.ts'
 
 // The times are virtual, so the results do not depend on the machine.
@@ -34,6 +35,20 @@ function burst({ scheduler, nodes, clients }: World, time: number, node: number,
   return new Promise((resolve) =>
     scheduler.after(time, undefined, () => resolve(Promise.all(Array.from({ length: count }, send)))),
   )
+}
+
+function addPolicy(administrator: World['administrator'], name: string, padding: number): void {
+  administrator.change((config) => {
+    const { policies } = config.channelGroup!.groups.get('Orderer')!
+    const admins = policies.get('Admins')!
+    // The padding is field 15 of the policy, which no reader knows.
+    const unknown = new ByteWriter().u8(0x7a).bytes(new Uint8Array(padding)).done()
+    policies.set(name, {
+      ...admins,
+      version: 0,
+      policy: { ...admins.policy!, value: Buffer.concat([admins.policy!.value, unknown]) },
+    })
+  })
 }
 
 describe('BFT on slow links', () => {
@@ -76,22 +91,10 @@ describe('BFT on slow links', () => {
 
   it('does not send a configuration that the others can compute from the update', async () => {
     const { transactions, work } = await run({ ...steady, duration: 20_000 }, ({ scheduler, network, administrator }) => {
-      const addPolicy = (name: string, padding: number) =>
-        administrator.change((config) => {
-          const { policies } = config.channelGroup!.groups.get('Orderer')!
-          const admins = policies.get('Admins')!
-          // The padding is field 15 of the policy, which no reader knows.
-          const unknown = new ByteWriter().u8(0x7a).bytes(new Uint8Array(padding)).done()
-          policies.set(name, {
-            ...admins,
-            version: 0,
-            policy: { ...admins.policy!, value: Buffer.concat([admins.policy!.value, unknown]) },
-          })
-        })
       network.setBandwidth(Number.POSITIVE_INFINITY)
-      scheduler.after(2_000, undefined, () => addPolicy('Large', 1_000_000))
+      scheduler.after(2_000, undefined, () => addPolicy(administrator, 'Large', 1_000_000))
       scheduler.after(8_000, undefined, () => network.setBandwidth(125))
-      scheduler.after(10_000, undefined, () => addPolicy('Small', 0))
+      scheduler.after(10_000, undefined, () => addPolicy(administrator, 'Small', 0))
     })
     expect(Math.max(...transactions.map(([, latency]) => latency!))).toBeLessThan(2_000)
     expect(work.bytes).toBeLessThan(5_000_000)
@@ -116,4 +119,61 @@ describe('BFT on slow links', () => {
     expect(await measure({ plugin, prepare }, experiment)).toMatchObject({ safe: true, live: true })
     expect(received).toSatisfy((bytes: number) => bytes > 3_000_000 && bytes < 4_500_000)
   })
+
+  it('lets a restored consenter get past a config block that takes longer than a probe may', async () => {
+    let lag: number | undefined
+    const prepare = (world: World) => {
+      const { scheduler, nodes, network, administrator, checker } = world
+      const node = nodes[2]!
+      network.setBandwidth(Number.POSITIVE_INFINITY)
+      scheduler.after(3_000, undefined, () => {
+        node.end(true)
+        const backup = node.disk.copy()
+        addPolicy(administrator, 'Large', 400_000)
+        scheduler.after(5_000, undefined, () => {
+          network.setBandwidth(125)
+          node.disk.restoreBackup(backup)
+          node.blockIndex.clear()
+          checker.resetDurable(node.name)
+          world.hooks.backupRestored?.(node)
+          node.isRestored = true
+          node.start()
+        })
+      })
+      scheduler.after(100_000, undefined, () => (lag = checker.height - checker.durable(node.name)))
+      return {}
+    }
+    const experiment = { ...CLUSTER, bandwidth: 1, routing: 'all', size: 1_000, load: 0.1, duration: 101_000 } as const
+    expect(await measure({ plugin, prepare }, experiment)).toMatchObject({ safe: true })
+    expect(lag).toBeLessThan(2)
+  })
+})
+
+it('votes no further beyond its durable blocks than a restored consenter skips', async () => {
+  let lead = 0
+  const prepare = ({ scheduler, nodes, checker }: World) => {
+    const slowLedgers = (slowness: number): void => {
+      for (const { disk } of nodes)
+        Object.assign(disk, { slowness, slowFolder: disk.topFolders.find((each) => /ledger/.test(each)) })
+    }
+    scheduler.after(2_000, undefined, () => slowLedgers(1_000))
+    for (let at = 2_000; at < 4_000; at += 10)
+      scheduler.after(at, undefined, () => {
+        const durable = Math.max(...nodes.map(({ name }) => checker.durable(name)))
+        for (const { host } of nodes) lead = Math.max(lead, (host!.status().consensus!.height as number) - (durable - 1))
+      })
+    scheduler.after(4_000, undefined, () => slowLedgers(1))
+    return {}
+  }
+  const experiment = {
+    ...CLUSTER,
+    latency: [[5]],
+    bandwidth: 1_000,
+    routing: 'all',
+    size: 300,
+    load: 30,
+    duration: 5_000,
+  } as const
+  expect(await measure({ plugin, prepare }, experiment)).toMatchObject({ safe: true, live: true })
+  expect(lead).toSatisfy((heights: number) => heights > 2 && heights <= MAX_VOTE_LEAD)
 })

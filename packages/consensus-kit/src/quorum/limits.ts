@@ -75,7 +75,7 @@ export const DIRECT_FETCH_AFTER_MS = 1000
 
 /**
  * How far a restored consenter may have voted beyond the last block of a correct witness, which the host has fetched. A consenter has at most
- * two heights open. So its votes end two heights after its last block, and whichever consenter sealed that block had stored the one two
+ * two heights open. So its votes end two heights after its last block, and whichever consenter sealed that block had synced the one two
  * heights before.
  */
 export const MAX_VOTE_LEAD = 4

@@ -57,6 +57,8 @@ export class QuorumOrdering implements OrderingService {
   private log: VoteLog | undefined
   /** The votes from before the restart, for heights that the chain has not reached. */
   private records: readonly VoteRecord[] = []
+  /** When each of the last two blocks is durable. */
+  private readonly syncs = new Map<number, Promise<void>>()
   private replica: Replica | undefined
   private leader: number | undefined
   private timer: Timer | undefined
@@ -164,6 +166,7 @@ export class QuorumOrdering implements OrderingService {
   adopted(tip: Tip, block: Block, durable: Promise<void>, ids?: readonly string[]): void {
     if (this.state !== 'serving') return
     try {
+      this.syncs.set(block.number, durable).delete(block.number - 2)
       this.exchange.stored(block, durable, ids)
       this.proposer.stored(block.number)
       this.follow(tip)
@@ -275,7 +278,8 @@ export class QuorumOrdering implements OrderingService {
       halt: (error: Error) => host.halt(error),
     }
     const fetch: ReplicaDeps['fetch'] = (candidate) => this.exchange.fetcher.fetch(candidate)
-    this.replica = new Replica({ host, setup, log: this.log!, self, timeoutTicks, tickMs, records, fetch, events })
+    const synced = (number: number) => this.syncs.get(number)
+    this.replica = new Replica({ host, setup, log: this.log!, self, timeoutTicks, tickMs, records, fetch, synced, events })
     // A censor must not get a fresh start from a config block of its own.
     this.watchIncumbent(this.replica)
     this.replica.start()

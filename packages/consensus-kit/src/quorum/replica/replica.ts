@@ -32,6 +32,8 @@ export interface ReplicaDeps extends Omit<OpenHeightsOptions, 'committee' | 'tip
   readonly log: VoteLog
   /** Resolves with the parts of a candidate. It never does if the chain reaches the candidate's height first. */
   readonly fetch: (candidate: Candidate) => Promise<readonly EnvelopeView[]>
+  /** Returns when a recent block of the chain is durable. */
+  readonly synced: (number: number) => Promise<void> | undefined
   readonly events: ReplicaEvents
 }
 
@@ -160,7 +162,7 @@ export class Replica {
   }
 
   private handleOutput(): void {
-    const { log, events } = this.deps
+    const { log, events, synced } = this.deps
     const { records, votes, messages, shared, validations, equivocations } = this.core.takeOutput()
     const durable = log.append(records)
     if (records.length > 0) durable.catch(events.failed)
@@ -168,12 +170,14 @@ export class Replica {
     for (const vote of votes) {
       // Signing overlaps the sync. The signature does not leave this node before both are done.
       const signed = this.signer.sign(this.parentOf(vote.message.height), vote.message)
-      // A decided value stays decided, whatever this consenter forgets.
-      const isFree = vote.message.type === 'seal'
-      const ready = isFree ? signed : Promise.all([signed, durable, this.lastVote]).then(([message]) => message)
-      const sent = ready.then((message) => this.cast({ ...vote, message }))
+      // A decided value stays decided, whatever this consenter forgets, so a seal waits only for what `MAX_VOTE_LEAD` counts on.
+      const isSeal = vote.message.type === 'seal'
+      const ready = isSeal
+        ? Promise.all([signed, synced(vote.message.height - 2)])
+        : Promise.all([signed, durable, this.lastVote])
+      const sent = ready.then(([message]) => this.cast({ ...vote, message }))
       sent.catch(events.failed)
-      if (!isFree) this.lastVote = sent
+      if (!isSeal) this.lastVote = sent
     }
     for (const outgoing of messages) events.send(outgoing)
     for (const candidate of validations) this.validate(candidate).catch(events.failed)
