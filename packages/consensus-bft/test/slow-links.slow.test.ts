@@ -1,3 +1,4 @@
+import { Config } from '@heddle/api/model'
 import { ByteWriter } from '@heddle/api/utilities'
 import { type Experiment, measure, type World } from '@heddle/testkit/simulator'
 import { describe, expect, it } from 'vitest'
@@ -37,8 +38,10 @@ function burst({ scheduler, nodes, clients }: World, time: number, node: number,
   )
 }
 
-function addPolicy(administrator: World['administrator'], name: string, padding: number): void {
-  administrator.change((config) => {
+/** Resolves with whether the update was ordered. */
+function addPolicy(administrator: World['administrator'], name: string, padding: number): Promise<boolean> {
+  const edit = (current: Config): Config => {
+    const config = Config.decode(Config.encode(current))
     const { policies } = config.channelGroup!.groups.get('Orderer')!
     const admins = policies.get('Admins')!
     // The padding is field 15 of the policy, which no reader knows.
@@ -48,7 +51,9 @@ function addPolicy(administrator: World['administrator'], name: string, padding:
       version: 0,
       policy: { ...admins.policy!, value: Buffer.concat([admins.policy!.value, unknown]) },
     })
-  })
+    return config
+  }
+  return new Promise((resolve) => administrator.change(edit, resolve))
 }
 
 describe('BFT on slow links', () => {
@@ -90,14 +95,22 @@ describe('BFT on slow links', () => {
   })
 
   it('does not send a configuration that the others can compute from the update', async () => {
-    const { transactions, work } = await run({ ...steady, duration: 20_000 }, ({ scheduler, network, administrator }) => {
-      network.setBandwidth(Number.POSITIVE_INFINITY)
-      scheduler.after(2_000, undefined, () => addPolicy(administrator, 'Large', 1_000_000))
+    const updates: Promise<boolean>[] = []
+    let sent = 0
+    const { transactions } = await run({ ...steady, duration: 20_000 }, ({ scheduler, network, administrator, names }) => {
+      scheduler.after(2_000, undefined, () => {
+        network.setBandwidth(Number.POSITIVE_INFINITY)
+        updates.push(addPolicy(administrator, 'Large', 1_000_000))
+      })
       scheduler.after(8_000, undefined, () => network.setBandwidth(125))
-      scheduler.after(10_000, undefined, () => addPolicy(administrator, 'Small', 0))
+      scheduler.after(10_000, undefined, () => {
+        network.onTraffic = (from, to, bytes) => (sent += names.includes(from) && names.includes(to) ? bytes : 0)
+        updates.push(addPolicy(administrator, 'Small', 0))
+      })
     })
+    expect(await Promise.all(updates)).toEqual([true, true])
     expect(Math.max(...transactions.map(([, latency]) => latency!))).toBeLessThan(2_000)
-    expect(work.bytes).toBeLessThan(5_000_000)
+    expect(sent).toBeLessThan(1_000_000)
   })
 
   it('lets a consenter fetch a block that takes many timeouts to arrive, about once', async () => {
@@ -125,13 +138,14 @@ describe('BFT on slow links', () => {
     const prepare = (world: World) => {
       const { scheduler, nodes, network, administrator, checker } = world
       const node = nodes[2]!
-      network.setBandwidth(Number.POSITIVE_INFINITY)
       scheduler.after(3_000, undefined, () => {
-        node.end(true)
+        network.setBandwidth(Number.POSITIVE_INFINITY)
         const backup = node.disk.copy()
-        addPolicy(administrator, 'Large', 400_000)
+        void addPolicy(administrator, 'Large', 400_000)
         scheduler.after(5_000, undefined, () => {
+          expect(checker.agreed.some(({ block }) => block.data[0]!.length > 800_000)).toBe(true)
           network.setBandwidth(125)
+          node.end(true)
           node.disk.restoreBackup(backup)
           node.blockIndex.clear()
           checker.resetDurable(node.name)
@@ -143,8 +157,8 @@ describe('BFT on slow links', () => {
       scheduler.after(100_000, undefined, () => (lag = checker.height - checker.durable(node.name)))
       return {}
     }
-    const experiment = { ...CLUSTER, bandwidth: 1, routing: 'all', size: 1_000, load: 0.1, duration: 101_000 } as const
-    expect(await measure({ plugin, prepare }, experiment)).toMatchObject({ safe: true })
+    const experiment = { ...CLUSTER, bandwidth: 1, routing: 'all', size: 1_000, load: 0.5, duration: 101_000 } as const
+    expect(await measure({ plugin, prepare }, experiment)).toMatchObject({ safe: true, live: true })
     expect(lag).toBeLessThan(2)
   })
 })
