@@ -33,7 +33,7 @@ test.each(pairs)('migrates from %s to %s under load, restarts, and migrates back
   await expectIntact(await start(SETUPS[from]), keys)
 })
 
-test('returns to each plugin without a restart', async () => {
+test('returns to each plugin without a restart', { tags: 'extended' }, async () => {
   const network = await dataFolder()(SETUPS.solo)
   const load = new Load(network)
   for (const name of [...names, ...names, 'solo' as const].slice(1)) {

@@ -10,10 +10,17 @@ const FAILOVER = [
   'what one quorum has acknowledged survives a power failure after which another quorum starts',
   'a restored node does not form a quorum with one that has missed blocks',
 ].map((test) => ({ test, reason: 'it is slow, and one failure among four nodes is the harder case' }))
+const FUZZER = { test: 'a protocol on orderingFromQuorum withstands the fuzzer', reason: 'it does not depend on `nodes`' }
 
 for (const nodes of [4, 7]) {
   orderingConformance(
     { describe, it },
-    { name: `bft on ${nodes}`, plugin: bft, nodes, skips: nodes === 7 ? FAILOVER : [], prepare: async () => ({ options }) },
+    {
+      name: `bft on ${nodes}`,
+      plugin: bft,
+      nodes,
+      skips: nodes === 7 ? [...FAILOVER, FUZZER] : [],
+      prepare: async () => ({ options }),
+    },
   )
 }

@@ -10,7 +10,7 @@ const SIM = new URL('../../../packages/testkit/sim/main.ts', import.meta.url)
 // The scenario limits the time of each seed, and reports the step that hangs.
 describe('a random operator administers a network under load', { timeout: 0 }, () => {
   for (const seed of seedRange(isFull ? 500 : 3))
-    it.concurrent(`seed ${seed}`, async ({ expect }) => {
+    it.concurrent(`seed ${seed}`, { tags: seed > 0 ? ['extended'] : [] }, async ({ expect }) => {
       const plan = scenario.planOf(seed)
       const { violations } = await scenario.run(plan, mutantProcess())
       const shortest = violations[0] && (await shrink(scenario, plan, violations[0].checker, () => {}))

@@ -31,15 +31,16 @@ const experiments = variants.flatMap((variant) =>
 const measurements: Measurement[] = []
 afterAll(() => console.log(formatTable(measurements.flat())))
 
-it.concurrent.for(experiments)(
-  '$orderers orderers of $ordering at $megabits Mbit/s order what they accept, with envelopes of $envelopeBytes bytes sent to $sendTo',
-  async (experiment, { expect }) => {
+for (const [i, experiment] of experiments.entries()) {
+  const { orderers, ordering, megabits, envelopeBytes, sendTo } = experiment
+  const name = `${orderers} orderers of ${ordering} at ${megabits} Mbit/s order what they accept, with envelopes of ${envelopeBytes} bytes sent to ${sendTo}`
+  it.concurrent(name, { tags: megabits > 1 ? ['extended'] : [] }, async ({ expect }) => {
     const measurement = await measure(experiment, proxyLinks, keepsFolders)
-    measurements[experiments.indexOf(experiment)] = measurement
+    measurements[i] = measurement
     const { full, overload, recovery, stored } = measurement
     expect([full.failures, overload.failures, recovery.failures]).toEqual([{}, {}, {}])
     expect(stored, 'the chain has the accepted envelopes and no others').toBe(full.ordered + overload.ordered + recovery.ordered)
     expect(Math.max(full.copies, overload.copies)).toBeLessThan(MAX_COPIES)
     expect(recovery.refused, 'envelopes refused after the overload').toBe(0)
-  },
-)
+  })
+}
