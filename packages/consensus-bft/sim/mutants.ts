@@ -64,7 +64,7 @@ export const mutants: readonly Mutant[] = [
     find: 'Promise.all([signed, durable, this.lastVote])',
     replace: "Promise.all([signed, vote.message.step === 'commit' || durable, this.lastVote])",
     focus: crashes,
-    seed: 18,
+    seed: 24,
   },
   {
     name: 'bft: vote log not synced',
@@ -88,7 +88,7 @@ export const mutants: readonly Mutant[] = [
     find: 'vote.round === round && allows(vote, value, lockRound)',
     replace: 'vote.round === round && (this.leaderOf(round) !== this.host.self || allows(vote, value, lockRound))',
     focus: attack('proposal that ignores a lock'),
-    seed: 18,
+    seed: 0,
   },
   {
     name: 'bft: quoted votes not verified',
@@ -104,7 +104,7 @@ export const mutants: readonly Mutant[] = [
     find: 'distinct.size < proof.length ?',
     replace: 'false ?',
     focus: attack('proposal with a repeated report'),
-    seed: 0,
+    seed: 4,
   },
   {
     name: 'bft: votes not bound to their height',
@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
     find: '.varint(height), vote)',
     replace: '.varint(0), vote)',
     focus: attack('certificate of an earlier height'),
-    seed: 2,
+    seed: 0,
   },
   {
     name: 'bft: seals not verified',
@@ -136,7 +136,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return this.isCensoring',
     replace: 'return false',
     focus: attack('censoring leader'),
-    seed: 0,
+    seed: 3,
   },
   {
     name: 'bft: heartbeats count as progress',
@@ -144,7 +144,7 @@ export const mutants: readonly Mutant[] = [
     find: '      this.complain(round + 1)\n',
     replace: '',
     focus: { ...attack('frozen leader'), options: { censorshipTimeout: 1_000_000 } },
-    seed: 0,
+    seed: 3,
   },
   {
     name: 'bft: ids of a proposal not compared with its value',
@@ -160,7 +160,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.watchIncumbent(this.replica)\n    this.replica.start()',
     replace: 'this.exchange.monitor.isCensor(-1)\n    this.replica.start()',
     focus: attack('config blocks back to back'),
-    seed: 0,
+    seed: 3,
   },
   {
     name: 'bft: pool not checked against the chain after a config block',
@@ -203,7 +203,7 @@ export const mutants: readonly Mutant[] = [
     find: '  if (count > 1) assertFits(config, submissions)\n',
     replace: '',
     focus: attack('oversized batch'),
-    seed: 0,
+    seed: 160,
   },
   {
     name: 'bft host: signature of a config envelope not checked',
