@@ -66,6 +66,8 @@ type Broadcast = (txId: string, envelope: Uint8Array) => void
 
 const VALUE_BYTES = 256
 const SUCCESS = 200
+/** An overloaded orderer asks for a pause, which counts toward the transaction's latency. */
+const RETRY_MS = 100
 const VALID = 0
 const PUT = Buffer.from('put')
 
@@ -103,21 +105,22 @@ class DirectRoute implements Route {
 
   private openBroadcast(orderer: Http2Client): Broadcast {
     // The orderer responds in the order of sending.
-    const unanswered = new Map<number, string>()
+    const unanswered = new Map<number, Parameters<Broadcast>>()
     let [sent, answered] = [0, 0]
     const send = orderer.open('/orderer.AtomicBroadcast/Broadcast', {
       message: (bytes) => {
         const { status, info } = readBroadcast(bytes)
-        const txId = unanswered.get(answered)
+        const [txId, envelope] = unanswered.get(answered)!
         unanswered.delete(answered++)
-        if (status !== SUCCESS) fail(`the orderer answered ${status} to ${txId}: ${info}`)
+        if (info.startsWith('ORDERER_OVERLOADED')) setTimeout(broadcast, RETRY_MS, txId, envelope)
+        else if (status !== SUCCESS) fail(`the orderer answered ${status} to ${txId}: ${info}`)
       },
       ended: (trailers) => {
         if (this.orderers.includes(broadcast)) fail(`the orderer ended the stream: ${trailers?.toString('latin1')}`)
       },
     })
     const broadcast: Broadcast = (txId, envelope) => {
-      unanswered.set(sent++, txId)
+      unanswered.set(sent++, [txId, envelope])
       send(envelope)
     }
     return broadcast
