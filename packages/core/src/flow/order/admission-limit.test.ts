@@ -40,6 +40,16 @@ describe('the weight that an orderer admits', () => {
     expect(limit.weight).toBeGreaterThanOrEqual(52 * MB)
   })
 
+  it('falls by half after a stall of almost the target, and fully after an envelope was late', () => {
+    const { limit, order } = limitOf()
+    order(100, 500)
+    limit.admit(0)
+    order(1, 5_000)
+    expect(limit.weight).toBe(500 * MB)
+    order(1, 10_000)
+    expect(limit.weight).toBe(MB / 2)
+  })
+
   it('does not fall below the waiting weight because of an envelope that was ordered in time', () => {
     const { limit, order } = limitOf()
     for (let i = 0; i < 9; i++) limit.admit(MB)

@@ -22,6 +22,7 @@ export class AdmissionLimit {
   private waiting = 0
   private ordered = 0
   private estimate = Number.POSITIVE_INFINITY
+  private estimatedAt: number | undefined
 
   constructor(clock: Clock) {
     this.clock = clock
@@ -48,9 +49,13 @@ export class AdmissionLimit {
     this.waiting -= weight
     if (!isOrdered) return
     this.ordered += weight
-    const elapsed = this.clock.monotonic() - at
-    const atThisRate = ((this.ordered - ordered) * this.targetMs) / elapsed
+    const now = this.clock.monotonic()
+    const elapsed = now - at
+    const atThisRate = ((this.ordered - ordered) * this.targetMs) / Math.max(1, elapsed)
+    // A short stall of a busy machine looks like a slow link, so an envelope that was in time lowers the estimate only gradually.
+    const remembered = this.estimatedAt === undefined ? 0 : this.estimate * 2 ** ((this.estimatedAt - now) / this.targetMs)
     // A faulty leader that wants to throttle the channel must let envelopes wait beyond the target, and so risks being replaced.
-    this.estimate = elapsed > this.targetMs ? atThisRate : Math.max(atThisRate, Math.min(this.estimate, waiting))
+    this.estimate = elapsed > this.targetMs ? atThisRate : Math.max(atThisRate, remembered, Math.min(this.estimate, waiting))
+    this.estimatedAt = now
   }
 }
