@@ -168,8 +168,9 @@ export const mutants: readonly Mutant[] = [
     find: 'entry.submission = await check(host, entry.envelope)',
     replace:
       'entry.submission = await (isConfigUpdate(entry.envelope) ? check(host, entry.envelope) : host.recheck(entry.submission))',
-    focus: attack('transaction ID of a config'),
-    seed: 0,
+    // The envelope would otherwise expire, after it has cost some changes of leader.
+    focus: { ...attack('transaction ID of a config'), options: { outcomeTimeout: 1_000_000 } },
+    seed: 1,
   },
   {
     name: 'bft: leader builds its batch by a rule of its own',
