@@ -1,7 +1,9 @@
 import type { Block } from '@heddle/api/ledger'
 import { type Clock, HeddleError, type Logger, type Random, type Timer } from '@heddle/api/utilities'
+import { GossipError } from '../errors.ts'
 import {
   CATCH_UP_STALL_MS,
+  EVIDENCE_TIMEOUT_MS,
   MAX_ARRIVAL_WAIT_MS,
   MAX_BUFFERED_LARGE_BYTES,
   STUCK_WARNING_MS,
@@ -75,6 +77,23 @@ export class CatchUp {
 
   removePeer(peer: string): void {
     this.plan.removePeer(peer)
+  }
+
+  /** Fetches an announced block in chunks from the neighbor that announced it. */
+  async fetchAnnounced(from: string, number: number, size: number, signal: AbortSignal): Promise<Block> {
+    const assembler = new BlockAssembler(number, size)
+    const { chain, clock } = this.deps
+    // A block that conflicts with the chain has a deadline instead, since the chain advances without it.
+    const evidenceDeadline = number < chain.next ? clock.monotonic() + EVIDENCE_TIMEOUT_MS : undefined
+    for (;;) {
+      const answer = await this.fetchChunk(from, number, assembler.received, signal)
+      const block = answer.kind === 'part' ? assembler.add(answer.bytes, answer.total) : answer.blocks[0]
+      if (block !== undefined) return block
+      if (answer.kind === 'blocks') throw new GossipError('GOSSIP_REFUSED', 'the peer does not have the block that it announced')
+      // A neighbor that trickles the block must not keep this peer from the next one.
+      if (evidenceDeadline === undefined ? chain.next > number : clock.monotonic() > evidenceDeadline)
+        throw new GossipError('GOSSIP_REFUSED', 'the block arrived from another source, or too slowly')
+    }
   }
 
   /**

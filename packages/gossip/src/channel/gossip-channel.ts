@@ -3,11 +3,11 @@ import type { Block } from '@heddle/api/ledger'
 import { BoundedMap, type Logger, type Random } from '@heddle/api/utilities'
 import { CatchUp } from '../anti-entropy/catch-up.ts'
 import type { Pull } from '../anti-entropy/pull-plan.ts'
-import { BlockAssembler, PULL_PROTOCOL, type PulledBlocks, pullFrom } from '../anti-entropy/pull-protocol.ts'
+import { PULL_PROTOCOL, type PulledBlocks, pullFrom } from '../anti-entropy/pull-protocol.ts'
 import { Leadership } from '../election/leadership.ts'
 import { GossipError } from '../errors.ts'
 import { deadline } from '../limits/deadline.ts'
-import { CACHED_LARGE_BLOCKS, CATCH_UP_STALL_MS, EVIDENCE_TIMEOUT_MS, MAX_CATCH_UP_WAIT_MS } from '../limits/limits.ts'
+import { CACHED_LARGE_BLOCKS, CATCH_UP_STALL_MS, MAX_CATCH_UP_WAIT_MS } from '../limits/limits.ts'
 import type { Session } from '../links/session.ts'
 import type { Topic } from '../network.ts'
 import type { ResolvedOptions } from '../options.ts'
@@ -92,7 +92,7 @@ export class GossipChannel {
       clock,
       limits: options.relay,
       claim: (from, claim) => this.leadership.validate(claim, node.sessions.get(from)?.authenticated),
-      fetch: (from, number, size) => this.fetchLarge(from, number, size),
+      fetch: (from, number, size) => this.catchUp.fetchAnnounced(from, number, size, this.following.signal),
       onSeen: (from, number) => this.catchUp.onHeight(from, number + 1),
       onMisbehavior,
       recordUseless: (from) => node.sessions.get(from)?.recordUseless() !== false,
@@ -403,23 +403,6 @@ export class GossipChannel {
       throw new GossipError('GOSSIP_STREAM_BROKEN', `no response within ${seconds} s`, {}, { cause: error })
     } finally {
       done()
-    }
-  }
-
-  /** Fetches an announced block in chunks from the neighbor that announced it. */
-  private async fetchLarge(from: string, number: number, size: number): Promise<Block> {
-    const assembler = new BlockAssembler(number, size)
-    const { clock } = this.host.environment
-    // A block that conflicts with the chain has a deadline instead, since the chain advances without it.
-    const evidenceDeadline = number < this.chain.next ? clock.monotonic() + EVIDENCE_TIMEOUT_MS : undefined
-    for (;;) {
-      const answer = await this.catchUp.fetchChunk(from, number, assembler.received, this.following.signal)
-      const block = answer.kind === 'part' ? assembler.add(answer.bytes, answer.total) : answer.blocks[0]
-      if (block !== undefined) return block
-      if (answer.kind === 'blocks') throw new GossipError('GOSSIP_REFUSED', 'the peer does not have the block that it announced')
-      // A neighbor that trickles the block must not keep this peer from the next one.
-      if (evidenceDeadline === undefined ? this.chain.next > number : clock.monotonic() > evidenceDeadline)
-        throw new GossipError('GOSSIP_REFUSED', 'the block arrived from another source, or too slowly')
     }
   }
 
