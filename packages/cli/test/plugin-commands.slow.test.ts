@@ -60,7 +60,7 @@ describe('heddle plugin simulate', () => {
   const opaque = JSON.stringify({ name: 'opaque', provides: 'ordering', api: 1, capabilities })
   writeFileSync(join(folder, 'opaque.mjs'), `export default { ...${opaque}, create() {} }`)
 
-  it('plays Byzantine nodes against a plugin that declares that fault model', async () => {
+  it('plays Byzantine nodes against a plugin that declares that fault model', { tags: 'extended' }, async () => {
     const { stdout, stderr } = await plugin('simulate', '@heddle/consensus-bft', '--seeds', '0..2', '--jobs', '1', '--json')
     expect(stderr).toContain('with Byzantine nodes')
     const { seeds, violations, counts, neverFired } = JSON.parse(stdout)

@@ -38,7 +38,9 @@ it('compares the options of one plugin, and gives the same figures for the same 
   expect(other).not.toEqual(first)
 })
 
-it('finds the capacity of an uplink, the load at which latency rises, and the growth of the work', async () => {
+it('finds the capacity of an uplink, the load at which latency rises, and the growth of the work', {
+  tags: 'extended',
+}, async () => {
   const [raft] = await run({
     plugins: ['raft'],
     nodes: [3, 5],
