@@ -54,7 +54,7 @@ export class CatchUp {
   private timer: Timer | undefined
   private lastNext = -1
   private behindSince: number | undefined
-  /** Until when an arriving block restarts the wait for gossip. */
+  /** The monotonic time after which an arriving block no longer restarts the grace period. */
   private patientUntil = 0
   /** Like `behindSince`, but a new block does not reset it. */
   private trailingSince: number | undefined

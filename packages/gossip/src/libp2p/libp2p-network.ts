@@ -84,7 +84,7 @@ export class Libp2pNetwork implements GossipNetwork {
         // The dial plan handles reconnection and backoff.
         reconnectRetries: 0,
       },
-      // It would abort a connection whose ping waits behind a block on a slow link. `Session` detects dead peers.
+      // libp2p's monitor would abort a connection whose ping waits behind a block on a slow link. `Session` detects dead peers.
       connectionMonitor: { enabled: false },
       services: {
         captureComponents: (all: unknown) => {

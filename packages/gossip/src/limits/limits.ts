@@ -86,7 +86,7 @@ export const CATCH_UP_STALL_MS = 5_000
 
 /** The number of cached header hashes, which identify most duplicates without a disk read. */
 export const CACHED_HEADER_HASHES = 512
-/** The extra wait for neighbors to confirm a large block, assuming 0.8 Mbit/s. One that never got it pulls it much sooner. */
+/** The extra wait for neighbors to confirm a large block, assuming 0.8 Mbit/s. A neighbor that missed the block pulls it meanwhile. */
 export const CONFIRM_WAIT_MS_PER_BYTE = 1 / 100
 /** The limits on blocks that wait for confirmation before they are forwarded. */
 export const MAX_UNCONFIRMED_BLOCKS = 64
@@ -127,7 +127,7 @@ export const BACKUP_PULL_INTERVAL_MS = 2_000
 export const BACKUP_PULL_FACTOR = 4
 /** The longest time for which a leader catches up from other organizations alone. They could supply old blocks slowly on purpose. */
 export const MAX_CATCH_UP_WAIT_MS = 30_000
-/** The longest time for which a pull is put off because a block is arriving by gossip. It may be another block, or junk. */
+/** The longest time for which arriving gossip defers a pull. There is a bound because the bytes may not be the missing block. */
 export const MAX_ARRIVAL_WAIT_MS = 60_000
 /** The size of the first response that is requested from a neighbor. At 1 Mbit/s it arrives well within the timeout. */
 export const FIRST_PULL_BYTES = 256 * 1024

@@ -102,7 +102,7 @@ export interface QuorumHost<Step extends string = string, State = unknown> {
   save(state: State): void
   /**
    * Proposes in the current round, which this consenter must lead. It may do so once, across restarts: ask `hasVoted('proposal')`. If this
-   * consenter lacks the batch of the value, the host fetches it first. Until it is there, the proposal does not count, and another replaces it.
+   * consenter lacks the batch of the value, the host fetches it first. Until then, `hasVoted` is false, and a further call replaces the proposal.
    */
   propose(draft?: ProposalDraft<Step>): void
   /**

@@ -32,7 +32,7 @@ export interface ReplicaDeps extends Omit<OpenHeightsOptions, 'committee' | 'tip
   readonly log: VoteLog
   /** Resolves with the parts of a candidate. It never does if the chain reaches the candidate's height first. */
   readonly fetch: (candidate: Candidate) => Promise<readonly EnvelopeView[]>
-  /** Returns when a recent block of the chain is durable. */
+  /** Returns a promise that resolves when one of the last two blocks is durable, or undefined for an older block. */
   readonly synced: (number: number) => Promise<void> | undefined
   readonly events: ReplicaEvents
 }
@@ -170,7 +170,8 @@ export class Replica {
     for (const vote of votes) {
       // Signing overlaps the sync. The signature does not leave this node before both are done.
       const signed = this.signer.sign(this.parentOf(vote.message.height), vote.message)
-      // A decided value stays decided, whatever this consenter forgets, so a seal waits only for what `MAX_VOTE_LEAD` counts on.
+      // A decided value stays decided, so a seal does not wait for the vote log. It waits until the block two heights before is
+      // durable, because `MAX_VOTE_LEAD` assumes that.
       const isSeal = vote.message.type === 'seal'
       const ready = isSeal
         ? Promise.all([signed, synced(vote.message.height - 2)])

@@ -226,8 +226,8 @@ export class CatchUp {
     if (!deadline.signal.aborted) return
     this.slow.delete(member)
     this.slow.add(member)
-    // Any number of peers may be faulty, so only orderers show that the links are slow.
     const { bytes, waitedMs } = deadline.total
+    // Any number of peers may be faulty, so only orderers show that the links are slow.
     if (members().includes(member))
       this.rate.tooSlow(member, bytes, waitedMs, chain.isBft ? bftQuorum(members().length).faults : 0)
     throw new OrderError('ORDER_CATCH_UP_FAILED', `${member} did not send block ${number} in time`, { from: number, to })
