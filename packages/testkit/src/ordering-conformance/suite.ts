@@ -323,13 +323,18 @@ const commonTests: Readonly<Record<string, Test>> = {
   },
 }
 
+/** Waits until every node has ordered an envelope. A member of a new channel may need all others once, so none may fail earlier. */
+async function formed(running: Cluster): Promise<void> {
+  for (const node of running.nodes) await node.submit(await running.envelope(`from ${node.name}`))
+}
+
 const multiNodeTests: Readonly<Record<string, Test>> = {
   ...multiNodeMigrationTests,
 
   'a node that was down catches up': async ({ cluster }) => {
     const running = await cluster()
     const absent = running.nodes.at(-1)!
-    await running.node(0).submit(await running.envelope('before'))
+    await formed(running)
     await absent.stop()
     const last = highest(
       await Promise.all((await running.envelopes(20)).map((each) => retrying(() => running.node(0).submit(each)))),
@@ -341,6 +346,7 @@ const multiNodeTests: Readonly<Record<string, Test>> = {
 
   'keeps ordering and loses nothing acknowledged when one node crashes': async ({ cluster }) => {
     const running = await cluster({ batchSize: { maxMessageCount: 10 } })
+    await formed(running)
     const envelopes = await running.envelopes(90)
     const victim = running.nodes.at(-1)!
     const outcomes = envelopes.map((each, i) => outcomeOf(running.node(i).submit(each)))
