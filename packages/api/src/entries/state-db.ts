@@ -7,6 +7,7 @@ export { definePlugin, type PluginContext, type PluginFactory } from '../ports/p
 export { QueryError } from '../ports/query-errors.ts'
 export {
   type EarlierValues,
+  type ErasedValues,
   type Height,
   type IndexDefinition,
   isAbove,

@@ -81,8 +81,8 @@ export interface BlockStore {
    * @throws PrunedError
    */
   read(from: number, to?: number): AsyncIterable<Block>
-  /** Yields every known transaction ID once, in batches, in byte order. No append is in flight meanwhile. */
-  transactionIds?(): AsyncIterable<readonly string[]>
+  /** Yields the ID of every transaction in the blocks below `height` once, in batches, in byte order. Appends go on meanwhile. */
+  transactionIds?(height: number): AsyncIterable<readonly string[]>
   /**
    * Durably moves the start of the chain forward. An empty store continues at `start.first`; any other has that block and discards
    * the earlier ones. No append is in flight meanwhile. The peer repeats the call whenever it opens the store, which completes an

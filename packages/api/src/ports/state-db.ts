@@ -106,6 +106,11 @@ export interface StateReader {
 /** A consistent view of the state that later commits do not affect. The caller must release it. */
 export interface StateSnapshot extends StateReader {
   readonly height: Height | undefined
+  /**
+   * Like `StateDB.entries`. Provide it only if the view lasts for hours, whatever is committed meanwhile. Without it, commits wait while the
+   * peer writes a ledger snapshot.
+   */
+  allEntries?(): AsyncIterable<StateWrite & { value: Uint8Array }>
   release(): Awaitable<void>
 }
 
@@ -118,6 +123,9 @@ export interface StateWrite {
   readonly metadata: Uint8Array | undefined
   readonly version: Height
 }
+
+/** Earlier values of keys, by namespace. A key may have a current value, which stays. */
+export type ErasedValues = ReadonlyMap<Namespace, readonly { readonly key: string; readonly value: Uint8Array }[]>
 
 /** The world state of one channel: versioned key-value pairs in namespaces, updated with one atomic batch per block. */
 export interface StateDB extends StateReader {
@@ -145,8 +153,10 @@ export interface StateDB extends StateReader {
   /**
    * Removes the deleted and overwritten values of these namespaces from the store's files. The peer calls it after private
    * data has expired or was purged, one call at a time, while reads and commits go on. Omit it if no such values remain.
+   *
+   * @param values lets the store do less: of a namespace in this map, only the listed values and what was derived from them must go
    */
-  erase?(namespaces: readonly Namespace[]): Promise<void>
+  erase?(namespaces: readonly Namespace[], values?: ErasedValues): Promise<void>
   /**
    * Replaces the indexes of a namespace, and resolves when they are built. Commits and queries continue meanwhile. The
    * peer calls it after each start and each change of a chaincode, so indexes that exist already must be kept.

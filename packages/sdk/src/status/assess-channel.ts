@@ -47,7 +47,7 @@ const HARMLESS: ReadonlySet<FindingKind> = new Set([
 /** The problems that keep a peer from endorsing, but not from committing. */
 const UNFIT_TO_ENDORSE: ReadonlySet<FindingKind> = new Set(['wrong_clock', 'certificate_invalid', 'listed_certificate_invalid'])
 /** The problems with which a peer still endorses, although its state may differ from that of the others. */
-const STALE: ReadonlySet<FindingKind> = new Set(['catching_up', 'stalled', 'no_orderer', 'maintenance', 'diverged'])
+const STALE: ReadonlySet<FindingKind> = new Set(['busy', 'catching_up', 'stalled', 'no_orderer', 'maintenance', 'diverged'])
 
 /** Any other remedy is in vain while the nodes have different chains. Maintenance mode or a stall may end only once the channel orders. */
 const RANKS: Partial<Record<FindingKind, number>> = {

@@ -123,6 +123,8 @@ function stepsFor(
       return nodes.flatMap((each) => [consenterStep(channel, 'remove', each), consenterStep(channel, 'add', each)])
     case 'starting':
       return 'wait; its /readyz shows how far it is'
+    case 'busy':
+      return 'wait; it commits again when the snapshot is complete, and a restart would discard the snapshot'
     case 'catching_up':
       return 'wait; if its height does not grow, check its log'
     case 'stalled':

@@ -2,9 +2,12 @@ import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Block } from '@heddle/api/ledger'
 import { definePlugin } from '@heddle/api/service'
+import type { StateDB } from '@heddle/api/state-db'
+import { wrapPort } from '@heddle/api/utilities'
 import { createNetwork, type Network, type NetworkOptions, type Peer, Tokens } from '@heddle/sdk'
 import { verifyFolder } from '@heddle/sdk/admin'
 import { openSnapshotFolder } from '@heddle/sdk/host'
+import level from '@heddle/storage/level'
 import { describe, expect, it, vi } from 'vitest'
 import { asset, text } from '../support/network/asset.fixture.ts'
 import {
@@ -42,6 +45,59 @@ async function expectEqual(a: Peer, b: Peer): Promise<void> {
   expect(b.commitHash('main')).toBe(a.commitHash('main'))
   expect((await b.snapshots('main').create()).hash).toBe((await a.snapshots('main').create()).hash)
 }
+
+describe('a snapshot that takes long', () => {
+  /** Starts two peers, and a snapshot on one of them that waits before its first key. */
+  async function slowSnapshot(hasView: boolean) {
+    const [started, finish] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    async function* slow<T>(entries: AsyncIterable<T>): AsyncIterable<T> {
+      started.resolve()
+      await finish.promise
+      yield* entries
+    }
+    const slowed = (db: StateDB) =>
+      wrapPort(db, {
+        entries: () => slow(db.entries()),
+        async snapshot() {
+          const { allEntries, ...view } = await db.snapshot()
+          return hasView ? { ...view, allEntries: () => slow(allEntries!()) } : view
+        },
+      })
+    const stateDb: typeof level = {
+      ...level,
+      name: 'slow',
+      async create(context, options) {
+        const provider = await level.create(context, options)
+        return context.node === 'peer1.org1' ? wrapPort(provider, { open: (name) => provider.open(name).then(slowed) }) : provider
+      },
+    }
+    const organizations = [{ name: 'Org1', peers: 2 }]
+    const network = await createNetwork(onDisk(await temporaryFolder(), { organizations, stateDb }))
+    await put(network, 'a')
+    const expected = await network.peer('peer0.org1').snapshots('main').create()
+    const peer = network.peer('peer1.org1')
+    const snapshot = peer.snapshots('main').create()
+    await started.promise
+    return { network, peer, expected, snapshot, finish: finish.resolve, [Symbol.asyncDispose]: () => network.stop() }
+  }
+
+  it('has neither the keys nor the transactions that are committed meanwhile', async () => {
+    await using slow = await slowSnapshot(true)
+    await contractOf(slow.network).submit('put', 'a', 'changed')
+    await put(slow.network, 'b')
+    expect(slow.peer.height('main')).toBe(slow.expected.block + 3)
+    slow.finish()
+    expect((await slow.snapshot).hash).toBe(slow.expected.hash)
+  })
+
+  it('is reported as the reason why commits wait, if the state has no lasting view', async () => {
+    await using slow = await slowSnapshot(false)
+    const { findings } = await slow.network.peer('peer0.org1').host.status('main')
+    slow.finish()
+    expect(findings).toMatchObject([{ kind: 'busy', nodes: ['peer1.org1'], reason: expect.stringContaining('0 records') }])
+    expect((await slow.snapshot).hash).toBe(slow.expected.hash)
+  })
+})
 
 describe('a peer that joins by a snapshot', () => {
   it('continues the commit hash, and says where its chain starts', async () => {
@@ -188,10 +244,10 @@ describe('a request for a snapshot', () => {
     await put(network, 'b', 'c', 'd', 'e')
     await b.start()
     await b.reach('main', a.height('main'))
+    await vi.waitFor(() => expect([a, b].flatMap((peer) => peer.snapshots('main').pending)).toEqual([]), WAIT)
     const taken = await a.snapshots('main').list()
     expect(taken).toMatchObject([{ block }])
     expect(await b.snapshots('main').list()).toEqual(taken)
-    expect(b.snapshots('main').pending).toEqual([])
   })
 })
 

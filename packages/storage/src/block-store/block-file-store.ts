@@ -281,8 +281,8 @@ export class BlockFileStore implements BlockStore {
     }
   }
 
-  transactionIds(): AsyncIterable<readonly string[]> {
-    return this.index.ids()
+  transactionIds(height: number): AsyncIterable<readonly string[]> {
+    return this.index.ids(height)
   }
 
   /** Only whole files are deleted, so the file that holds the first block may also hold some earlier ones. */

@@ -19,8 +19,8 @@ export interface BlockIndex {
   numberOf(hash: Uint8Array): number | undefined
   transaction(txId: string): TransactionLocation | undefined
   known(txIds: readonly string[]): ReadonlySet<string>
-  /** Yields all IDs in byte order. Entries must not be added meanwhile. */
-  ids(): AsyncIterable<readonly string[]>
+  /** Yields the IDs of the blocks below `height` in byte order. */
+  ids(height: number): AsyncIterable<readonly string[]>
   /** The last value passed to `addPruned` that took effect; 0 in a new index. */
   readonly prunedBelow: number
   /** Adds the IDs, without locations, of the blocks below `first`. Entries must not be added meanwhile. */

@@ -39,7 +39,8 @@ export class LevelBlockIndex implements BlockIndex {
   /** Set while the filter lacks IDs from earlier runs and therefore cannot be used. */
   private rebuilding: Promise<void> | undefined
   private closing = false
-  private flushing = false
+  /** The entries up to this block are written without waiting for more. */
+  private flushTo = -1
 
   private constructor(level: LevelStore, height: number) {
     this.level = level
@@ -80,7 +81,7 @@ export class LevelBlockIndex implements BlockIndex {
   }
 
   private get shouldFlush(): boolean {
-    if (this.flushing) return this.pending.length > 0
+    if ((this.pending[0]?.number ?? Number.POSITIVE_INFINITY) <= this.flushTo) return true
     return this.pending.length >= BLOCKS_PER_BATCH || this.pendingTransactions >= RECORDS_PER_BATCH
   }
 
@@ -119,9 +120,9 @@ export class LevelBlockIndex implements BlockIndex {
     return found ?? NONE_KNOWN
   }
 
-  async *ids(): AsyncIterable<readonly string[]> {
+  async *ids(height: number): AsyncIterable<readonly string[]> {
     await this.flush()
-    yield* storedIds(this.level)
+    yield* storedIds(this.level, height)
   }
 
   get prunedBelow(): number {
@@ -178,15 +179,10 @@ export class LevelBlockIndex implements BlockIndex {
   }
 
   private async flush(): Promise<void> {
-    this.flushing = true
-    try {
-      await this.running
-      if (this.failed !== undefined) throw this.failed
-      this.running = this.write()
-      await this.running
-    } finally {
-      this.flushing = false
-    }
+    this.flushTo = this.pending.at(-1)?.number ?? this.flushTo
+    if (this.failed !== undefined) throw this.failed
+    this.running ??= this.write()
+    await this.running
   }
 
   private async write(): Promise<void> {

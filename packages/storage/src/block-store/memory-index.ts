@@ -45,8 +45,8 @@ export class MemoryBlockIndex implements BlockIndex {
     return found ?? NONE_KNOWN
   }
 
-  async *ids(): AsyncIterable<readonly string[]> {
-    yield [...this.transactions.keys()].sort(compareUtf8)
+  async *ids(height: number): AsyncIterable<readonly string[]> {
+    yield [...this.transactions].flatMap(([txId, at]) => ((at?.blockNumber ?? -1) < height ? txId : [])).sort(compareUtf8)
   }
 
   async addPruned(first: number, txIds: AsyncIterable<readonly string[]> | readonly []): Promise<void> {

@@ -41,12 +41,14 @@ export async function storeFilter(level: LevelStore, filter: TransactionFilter, 
   await level.write(level.batch().put('fc', [height, ...filter.layers.map(({ ids }) => ids)].join(' ')))
 }
 
-/** Yields the IDs that the index holds at the first read, in byte order. */
-export async function* storedIds(level: LevelStore): AsyncIterable<string[]> {
-  const keys = level.db.keys({ gte: 't', lt: 'u', fillCache: false })
+/** Yields the IDs below a block that the index holds at the first read, in byte order. */
+export async function* storedIds(level: LevelStore, height = Number.POSITIVE_INFINITY): AsyncIterable<string[]> {
+  const options = { gte: 't', lt: 'u', fillCache: false, valueEncoding: 'utf8', highWaterMarkBytes: 1 << 20 }
+  const keys = level.db.iterator<string, string>(options)
   try {
     for (let page = await keys.nextv(PAGE_SIZE); page.length > 0; page = await keys.nextv(PAGE_SIZE))
-      yield page.map((key) => key.slice(1))
+      // The ID of a pruned block has no location.
+      yield page.flatMap(([key, location]) => (Number.parseInt(location, 10) >= height ? [] : key.slice(1)))
   } finally {
     await keys.close()
   }

@@ -1,4 +1,5 @@
-import { cp, mkdtemp, rm } from 'node:fs/promises'
+import { randomUUID } from 'node:crypto'
+import { cp, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
@@ -23,6 +24,23 @@ describe('LevelDB history', () => {
     }
     const commits = [history.writes('cc', 'a', 1), history.commit(100, [write]), history.writes('cc', 'a', 1)]
     expect(await Promise.all(commits)).toEqual([heights(99, 99), undefined, heights(100, 100)])
+    await history.close()
+  })
+
+  it('frees the writes of pruned blocks while commits go on, and finishes an interrupted pruning', async () => {
+    const path = join(folder, 'h')
+    const size = async () => {
+      const tables = (await readdir(path)).filter((name) => /\.(ldb|log)$/.test(name))
+      return (await Promise.all(tables.map((name) => stat(join(path, name))))).reduce((sum, { size }) => sum + size, 0)
+    }
+    const history = await LevelHistory.open(path)
+    const others = () => Array.from({ length: 200 }, () => ({ ...write, key: randomUUID() }))
+    for (let block = 0; block < 50; block++) await history.commit(block, [write, ...others()])
+    await history.prune(45, AbortSignal.abort())
+    const before = await size()
+    await Promise.all([history.prune(45, new AbortController().signal), history.commit(50, [write])])
+    expect(await history.writes('cc', 'a', 100)).toEqual(heights(45, 50))
+    expect(await size()).toBeLessThan(before / 4)
     await history.close()
   })
 

@@ -1,6 +1,7 @@
 import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
 import type { HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
 import type { Height } from '@heddle/api/state-db'
+import { rewriteRange } from '../level/erase-ranges.ts'
 import { nameKey, numberKey, parseNumberKey } from '../level/keys.ts'
 import type { LevelBatch } from '../level/level-batch.ts'
 import { BLOCKS_PER_BATCH, LevelStore, levelFailure, RECORDS_PER_BATCH } from '../level/level-store.ts'
@@ -8,10 +9,15 @@ import { HistoryError } from './errors.ts'
 
 const FORMAT = '1'
 const SAVE_POINT = 'p'
+const PRUNED_BELOW = 'f'
 const PUT_STEPS = 2
+/** Pruning reads this many keys at a time, and compacts after this many pages, which fill about ten tables. */
+const PRUNE_PAGE_KEYS = 2000
+const PAGES_PER_COMPACTION = 500
 
 /**
- * Key history in LevelDB. Keys: `p` for the save point, and `h` NAMESPACE KEY BLOCK TRANSACTION with an empty value.
+ * Key history in LevelDB. Keys: `p` for the save point, `f` for the block below which it was pruned, and `h` NAMESPACE KEY BLOCK
+ * TRANSACTION with an empty value.
  *
  * Several blocks are written in one batch, which is flushed before any read. Blocks lost in a crash are replayed from
  * the block store.
@@ -94,6 +100,36 @@ export class LevelHistory implements HistoryStore {
         const block = parseNumberKey(stored, prefix.length)
         return { blockNumber: block.value, txNumber: parseNumberKey(stored, block.end).value }
       })
+    } catch (error) {
+      throw historyError(error, this.path)
+    }
+  }
+
+  /** Keys are not ordered by block, so it reads them all. */
+  async prune(first: number, signal: AbortSignal): Promise<void> {
+    const { store } = this
+    try {
+      if (Number(store.getText(PRUNED_BELOW) ?? 0) >= first) return
+      await this.write()
+      let compacted = Buffer.from('h')
+      for (let gt = 'h', pages = 1; gt !== 'i'; pages++) {
+        if (signal.aborted) return
+        const keys = await store.db.keys({ gt, lt: 'i', limit: PRUNE_PAGE_KEYS, fillCache: false }).all()
+        gt = keys.at(-1) ?? 'i'
+        for (const key of keys.filter((each) => parseNumberKey(each, each.lastIndexOf('\0') + 1).value < first)) {
+          this.batch ??= store.batch()
+          this.batch.del(key)
+        }
+        await this.write()
+        if (gt !== 'i' && pages % PAGES_PER_COMPACTION !== 0) continue
+        const end = Buffer.from(`${gt}~`)
+        await store.compacting(() => rewriteRange(store, compacted, end))
+        compacted = end
+      }
+      await store.flush()
+      this.batch ??= store.batch()
+      this.batch.put(PRUNED_BELOW, `${first}`)
+      await this.write()
     } catch (error) {
       throw historyError(error, this.path)
     }

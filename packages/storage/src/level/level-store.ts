@@ -4,7 +4,7 @@ import { systemClock } from '@heddle/api/utilities'
 import type { ClassicLevel } from 'classic-level'
 import { Database } from './database.ts'
 import { LevelBatch } from './level-batch.ts'
-import { corruptTables, isTableIntact } from './table-check.ts'
+import { corruptTables, firstCorruptTable } from './table-check.ts'
 
 /** The reason why a store could not be opened or used. Adapters convert it into their own errors. */
 export type LevelFailureKind = 'locked' | 'corrupt' | 'format' | 'foreign' | 'closed' | 'failed'
@@ -43,6 +43,16 @@ export interface LevelStoreOptions {
 export const BLOCKS_PER_BATCH = 32
 export const RECORDS_PER_BATCH = 256
 
+/** The size of a table. Erasing a key rewrites about eleven tables on each level, so they are small. */
+export const TABLE_BYTES = 2 << 20
+/**
+ * A read of a table that is not open first loads its index and its filter, which makes it four times slower. These take about 2% of a
+ * table's size in memory, so this limit means 10 GiB of tables and 200 MiB. LevelDB itself stays within a fifth of the file descriptors.
+ */
+const MAX_OPEN_TABLES = 5000
+
+/** A file next to LevelDB's own that says what damage was found. The evidence itself may be gone after a compaction. */
+const DAMAGE_FILE = 'DAMAGED'
 /** A file next to LevelDB's own that records how many batches were in tables when the store was closed. */
 const CLEAN_CLOSE_FILE = 'SETTLED'
 /** The number of recent batches whose marks are retained. */
@@ -59,20 +69,24 @@ const UTF8 = { valueEncoding: 'utf8' } as const
  * check.
  */
 export class LevelStore {
-  readonly db: ClassicLevel<string, Buffer>
+  private readonly database: ClassicLevel<string, Buffer>
   private readonly path: string
+  /** Set once the store is known to be damaged. */
+  damage: LevelFailure | undefined
   private count: number
   /** An empty batch that is ready for reuse. */
   private idle: LevelBatch | undefined
 
   private constructor(path: string, db: ClassicLevel<string, Buffer>, count: number) {
     this.path = path
-    this.db = db
+    this.database = db
     this.count = count
   }
 
   /** Opens or creates a store. Throws LevelFailure. */
   static async open(path: string, options: LevelStoreOptions): Promise<LevelStore> {
+    const found = await readFile(join(path, DAMAGE_FILE), 'utf8').catch(() => undefined)
+    if (found !== undefined) throw new LevelFailure('corrupt', `${path} was found to be damaged: ${found}`)
     // Check before LevelDB opens the tables: a compaction would give a corrupt value a valid checksum, and a table that
     // is being written looks corrupt.
     const checked =
@@ -85,9 +99,8 @@ export class LevelStore {
       cacheSize: options.cacheBytes,
       writeBufferSize: options.writeBufferBytes,
       compression: options.compression ?? true,
-      // Open tables keep their indexes and filters in memory, so use few, large tables.
-      maxOpenFiles: 128,
-      maxFileSize: 8 << 20,
+      maxOpenFiles: MAX_OPEN_TABLES,
+      maxFileSize: TABLE_BYTES,
     })
     try {
       await db.open()
@@ -98,7 +111,7 @@ export class LevelStore {
     try {
       // LevelDB ignores an unfinished table but reuses its number when it replays the log, so check such tables again.
       const used = corrupt.length === 0 ? [] : corrupt.filter((table) => usedTables(db).includes(table))
-      for (const table of used) if (!(await isTableIntact(path, table))) throw corruptTable(path, table)
+      await checkTables(path, used)
       const format = db.getSync('\0f')?.toString()
       // Stores of older releases do not record their contents.
       const contents = db.getSync('\0k')?.toString() ?? (await foreignContent(db, format))
@@ -118,6 +131,12 @@ export class LevelStore {
       await db.close()
       throw levelFailure(error)
     }
+  }
+
+  /** @throws LevelFailure if the store is known to be damaged */
+  get db(): ClassicLevel<string, Buffer> {
+    if (this.damage !== undefined) throw this.damage
+    return this.database
   }
 
   get(key: string): Buffer | undefined {
@@ -145,17 +164,51 @@ export class LevelStore {
     if (batch.clear()) this.idle = batch
   }
 
-  /** Flushes the write buffer into tables and closes the store, so that the next start has no log to replay. */
+  /**
+   * Runs a task that requests compactions, under a snapshot. LevelDB does not verify what it compacts, and gives damage a valid checksum.
+   * An open iterator keeps the replaced tables on disk, so exactly those are verified here.
+   *
+   * @throws LevelFailure if one is damaged. The store then fails, and does not open again.
+   */
+  async compacting(task: () => Promise<void>): Promise<void> {
+    const { db } = this
+    await using _pin = db.keys()
+    const before = usedTables(db)
+    await task()
+    const after = new Set(usedTables(db))
+    const replaced = before.filter((table) => !after.has(table))
+    await checkTables(this.path, replaced).catch((error: unknown) => {
+      const failure = levelFailure(error)
+      if (failure.kind === 'corrupt') this.damage = failure
+      throw failure
+    })
+  }
+
+  /** Moves the write buffer into a table, and deletes the files that are no longer needed. */
+  flush(): Promise<void> {
+    // Any compaction does that first. This range is below all keys, so no table is rewritten.
+    return this.db.compactRange('\0', '\0')
+  }
+
+  /** Flushes the write buffer and closes the store, so that the next start has no log to replay. */
   async close(): Promise<void> {
-    if (this.db.status === 'open') {
+    if (this.database.status === 'open' && this.damage === undefined) {
       const count = countOf(this.db)
-      // Any compaction flushes the write buffer first, and one of a single reserved key is cheap.
-      await this.db.compactRange('\0c', '\0c')
+      await this.flush()
       // If this fails, the next start checks the marks.
       await writeFile(join(this.path, CLEAN_CLOSE_FILE), `${count}\n`).catch(() => {})
     }
-    await this.db.close()
+    await this.database.close()
   }
+}
+
+/** Throws if one of some tables is damaged, and records that. */
+async function checkTables(path: string, tables: readonly number[]): Promise<void> {
+  const table = await firstCorruptTable(path, tables)
+  if (table === undefined) return
+  // On a full disk, the error is all that can be done.
+  await writeFile(join(path, DAMAGE_FILE), `table ${table} did not match its checksums`, { flush: true }).catch(() => {})
+  throw corruptTable(path, table)
 }
 
 /** Returns the tables that belong to the store. A crash may leave an unfinished one that does not. */

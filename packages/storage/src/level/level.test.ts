@@ -167,16 +167,18 @@ describe('level state', () => {
     const bytes = await readFile(table)
     // The 48-byte footer has padding after its handles that is never read.
     const used = bytes.length - 40
+    const assertRejected = async (content: Buffer): Promise<void> => {
+      await writeFile(table, content)
+      await assert.rejects(new LevelStateDB(folder).open(), { code: 'STATE_DB_CORRUPT' })
+      // The recorded finding would answer for the next content too.
+      await rm(join(folder, 'DAMAGED'), { force: true })
+    }
     for (let i = 0; i < 100; i++) {
       const damaged = Buffer.from(bytes)
       damaged[Math.floor((i * used) / 100)]! ^= 1 << (i % 8)
-      await writeFile(table, damaged)
-      await assert.rejects(new LevelStateDB(folder).open(), { code: 'STATE_DB_CORRUPT' })
+      await assertRejected(damaged)
     }
-    for (const size of [0, 5, used]) {
-      await writeFile(table, bytes.subarray(0, size))
-      await assert.rejects(new LevelStateDB(folder).open(), { code: 'STATE_DB_CORRUPT' })
-    }
+    for (const size of [0, 5, used]) await assertRejected(bytes.subarray(0, size))
     // The check can be disabled, for example for hundreds of gigabytes of state.
     const unchecked = new LevelStateDB(folder, { checkTables: false })
     const damaged = Buffer.from(bytes)

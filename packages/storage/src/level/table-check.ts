@@ -66,14 +66,15 @@ export async function corruptTables(folder: string, now: number, recheckedBytes 
   return corrupt
 }
 
-/** Returns whether a table exists and matches its checksums. */
-export async function isTableIntact(folder: string, table: number): Promise<boolean> {
-  const name = String(table).padStart(6, '0')
-  for (const extension of ['ldb', 'sst']) {
-    const bytes = await readFile(join(folder, `${name}.${extension}`)).catch(() => undefined)
-    if (bytes !== undefined) return isIntact(bytes)
+/** Returns the first of some tables that does not match its checksums. One that a compaction has deleted is skipped. */
+export async function firstCorruptTable(folder: string, tables: readonly number[]): Promise<number | undefined> {
+  for (const table of tables) {
+    const bytes = await readFile(join(folder, `${String(table).padStart(6, '0')}.ldb`)).catch((error: NodeJS.ErrnoException) =>
+      error.code === 'ENOENT' ? undefined : Promise.reject(error),
+    )
+    if (bytes !== undefined && !isIntact(bytes)) return table
   }
-  return false
+  return undefined
 }
 
 /** Returns the tables that earlier starts found intact, unless that result has expired. */

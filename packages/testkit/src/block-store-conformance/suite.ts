@@ -58,9 +58,10 @@ async function assertStartsAt(subject: BlockStoreSubject, start: ChainStart, blo
     await assert.rejects(collect(store.read(4)), hasCode('LEDGER_BLOCK_PRUNED'))
     assert.deepEqual([...(await store.knownTransactions(['tx-0-0', 'tx-9-0', 'tx-7-0']))].sort(), ['tx-0-0', 'tx-7-0'])
     const ids: string[] = []
-    for await (const batch of store.transactionIds!()) ids.push(...batch)
+    for await (const batch of store.transactionIds!(7)) ids.push(...batch)
     assert.deepEqual(ids, [...new Set(ids)].sort())
-    assert.ok(ids.includes('tx-4-1') && ids.includes('tx-7-1'), 'transactionIds misses an ID')
+    assert.ok(ids.includes('tx-4-1') && ids.includes('tx-6-1'), 'transactionIds misses an ID')
+    assert.ok(!ids.includes('tx-7-1'), 'transactionIds(7) yields an ID of block 7')
   }
   await check(subject.store)
   const reopened = await subject.reopen?.()

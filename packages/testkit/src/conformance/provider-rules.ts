@@ -122,7 +122,7 @@ export const stateProviderRules = (plugin: Plugin<'stateDb', never>): Rules<Fixt
         version,
       )
     }
-    await db.erase(['cc'])
+    await db.erase(['cc'], new Map([['cc', [overwritten, deleted].map((value, k) => ({ key: `k${k}`, value }))]]))
     const found = await db.getMany('cc', ['k0', 'k1'])
     assert.deepEqual(
       found.map((each) => each && Uint8Array.from(each.value)),

@@ -216,12 +216,18 @@ export const modelRules: Rules<StateDbSubject> = {
   'every read of a snapshot matches the model at its height, however late it is first read': needs('snapshot', async ({ db }) => {
     const model = await filled(db, 4)
     const snapshots = []
+    const versions = async (entries: ReturnType<StateDB['entries']>): Promise<string[]> => {
+      const found = []
+      for await (const { namespace, key, version } of entries) found.push(JSON.stringify([namespace, key, version]))
+      return found
+    }
     for (let block = 4; block < 7; block++) {
-      snapshots.push({ block, snapshot: await db.snapshot() })
+      snapshots.push({ block, snapshot: await db.snapshot(), entries: await versions(db.entries()) })
       await db.commit(...model.next())
     }
-    for (const { block, snapshot } of snapshots) {
+    for (const { block, snapshot, entries } of snapshots) {
       await model.compare(snapshot, block)
+      if (snapshot.allEntries !== undefined) assert.deepEqual(await versions(snapshot.allEntries()), entries)
       await snapshot.release()
     }
   }),

@@ -73,6 +73,7 @@ export const HISTORY_STORE = describePort<HistoryStore>({
     close: CLOSE,
     savePoint: { ...READ, result: ['return a block number or undefined', optional(isCount)] },
     writes: { ...READ, result: ['return an array of { blockNumber, txNumber }', listOf(isHeight)] },
+    prune: { timing: 'promise' },
     writesAfter: { ...READ, result: ['return an array of { blockNumber, txNumber }', listOf(isHeight)] },
     commit: {
       ...WRITE,

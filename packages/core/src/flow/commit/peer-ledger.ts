@@ -65,6 +65,14 @@ export interface CommittableBlock {
   readonly updates: UpdateBatch
 }
 
+/** A ledger at the end of a block. */
+export interface LedgerView {
+  readonly content: SnapshotContent
+  /** Whether it stays the same while blocks are committed. */
+  readonly isLasting: boolean
+  release(): Promise<void>
+}
+
 /** The number of blocks between progress logs during recovery. */
 const PROGRESS_INTERVAL_BLOCKS = 1_000
 const NONE = new Uint8Array(0)
@@ -234,24 +242,40 @@ export class PeerLedger {
     return contentHash(this.state)
   }
 
-  /** Passes the content of a snapshot of the last block to `write`. No commit may be in flight until it is done. @internal */
-  async withContent<T>(write: (content: SnapshotContent) => Promise<T>): Promise<T> {
-    const { channel, blocks, state } = this
+  /** Returns the content of a snapshot of the last block. No commit may be in flight. @internal */
+  async view(): Promise<LedgerView> {
+    const { channel, blocks, state, next: height } = this
     assertSupportsSnapshots(blocks)
     const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
-    const last = await blocks.get(this.next - 1)
+    const last = await blocks.get(height - 1)
     const end = last && {
       block: last.number,
       blockHash: hex(last.hash()),
       previousBlockHash: hex(last.header.previousHash),
       commitHash: hex(this.hash),
     }
-    return write({
-      ...(end ?? this.baseInfo!),
-      channel,
-      entries: state.entries(),
-      transactionIds: () => blocks.transactionIds!(),
-    })
+    const snapshot = await state.snapshot()
+    const isLasting = snapshot.allEntries !== undefined
+    if (!isLasting) await snapshot.release()
+    const resumeErasure = this.privateData.holdErasure()
+    return {
+      content: {
+        ...(end ?? this.baseInfo!),
+        channel,
+        entries: snapshot.allEntries?.() ?? state.entries(),
+        transactionIds: () => blocks.transactionIds!(height),
+      },
+      isLasting,
+      async release() {
+        resumeErasure()
+        if (isLasting) await snapshot.release()
+      },
+    }
+  }
+
+  /** Frees the history of the blocks that the ledger no longer has. @internal */
+  async pruneHistory(signal: AbortSignal): Promise<void> {
+    if (this.first > 0) await this.historyStore?.prune?.(this.first, signal)
   }
 
   /** Makes a retained snapshot stand in for the blocks below its own. No commit may be in flight. */

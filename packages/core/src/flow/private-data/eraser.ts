@@ -13,6 +13,7 @@ import {
   INDEX_NAMESPACE,
   indexDelete,
   indexPut,
+  keysKey,
   keysNamespace,
   missingEntry,
   PURGE,
@@ -21,16 +22,16 @@ import {
   writtenEntry,
 } from './index-layout.ts'
 import type { PrivateState } from './private-state.ts'
-import { decodeWriteSet, encodeWriteSet, setId } from './write-set.ts'
+import { decodeWriteSet, encodeWriteSet, type KeyWrite, setId } from './write-set.ts'
 
 /** The bounds of the delay between a commit that hides private data and the start of its erasure. */
 const MIN_ERASE_DELAY_MS = 1_000
 const MAX_ERASE_DELAY_MS = 60_000
 /** The delay is this multiple of the last erasure's duration, so that steady expiry costs about 5 % of the time. */
 const DELAY_FACTOR = 20
-/** The number of queue entries in one round. Each round compacts the state once. */
+/** The number of queue entries in one round. */
 const ROUND_ENTRIES = 50_000
-/** The bytes of remaining write sets that are held in memory before the store is rewritten. */
+/** The bytes of write sets that are held in memory before the stores are rewritten. */
 const REWRITE_BYTES = 32 << 20
 
 export interface PrivateLedgerDeps {
@@ -57,6 +58,7 @@ export class Eraser {
   private delay = MIN_ERASE_DELAY_MS
   private timer: Timer | undefined
   private running: Promise<void> | undefined
+  private holds = 0
   private isStopped = false
 
   /** @param mutex held while write sets are rewritten */
@@ -86,11 +88,19 @@ export class Eraser {
     }
   }
 
+  hold(): () => void {
+    this.holds++
+    return () => {
+      this.holds--
+      this.schedule()
+    }
+  }
+
   /** Plans an erasure if anything is due. */
   schedule(): void {
-    if (!this.isDue || this.isStopped || this.timer !== undefined) return
+    if (!this.isDue || this.isStopped || this.holds > 0 || this.timer !== undefined) return
     this.timer = this.deps.clock.setTimer(this.delay, () => {
-      this.running = this.run().then(() => {
+      this.running = (this.holds > 0 ? Promise.resolve() : this.run()).then(() => {
         this.timer = undefined
         this.schedule()
       })
@@ -119,13 +129,11 @@ export class Eraser {
     const { state, amend } = this.deps
     const erased: WriteRef[] = []
     const writes: StateWrite[] = []
-    const namespaces = new Set<string>()
     let count = 0
     for await (const { key, value } of scanIndex(state, eraseEntry.all)) {
       const task = eraseEntry.parse(key)
       if (task.due >= height || ++count > ROUND_ENTRIES) break
       writes.push(indexDelete(key, task))
-      namespaces.add(privateNamespace(task.namespace, task.collection)).add(keysNamespace(task))
       if (value[0] === PURGE[0]) {
         for await (const entry of scanIndex(state, writtenEntry.prefix(task))) {
           const ref = writtenEntry.parse(entry.key)
@@ -140,40 +148,69 @@ export class Eraser {
       else writes.push(indexPut(eraseEntry.key(due, task), task, EXPIRE))
     }
     await this.mutex.run(() => this.rewrite(erased))
-    await state.erase?.([...namespaces])
     for (const ref of erased) writes.push(indexDelete(writtenEntry.key(ref), ref), indexDelete(missingEntry.key(ref), ref))
     await amend(async () => inSlices(distinctWrites(writes)))
     // No block commits meanwhile, so none of its entries is overlooked.
     await amend(() => this.readNextDue().then(() => []))
   }
 
+  /** The state goes first, because only the write sets tell where it has the values. */
   private async rewrite(erased: readonly WriteRef[]): Promise<void> {
-    const { store } = this.deps
+    const { store, state } = this.deps
     let replacements = new Map<number, BlockWriteSet[]>()
+    let writes = new Map<WriteRef, KeyWrite | undefined>()
     let bytes = 0
+    const flush = async (): Promise<void> => {
+      await eraseValues(state, writes)
+      if (replacements.size > 0) await store.erase(replacements)
+      replacements = new Map()
+      writes = new Map()
+      bytes = 0
+    }
     for (const [blockNumber, refs] of [...Map.groupBy(erased, (ref) => ref.blockNumber)].sort(([a], [b]) => a - b)) {
+      for (const ref of refs) writes.set(ref, undefined)
       const stored = await store.get(blockNumber)
       if (stored.length === 0) continue
       const bySet = Map.groupBy(refs, setId)
       const remaining: BlockWriteSet[] = []
       for (const set of stored) {
         const entries = decodeWriteSet(set.rwset) ?? new Map()
-        for (const { keyHash } of bySet.get(setId(set)) ?? []) entries.delete(keyHash)
+        const own = bySet.get(setId(set)) ?? []
+        for (const ref of own) writes.set(ref, entries.get(ref.keyHash))
+        for (const { keyHash } of own) entries.delete(keyHash)
         if (entries.size > 0 || !(await this.privateState.isExpired(set, blockNumber, this.deps.height())))
           remaining.push({ ...set, rwset: encodeWriteSet(entries.values()) })
+        bytes += set.rwset.length
       }
       replacements.set(blockNumber, remaining)
-      for (const { rwset } of remaining) bytes += rwset.length
-      if (bytes < REWRITE_BYTES) continue
-      await store.erase(replacements)
-      replacements = new Map()
-      bytes = 0
+      if (bytes >= REWRITE_BYTES) await flush()
     }
-    if (replacements.size > 0) await store.erase(replacements)
+    await flush()
   }
 
   private async readNextDue(): Promise<void> {
     const first = await firstEntry(this.deps.state, eraseEntry.all)
     this.nextDue = first === undefined ? Number.POSITIVE_INFINITY : eraseEntry.parse(first.key).due
   }
+}
+
+/** Removes the values of some writes from the state's files. */
+async function eraseValues(state: StateDB, writes: ReadonlyMap<WriteRef, KeyWrite | undefined>): Promise<void> {
+  if (state.erase === undefined) return
+  const values = new Map<string, { key: string; value: Uint8Array }[]>()
+  const add = (namespace: string, key: string, value: Uint8Array): unknown =>
+    values.get(namespace)?.push({ key, value }) ?? values.set(namespace, [{ key, value }])
+  const whole = new Set<string>()
+  for (const [ref, write] of writes) {
+    const namespace = privateNamespace(ref.namespace, ref.collection)
+    if (write?.value !== undefined) {
+      add(namespace, write.key, write.value)
+      add(keysNamespace(ref), keysKey(ref.keyHash), Buffer.from(write.key))
+    }
+    // The peer has had this write, but its set is gone. The value may be anywhere in the collection.
+    else if (write === undefined && (await state.get(INDEX_NAMESPACE, missingEntry.key(ref))) === undefined)
+      whole.add(namespace).add(keysNamespace(ref))
+  }
+  for (const namespace of whole) values.delete(namespace)
+  if (whole.size + values.size > 0) await state.erase([...whole, ...values.keys()], values)
 }

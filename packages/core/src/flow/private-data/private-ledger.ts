@@ -93,6 +93,11 @@ export class PrivateLedger {
     })()
   }
 
+  /** Starts no erasure until the returned function is called. It would wait in vain for a long view of the state. */
+  holdErasure(): () => void {
+    return this.eraser.hold()
+  }
+
   /** Reports that the ledger's height has grown. */
   committed(): void {
     this.eraser.schedule()

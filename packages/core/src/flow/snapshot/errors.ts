@@ -21,7 +21,8 @@ export class SnapshotError extends errorFamily('SnapshotError', {
   },
   SNAPSHOT_BUSY: {
     duty: 'retry',
-    meaning: 'The peer is joining a channel by another snapshot, or a service has yet to handle the blocks that would be pruned.',
+    meaning:
+      'The peer is joining a channel by another snapshot, too many snapshots wait to be written, or a service has yet to handle the blocks that would be pruned.',
   },
   SNAPSHOT_LEDGER_INVALID: {
     duty: 'tell-operator',

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
 import { isLocalNamespace } from '@heddle/api/ledger'
 import { sha256Hex, varint } from '@heddle/api/model'
 import type { Disk, DiskFile } from '@heddle/api/utilities'
@@ -31,6 +32,8 @@ export interface SnapshotContent extends Omit<SnapshotInfo, 'hash'> {
 }
 
 const PROGRESS_INTERVAL_RECORDS = 4096
+/** The work for one record. Commits go on between the slices. */
+const RECORD_STEPS = 5
 /** The transaction IDs that are in memory at once. They take at most about 30 MiB. */
 const MAX_COLLECTED_IDS = 100_000
 
@@ -46,8 +49,10 @@ export async function writeSnapshot(
   progress?: (records: number) => void,
 ): Promise<SnapshotInfo> {
   let records = 0
-  const counted = (): void => {
+  const slices = new WorkSlices()
+  const counted = (): Promise<void> | undefined => {
     if (++records % PROGRESS_INTERVAL_RECORDS === 0) progress?.(records)
+    return slices.spend(RECORD_STEPS)
   }
   const files = RECORD_KINDS.map((kind) => new RecordFiles(disk, `${folder}/${kind}`, counted))
   const [history, hashed, open, ids] = files as [RecordFiles, RecordFiles, RecordFiles, RecordFiles]
@@ -90,7 +95,7 @@ export async function writeSnapshot(
 
 /**
  * Fabric orders IDs by length first. Valid IDs all have the same length, but any client can add invalid transactions with hundreds of other
- * lengths, and a pass over all IDs for each would hold up commits for as much longer. A pass therefore writes the IDs of one length, and
+ * lengths, and a pass over all IDs for each would take as much longer. A pass therefore writes the IDs of one length, and
  * collects those of the next lengths that fit in memory.
  */
 async function writeTransactionIds(files: RecordFiles, content: SnapshotContent): Promise<void> {
@@ -133,7 +138,7 @@ class RecordFiles {
   constructor(
     private readonly disk: Disk,
     private readonly path: string,
-    private readonly onRecord: () => void,
+    private readonly onRecord: () => Promise<void> | undefined,
   ) {}
 
   /** Adds a record. A returned promise must be awaited before the next call. */
@@ -143,8 +148,8 @@ class RecordFiles {
       this.pending.push(varint(part.length), part)
       this.pendingBytes += part.length
     }
-    this.onRecord()
-    return this.pendingBytes < CHUNK_BYTES ? undefined : this.flush()
+    const pause = this.onRecord()
+    return this.pendingBytes < CHUNK_BYTES ? pause : this.flush()
   }
 
   /** Returns the hashes of the data and metadata files, or undefined if there are no records and hence no files. */

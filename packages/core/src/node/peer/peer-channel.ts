@@ -37,6 +37,8 @@ export interface PeerChannelStatus {
   readonly halted: { readonly code: string; readonly message: string } | undefined
   /** Describes a damaged block that the node has read. */
   readonly damage: string | undefined
+  /** The upkeep for which commits wait, and how far it is. */
+  readonly busy?: string | undefined
   /** Whether the peer's config has the channel in maintenance mode. Orderers may not send it that config. */
   readonly isMaintenance: boolean
 }
@@ -142,15 +144,17 @@ export class PeerChannel {
       catchingUp: ordered === undefined ? undefined : { ordered },
       halted: failure === undefined ? undefined : { code: failure.code ?? 'UNKNOWN', message: failure.message },
       damage: this.blockStore.damage,
+      busy: this.snapshots.busyReason,
       isMaintenance: committer.config.ordering.maintenance,
     }
   }
 
-  stop(): Promise<void> {
+  async stop(): Promise<void> {
     this.ordererHeights.stop()
     this.indexes.stop()
     this.holds.table.clear()
-    return this.committer.stop()
+    await this.committer.stop()
+    await this.snapshots.stop()
   }
 
   /** Returns the channel as the peer's endorser sees it. */

@@ -157,6 +157,7 @@ export type FindingKind =
   | 'maintenance'
   | 'cannot_order'
   | 'not_consenter'
+  | 'busy'
   | 'catching_up'
   | 'stalled'
   | 'no_orderer'

@@ -32,6 +32,7 @@ export const REPORTED_PROBLEMS = {
   not_consenter: 'must be added again',
   cannot_order: 'cannot order',
   maintenance: 'maintenance mode',
+  busy: 'writing a snapshot',
   catching_up: 'catching up',
   block_damaged: 'damaged block',
 } as const
@@ -44,6 +45,7 @@ export interface ChannelCondition {
   readonly notReadyReason?: string | undefined
   readonly consensus?: Readonly<Record<string, unknown>>
   readonly catchingUp?: object | undefined
+  readonly busy?: string | undefined
 }
 
 /** Returns what a node tells other members about its worst problem. Error messages stay private, since they name paths and backends. */
@@ -54,6 +56,7 @@ export function reportedProblem(channel: ChannelCondition, isBackendDown: boolea
   if (channel.consensus?.needsReadmission === true) return REPORTED_PROBLEMS.not_consenter
   if (channel.notReadyReason !== undefined) return REPORTED_PROBLEMS.cannot_order
   if (channel.isMaintenance) return REPORTED_PROBLEMS.maintenance
+  if (channel.busy !== undefined) return REPORTED_PROBLEMS.busy
   if (channel.catchingUp !== undefined) return REPORTED_PROBLEMS.catching_up
   // A node works in spite of a damaged block, so that must not hide a problem that stops it.
   return channel.damage === undefined ? '' : REPORTED_PROBLEMS.block_damaged
@@ -61,7 +64,7 @@ export function reportedProblem(channel: ChannelCondition, isBackendDown: boolea
 
 /** Returns the explanation of that problem, which a node gives to its own organization. */
 export function reportedReason(channel: ChannelCondition, backendReason?: string): string | undefined {
-  return channel.halted?.message ?? backendReason ?? channel.notReadyReason ?? channel.damage
+  return channel.halted?.message ?? backendReason ?? channel.notReadyReason ?? channel.busy ?? channel.damage
 }
 
 /** Returns what may be shown of another node's problem. Operators read it beside its remedy, so no free text may get there. */

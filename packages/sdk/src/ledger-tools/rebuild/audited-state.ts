@@ -39,7 +39,7 @@ export function auditedState(store: StateDB): AuditedState {
     get: (namespace, key) => store.get(namespace, key),
     getMany: (namespace, keys, maxBytes) => store.getMany(namespace, keys, maxBytes),
     range: (namespace, start, end) => store.range(namespace, start, end),
-    erase: async (namespaces) => store.erase?.(namespaces),
+    erase: async (...args) => store.erase?.(...args),
     async commit(writes, savePoint) {
       for (const [namespace, ofNamespace] of Map.groupBy(writes, (write) => write.namespace)) {
         const last = new Map<string, StateWrite>(ofNamespace.map((write) => [write.key, write]))

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
@@ -65,4 +65,71 @@ it('erases the values of indexed fields', async () => {
   await db.close()
   await db.open()
   expect(prices.filter(isStored)).toEqual([])
+})
+
+const tables = () => readdirSync(folder).filter((name) => name.endsWith('.ldb'))
+const only = (key: string, price: string) => new Map([[NAMESPACE, [{ key, value: Buffer.from(JSON.stringify({ price })) }]]])
+
+it('rewrites few tables for one value, wherever it is', async () => {
+  const keyOf = (i: number) => `k${String(i).padStart(5, '0')}`
+  for (let i = 0; i < 100; i++) {
+    const version = { blockNumber: ++block, txNumber: 0 }
+    const keys = Array.from({ length: 100 }, (_, k) => keyOf(100 * i + k))
+    await db.commit(
+      keys.map((key) => ({ namespace: NAMESPACE, key, value: randomBytes(16_000), metadata: undefined, version })),
+      version,
+    )
+  }
+  // The first key is a prefix of all others.
+  const prices = new Map(['k', `${keyOf(5000)}x`, 'z'].map((key) => [key, secret()]))
+  for (const [key, price] of prices) await write(key, price)
+  await db.erase([NAMESPACE])
+  for (const [key, price] of prices) {
+    const before = tables()
+    await write(key, undefined)
+    await db.erase([NAMESPACE], only(key, price))
+    expect(isStored(price)).toBe(false)
+    expect(before.filter((name) => !tables().includes(name)).length).toBeLessThan(before.length / 3)
+  }
+})
+
+it('erases the rows of listed values, and those of an index that was dropped', async () => {
+  // An index entry has a text in another encoding, so the key stands for the row.
+  const keys = [secret(), secret()] as const
+  await db.setIndexes(NAMESPACE, [{ name: 'byPrice', fields: ['price'] }])
+  for (const key of keys) await write(key, '1')
+  await db.erase([NAMESPACE])
+  const isInTable = (text: string) => tables().some((name) => readFileSync(join(folder, name)).includes(text.slice(4)))
+  await write(keys[0], undefined)
+  await db.erase([NAMESPACE], only(keys[0], '1'))
+  expect(keys.map(isInTable)).toEqual([false, true])
+  await db.setIndexes(NAMESPACE, [])
+  await write(keys[1], undefined)
+  await db.erase([NAMESPACE], only(keys[1], '1'))
+  expect(keys.map(isInTable)).toEqual([false, false])
+})
+
+it('reports a damaged table that an erasure has rewritten, also after a restart', async () => {
+  const key = secret()
+  await write(key, 'kept')
+  await db.erase([NAMESPACE])
+  const table = join(folder, tables().find((name) => readFileSync(join(folder, name)).includes(key))!)
+  const bytes = readFileSync(table)
+  bytes[bytes.indexOf(key) + 10]! ^= 1
+  writeFileSync(table, bytes, { flag: 'r+' })
+  const corrupt = { code: 'STATE_DB_CORRUPT' }
+  await expect(db.erase([NAMESPACE])).rejects.toMatchObject(corrupt)
+  await expect(async () => db.get(NAMESPACE, 'other')).rejects.toMatchObject(corrupt)
+  await db.close()
+  await expect(db.open()).rejects.toMatchObject(corrupt)
+})
+
+it('rewrites no table when it closes', async () => {
+  for (let i = 0; i < 3; i++) {
+    const before = tables()
+    await write('a', secret())
+    await db.close()
+    expect(tables()).toEqual(expect.arrayContaining(before))
+    await db.open()
+  }
 })

@@ -4,6 +4,7 @@ import { sha256 } from '@heddle/api/model'
 import type { IndexDefinition, StateWrite, VersionedValue } from '@heddle/api/state-db'
 import { Mutex } from '@heddle/api/utilities'
 import type { Snapshot } from 'classic-level'
+import type { ErasureTargets } from '../../level/erase-ranges.ts'
 import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
 import type { LevelBatch } from '../../level/level-batch.ts'
 import { LevelFailure, type LevelStore } from '../../level/level-store.ts'
@@ -57,6 +58,8 @@ export class LevelIndexes {
   private readonly changes = new Mutex()
   /** The indexes that commits maintain, by namespace. */
   private readonly maintained = new Map<string, readonly OrderedIndex[]>()
+  /** The namespaces whose files have no rows of an index that was dropped. The rows of such an index can no longer be computed. */
+  private readonly erased = new Set<string>()
   private isClosed = false
 
   constructor(store: LevelStore, writes: Mutex) {
@@ -140,6 +143,26 @@ export class LevelIndexes {
     }
   }
 
+  /** Returns the rows and notes that earlier values had. The caller must erase them, or call `mayHaveOtherRows`. */
+  rowsToErase(namespace: string, values: readonly { key: string; value: Uint8Array }[] | undefined): ErasureTargets {
+    const within = prefixOf(namespace, '')
+    const isKnown = this.erased.has(namespace)
+    this.erased.add(namespace)
+    if (!isKnown) return { within }
+    const indexes = this.maintained.get(namespace) ?? []
+    const rowsOf = ({ key, value }: { key: string; value: Uint8Array }): Buffer[] =>
+      entriesOf(indexes, key, value).flatMap((entry, i) =>
+        [entry ?? [], isIntricate(value) ? AFTER_ENTRIES : []]
+          .flat()
+          .map((each) => rowKey(prefixOf(namespace, indexes[i]!.id), each, key)),
+      )
+    return { within, keys: indexes.length === 0 ? values && [] : values?.flatMap(rowsOf) }
+  }
+
+  mayHaveOtherRows(namespace: string): void {
+    this.erased.delete(namespace)
+  }
+
   /** See `StateDB.setIndexes`. */
   set(namespace: string, definitions: readonly IndexDefinition[]): Promise<void> {
     // Definitions with the same fields share one index, under the first name.
@@ -150,7 +173,10 @@ export class LevelIndexes {
       if (wanted.size === 0 && !this.isClosed && this.catalog(namespace).length === 0) return
       const marked = this.catalog(namespace).map((each) => (wanted.has(each.id) ? each : dropping(each)))
       await change(marked)
-      for (const { id, state } of marked) if (state === 'dropping') await this.deleteRows(prefixOf(namespace, id))
+      for (const { id } of marked.filter(({ state }) => state === 'dropping')) {
+        await this.deleteRows(prefixOf(namespace, id))
+        this.mayHaveOtherRows(namespace)
+      }
       const kept = (id: string) => marked.find((each) => each.id === id && each.state !== 'dropping')
       await change([...wanted].reverse().map(([id, definition]) => ({ id, state: 'building', ...kept(id), definition })))
       while (await this.slice(() => this.buildSlice(namespace)));

@@ -2,6 +2,7 @@ import type { StateDB } from '@heddle/api'
 import { inSlices } from '@heddle/api/internal/concurrency/work-slices'
 import type { Steps } from '@heddle/api/internal/model/steps'
 import {
+  type ErasedValues,
   type Height,
   type IndexDefinition,
   isAbove,
@@ -18,6 +19,7 @@ import { eraseRanges } from '../../level/erase-ranges.ts'
 import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
 import type { LevelBatch } from '../../level/level-batch.ts'
 import { LevelStore } from '../../level/level-store.ts'
+import type { StateEntry } from '../remote/remote-state-db.ts'
 import { findInIndexes, type IndexedSource } from '../rich-query/find-in-indexes.ts'
 import { openJsonQuery } from '../rich-query/open-json-query.ts'
 import type { QuerySource } from '../rich-query/query-source.ts'
@@ -209,6 +211,10 @@ export class LevelStateDB implements StateDB {
           page,
         )
       },
+      allEntries: () => {
+        check()
+        return this.entriesAt(shared)
+      },
       release: () => {
         if (released) return
         released = true
@@ -268,18 +274,29 @@ export class LevelStateDB implements StateDB {
     }
   }
 
-  async erase(namespaces: readonly string[]): Promise<void> {
-    // Index entries (`i`) contain the values of fields. The lower bound lacks the last byte of a name's terminator.
-    const ranges = namespaces.flatMap((name) =>
-      ['i', 's'].map((kind) => [kind + nameKey(name).slice(0, -1), kind + nameEnd(name)] as const),
-    )
-    await eraseRanges(this.openedStore().db, ranges, () => this.snapshots.readersEnded()).catch((error) =>
-      Promise.reject(this.error(error)),
-    )
+  async erase(namespaces: readonly string[], values?: ErasedValues): Promise<void> {
+    const store = this.openedStore()
+    const targets = namespaces.flatMap((namespace) => {
+      const [prefix, erased] = [this.prefix(namespace), values?.get(namespace)]
+      const keys = erased?.map(({ key }) => Buffer.from(prefix + key))
+      return [{ within: Buffer.from(prefix), keys }, this.indexes!.rowsToErase(namespace, erased)]
+    })
+    await eraseRanges(store, targets, () => this.snapshots.readersEnded()).catch((error) => {
+      for (const namespace of namespaces) this.indexes!.mayHaveOtherRows(namespace)
+      throw this.error(error)
+    })
   }
 
-  async *entries(): AsyncIterable<StateWrite & { value: Uint8Array }> {
-    const shared = this.snapshots.acquire()
+  async *entries(): AsyncIterable<StateEntry> {
+    const snapshot = this.snapshot()
+    try {
+      yield* snapshot.allEntries!()
+    } finally {
+      snapshot.release()
+    }
+  }
+
+  private async *entriesAt(shared: SharedSnapshot): AsyncIterable<StateEntry> {
     const iterator = this.openedStore().db.iterator({ gte: 's', lt: 't', snapshot: shared.level, highWaterMarkBytes: 1 << 20 })
     try {
       for (let page = await iterator.nextv(1000); page.length > 0; page = await iterator.nextv(1000)) {
@@ -292,7 +309,6 @@ export class LevelStateDB implements StateDB {
       throw this.error(error)
     } finally {
       await iterator.close()
-      this.snapshots.release(shared)
     }
   }
 
@@ -431,6 +447,7 @@ export class LevelStateDB implements StateDB {
 
   private openedStore(): LevelStore {
     if (this.store === undefined) throw new StateError('STATE_DB_CLOSED', 'the state database is not open')
+    if (this.store.damage !== undefined) throw this.error(this.store.damage)
     return this.store
   }
 

@@ -159,13 +159,7 @@ export class MemoryStateDB implements StateDB {
   async *entries(): AsyncIterable<StateWrite & { value: Uint8Array }> {
     const snapshot = this.snapshot()
     try {
-      const names = [...this.namespaces.keys()].sort(compareUtf8)
-      for (const namespace of names) {
-        const iterator = snapshot.range(namespace, '', '')
-        for (let page = iterator.next(256); page.length > 0; page = iterator.next(256)) {
-          for (const { key, value, metadata, version } of page) yield { namespace, key, value, metadata, version }
-        }
-      }
+      yield* snapshot.allEntries()
     } finally {
       snapshot.release()
     }
@@ -310,6 +304,15 @@ class MemorySnapshot implements StateSnapshot {
   query(namespace: string, query: string, page?: { readonly size: number; readonly bookmark: string }): StateQueryIterator {
     this.check()
     return openJsonQuery({ range: (start) => this.range(namespace, start, '') }, query, page)
+  }
+
+  async *allEntries(): AsyncIterable<StateWrite & { value: Uint8Array }> {
+    for (const namespace of [...this.namespaces.keys()].sort(compareUtf8)) {
+      const iterator = this.range(namespace, '', '')
+      for (let page = iterator.next(256); page.length > 0; page = iterator.next(256)) {
+        for (const { key, value, metadata, version } of page) yield { namespace, key, value, metadata, version }
+      }
+    }
   }
 
   release(): void {

@@ -125,6 +125,7 @@ export class CachedStateDB implements StateDB {
       },
       range: (namespace, start, end) => snapshot.range(namespace, start, end),
       ...(snapshot.query && { query: snapshot.query.bind(snapshot) }),
+      ...(snapshot.allEntries && { allEntries: snapshot.allEntries.bind(snapshot) }),
       release() {
         isReleased = true
         return snapshot.release()

@@ -1,9 +1,10 @@
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
-import type { Disk, Environment, Logger } from '@heddle/api/utilities'
+import { type Disk, type Environment, type Logger, Mutex } from '@heddle/api/utilities'
 import { chaincodeWithoutHistory } from '../../../flow/commit/collection-history.ts'
 import { assertSupportsSnapshots, type PeerLedger, PeerLedgerToken } from '../../../flow/commit/peer-ledger.ts'
 import { SnapshotError } from '../../../flow/snapshot/errors.ts'
+import type { SnapshotContent } from '../../../flow/snapshot/snapshot-writer.ts'
 import { inject, injectable } from '../../../injection.ts'
 import { MAX_SNAPSHOT_REQUESTS } from '../../limits.ts'
 import { type Committer, CommitterToken } from '../committer.ts'
@@ -14,8 +15,8 @@ import { progressLog } from './progress-log.ts'
 export const ChannelSnapshotsToken = coreToken<ChannelSnapshots>('ChannelSnapshots')
 
 /**
- * The ledger snapshots of one channel on one peer. Commits of the channel wait while a snapshot is written or blocks are pruned;
- * endorsements and queries continue. The methods throw NodeError if the peer stops or the channel has halted.
+ * The ledger snapshots of one channel on one peer. Commits go on while a snapshot is written or blocks are pruned, unless the state database
+ * has no lasting view. The methods throw NodeError if the peer stops or the channel has halted.
  *
  * As in Fabric, a snapshot is in `snapshots/completed/CHANNEL/BLOCK` of the peer's folder. It stays there until an operator deletes it.
  */
@@ -26,7 +27,13 @@ export class ChannelSnapshots {
   private readonly log: (progress: SnapshotProgress) => void
   /** The blocks for which a snapshot is requested. Each has an empty file, which is removed once the snapshot is complete. */
   private readonly requests = new Set<number>()
-  private current: SnapshotProgress | undefined
+  /** The snapshots whose views are open, by block. They are written one at a time. */
+  private readonly inFlight = new Map<number, Promise<LedgerSnapshot>>()
+  private readonly writeMutex = new Mutex()
+  private readonly pruneMutex = new Mutex()
+  private readonly stopping = new AbortController()
+  private readonly stages = new Map<SnapshotProgress['stage'], SnapshotProgress>()
+  private holdsCommits = false
   /** @internal Returns the service plugins with the number of blocks that each has handled. */
   services: () => readonly { readonly name: string; readonly height: number }[] = () => []
 
@@ -46,11 +53,27 @@ export class ChannelSnapshots {
   async start(): Promise<void> {
     await this.disk.remove(this.folder('temp'))
     for (const block of await numbersIn(this.disk, this.folder('pending'))) {
-      if (block >= this.ledger.height - 1) this.requests.add(block)
-      else await this.forget(block)
+      if (block >= this.ledger.height - 1) {
+        this.requests.add(block)
+        continue
+      }
+      if (!(await this.disk.exists(this.folder('completed', block))))
+        this.logger.warn(
+          { block },
+          'the peer stopped while it wrote a requested snapshot; `heddle snapshot export` can recreate it',
+        )
+      await this.forget(block)
     }
+    void this.pruneMutex.run(() => this.pruneHistory())
     this.committer.onCommit(({ number }) => this.requests.has(number) && this.serve())
     this.serve()
+  }
+
+  /** @internal Resolves when nothing uses the ledger any more. The committer must have stopped. */
+  async stop(): Promise<void> {
+    this.stopping.abort()
+    await Promise.allSettled([...this.inFlight.values(), this.pruneMutex.idle()])
+    await this.writeMutex.idle()
   }
 
   /** The number of the first block that the peer stores. */
@@ -65,16 +88,22 @@ export class ChannelSnapshots {
 
   /** The progress of the snapshot that is being written or made the start of the chain. */
   get progress(): SnapshotProgress | undefined {
-    return this.current
+    return this.stages.get('writing') ?? this.stages.get('copying')
+  }
+
+  /** @internal What the commits of the channel are waiting for, if anything. */
+  get busyReason(): string | undefined {
+    if (!this.holdsCommits) return undefined
+    return `commits wait for the snapshot of block ${this.ledger.height - 1}, of which ${this.progress?.records ?? 0} records are written`
   }
 
   /**
    * Takes a snapshot of the last committed block, or returns the one that exists.
    *
-   * @throws SnapshotError SNAPSHOT_UNSUPPORTED
+   * @throws SnapshotError SNAPSHOT_UNSUPPORTED, SNAPSHOT_BUSY
    */
-  create(): Promise<LedgerSnapshot> {
-    return this.committer.betweenCommits(() => this.write())
+  async create(): Promise<LedgerSnapshot> {
+    return (await this.committer.betweenCommits(() => this.begin())).written
   }
 
   /**
@@ -120,8 +149,9 @@ export class ChannelSnapshots {
    * @throws SnapshotError SNAPSHOT_BAD_REQUEST; SNAPSHOT_BUSY if a service plugin has yet to handle those blocks
    */
   prune(block?: number): Promise<number> {
-    return this.committer.betweenCommits(async () => {
-      const { ledger, channel } = this
+    return this.pruneMutex.run(async () => {
+      const { ledger, channel, committer } = this
+      if (committer.failure !== undefined) throw committer.failure
       assertSupportsSnapshots(ledger.blocks)
       const completed = await numbersIn(this.disk, this.folder('completed'))
       const at = block ?? completed.at(-1)
@@ -139,7 +169,8 @@ export class ChannelSnapshots {
       if (own === undefined || snapshot.info.channel !== channel || snapshot.info.blockHash !== hex(own.hash()))
         throw new SnapshotError('SNAPSHOT_FOREIGN', `${snapshot.source.place} is not a snapshot of this ledger`, { block: at })
       const base = await this.tracking('copying', (report) => retainSnapshot(this.disk, snapshot, () => report(0)))
-      await ledger.startAfter(base)
+      await committer.betweenCommits(() => ledger.startAfter(base))
+      await this.pruneHistory()
       this.logger.info({ first: ledger.first }, 'pruned the blocks below a snapshot')
       return ledger.first
     })
@@ -171,45 +202,71 @@ export class ChannelSnapshots {
     await this.disk.syncFolder(this.folder('pending'))
   }
 
-  /** Writes the snapshot of the last block before the next commit, if it is requested by then. */
+  /** Begins the snapshot of the last block before the next commit, if it is requested by then. A failure does not hold up the channel. */
   private serve(): void {
-    // It rejects if the peer stops or the disk fails. The next start finds the request again.
-    this.committer.betweenCommits(() => this.writeRequested()).catch(() => {})
-  }
-
-  /** A failure does not hold up the channel. */
-  private async writeRequested(): Promise<void> {
-    const block = this.ledger.height - 1
-    if (!this.requests.has(block)) return
-    try {
-      await this.write()
-    } catch (err) {
-      if (!this.committer.running) return
-      this.logger.error({ err, block }, 'failed to write a requested snapshot; dropping the request')
+    const serve = async (): Promise<void> => {
+      const block = this.ledger.height - 1
+      if (!this.requests.has(block)) return
+      const { written } = await this.begin().catch((error: unknown) => ({ written: Promise.reject(error) }))
+      const settle = async (): Promise<void> => {
+        try {
+          await written
+        } catch (err) {
+          if (!this.committer.running) return
+          this.logger.error({ err, block }, 'failed to write a requested snapshot; dropping the request')
+        }
+        await this.forget(block)
+      }
+      // If the disk fails, the next start finds the request again.
+      this.writeMutex.run(settle).catch(() => {})
     }
-    await this.forget(block)
+    // It rejects if the peer stops.
+    this.committer.betweenCommits(serve).catch(() => {})
   }
 
-  private async write(): Promise<LedgerSnapshot> {
-    const { disk, ledger } = this
+  /** Starts writing the snapshot of the last block, and resolves when commits may go on. No commit may be in flight. */
+  private async begin(): Promise<{ readonly written: Promise<LedgerSnapshot> }> {
+    const { disk, ledger, inFlight } = this
     const block = ledger.height - 1
-    const folder = this.folder('completed', block)
-    if (await disk.exists(folder)) return this.open(block)
+    const begun = inFlight.get(block)
+    if (begun !== undefined) return { written: begun }
+    if (await disk.exists(this.folder('completed', block))) return { written: this.open(block) }
+    if (inFlight.size >= MAX_SNAPSHOT_REQUESTS)
+      throw new SnapshotError('SNAPSHOT_BUSY', `${inFlight.size} snapshots wait to be written`)
     const chaincode = await chaincodeWithoutHistory(ledger.state)
     if (chaincode !== undefined) {
       const message = `the state predates snapshots and lacks the collection history of ${chaincode}; run \`heddle node rebuild\` first`
       throw new SnapshotError('SNAPSHOT_UNSUPPORTED', message, { chaincode })
     }
+    const view = await ledger.view()
+    const content = { ...view.content, config: this.committer.config }
+    const written = this.writeMutex.run(() => this.write(content).finally(view.release)).finally(() => inFlight.delete(block))
+    inFlight.set(block, written)
+    const ended = written.catch(() => {})
+    this.holdsCommits = !view.isLasting
+    if (this.holdsCommits) await ended
+    this.holdsCommits = false
+    return { written }
+  }
+
+  private async write(content: SnapshotContent): Promise<LedgerSnapshot> {
+    const { disk } = this
+    const { block } = content
+    const folder = this.folder('completed', block)
     const { writeFolder } = await import('../../../flow/snapshot/snapshot-files.ts')
     const { writeSnapshot } = await import('../../../flow/snapshot/snapshot-writer.ts')
-    const { hash } = await this.tracking('writing', (report) => {
-      const { config } = this.committer
-      const fill = (temporary: string) =>
-        ledger.withContent((content) => writeSnapshot(disk, temporary, { ...content, config }, report))
-      return writeFolder(disk, folder, fill, this.folder('temp'))
-    })
+    const { hash } = await this.tracking('writing', (report) =>
+      writeFolder(disk, folder, (temporary) => writeSnapshot(disk, temporary, content, report), this.folder('temp')),
+    )
     this.logger.info({ block, hash, folder: disk.realPath(folder) }, 'snapshot complete')
     return this.open(block)
+  }
+
+  /** The next start tries again after a failure. */
+  private pruneHistory(): Promise<void> {
+    return this.ledger
+      .pruneHistory(this.stopping.signal)
+      .catch((err: unknown) => this.logger.warn({ err }, 'failed to free the history of the pruned blocks'))
   }
 
   /** Publishes the progress of `work`, and aborts it when the peer stops. */
@@ -219,14 +276,15 @@ export class ChannelSnapshots {
   ): Promise<T> {
     const report = (records: number): void => {
       if (this.committer.failure !== undefined) throw this.committer.failure
-      this.current = { channel: this.channel, stage, records }
-      this.log(this.current)
+      const progress = { channel: this.channel, stage, records }
+      this.stages.set(stage, progress)
+      this.log(progress)
     }
     try {
       report(0)
       return await work(report)
     } finally {
-      this.current = undefined
+      this.stages.delete(stage)
     }
   }
 
