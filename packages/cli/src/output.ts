@@ -37,6 +37,17 @@ export function signaled(): Promise<void> {
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const
 
+/** Until the result is disposed, a signal makes the process exit instead of killing it, so that its temporary files are removed. */
+export function exitOnSignal(): Disposable {
+  const exit = (signal: NodeJS.Signals): never => process.exit(signal === 'SIGINT' ? 130 : 143)
+  for (const signal of SIGNALS) process.on(signal, exit)
+  return {
+    [Symbol.dispose]() {
+      for (const signal of SIGNALS) process.off(signal, exit)
+    },
+  }
+}
+
 /** Formats rows as a table whose columns are as wide as their widest cell. */
 export function table(rows: readonly (readonly string[])[]): string {
   const widths: number[] = []

@@ -3,7 +3,7 @@ import type * as Explorer from '@heddle/explorer'
 import { type OfflineLedger, openOfflineLedger } from '@heddle/sdk/inspect'
 import { CommandError } from '../errors.ts'
 import { identityOption, openIdentityOf } from '../network/identity.ts'
-import { type Output, printable, signaled } from '../output.ts'
+import { exitOnSignal, type Output, printable, signaled } from '../output.ts'
 import { loadPackage } from '../packages/load.ts'
 import { progressLine } from '../progress.ts'
 
@@ -19,7 +19,7 @@ export async function explore(folder: string, { port, json, identity: plugin }: 
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--port ${port}: expected a number up to 65535`)
   const { serveExplorer } = await loadPackage<typeof Explorer>('@heddle/explorer')
   using identity = await openIdentityOf(await identityOption(plugin))
-  const ledger = await readLedger(folder, identity.provider, output)
+  await using ledger = await readLedger(folder, identity.provider, output)
   await using server = await serveExplorer({ ledger }, port === undefined ? {} : { port: Number(port) })
   const stopped = signaled()
   const { channel } = ledger.config
@@ -35,10 +35,11 @@ export async function readLedger(
   output: Output,
   replayed?: string,
 ): Promise<OfflineLedger> {
+  using _ = exitOnSignal()
   const progress = progressLine()
   const ledger = await openOfflineLedger(
     folder,
-    (blocks) => progress.show(`reading: ${blocks} blocks`),
+    (blocks, share) => progress.show(`reading: ${blocks} blocks`, share),
     replayed,
     provider,
   ).finally(() => progress.clear())

@@ -86,7 +86,7 @@ export async function importFabricNode(source: string, options: ImportCommandOpt
   let [loggedAt, loggedStep] = [0, '']
   const onProgress: ImportOptions['onProgress'] = ({ stage, channel, blocks, height }) => {
     const step = `${stage} ${channel}`
-    progress.show(`${step}: ${blocks} of ${height} blocks`)
+    progress.show(`${step}: ${blocks} of ${height} blocks`, blocks / height)
     if (process.stderr.isTTY || (step === loggedStep && performance.now() - loggedAt < REPORT_INTERVAL_MS)) return
     ;[loggedAt, loggedStep] = [performance.now(), step]
     output.log(`${step}: ${blocks} of ${height} blocks`)

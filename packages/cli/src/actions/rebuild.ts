@@ -20,6 +20,7 @@ export async function rebuild({ config, node, json, ...options }: RebuildCommand
     onProgress: (done) =>
       progress.show(
         `${done.channel}: ${done.stage === 'replaying' ? `block ${done.blocks} of ${done.height}` : `verifying key ${done.keys}`}`,
+        done.stage === 'replaying' ? done.blocks / done.height : undefined,
       ),
     onRebuilt({ channel, height, keys, restored }) {
       progress.clear()

@@ -47,7 +47,7 @@ export async function replay(id: string, options: ReplayCommandOptions, output: 
   const needsConfig = options.ledger === undefined || (options.chaincode === undefined && existsSync(options.config))
   const config = needsConfig ? await loadNetwork(options.config) : undefined
   using identity = await openIdentityOf(options.identity === undefined ? (config ?? {}) : await identityOption(options.identity))
-  const ledger = await readLedger(options.ledger ?? ledgerFolder(config!, options), identity.provider, output, id)
+  await using ledger = await readLedger(options.ledger ?? ledgerFolder(config!, options), identity.provider, output, id)
   const called = (await LedgerInspector.of(ledger).transaction(id))?.chaincode ?? ''
   const defined = (await LedgerInspector.of(ledger).chaincodes()).map(({ name }) => name)
   const chaincodes: Record<string, Code> = {}

@@ -8,7 +8,7 @@ import type { SnapshotInfo, SnapshotProgress } from '@heddle/sdk/types'
 import { CommandError } from '../errors.ts'
 import type { ClientOptions, NetworkClient } from '../network/client.ts'
 import { identityOption } from '../network/identity.ts'
-import { type Output, table } from '../output.ts'
+import { exitOnSignal, type Output, table } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
 export interface SnapshotOptions extends ClientOptions {
@@ -64,13 +64,15 @@ export async function join(folder: string, options: SnapshotOptions, output: Out
 }
 
 export async function exportLedger(ledger: string, options: SnapshotExportOptions, output: Output): Promise<void> {
+  using _ = exitOnSignal()
   const progress = progressLine()
   const info = await exportSnapshot(ledger, {
     ...(await identityOption(options.identity)),
     output: options.output,
     block: blockOf(options),
     snapshot: options.fromSnapshot,
-    progress: ({ blocks, transactions }) => progress.show(`verifying: ${blocks} blocks, ${transactions} transactions`),
+    progress: ({ blocks, transactions, share }) =>
+      progress.show(`verifying: ${blocks} blocks, ${transactions} transactions`, share),
   }).finally(() => progress.clear())
   const result = { ...info, path: resolve(options.output) }
   print(result, description(result), options, output)

@@ -6,7 +6,7 @@ import { VerificationFailed } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import { identityOption } from '../network/identity.ts'
 import { loadNetwork } from '../network/load-network.ts'
-import type { Output } from '../output.ts'
+import { exitOnSignal, type Output } from '../output.ts'
 import { progressLine } from '../progress.ts'
 
 /**
@@ -24,10 +24,12 @@ export async function verify(
   }: { readonly json?: true; readonly fromSnapshot?: string; readonly config?: string; readonly identity?: string },
   output: Output,
 ): Promise<void> {
+  using _ = exitOnSignal()
   const progress = progressLine()
   const options: VerifyFolderOptions = {
     snapshot: fromSnapshot,
-    progress: ({ blocks, transactions }) => progress.show(`verifying: ${blocks} blocks, ${transactions} transactions`),
+    progress: ({ blocks, transactions, share }) =>
+      progress.show(`verifying: ${blocks} blocks, ${transactions} transactions`, share),
   }
   const read = async () => {
     const all = { ...options, ...(await identityOption(identity)) }

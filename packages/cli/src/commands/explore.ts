@@ -14,7 +14,10 @@ export function exploreCommands(program: Command, output: Output): void {
     .option('--port <number>', 'port on 127.0.0.1 (default: the first free one from 7100 on)')
     .option(...IDENTITY)
     .option('--json', 'print the URL as one JSON object')
-    .addHelpText('after', '\nThe ledger is read into memory. It is neither changed nor verified; see `heddle verify`.')
+    .addHelpText(
+      'after',
+      '\nThe ledger is copied to the temporary folder (TMPDIR). It is neither changed nor verified; see `heddle verify`.',
+    )
     .addHelpText('after', example('heddle explore data/nodes/peer0.org1', 'heddle explore ledgersData/chains/chains/mychannel'))
     .action(async (folder: string, options: ExploreOptions) =>
       (await import('../actions/explore.ts')).explore(folder, options, output),

@@ -15,7 +15,7 @@ export function snapshotCommand(program: Command, output: Output): void {
     withClient(snapshot.command(name), 'admin')
       .description(description)
       .option(...JSON_OPTION)
-  atPeer('create', 'take a snapshot at a running peer; its commits wait meanwhile')
+  atPeer('create', 'take a snapshot at a running peer')
     .option('--block <number>', 'request a snapshot of this future block instead, and do not wait for it')
     .addHelpText('after', example('heddle snapshot create --peer peer0.org1', 'heddle snapshot create --block 100000'))
     .action(async (options: SnapshotOptions) => (await actions()).create(options, output))

@@ -20,7 +20,7 @@ export function verifyCommand(program: Command, output: Output): void {
     .option('--json', 'print the report as one JSON object')
     .addHelpText(
       'after',
-      "\nA peer's LevelDB state in the folder is compared with the replayed one, using a copy in the temporary folder.\n" +
+      "\nA peer's LevelDB state in the folder is compared with the replayed one. The temporary folder (TMPDIR) needs room for both.\n" +
         'Blocks missing from the end cannot be detected: compare the block count with that of another peer.\n' +
         'The exit status is 0 if everything matches, 1 if something differs or the ledger cannot be verified, and 2 for invalid arguments.',
     )

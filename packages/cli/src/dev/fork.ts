@@ -26,7 +26,10 @@ export async function prepareFork(source: string, dataFolder: string, names: rea
   try {
     let snapshot = join(temporary, 'snapshot')
     if (!['_snapshot_signable_metadata.json', 'public_state.data'].some((name) => existsSync(join(source, name))))
-      await exportSnapshot(source, { output: snapshot, progress: ({ blocks }) => progress.show(`replaying: ${blocks} blocks`) })
+      await exportSnapshot(source, {
+        output: snapshot,
+        progress: ({ blocks, share }) => progress.show(`replaying: ${blocks} blocks`, share),
+      })
     else if (resolve(source).startsWith(dataFolder + sep)) await cp(source, snapshot, { recursive: true })
     else snapshot = resolve(source)
     const reader = await openSnapshotFolder(snapshot)

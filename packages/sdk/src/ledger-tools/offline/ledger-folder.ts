@@ -1,5 +1,5 @@
 import type { Dirent } from 'node:fs'
-import { readdir, readFile } from 'node:fs/promises'
+import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { decodeFrameHeader } from '@heddle/api/internal/files/frame-scanner'
 import { decodeSegmentHeader } from '@heddle/api/internal/files/segment-file'
@@ -113,7 +113,7 @@ async function* blockFiles(folder: string, names: readonly string[], pattern: Re
       yield { number, place, bytes: undefined, problem: 'no such file' }
       return
     }
-    yield { number, place, bytes: await read(join(folder, name)) }
+    yield { number, place, bytes: await read(join(folder, name)), share: (number + 1 - from) / (end - from) }
   }
 }
 
@@ -128,6 +128,8 @@ async function* segments(folder: string, from: number): AsyncIterable<StoredBloc
     break
   }
   let number = from === 0 ? 0 : undefined
+  let [done, total] = [0, 0]
+  for (const name of names) total += (await stat(join(folder, name)).catch(() => undefined))?.size ?? 0
   for (let i = 0; i < names.length; i++) {
     const name = names[i]!
     if (indexOf(name) !== i + (from === 0 ? 0 : indexOf(names[0]!))) {
@@ -138,7 +140,8 @@ async function* segments(folder: string, from: number): AsyncIterable<StoredBloc
     const isFabrics = SEGMENT_FILE.exec(name)?.[1] === 'blockfile_'
     number ??= firstNumberIn(file, name) ?? from
     for (const stored of isFabrics ? fabricBlocks(file, name, number) : framesOf(file, name, number, i === names.length - 1)) {
-      if (stored.number >= from || stored.bytes === undefined) yield stored
+      done += stored.bytes?.length ?? 0
+      if (stored.number >= from || stored.bytes === undefined) yield { ...stored, share: Math.min(1, done / total) }
       number = stored.number + 1
       if (stored.bytes === undefined) return
     }

@@ -8,4 +8,6 @@ export interface StoredBlock {
   readonly bytes: Uint8Array | undefined
   /** Why the block is missing or, if `bytes` is present, how the storage format shows it to be damaged. */
   readonly problem?: string
+  /** About how much of the ledger's files has been read with this block, from 0 to 1. */
+  readonly share?: number
 }

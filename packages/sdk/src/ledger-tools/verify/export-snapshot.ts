@@ -2,6 +2,7 @@ import { readdir } from 'node:fs/promises'
 import { basename, dirname, resolve } from 'node:path'
 import { SnapshotError } from '@heddle/core/internal/flow/snapshot/errors'
 import type { SnapshotInfo } from '@heddle/core/internal/flow/snapshot/format'
+import { ScratchFolder } from '../offline/scratch-folder.ts'
 import { replayFolder, type VerifyFolderOptions } from './verify-folder.ts'
 
 /** Options for `exportSnapshot`. */
@@ -14,7 +15,7 @@ export interface ExportSnapshotOptions extends VerifyFolderOptions {
 
 /**
  * Verifies a Heddle or Fabric ledger up to a block, as `verifyFolder` does, and writes the snapshot that a peer would have taken there.
- * The replayed state is held in memory. The output folder appears only once it is complete.
+ * The replayed state is in the system's temporary folder. The output folder appears only once it is complete.
  *
  * @throws SnapshotError SNAPSHOT_BAD_REQUEST, SNAPSHOT_LEDGER_INVALID; the errors of `verifyFolder`
  */
@@ -24,7 +25,8 @@ export async function exportSnapshot(folder: string, options: ExportSnapshotOpti
   const existing = await readdir(output).catch((error: NodeJS.ErrnoException) => (error.code === 'ENOTDIR' ? [output] : []))
   if (existing.length > 0)
     throw new SnapshotError('SNAPSHOT_BAD_REQUEST', `${output} exists and is not an empty folder`, { output })
-  const verifier = await replayFolder(folder, { ...options, until: block })
+  await using scratch = await ScratchFolder.create()
+  const verifier = await replayFolder(folder, scratch, { ...options, until: block })
   const { firstDifference: at } = await verifier.report()
   if (at !== null) {
     const message = `the ledger fails verification: ${at.what} in block ${at.block}: expected ${at.expected}, got ${at.got}`
@@ -43,5 +45,5 @@ export async function exportSnapshot(folder: string, options: ExportSnapshotOpti
   const disk = fileDisk(dirname(output))
   // The temporary folder is removed first, so it must have a name that the user does not use.
   const temporary = `.snapshot-${process.pid}-${content.blockHash.slice(0, 16)}`
-  return writeFolder(disk, basename(output), (into) => writeSnapshot(disk, into, content), temporary)
+  return await writeFolder(disk, basename(output), (into) => writeSnapshot(disk, into, content), temporary)
 }

@@ -1,50 +1,44 @@
 import { constants, existsSync } from 'node:fs'
 import { copyFile, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import type { StateDB } from '@heddle/api'
 import { compareUtf8, isLocalNamespace } from '@heddle/api/ledger'
 import { sha256Hex } from '@heddle/api/model'
 import { StateError } from '@heddle/api/state-db'
 import type { StateEntry } from '@heddle/core/internal/flow/snapshot/format'
 import { VerifyError } from '../offline/errors.ts'
+import type { ScratchFolder } from '../offline/scratch-folder.ts'
 
 /** A peer's state database, as far as verification reads it. It must not change meanwhile. */
 export type StoredState = Pick<StateDB, 'savePoint' | 'entries'>
 
-/** The files that hold LevelDB's data. Earlier results of table checks are left behind, so that every table is checked. */
-const DATA_FILE = /^(CURRENT|MANIFEST-\d+|\d+\.(ldb|sst|log))$/
+/** The files that hold LevelDB's data, and a finding of damage. Earlier results of table checks are left behind, so that every table is checked. */
+const DATA_FILE = /^(CURRENT|DAMAGED|MANIFEST-\d+|\d+\.(ldb|sst|log))$/
 const COPY_ATTEMPTS = 10
 
 /**
- * Opens a temporary copy of the LevelDB state in a folder, because LevelDB writes to a folder that it opens and a running
- * peer has it locked. Returns undefined if there is no such state. If it is corrupt, the methods of the result throw.
+ * Opens a copy of the LevelDB state in a folder, because LevelDB writes to a folder that it opens and a running peer has it
+ * locked. Returns undefined if there is no such state. If it is corrupt, the methods of the result throw.
  *
  * @throws VerifyError VERIFY_FOLDER_UNREADABLE
  */
-export async function openStateCopy(folder: string): Promise<(StoredState & AsyncDisposable) | undefined> {
+export async function openStateCopy(folder: string, scratch: ScratchFolder): Promise<StoredState | undefined> {
   if (!existsSync(folder) || (await dataFiles(folder)).length === 0) return undefined
-  const temporary = await mkdtemp(join(tmpdir(), 'heddle-verify-'))
-  const remove = () => rm(temporary, { recursive: true, force: true })
-  try {
-    const { LevelStateDB } = await import('@heddle/storage/internal/state-db/level/level-state-db')
-    const copy = await copyOf(folder, temporary)
-    const db = new LevelStateDB(copy)
-    return {
-      async savePoint() {
-        await db.open().catch((error: Error) => {
-          error.message = error.message.replaceAll(copy, folder)
-          throw error
-        })
-        return db.savePoint()
-      },
-      entries: () => db.entries(),
-      [Symbol.asyncDispose]: () => db.close().finally(remove),
-    }
-  } catch (cause) {
-    await remove()
-    const message = `the state in ${folder} cannot be copied to ${tmpdir()}: ${(cause as Error).message}`
+  const copy = await copyOf(folder, scratch.path).catch((cause: Error) => {
+    const message = `the state in ${folder} cannot be copied to ${tmpdir()}: ${cause.message}`
     throw new VerifyError('VERIFY_FOLDER_UNREADABLE', message, { folder }, { cause })
+  })
+  let db: StateDB | undefined
+  return {
+    async savePoint() {
+      db ??= await scratch.openState(basename(copy)).catch((error: Error) => {
+        error.message = error.message.replaceAll(copy, folder)
+        throw error
+      })
+      return db.savePoint()
+    },
+    entries: () => db!.entries(),
   }
 }
 

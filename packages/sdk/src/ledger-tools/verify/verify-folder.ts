@@ -1,6 +1,8 @@
+import { join } from 'node:path'
 import { ThreadedSignaturePool } from '@heddle/identity-x509/internal/signature-pool/threaded-signature-pool'
 import { type IdentitySource, openIdentity } from '../../compose/plugins/open-identity.ts'
 import { openLedgerWithBase, stateFolderIn } from '../offline/ledger-folder.ts'
+import { ScratchFolder } from '../offline/scratch-folder.ts'
 import type { VerifyReport } from './report.ts'
 import { openStateCopy } from './stored-state.ts'
 import type { LedgerVerifier, VerifyOptions } from './verify-ledger.ts'
@@ -17,7 +19,7 @@ export interface VerifyFolderOptions extends Pick<VerifyOptions, 'progress'>, Id
 /**
  * Verifies the ledger in a folder of serialized blocks (`0000.block`, ...) or in a peer's data folder. It reads the
  * files and verifies all certificates and signatures itself, without using a running node's caches. If the folder contains
- * the peer's LevelDB state, a temporary copy of it is compared with the replayed state.
+ * the peer's LevelDB state, a copy of it is compared with the replayed state. Both are in the system's temporary folder.
  *
  * @throws VerifyError if there is no ledger or more than one, or if it needs another identity plugin; SnapshotError; PluginError
  * @throws ValidationHalted if a block cannot be validated
@@ -25,22 +27,27 @@ export interface VerifyFolderOptions extends Pick<VerifyOptions, 'progress'>, Id
 export async function verifyFolder(folder: string, options: VerifyFolderOptions = {}): Promise<VerifyReport> {
   // The state is copied before the blocks are read, so that it is not ahead of them on a running peer.
   const stateFolder = await stateFolderIn(folder)
-  await using state = stateFolder === undefined ? undefined : await openStateCopy(stateFolder)
-  return await (await replayFolder(folder, { ...options, state })).report()
+  await using scratch = await ScratchFolder.create()
+  const state = stateFolder === undefined ? undefined : await openStateCopy(stateFolder, scratch)
+  return await (await replayFolder(folder, scratch, { ...options, state })).report()
 }
 
-/** Verifies the ledger in a folder, and returns the verifier with the ledger that it has recomputed. */
+/** Verifies the ledger in a folder, and returns the verifier with the ledger that it has recomputed in `scratch`. */
 export async function replayFolder(
   folder: string,
+  scratch: ScratchFolder,
   options: VerifyFolderOptions & Pick<VerifyOptions, 'state' | 'until'>,
 ): Promise<LedgerVerifier> {
-  // This loads the default state database, which the SDK's main entry must not.
+  // These load the default stores, which the SDK's main entry must not.
   const { verifyLedger } = await import('./verify-ledger.ts')
+  const { LevelBlockIndex } = await import('@heddle/storage/internal/block-store/level-index')
   const { base, blocks } = await openLedgerWithBase(folder, options.snapshot)
+  const index = scratch.own((await LevelBlockIndex.open(join(scratch.path, 'index')))!)
+  const stores = { state: await scratch.openState(), index }
   const signatures = new ThreadedSignaturePool()
   try {
     using identity = await openIdentity(options, signatures)
-    return await verifyLedger(blocks, { ...options, base, provider: identity.provider })
+    return await verifyLedger(blocks, { ...options, base, stores, provider: identity.provider })
   } finally {
     await signatures.close()
   }

@@ -1,10 +1,10 @@
-import type { IdentityProvider } from '@heddle/api'
+import type { IdentityProvider, StateDB } from '@heddle/api'
 import { HeddleError } from '@heddle/api'
 import { BlockRefused } from '@heddle/api/dissemination'
 import { ChannelError } from '@heddle/api/internal/channel/errors'
 import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
 import type { Block } from '@heddle/api/ledger'
-import { compareUtf8, TxValidationCode, validationCodeName } from '@heddle/api/ledger'
+import { TxValidationCode, validationCodeName } from '@heddle/api/ledger'
 import { BlockMetadataIndex, decoded, Metadata } from '@heddle/api/model'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { PreparedBlock } from '@heddle/core'
@@ -19,6 +19,8 @@ import type { SnapshotReader } from '@heddle/core/internal/flow/snapshot/snapsho
 import type { SnapshotContent } from '@heddle/core/internal/flow/snapshot/snapshot-writer'
 import { BlockValidator } from '@heddle/core/internal/flow/validate/block-validator'
 import { replay } from '@heddle/core/internal/flow/validate/replay'
+import type { BlockIndex } from '@heddle/storage/internal/block-store/block-index'
+import { MemoryBlockIndex } from '@heddle/storage/internal/block-store/memory-index'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { acceptsBlockSignature, hasOtherScheme, isUnreadableMsp, pluginMissing } from '../offline/other-identity-plugin.ts'
 import type { StoredBlock } from '../offline/stored-block.ts'
@@ -36,8 +38,10 @@ export interface VerifyOptions {
   readonly base?: SnapshotReader | undefined
   /** The number of the last block to verify. Default: all. */
   readonly until?: number | undefined
-  /** Called after each block. */
-  readonly progress?: (done: { readonly blocks: number; readonly transactions: number }) => void
+  /** The empty stores for the recomputed state and the transaction IDs. Default: in memory. */
+  readonly stores?: { readonly state: StateDB; readonly index: BlockIndex }
+  /** Called after each block. `share` is the part of the ledger's files that is done, from 0 to 1. */
+  readonly progress?: (done: { readonly blocks: number; readonly transactions: number; readonly share: number }) => void
 }
 
 const NONE = new Uint8Array(0)
@@ -77,9 +81,9 @@ export async function verifyLedger(blocks: AsyncIterable<StoredBlock>, options: 
 /** Recomputes the chain block by block. */
 export class LedgerVerifier {
   private readonly options: VerifyOptions
-  private readonly state = new MemoryStateDB()
-  private readonly stateCommit = new StateWriter(this.state)
-  private readonly txIds = new Set<string>()
+  private readonly state: StateDB
+  private readonly stateCommit: StateWriter
+  private readonly index: BlockIndex
   private validator: BlockValidator | undefined
   private config: ChannelConfig | undefined
   /** The number of the next block. */
@@ -109,6 +113,9 @@ export class LedgerVerifier {
 
   constructor(options: VerifyOptions) {
     this.options = options
+    this.state = options.stores?.state ?? new MemoryStateDB()
+    this.index = options.stores?.index ?? new MemoryBlockIndex()
+    this.stateCommit = new StateWriter(this.state)
   }
 
   async open(): Promise<void> {
@@ -125,7 +132,6 @@ export class LedgerVerifier {
 
   /** Returns the recomputed ledger for a snapshot. At least one block must be verified. */
   content(): SnapshotContent {
-    const txIds = [...this.txIds].sort(compareUtf8)
     return {
       channel: this.config!.channel,
       block: this.height - 1,
@@ -134,7 +140,7 @@ export class LedgerVerifier {
       commitHash: hexOf(this.hash),
       config: this.config!,
       entries: this.state.entries(),
-      transactionIds: () => [txIds],
+      transactionIds: () => this.index.ids(this.height),
     }
   }
 
@@ -187,9 +193,9 @@ export class LedgerVerifier {
       }
       await this.validateAndCommit(prepared, config)
     }
-    this.remember(block)
+    await this.remember(block)
     if (block.number === this.stateBlock) await this.compareState(this.options.state!)
-    this.options.progress?.({ blocks: this.height - this.firstBlock, transactions: this.transactions })
+    this.options.progress?.({ blocks: this.height - this.firstBlock, transactions: this.transactions, share: stored.share ?? 0 })
     return true
   }
 
@@ -199,7 +205,7 @@ export class LedgerVerifier {
     if (this.config !== undefined && (await acceptsBlockSignature(block, this.config, this.options.provider)))
       this.doubt = undefined
     if (this.doubt === undefined || this.differences > 1) return false
-    this.remember(block)
+    await this.remember(block)
     return true
   }
 
@@ -237,7 +243,7 @@ export class LedgerVerifier {
     const { config, configBlock } = await base.check(provider)
     const { restoreState } = await import('@heddle/core/internal/flow/snapshot/restore-state')
     await restoreState(base, this.state)
-    for await (const txIds of base.transactionIds()) for (const txId of txIds) this.txIds.add(txId)
+    await this.index.addPruned(block + 1, base.transactionIds())
     this.validator = new BlockValidator(config.channel, provider)
     this.config = withEarlierLists(config, await base.nodeLists())
     this.lastConfig = configBlock
@@ -300,7 +306,7 @@ export class LedgerVerifier {
 
   private async validateAndCommit(prepared: PreparedBlock, config: ChannelConfig): Promise<void> {
     const { block } = prepared
-    const knownTransactions = (txIds: readonly string[]) => new Set(txIds.filter((txId) => this.txIds.has(txId)))
+    const knownTransactions = (txIds: readonly string[]) => this.index.known(txIds)
     const { flags, updates, nextConfig } = await this.validator!.validate(prepared, {
       config,
       state: this.state,
@@ -362,11 +368,12 @@ export class LedgerVerifier {
     this.record({ block: Math.max(0, this.height - 1), transaction: null, what: 'state', ...difference })
   }
 
-  private remember(block: Block): void {
-    for (let i = 0; i < block.data.length; i++) {
-      const txId = ledgerTransactionId(block.envelope(i))
-      if (txId !== undefined) this.txIds.add(txId)
-    }
+  private async remember(block: Block): Promise<void> {
+    const transactions = block.data.flatMap((_, txNumber) => {
+      const txId = ledgerTransactionId(block.envelope(txNumber))
+      return txId === undefined ? [] : { txId, txNumber, code: TxValidationCode.NOT_VALIDATED }
+    })
+    await this.index.add({ number: block.number, hash: block.hash(), segment: 0, offset: 0, length: 0, transactions })
     this.transactions += block.data.length
     this.previousHash = this.lastHash
     this.lastHash = block.hash()

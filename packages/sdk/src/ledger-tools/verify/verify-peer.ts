@@ -4,6 +4,7 @@ import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { levelStateDb } from '@heddle/storage/internal/state-db/level/plugin'
 import { VerifyError } from '../offline/errors.ts'
 import { stateFolderIn } from '../offline/ledger-folder.ts'
+import { ScratchFolder } from '../offline/scratch-folder.ts'
 import { configuredNodes, openStoppedNode, stateDbOf } from '../stopped-node.ts'
 import type { VerifyReport } from './report.ts'
 import { replayFolder, type VerifyFolderOptions, verifyFolder } from './verify-folder.ts'
@@ -32,5 +33,6 @@ export async function verifyPeer(config: NetworkConfig, folder: string, given: V
   const stores = stopped.own(await plugin.create(stopped.context))
   const state = stopped.own(await stores.open(channel))
   await state.open?.()
-  return await (await replayFolder(folder, { ...options, state })).report()
+  await using scratch = await ScratchFolder.create()
+  return await (await replayFolder(folder, scratch, { ...options, state })).report()
 }

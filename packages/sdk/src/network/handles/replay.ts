@@ -46,10 +46,11 @@ export async function replayOnPeer(
   options: ReplayOptions,
 ): Promise<ReplayResult> {
   const { chaincodes = {}, timeout = DEFAULTS['chaincodes.timeout'].value } = options
-  const given =
+  await using opened =
     typeof options.ledger === 'string'
       ? await openOfflineLedger(options.ledger, undefined, transactionId, organizations.provider)
-      : options.ledger
+      : undefined
+  const given = typeof options.ledger === 'string' ? opened : options.ledger
   const peers = nodes.channelPeers(first.channel)
   const named = peers.find(({ node }) => node === options.peer)
   if (options.peer !== undefined && named === undefined)
