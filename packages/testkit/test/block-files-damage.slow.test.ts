@@ -208,7 +208,7 @@ describe('block files: damage', () => {
   it('rejects an unknown format and explains what to do', async () => {
     const { disk, bytes } = await written(1)
     const newer = bytes.slice()
-    newer[11] = 2
+    newer[11] = 3
     disk.replace(FILE, newer)
     await assert.rejects(openStore(disk), hasCode('LEDGER_FORMAT_UNKNOWN'))
   })

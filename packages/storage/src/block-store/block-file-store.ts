@@ -1,19 +1,15 @@
 import { type BlockStore, BlockStoreError, type ChainStart, PrunedError, type TransactionLocation } from '@heddle/api/block-store'
 import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
-import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import type { Block } from '@heddle/api/ledger'
-import { TxValidationCode } from '@heddle/api/ledger'
-import { BlockMetadataIndex } from '@heddle/api/model'
 import type { Disk, Logger, Random } from '@heddle/api/utilities'
-import { DiskError, displayPath, InFlightMap, removeMarkedFile, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
+import { displayPath, InFlightMap, removeMarkedFile, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import { LRUCache } from 'lru-cache'
-import type { LevelFailure } from '../level/level-store.ts'
-import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
+import { type BlockIndex, entryOf, type IndexEntry, NONE_KNOWN } from './block-index.ts'
 import { readStart, type StoredStart, writeStart } from './chain-start.ts'
-import { envelopeLength, envelopeTable, readEnvelope } from './envelope-table.ts'
+import { envelopeLength, readEnvelope } from './envelope-table.ts'
 import { encodeFrameHeader, FRAME_HEADER_BYTES } from './frame.ts'
-import type { LevelBlockIndex } from './level-index.ts'
-import { MemoryBlockIndex } from './memory-index.ts'
+import { openIndex } from './open-index.ts'
+import { Packer } from './packer.ts'
 import { recover } from './recover.ts'
 import {
   type BlockLocation,
@@ -32,6 +28,8 @@ export interface BlockFilesOptions {
   readonly segmentBytes?: number
   /** The serialized size of the read cache. Default 8 MiB, enough for readers that traverse the chain close together. */
   readonly cacheBytes?: number
+  /** Whether full files are compressed in the background. Release 0.4 cannot read them. Default: true for the plugin. */
+  readonly compress?: boolean
 }
 
 export interface BlockFileStoreDeps {
@@ -44,7 +42,7 @@ export interface BlockFileStoreDeps {
   readonly index?: BlockIndex
 }
 
-const DEFAULTS: Required<BlockFilesOptions> = { segmentBytes: 64 << 20, cacheBytes: 8 << 20 }
+const DEFAULTS: Required<BlockFilesOptions> = { segmentBytes: 64 << 20, cacheBytes: 8 << 20, compress: false }
 /** The number of earlier files that stay open for reading. */
 const MAX_OPEN_FILES = 16
 
@@ -65,6 +63,7 @@ export class BlockFileStore implements BlockStore {
     max: MAX_OPEN_FILES,
     dispose: (segment) => void segment.then(({ file }) => file.close()).catch(() => {}),
   })
+  private readonly packer: Packer | undefined
   private segment: Segment | undefined
   /** Set while a new file is being created. Appends wait for it in call order. */
   private rolling: Promise<void> | undefined
@@ -95,6 +94,9 @@ export class BlockFileStore implements BlockStore {
     this.tipHash = at.lastHash
     this.next = at.height
     this.tailHash = at.lastHash
+    const range = () => [this.start.segment, this.segment?.index ?? 0] as const
+    if (options.compress) this.packer = new Packer({ ...deps, range, replaced: (index) => this.openSegments.delete(index) })
+    this.packer?.wake()
   }
 
   /** Opens or creates a store and recovers from a crash. Throws BlockStoreError or DiskError. */
@@ -112,7 +114,7 @@ export class BlockFileStore implements BlockStore {
   private static async openIndexed(deps: BlockFileStoreDeps, options: Required<BlockFilesOptions>): Promise<BlockFileStore> {
     const { disk, folder, logger } = deps
     await disk.makeFolder(folder)
-    const index = await openIndex(deps)
+    const index = deps.index ?? (await openIndex(disk, folder, logger))
     try {
       // LRUCache requires a positive size. No block fits in one byte, so 0 still disables the cache.
       const cache = new LRUCache<number, Block>({ maxSize: Math.max(1, options.cacheBytes) })
@@ -332,6 +334,7 @@ export class BlockFileStore implements BlockStore {
     if (this.closed) return
     this.closed = true
     await this.rolling?.catch(() => {})
+    await this.packer?.stop()
     for (const opening of [...this.openSegments.values()]) await (await opening.catch(() => undefined))?.file.close()
     // This waits for syncs in flight, so that every append is either durable or rejected.
     await this.segment?.file.close()
@@ -386,6 +389,7 @@ export class BlockFileStore implements BlockStore {
     const { disk, folder, random } = this.deps
     this.segment = await createSegment(disk, folder, full === undefined ? this.start.segment : full.index + 1, first, random)
     if (full !== undefined) this.openSegments.set(full.index, Promise.resolve(full))
+    this.packer?.wake()
   }
 
   private segmentOf(location: BlockLocation): Promise<Segment> | Segment {
@@ -418,46 +422,4 @@ export class BlockFileStore implements BlockStore {
 
 function closed(): BlockStoreError {
   return new BlockStoreError('LEDGER_CLOSED', 'the block store is closed')
-}
-
-async function openIndex({ disk, folder, logger, index: given }: BlockFileStoreDeps): Promise<BlockIndex> {
-  if (given !== undefined) return given
-  const path = disk.realPath(`${folder}-index`)
-  if (path === undefined) return new MemoryBlockIndex()
-  // LevelDB's native code is loaded on demand.
-  const { LevelBlockIndex: Level } = await import('./level-index.ts')
-  let index: LevelBlockIndex | undefined
-  try {
-    index = await Level.open(path)
-  } catch (error) {
-    const { kind, message } = error as LevelFailure
-    const options = { cause: error }
-    if (kind === 'locked') throw new DiskError('DISK_LOCKED', `${path} is in use by another process`, { folder: path }, options)
-    if (kind === 'foreign') throw new BlockStoreError('LEDGER_INDEX_FOREIGN', message, { folder: path }, options)
-    const { code } = diskError(error, 'open', path)
-    throw new DiskError(code, `the block index ${path} cannot be opened: ${message}`, { folder: path }, options)
-  }
-  if (index !== undefined) return index
-  logger.warn({ folder: path }, 'the block index is unusable; rebuilding it from the block files')
-  await disk.remove(`${folder}-index`)
-  const fresh = await Level.open(path)
-  if (fresh === undefined)
-    throw new BlockStoreError('LEDGER_WRITE_FAILED', `cannot create the block index ${path}`, { folder: path })
-  return fresh
-}
-
-function entryOf(block: Block, { segment, offset, length }: BlockLocation): IndexEntry {
-  const [envelopes, transactions] = [envelopeTable(block), transactionsOf(block)]
-  return { number: block.number, hash: block.hash(), segment, offset, length, envelopes, transactions }
-}
-
-function transactionsOf(block: Block): IndexEntry['transactions'] {
-  const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
-  const transactions: { txId: string; txNumber: number; code: number }[] = []
-  for (let txNumber = 0; txNumber < block.data.length; txNumber++) {
-    // A malformed transaction has a position in the block but no ID.
-    const txId = ledgerTransactionId(block.envelope(txNumber))
-    if (txId !== undefined) transactions.push({ txId, txNumber, code: flags[txNumber] ?? TxValidationCode.NOT_VALIDATED })
-  }
-  return transactions
 }

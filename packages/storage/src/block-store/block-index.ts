@@ -1,4 +1,8 @@
 import type { TransactionLocation } from '@heddle/api/block-store'
+import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
+import { type Block, TxValidationCode } from '@heddle/api/ledger'
+import { BlockMetadataIndex } from '@heddle/api/model'
+import { envelopeTable } from './envelope-table.ts'
 import type { BlockLocation } from './segment.ts'
 
 /** The indexed data of a stored block. */
@@ -29,3 +33,19 @@ export interface BlockIndex {
 }
 
 export const NONE_KNOWN: ReadonlySet<string> = new Set()
+
+export function entryOf(block: Block, { segment, offset, length }: BlockLocation): IndexEntry {
+  const [envelopes, transactions] = [envelopeTable(block), transactionsOf(block)]
+  return { number: block.number, hash: block.hash(), segment, offset, length, envelopes, transactions }
+}
+
+function transactionsOf(block: Block): IndexEntry['transactions'] {
+  const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
+  const transactions: { txId: string; txNumber: number; code: number }[] = []
+  for (let txNumber = 0; txNumber < block.data.length; txNumber++) {
+    // A malformed transaction has a position in the block but no ID.
+    const txId = ledgerTransactionId(block.envelope(txNumber))
+    if (txId !== undefined) transactions.push({ txId, txNumber, code: flags[txNumber] ?? TxValidationCode.NOT_VALIDATED })
+  }
+  return transactions
+}

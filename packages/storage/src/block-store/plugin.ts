@@ -24,6 +24,11 @@ export const fileBlockStore: Plugin<'blockStore', BlockFilesOptions> = {
         default: 8388608,
         description: 'Size of the cache of blocks that were read, in bytes.',
       },
+      compress: {
+        type: 'boolean',
+        default: true,
+        description: 'Compress full block files with zstd. Release 0.4 cannot read them.',
+      },
     },
   },
   create({ environment }, options) {
@@ -38,7 +43,8 @@ export const fileBlockStore: Plugin<'blockStore', BlockFilesOptions> = {
           random: random.fork(`block files of ${channel}`),
           logger: logger.child({ subsystem: 'ledger', channel }),
         },
-        options,
+        // Compression runs in threads, which would make a network in memory depend on their timing.
+        { ...options, compress: options.compress !== false && disk.realPath('') !== undefined },
       )
     }
     return {

@@ -5,6 +5,7 @@ import { displayPath, repairTail, SEGMENT_HEADER_BYTES, scanFrames } from '@hedd
 import type { BlockIndex } from './block-index.ts'
 import type { StoredStart } from './chain-start.ts'
 import { blockFrames, FRAME_HEADER_BYTES } from './frame.ts'
+import { unpackFile } from './packer.ts'
 import {
   type BlockLocation,
   corrupt,
@@ -50,7 +51,13 @@ export async function recover(
   try {
     for (; at < segmentCount; at++, offset = SEGMENT_HEADER_BYTES) {
       const isLast = at === segmentCount - 1
-      const segment = await openSegment(disk, folder, at)
+      let segment = await openSegment(disk, folder, at)
+      // The later files were removed, by a truncation or by an operator.
+      if (isLast && segment?.isPacked) {
+        await segment.file.close()
+        await unpackFile(disk, folder, at)
+        segment = await openSegment(disk, folder, at)
+      }
       if (segment === undefined) {
         const path = displayPath(disk, segmentPath(folder, at))
         if (!isLast) throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `${path} has no header`, { block: height })
@@ -79,6 +86,7 @@ export async function recover(
         offset = end
       }
       const { size } = segment.file
+      if (segment.isPacked && offset === size) continue
       // Only the last file can have a torn tail: each file is fully synced before the next is created.
       const tail = isLast || offset === size ? await repairTail(segment.file, layout, offset, height) : 'corrupt'
       if (tail === 'corrupt') throw corrupt(segment, offset, height, offset === size ? 'is missing' : undefined)

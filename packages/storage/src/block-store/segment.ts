@@ -1,16 +1,27 @@
 import { BlockStoreError } from '@heddle/api/block-store'
 import { decodeFrameHeader } from '@heddle/api/internal/files/frame-scanner'
+import { decodeSegmentHeader, type SegmentHeader } from '@heddle/api/internal/files/segment-file'
 import { Block } from '@heddle/api/ledger'
 import { defaultDecodeLimits } from '@heddle/api/model'
 import type { Disk, Random } from '@heddle/api/utilities'
-import { asBuffer, createSegmentFile, displayPath, openSegmentFile, type SegmentFile } from '@heddle/api/utilities'
+import {
+  asBuffer,
+  createSegmentFile,
+  displayPath,
+  openSegmentFile,
+  SEGMENT_HEADER_BYTES,
+  type SegmentFile,
+} from '@heddle/api/utilities'
 import { BLOCK_FILE_FORMAT, blockFrames, FRAME_HEADER_BYTES } from './frame.ts'
+import { PACKED_VERSION, unpacked } from './packed-file.ts'
 
 /** An open block file. Its `base` is the number of its first block. */
 export interface Segment extends SegmentFile {
   readonly index: number
   /** The path shown in messages. */
   readonly path: string
+  /** Whether the file is compressed, and can only be read. */
+  readonly isPacked?: true
 }
 
 /** The location of a block's frame. */
@@ -54,9 +65,39 @@ export async function createSegment(disk: Disk, folder: string, index: number, f
 /** Opens a segment. Returns undefined if a crash left its header incomplete, which is legitimate only for the last one. */
 export async function openSegment(disk: Disk, folder: string, index: number): Promise<Segment | undefined> {
   const path = displayPath(disk, segmentPath(folder, index))
-  const opened = await openSegmentFile(disk, segmentPath(folder, index), BLOCK_FILE_FORMAT, path)
+  const opened = await openSegmentFile(disk, segmentPath(folder, index), BLOCK_FILE_FORMAT, path).catch((error: unknown) =>
+    isPackedFormat(error) ? openPacked(disk, segmentPath(folder, index), path) : Promise.reject(error),
+  )
   if (opened === 'corrupt') throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `${path} has no valid header`, { path, offset: 0 })
   return opened === 'torn' ? undefined : { ...opened, index, path }
+}
+
+/** Whether `openSegmentFile` has failed because the file is packed. */
+export function isPackedFormat(error: unknown): boolean {
+  return error instanceof BlockStoreError && error.code === 'LEDGER_FORMAT_UNKNOWN' && error.data.format === PACKED_VERSION
+}
+
+async function openPacked(disk: Disk, path: string, name: string): Promise<Omit<Segment, 'index' | 'path'> | 'corrupt'> {
+  const stored = await disk.open(path)
+  let header: SegmentHeader | undefined
+  try {
+    const { size, read } = await unpacked(stored)
+    header = decodeSegmentHeader(BLOCK_FILE_FORMAT, await read(0, SEGMENT_HEADER_BYTES), name)
+    if (header === undefined) return 'corrupt'
+    const refuse = () => Promise.reject(new Error(`${name} is compressed`))
+    const file = {
+      size,
+      durableSize: size,
+      read,
+      append: refuse,
+      truncate: refuse,
+      datasync: refuse,
+      close: () => stored.close(),
+    }
+    return { ...header, file, isPacked: true }
+  } finally {
+    if (header === undefined) await stored.close()
+  }
 }
 
 /** Reads, verifies and decodes one block. The index supplies its length, so a single disk read is enough. */

@@ -1,6 +1,7 @@
 import { folderOf } from '@heddle/api/internal/files/path'
 import type { Disk } from '@heddle/api/utilities'
 import { durableMarkPath, removeMarkedFile } from '@heddle/api/utilities'
+import { unpackFile } from './packer.ts'
 import { type BlockLocation, segmentIndexes, segmentPath } from './segment.ts'
 
 /**
@@ -15,6 +16,7 @@ export async function truncateFiles(disk: Disk, folder: string, { segment, offse
     await removeMarkedFile(disk, segmentPath(folder, index))
     await disk.syncFolder(folder)
   }
+  await unpackFile(disk, folder, segment)
   const path = segmentPath(folder, segment)
   await disk.remove(durableMarkPath(path))
   await disk.syncFolder(folder)

@@ -166,8 +166,7 @@ async function* blockFiles(disk: Disk, { channel, segments, last }: Chain): Asyn
 /** Yields the first bytes of a file, and keeps it open until the caller asks for the next. */
 async function* copy(disk: Disk, path: string, sizeOf: (file: LiveFile) => Promise<number>): AsyncIterable<BackupFile> {
   await using file = await LiveFile.open(disk.realPath(path)!)
-  const size = await sizeOf(file)
-  yield { path, size, content: file.chunks(size) }
+  yield { path, ...file.prefix(await sizeOf(file)) }
 }
 
 /** Returns the paths of the files in a folder that belong in a backup. */

@@ -3,6 +3,7 @@ import { type DurableMark, readMark } from '@heddle/api/internal/files/durable-m
 import { decodeSegmentHeader } from '@heddle/api/internal/files/segment-file'
 import { classifyTail, readFrame, SEGMENT_HEADER_BYTES, type SegmentFormat, scanFrames } from '@heddle/api/utilities'
 import { blockFrames } from '@heddle/storage/internal/block-store/frame'
+import { type ReadableFile, unpacked } from '@heddle/storage/internal/block-store/packed-file'
 import { BackupError } from './errors.ts'
 
 const CHUNK_BYTES = 1 << 20
@@ -19,35 +20,42 @@ export interface IntactPart {
 
 /** Reads a file that a running node may append to, truncate or replace. A replaced file stays readable through its handle. */
 export class LiveFile implements AsyncDisposable {
+  /** The size of the content when the file was opened. A compressed file has more content than it stores. */
+  readonly size: number
+
   private constructor(
     private readonly path: string,
     private readonly handle: FileHandle,
-    /** The size when the file was opened. */
-    readonly size: number,
+    private readonly stored: ReadableFile,
+    private readonly content: ReadableFile,
     private readonly mark: DurableMark | undefined,
-  ) {}
+  ) {
+    this.size = content.size
+  }
 
   static async open(path: string): Promise<LiveFile> {
     // The mark is read first, so that it cannot be ahead of the file.
     const mark = await readMark((name) => readFile(name).catch(ignoreMissing), path)
     const handle = await open(path, 'r')
-    return new LiveFile(path, handle, (await handle.stat()).size, mark)
+    const stored = { size: (await handle.stat()).size, read: (offset: number, length: number) => readAt(handle, offset, length) }
+    return new LiveFile(path, handle, stored, await unpacked(stored), mark)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.handle.close()
   }
 
-  /** Bytes that are gone read as zeros, because a node truncates only reserved space and torn writes. */
-  async read(offset: number, length: number): Promise<Uint8Array> {
-    const buffer = Buffer.alloc(length)
-    for (let done = 0, count = -1; done < length && count !== 0; done += count)
-      count = (await this.handle.read(buffer, done, length - done, offset + done)).bytesRead
-    return buffer
+  read(offset: number, length: number): Promise<Uint8Array> {
+    return this.content.read(offset, length)
   }
 
-  async *chunks(bytes: number): AsyncIterable<Uint8Array> {
-    for (let at = 0; at < bytes; at += CHUNK_BYTES) yield await this.read(at, Math.min(CHUNK_BYTES, bytes - at))
+  /** Returns a file with the first bytes of the content. With all of them, it stays compressed. */
+  prefix(bytes: number): { readonly size: number; readonly content: AsyncIterable<Uint8Array> } {
+    const { size, read } = bytes === this.size ? this.stored : { size: bytes, read: this.content.read }
+    async function* chunks(): AsyncIterable<Uint8Array> {
+      for (let at = 0; at < size; at += CHUNK_BYTES) yield await read(at, Math.min(CHUNK_BYTES, size - at))
+    }
+    return { size, content: chunks() }
   }
 
   /**
@@ -82,6 +90,14 @@ export class LiveFile implements AsyncDisposable {
   damaged(offset: number): BackupError {
     return new BackupError('BACKUP_SOURCE_DAMAGED', `${this.path} is damaged at byte ${offset}`, { path: this.path, offset })
   }
+}
+
+/** Bytes that are gone read as zeros, because a node truncates only reserved space and torn writes. */
+async function readAt(handle: FileHandle, offset: number, length: number): Promise<Uint8Array> {
+  const buffer = Buffer.alloc(length)
+  for (let done = 0, count = -1; done < length && count !== 0; done += count)
+    count = (await handle.read(buffer, done, length - done, offset + done)).bytesRead
+  return buffer
 }
 
 function ignoreMissing(error: NodeJS.ErrnoException): undefined {

@@ -14,6 +14,7 @@ import { writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
 import { CHAINCODE_SETTINGS_FILE } from '@heddle/core/internal/node/peer/chaincode/recorded-settings'
 import { finishRestore, KEY_FOLDERS, RESTORE_COMMITTED, RESTORE_STAGING } from '@heddle/core/internal/node/staged-restore'
 import { BLOCK_FILE_FORMAT } from '@heddle/storage/internal/block-store/frame'
+import { isPackedFormat } from '@heddle/storage/internal/block-store/segment'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { PRIVATE_FILE_FORMAT } from '@heddle/storage/internal/private-data/private-file-store'
 import { findGenesis } from '../../pki/stored-genesis.ts'
@@ -151,7 +152,9 @@ async function stage(
 /** Records that a restored file of blocks or private data is complete, so that later damage to its end is not taken for a torn write. */
 async function markAsDurable(disk: Disk, path: string): Promise<void> {
   const format = path.endsWith('.private') ? PRIVATE_FILE_FORMAT : /\/blocks-\d+$/.test(path) ? BLOCK_FILE_FORMAT : undefined
-  const segment = format && (await openSegmentFile(disk, path, format))
+  const segment =
+    format &&
+    (await openSegmentFile(disk, path, format).catch((error) => (isPackedFormat(error) ? undefined : Promise.reject(error))))
   if (typeof segment !== 'object') return
   const { file } = segment
   try {

@@ -6,6 +6,7 @@ import { decodeSegmentHeader } from '@heddle/api/internal/files/segment-file'
 import { asBuffer, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import { START_FILE } from '@heddle/storage/internal/block-store/chain-start'
 import { BLOCK_FILE_FORMAT, blockFrames, FRAME_HEADER_BYTES } from '@heddle/storage/internal/block-store/frame'
+import { unpacked } from '@heddle/storage/internal/block-store/packed-file'
 import { VerifyError } from './errors.ts'
 import { fabricBlocks, firstFabricNumber } from './fabric-block-file.ts'
 import type { StoredBlock } from './stored-block.ts'
@@ -123,7 +124,7 @@ async function* segments(folder: string, from: number): AsyncIterable<StoredBloc
   names.sort((a, b) => indexOf(a) - indexOf(b))
   // The files before the one with block `from` need not be read.
   for (let i = names.length - 1; from > 0 && i > 0; i--) {
-    if ((firstNumberIn(await read(join(folder, names[i]!)), names[i]!) ?? from + 1) > from) continue
+    if ((firstNumberIn((await readSegment(join(folder, names[i]!))).file, names[i]!) ?? from + 1) > from) continue
     names.splice(0, i)
     break
   }
@@ -136,11 +137,11 @@ async function* segments(folder: string, from: number): AsyncIterable<StoredBloc
       yield { number: number ?? from, place: folder, bytes: undefined, problem: `the block file before ${name} is missing` }
       return
     }
-    const file = await read(join(folder, name))
+    const { file, ratio } = await readSegment(join(folder, name))
     const isFabrics = SEGMENT_FILE.exec(name)?.[1] === 'blockfile_'
     number ??= firstNumberIn(file, name) ?? from
     for (const stored of isFabrics ? fabricBlocks(file, name, number) : framesOf(file, name, number, i === names.length - 1)) {
-      done += stored.bytes?.length ?? 0
+      done += (stored.bytes?.length ?? 0) * ratio
       if (stored.number >= from || stored.bytes === undefined) yield { ...stored, share: Math.min(1, done / total) }
       number = stored.number + 1
       if (stored.bytes === undefined) return
@@ -226,6 +227,13 @@ async function read(path: string): Promise<Uint8Array> {
     const message = `${basename(path)} cannot be read: ${(cause as Error).message}`
     throw new VerifyError('VERIFY_FOLDER_UNREADABLE', message, { path }, { cause })
   }
+}
+
+/** Returns the original bytes of a block file, and the ratio of the stored size to theirs. */
+async function readSegment(path: string): Promise<{ file: Uint8Array; ratio: number }> {
+  const stored = await read(path)
+  const original = await unpacked({ size: stored.length, read: async (at, length) => stored.subarray(at, at + length) })
+  return { file: await original.read(0, original.size), ratio: stored.length / original.size }
 }
 
 function indexOf(segmentName: string): number {
