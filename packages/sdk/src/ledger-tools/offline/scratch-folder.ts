@@ -5,6 +5,9 @@ import { join } from 'node:path'
 import process from 'node:process'
 import type { StateDB } from '@heddle/api'
 
+/** A replay reads few keys twice. A larger cache would cost more in garbage collection than it saves. */
+const CACHE_BYTES = 1 << 20
+
 const open = new Set<string>()
 const removeAll = (): void => {
   for (const path of open) rmSync(path, { recursive: true, force: true })
@@ -32,7 +35,7 @@ export class ScratchFolder implements AsyncDisposable {
   /** Opens a state database in a folder below this one. */
   async openState(name = 'state'): Promise<StateDB> {
     const { LevelStateDB } = await import('@heddle/storage/internal/state-db/level/level-state-db')
-    const state = this.own(new LevelStateDB(join(this.path, name)))
+    const state = this.own(new LevelStateDB(join(this.path, name), { cacheBytes: CACHE_BYTES }))
     await state.open()
     return state
   }
