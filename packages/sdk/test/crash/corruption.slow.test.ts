@@ -182,8 +182,8 @@ async function contentHashes(): Promise<string[]> {
 describe('another format version is rejected and left unchanged', () => {
   it('block files: LEDGER_FORMAT_UNKNOWN', async () => {
     await copyNetwork()
-    await corrupt(ledger(PEER, 'blocks/blocks-000000'), 11, () => 2)
-    await expect(open()).rejects.toMatchObject({ code: 'LEDGER_FORMAT_UNKNOWN', data: { format: 2, known: 1 } })
+    await corrupt(ledger(PEER, 'blocks/blocks-000000'), 11, () => 3)
+    await expect(open()).rejects.toMatchObject({ code: 'LEDGER_FORMAT_UNKNOWN', data: { format: 3, known: 1 } })
   })
 
   const levels = [
