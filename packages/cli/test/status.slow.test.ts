@@ -98,7 +98,7 @@ it('shows the heights, the leader and the certificates of nodes in other process
     .toMatchObject({ status: 0, json: { healthy: true, leader: expect.stringMatching(/^orderer[01]/), nodes: NODES.map(node) } })
   await expect
     .poll(async () => (await heddle('status')).out, EVENTUALLY)
-    .toMatch(/^orderer[01]\.orderer +orderer \(leader\) +OrdererMSP +\d+ +0 +20\d\d-\d\d-\d\d \(36\d days\) +ok$/m)
+    .toMatch(/^orderer[01]\.orderer +orderer \(leader\) +OrdererMSP +\d+ +0 +20\d\d-\d\d-\d\d \(36\d days\) +- +ok$/m)
 })
 
 it('exports the answer for each chaincode', { timeout: 120_000 }, async () => {

@@ -45,8 +45,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'block store: corruption treated as a torn tail',
     file: 'packages/api/src/files/frame-scanner.ts',
-    find: "if (frame !== undefined && frame.durable > position) return 'corrupt'",
-    replace: '',
+    find: "if (frame.durable > position) return 'corrupt'",
+    replace: '{}',
     focus: { faults: ['damage'] },
   },
   {

@@ -37,6 +37,7 @@ const MISSING = {
   openStaging: 'the provider has no openStaging',
   remove: 'the provider has no remove',
   truncate: 'the provider has no truncate',
+  replace: 'the store has no replace',
   issued: 'the service has no issued',
   build: 'the runtime has no build',
   adopt: 'the transport has no adopt',

@@ -149,7 +149,7 @@ describe('block files: damage', () => {
       const disk = faultyDisk({ random: seededRandom(at) })
       disk.replace(FILE, bytes)
       disk.flipBit(FILE, at, at % 8)
-      await assert.rejects(openStore(disk), hasCode('LEDGER_BLOCK_CORRUPT', 'LEDGER_FORMAT_UNKNOWN'), `byte ${at}`)
+      await assert.rejects(openStore(disk), hasCode('LEDGER_BLOCK_CORRUPT'), `byte ${at}`)
     }
   })
 
@@ -209,6 +209,7 @@ describe('block files: damage', () => {
     const { disk, bytes } = await written(1)
     const newer = bytes.slice()
     newer[11] = 3
+    newer[31]! ^= 1
     disk.replace(FILE, newer)
     await assert.rejects(openStore(disk), hasCode('LEDGER_FORMAT_UNKNOWN'))
   })

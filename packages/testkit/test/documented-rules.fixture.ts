@@ -63,12 +63,15 @@ export const TESTED: Readonly<Record<string, string>> = {
   'BlockStore.append: LEDGER_OUT_OF_ORDER': 'rejects an out-of-order block',
   'BlockStore.append: LEDGER_WRITE_FAILED': 'a block whose sync fails',
   'BlockStore.appendAll: are durable': 'recovers from a power failure',
+  'BlockStore.replace: Durably': 'if it has replace, takes copies',
+  'StateDB.erase: lets the store do less': 'erase keeps the current values',
   'BlockStore.read: PrunedError': 'if it has startAt, prunes',
   'BlockStore.startAt: Durably': 'if it has startAt, prunes',
   'BlockStore.startAt: must report': 'if it has startAt, continues',
 }
 
 const CALLER = 'it binds the caller, not the plugin'
+const DAMAGE = 'only a test that knows the files of a store can damage one part of it, as those of the built-in stores do'
 
 /** The documented rules that no suite can test, each with the reason. */
 export const UNTESTABLE: Readonly<Record<string, string>> = {
@@ -77,7 +80,11 @@ export const UNTESTABLE: Readonly<Record<string, string>> = {
   'Disk: must not retry': CALLER,
   'Service.onCommit: never wait': CALLER,
   'StateSnapshot: must release': CALLER,
-  'BlockStore.transactionIds: No append': CALLER,
+  'BlockStore.replace: A crash must': DAMAGE,
+  'BlockStore.verify: LEDGER_INDEX_CORRUPT': DAMAGE,
+  'HistoryStore.verify: HISTORY_CORRUPT': DAMAGE,
+  'StateDB.verify: STATE_DB_CORRUPT': DAMAGE,
+  'PrivateDataStore.salvage: PRIVATE_STORE_CORRUPT': DAMAGE,
   'BlockStore.startAt: No append': CALLER,
   'OrderedLog.append: LOG_NOT_READY': CALLER,
   'Consenter.preflight: any error': 'every outcome is allowed',
@@ -96,7 +103,7 @@ export const ASSERTED_INPUTS: Readonly<Record<string, readonly string[]>> = {
   'if it has startAt, continues': ['ChainStart.first', 'ChainStart.previousHash'],
   'every read of a snapshot matches the model': ['StateSnapshot.getMany(keys)'],
   'the bookmarks of a query': ['StateSnapshot.query(page).size'],
-  'erase keeps the current values': ['StateDB.erase(namespaces)'],
+  'erase keeps the current values': ['StateDB.erase(namespaces)', 'StateDB.erase(values)'],
   'passes the fields of the proposal': ['Invocation.channelId', 'Invocation.timestamp', 'Invocation.transient'],
   'calls init': ['Invocation.isInit'],
   'forget leaves other channels alone': ['Consenter.forget(channel)'],

@@ -77,6 +77,9 @@ it('rejects a file of another format version', async () => {
   await store.close()
   // The version is the big-endian u32 after the 8-byte magic. It becomes 3.
   disk.flipBit(FILE, 11, 1)
+  await expect(open(disk).get(1)).rejects.toMatchObject({ code: 'PRIVATE_STORE_CORRUPT' })
+  // A real header of another version has another checksum too.
+  disk.flipBit(FILE, 31, 1)
   await expect(open(disk).get(1)).rejects.toMatchObject({ code: 'PRIVATE_STORE_FORMAT_UNKNOWN' })
 })
 

@@ -367,6 +367,7 @@ describe('block files on the simulated disk', () => {
         prunedBelow: 0,
         async *ids() {},
         addPruned: async () => {},
+        relocate: async () => {},
         close: async () => {},
       }
       void BlockFileStore.open({ ...location(again, seed), index })

@@ -5,6 +5,8 @@ import type { Awaitable } from '../ports/lifecycle.ts'
 export const MAX_FRAME_BODY_BYTES: number = 1 << 30
 /** The bytes per read when a file is scanned. */
 const READ_WINDOW_BYTES = 1 << 20
+/** The bytes that are searched for a frame at a time. Most searches then need no further read. */
+const SEARCH_BYTES = 64 << 10
 
 /** The fields that every frame header has. */
 export interface FrameHeader {
@@ -109,21 +111,29 @@ export async function classifyTail(
 ): Promise<TailState> {
   if (offset < (file.durableSize ?? 0)) return 'corrupt'
   if (await isUnwritten(file, offset)) return 'unwritten'
+  for await (const frame of searchFrames(file, layout, offset)) if (frame.durable > position) return 'corrupt'
+  return 'torn'
+}
+
+/** Like `scanFrames`, but it skips bytes that are no intact frame. */
+export async function* searchFrames<Header extends FrameHeader>(
+  file: Pick<DiskFile, 'size' | 'read'>,
+  layout: FrameLayout<Header>,
+  offset: number,
+): AsyncGenerator<Frame<Header>, void, undefined> {
   const read = windowedReader(file)
-  let at = offset
-  while (at + layout.headerBytes <= file.size) {
-    const window = await read(at, Math.min(READ_WINDOW_BYTES, file.size - at))
-    const found = asBuffer(window).indexOf(layout.magic)
-    if (found < 0) {
-      // Windows overlap, because the magic bytes may straddle two of them.
-      at += Math.max(1, window.length - layout.magic.length + 1)
+  for (let at = offset; at + layout.headerBytes <= file.size; ) {
+    const frame = await readFrame(file, layout, at, read)
+    if (frame !== undefined) {
+      at = frame.end
+      yield frame
       continue
     }
-    const frame = await readFrame(file, layout, at + found, read)
-    if (frame !== undefined && frame.durable > position) return 'corrupt'
-    at = frame?.end ?? at + found + 1
+    const window = await read(at + 1, Math.min(SEARCH_BYTES, file.size - at - 1))
+    const found = asBuffer(window).indexOf(layout.magic)
+    // Windows overlap, because the magic bytes may straddle two of them.
+    at += 1 + (found < 0 ? Math.max(0, window.length - layout.magic.length) : found)
   }
-  return 'torn'
 }
 
 /**

@@ -38,13 +38,8 @@ export async function createSegmentFile(
   base: number,
   random: Random,
 ): Promise<SegmentFile> {
-  const salt = Buffer.from(random.bytes(4)).readUInt32BE()
-  const header = Buffer.alloc(SEGMENT_HEADER_BYTES)
-  format.magic.copy(header)
-  header.writeUInt32BE(format.version, 8)
-  header.writeUIntBE(base, 12, 6)
-  header.writeUInt32BE(salt, 18)
-  header.writeUInt32BE(crc32(header.subarray(0, 28)), 28)
+  const salt = newSalt(random)
+  const header = encodeSegmentHeader(format, { base, salt })
   // With the mark of a file that an operator has moved away, a torn header would pass for damage.
   if (await disk.exists(durableMarkPath(path))) {
     await disk.remove(durableMarkPath(path))
@@ -90,6 +85,20 @@ export async function openSegmentFile(
   return size > SEGMENT_HEADER_BYTES || (await storedMark(disk, path)) !== undefined ? 'corrupt' : 'torn'
 }
 
+export function newSalt(random: Random): number {
+  return Buffer.from(random.bytes(4)).readUInt32BE()
+}
+
+export function encodeSegmentHeader(format: SegmentFormat, { base, salt }: SegmentHeader): Buffer {
+  const header = Buffer.alloc(SEGMENT_HEADER_BYTES)
+  format.magic.copy(header)
+  header.writeUInt32BE(format.version, 8)
+  header.writeUIntBE(base, 12, 6)
+  header.writeUInt32BE(salt, 18)
+  header.writeUInt32BE(crc32(header.subarray(0, 28)), 28)
+  return header
+}
+
 /** Returns undefined if the bytes are not a valid header. Throws the format's `versionError` for another version. */
 export function decodeSegmentHeader(format: SegmentFormat, bytes: Uint8Array, path: string): SegmentHeader | undefined {
   const header = asBuffer(bytes)
@@ -97,12 +106,15 @@ export function decodeSegmentHeader(format: SegmentFormat, bytes: Uint8Array, pa
   const version = header.readUInt32BE(8)
   // A crash may leave only the first bytes of the header.
   if (version === 0) return undefined
-  // The version is checked before the checksum, because another version may have a different header.
-  if (version !== format.version) {
+  // Another version may have a different header. One that is intact but for its version is damaged.
+  const ofThisVersion = Buffer.from(header.subarray(0, 28))
+  ofThisVersion.writeUInt32BE(format.version, 8)
+  const isIntact = header.readUInt32BE(28) === crc32(ofThisVersion)
+  if (version !== format.version && !isIntact) {
     const message = `${path} has format ${version}; this version reads format ${format.version}`
     throw format.versionError(message, { path, format: version, known: format.version })
   }
-  if (header.readUInt32BE(28) !== crc32(header.subarray(0, 28))) return undefined
+  if (version !== format.version || !isIntact) return undefined
   return { base: header.readUIntBE(12, 6), salt: header.readUInt32BE(18) }
 }
 

@@ -16,6 +16,10 @@ export class BlockStoreError extends errorFamily('BlockStoreError', {
     duty: 'tell-operator',
     meaning: 'The block files have an unknown format. Use the version that wrote them.',
   },
+  LEDGER_INDEX_CORRUPT: {
+    duty: 'tell-operator',
+    meaning: 'The block index is unreadable. The node restarts, and rebuilds it from the blocks.',
+  },
   LEDGER_INDEX_FOREIGN: {
     duty: 'tell-operator',
     meaning:

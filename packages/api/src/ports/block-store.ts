@@ -48,8 +48,8 @@ export interface BlockStore {
   readonly height: number
   /** The hash of the last block's header, or undefined before block 0. */
   readonly lastHash: Uint8Array | undefined
-  /** Describes the first damaged block that a read has found since the store was opened. While it is set, the node is not ready. */
-  readonly damage?: string | undefined
+  /** A block that a read has found damaged, and that has not been read or replaced since. While there is one, the node is not ready. */
+  readonly damage?: { readonly block: number; readonly message: string } | undefined
   /**
    * Appends the next block and resolves when it is durable. The caller may append again without waiting; the promises
    * resolve in order.
@@ -70,6 +70,16 @@ export interface BlockStore {
    * @param maxBytes the store may return undefined instead of reading a longer envelope
    */
   envelope?(blockNumber: number, txNumber: number, maxBytes?: number): Promise<Uint8Array | undefined>
+  /** Checks the checksums of the index in short steps, and throws LEDGER_INDEX_CORRUPT if one fails. The scrub calls it before it reads the store. */
+  verify?(): AsyncIterable<void>
+  /** Like `get`, but from the medium and not from a cache. The scrub uses it. Default: `get`. */
+  reread?(number: number): Promise<Block | undefined>
+  /**
+   * Durably replaces consecutive damaged blocks with good copies, while appends and reads go on. The blocks on both sides are intact. A copy has
+   * the same header, but may have other signatures. A crash must leave each block as it was or replaced. Without this member, the node only
+   * reports damage.
+   */
+  replace?(blocks: readonly Block[]): Promise<void>
   byHash(hash: Uint8Array): Promise<Block | undefined>
   /** Returns the location of the first transaction with this ID, valid or not. The cost must stay bounded as the chain grows. */
   transaction(txId: string): Promise<TransactionLocation | undefined>

@@ -47,5 +47,7 @@ export interface HistoryStore {
    * again after each start. It may stop early once the signal aborts.
    */
   prune?(first: number, signal: AbortSignal): Promise<void>
+  /** Checks the store's own checksums in short steps, and throws HISTORY_CORRUPT if one fails. The scrub calls it before it reads the store. */
+  verify?(): AsyncIterable<void>
   close(): Promise<void>
 }

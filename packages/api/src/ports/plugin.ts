@@ -60,6 +60,16 @@ export interface BlockStoreProvider {
    * them, but no gap. If this method is omitted, `heddle channel recover --set-aside` refuses the node.
    */
   truncate?(channel: string, height: number): Promise<void>
+  /** Discards the index of a channel whose store is closed, so that `open` rebuilds it. The node calls it if a lookup has contradicted a block. */
+  reindex?(channel: string): Promise<void>
+  /**
+   * Opens a closed store although blocks are damaged, for reads and `replace` alone. Its `damage` names the first such block until none is
+   * left, and its `lastHash` is undefined if the last one is damaged. The node calls it if damage keeps a channel from opening. If this method
+   * is omitted, the node does not start then.
+   *
+   * @param onUnknownEnd awaited before any change, if the damage may hide blocks beyond the store's height
+   */
+  openDamaged?(channel: string, onUnknownEnd: () => Promise<unknown>): Promise<BlockStore>
   close(): Promise<void>
 }
 

@@ -30,5 +30,15 @@ export interface PrivateDataStore {
   blockNumbers(): Promise<readonly number[]>
   /** Like `put` for each block, but resolves only when none of the blocks' earlier write sets remains in the store's files. */
   erase(replacements: ReadonlyMap<number, readonly BlockWriteSet[]>): Promise<void>
+  /**
+   * Rewrites the damaged part that holds a block, after a call has failed with PRIVATE_STORE_CORRUPT and that `data.block`. Intact write
+   * sets stay. Resolves with the first and the last block of that part.
+   *
+   * @param sift returns what is genuine among write sets that were read from damaged bytes
+   */
+  salvage?(
+    blockNumber: number,
+    sift: (blockNumber: number, sets: readonly BlockWriteSet[]) => Promise<readonly BlockWriteSet[]>,
+  ): Promise<readonly [first: number, last: number]>
   close(): Promise<void>
 }

@@ -136,6 +136,10 @@ export interface StateDB extends StateReader {
     /** Whether the state survives a restart of the process. */
     readonly durable: boolean
   }
+  /** Describes damage that the store has found in itself. The peer then rebuilds it. */
+  readonly damage?: string | undefined
+  /** Checks the store's own checksums in short steps, and throws STATE_DB_CORRUPT if one fails. The scrub calls it before it reads the store. */
+  verify?(): AsyncIterable<void>
   /** Called by the peer before any other method. It must do nothing if the provider has opened the store already. */
   open(): Promise<void>
   close(): Promise<void>

@@ -5,7 +5,8 @@ export class StateError extends errorFamily('StateError', {
   STATE_DB_CLOSED: { duty: 'tell-operator', meaning: 'The state database was used before it was opened or after it was closed.' },
   STATE_DB_CORRUPT: {
     duty: 'tell-operator',
-    meaning: 'The state database is corrupt. Stop the peer and run `heddle node rebuild`.',
+    meaning:
+      'The state database is corrupt. A peer rebuilds it by itself. If the plugin cannot replace a state, stop the peer and empty the database.',
   },
   STATE_DB_LOCKED: { duty: 'tell-operator', meaning: 'Another process has this state database open. Stop it first.' },
   STATE_DB_FAILED: { duty: 'tell-operator', meaning: 'A read or write of the state database failed. See the cause.' },

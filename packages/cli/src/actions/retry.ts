@@ -1,4 +1,4 @@
-import { retryFatalBlock } from '@heddle/sdk/admin'
+import { correctLedger, retryFatalBlock } from '@heddle/sdk/admin'
 import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
 
@@ -14,4 +14,11 @@ export async function retry({ config, node, channel, json }: RetryCommandOptions
   const block = await retryFatalBlock(await loadNetwork(config), node, channel)
   if (json === true) output.json({ node, channel, block })
   else output.print(`restart ${node}, and it will try block ${block} of channel ${channel} again\n`)
+}
+
+/** `heddle node correct`. */
+export async function correct({ config, node, channel, json }: RetryCommandOptions, output: Output): Promise<void> {
+  const block = await correctLedger(await loadNetwork(config), node, channel)
+  if (json === true) output.json({ node, channel, block })
+  else output.print(`start ${node}, and it will validate channel ${channel} again from block ${block} on\n`)
 }

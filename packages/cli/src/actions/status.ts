@@ -56,12 +56,17 @@ export function report(view: ChannelView, options: StatusOptions, output: Output
     printable(node.mspId),
     String(node.height ?? '-'),
     String(node.behind ?? '-'),
-    expiryOf(node) === null ? '-' : `${expiryOf(node)!.slice(0, 10)} (${Math.trunc((node.expiresAt! - now) / DAY_MS)} days)`,
+    timeOf(node.expiresAt) === null
+      ? '-'
+      : `${timeOf(node.expiresAt)!.slice(0, 10)} (${Math.trunc((node.expiresAt! - now) / DAY_MS)} days)`,
+    timeOf(node.scrubbedAt)?.slice(0, 16).replace('T', ' ') ?? '-',
     node.problem === undefined ? 'ok' : printable(node.problem) + (node.isClaim ? CLAIMED : ''),
   ])
   if (view.status !== undefined) {
     output.print(`channel ${channel} at height ${height}, as seen by ${observer ?? 'this command'}\n`)
-    output.print(table([['node', 'role', 'organization', 'height', 'behind', 'certificate expires', 'state'], ...rows]))
+    output.print(
+      table([['node', 'role', 'organization', 'height', 'behind', 'certificate expires', 'scrubbed', 'state'], ...rows]),
+    )
   }
   output.print(`can commit: ${printable(verdictOf({ canCommit, chaincodes, caveats }))}\nnodes agree: ${agreementOf(status)}\n`)
   for (const { nodes, problem, reason, remedy, isClaim } of findings) {
@@ -137,6 +142,7 @@ function warningsOf({ channel, config, status }: ChannelView, now: number): Reme
       )
     if (isFollower === true && isConsenter === false)
       warn(`${name} follows the chain; go on only if it should be a consenter`, consenterStep(channel, 'add', node))
+    if (node.scrubFindings !== undefined) warn(`the scrub of ${name} has found: ${node.scrubFindings}`)
     if (missingPrivateData.length > 0)
       warn(
         `${name} lacks private data of ${missingPrivateData.join(', ')}, and keeps asking the other members for it`,
@@ -154,8 +160,8 @@ function agreementOf({ nodesAgree, nodes }: Pick<ChannelStatus, 'nodesAgree' | '
 }
 
 /** Null also for a time beyond the range of Date. */
-function expiryOf({ expiresAt }: AssessedNode): string | null {
-  return new Date(expiresAt ?? Number.NaN).toJSON()
+function timeOf(time: number | undefined): string | null {
+  return new Date(time ?? Number.NaN).toJSON()
 }
 
 /** Unknown values are null, so that the output always has the same keys. */
@@ -170,7 +176,9 @@ function jsonOf(node: AssessedNode) {
     isFollower,
     height,
     behind,
-    expires: expiryOf(node),
+    expires: timeOf(node.expiresAt),
+    scrubbed: timeOf(node.scrubbedAt),
+    scrubFindings: node.scrubFindings ?? null,
     clockOffset,
     chain,
     problem,

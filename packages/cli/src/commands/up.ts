@@ -61,6 +61,15 @@ export function upCommands(program: Command, output: Output): void {
     .addHelpText('after', example('heddle node retry --node peer0.org1 --channel main'))
     .action(async (options: RetryCommandOptions) => (await import('../actions/retry.ts')).retry(options, output))
   node
+    .command('correct')
+    .description('make a stopped peer adopt the right results, after it has found that damage changed a verdict')
+    .option(...CONFIG)
+    .requiredOption('--node <name>', 'peer name, such as peer0.org1')
+    .requiredOption('--channel <name>', 'channel that the peer has halted')
+    .option('--json', 'print one JSON object')
+    .addHelpText('after', example('heddle node correct --node peer0.org1 --channel main'))
+    .action(async (options: RetryCommandOptions) => (await import('../actions/retry.ts')).correct(options, output))
+  node
     .command('prepare')
     .description('create identities, genesis blocks and node folders; run this before starting nodes separately')
     .option(...CONFIG)

@@ -2,6 +2,7 @@ import { Retrier, RetrierToken } from '@heddle/api/internal/concurrency/retrier'
 import { SIGNATURE_POOL } from '@heddle/api/internal/ports/descriptors/identity'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { withLabels } from '@heddle/api/transport'
+import { ScrubRecord } from '../flow/scrub/scrub-record.ts'
 import { lockNodeFolder } from '../node/staged-restore.ts'
 import { Context } from './context.ts'
 import { guardPort, isGuarded, RETRIER } from './plugins/plugin-faults.ts'
@@ -60,12 +61,18 @@ export const NODE_PROVIDERS: readonly Provider[] = [
   }),
 ]
 
-/** The block store of a channel, on a peer or an orderer. */
-export const CHANNEL_BLOCK_STORE: Provider = useFactory(
-  Tokens.BlockStore,
-  [BlockStoreProvider, Tokens.ChannelName, Plugins, PluginContext],
-  {
-    create: (stores, channel, plugins, context) => pluginStep(plugins.blockStore, context, () => stores.open(channel)),
+export const ScrubRecordToken = coreToken<ScrubRecord>('ScrubRecord')
+
+/** The block store of a channel, on a peer or an orderer, and what the node remembers of damage to the channel's stores. */
+export const CHANNEL_STORAGE: readonly Provider[] = [
+  useFactory(ScrubRecordToken, [Environment, Tokens.ChannelName], {
+    create: ({ disk }, channel) => ScrubRecord.open(disk, channel),
+  }),
+  useFactory(Tokens.BlockStore, [BlockStoreProvider, Tokens.ChannelName, Plugins, PluginContext, ScrubRecordToken], {
+    async create(stores, channel, plugins, context, record) {
+      await record.discardIfDamaged('index', () => stores.reindex?.(channel), context.environment.logger.child({ channel }))
+      return pluginStep(plugins.blockStore, context, () => stores.open(channel))
+    },
     stop: close,
-  },
-)
+  }),
+]

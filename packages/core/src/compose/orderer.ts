@@ -6,7 +6,7 @@ import { OrderingHost, OrderingHostToken } from '../flow/order/ordering-host.ts'
 import { openChain } from '../node/open-chain.ts'
 import { OrdererNode, OrdererNodeToken } from '../node/orderer/orderer-node.ts'
 import { Context } from './context.ts'
-import { CHANNEL_BLOCK_STORE, NODE_PROVIDERS } from './node.ts'
+import { CHANNEL_STORAGE, NODE_PROVIDERS } from './node.ts'
 import { type Provider, useClass, useFactory } from './provider.ts'
 import { Tokens } from './tokens.ts'
 
@@ -21,7 +21,7 @@ export const ORDERER_PROVIDERS: readonly Provider[] = [
 
 /** The channel scope of an orderer. */
 export const ORDERER_CHANNEL_PROVIDERS: readonly Provider[] = [
-  CHANNEL_BLOCK_STORE,
+  ...CHANNEL_STORAGE,
 
   // The chain with its ingress filters, and the part of it that consensus may use
   useFactory(

@@ -24,7 +24,7 @@ import { endorserOptions, PeerAdministrationToken } from '../node/peer/endorser-
 import { GatewayService } from '../node/peer/gateway/gateway-service.ts'
 import { KeyHolds, KeyHoldsToken } from '../node/peer/holds/key-holds.ts'
 import { LedgerReader } from '../node/peer/ledger-reader.ts'
-import { committerOptions, LedgerOriginToken, openLedger } from '../node/peer/open-ledger.ts'
+import { committerOptions, discardState, LedgerOriginToken, openLedger } from '../node/peer/open-ledger.ts'
 import { PeerChannel, PeerChannelToken } from '../node/peer/peer-channel.ts'
 import { EndorserChannelsToken, PeerNode, PeerNodeToken } from '../node/peer/peer-node.ts'
 import { PeerExchange, type PrivateDataOptions } from '../node/peer/private-data/peer-exchange.ts'
@@ -32,7 +32,7 @@ import { PrivateDataService, PrivateDataServiceToken } from '../node/peer/privat
 import { TrustedMsps, TrustedMspsToken } from '../node/peer/private-data/trusted-msps.ts'
 import { ChannelSnapshots, ChannelSnapshotsToken } from '../node/peer/snapshots/channel-snapshots.ts'
 import { Context } from './context.ts'
-import { CHANNEL_BLOCK_STORE, NODE_PROVIDERS } from './node.ts'
+import { CHANNEL_STORAGE, NODE_PROVIDERS, ScrubRecordToken } from './node.ts'
 import { pluginStep } from './plugins/plugin-step.ts'
 import { close, type Provider, stop, useClass, useFactory } from './provider.ts'
 import { Tokens } from './tokens.ts'
@@ -125,10 +125,12 @@ export const GATEWAY_PROVIDERS: readonly Provider[] = [useClass(Tokens.GatewaySe
 /** The channel scope of a peer. The caller provides the `HistoryStore` and the `PrivateDataStore`. */
 export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
   // Stores
-  CHANNEL_BLOCK_STORE,
-  useFactory(StateDB, [Tokens.StateDBProvider, ChannelName, Plugins, PluginContext], {
-    create: (stores, channel, plugins, context) =>
-      pluginStep(plugins.stateDbOf(context.node), context, () => stores.open(channel)),
+  ...CHANNEL_STORAGE,
+  useFactory(StateDB, [Tokens.StateDBProvider, ChannelName, Plugins, PluginContext, ScrubRecordToken], {
+    async create(stores, channel, plugins, context, record) {
+      await record.discardIfDamaged('state', () => discardState(stores, channel), context.environment.logger.child({ channel }))
+      return pluginStep(plugins.stateDbOf(context.node), context, () => stores.open(channel))
+    },
     // A store in plain JavaScript may have nothing to open.
     start: (db, _stores, _channel, plugins, context) => pluginStep(plugins.stateDbOf(context.node), context, () => db.open?.()),
     stop: close,

@@ -128,6 +128,16 @@ export const DEFAULTS = {
     value: 64 << 20,
     reason: "Each peer's cache of values from a state database in a server. Fabric's cache for CouchDB has the same size.",
   },
+  'limits.scrubPercent': {
+    value: 2,
+    reason:
+      "The share of the time in which a node searches each channel's files for damage. Clients hardly notice it. 0 turns the search off.",
+  },
+  'limits.scrubInterval': {
+    value: 24 * 60 * 60 * 1000,
+    reason:
+      'The milliseconds between the end of one search for damage and the next. A day bounds how long damage stays unnoticed in a small ledger.',
+  },
   'limits.pendingBlocks': {
     value: 8,
     reason:

@@ -276,6 +276,10 @@ export interface NetworkDefinition {
     /** The size of the keys and values that one transaction reads. Default: 256 MiB. */
     readonly readBytes?: number
     readonly stateCacheBytes?: number
+    /** The percentage of the time in which a node searches the files of each channel for damage. Default: 2. */
+    readonly scrubPercent?: number
+    /** The milliseconds between two such searches. Default: a day. */
+    readonly scrubInterval?: number
     /** How far a proposal's timestamp may be from the endorser's clock, in milliseconds. Default: 15 minutes. */
     readonly proposalTimeWindow?: number
   }
@@ -462,6 +466,8 @@ export interface NetworkConfig {
     readonly responseBytes: number
     readonly readBytes: number
     readonly stateCacheBytes: number
+    readonly scrubPercent: number
+    readonly scrubInterval: number
     readonly proposalTimeWindow: number
   }
 }

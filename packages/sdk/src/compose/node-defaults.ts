@@ -6,6 +6,7 @@ import { StateSupportToken } from '@heddle/api/internal/ports/state-support'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import { Tokens } from '@heddle/core'
 import { Context } from '@heddle/core/internal/compose/context'
+import { ScrubRecordToken } from '@heddle/core/internal/compose/node'
 import { close, type Provider, stop, useFactory } from '@heddle/core/internal/compose/provider'
 import { ChaincodePluginsToken } from '@heddle/core/internal/node/peer/chaincode/chaincode-runtimes'
 import { ExplainTransactionToken } from '@heddle/core/internal/node/peer/peer-channel'
@@ -68,7 +69,13 @@ export const PEER_DEFAULTS: readonly Provider[] = [
 ]
 
 export const PEER_CHANNEL_DEFAULTS: readonly Provider[] = [
-  useFactory(HistoryStore, [Disk, ChannelName], { create: openHistory, stop: close }),
+  useFactory(HistoryStore, [Environment, ChannelName, ScrubRecordToken], {
+    async create({ disk, logger }, channel, record) {
+      await record.discardIfDamaged('history', () => disk.remove(`${ledgerFolder(channel)}/history`), logger.child({ channel }))
+      return openHistory(disk, channel)
+    },
+    stop: close,
+  }),
   useFactory(Tokens.PrivateDataStore, [Environment, ChannelName], {
     async create({ disk, random }, channel) {
       const folder = `${ledgerFolder(channel)}/private`

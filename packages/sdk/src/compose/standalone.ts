@@ -8,8 +8,10 @@ import { OrderError } from '@heddle/api/ordering-service'
 import { scaledToMemory } from '@heddle/api/utilities'
 import { Tokens } from '@heddle/core'
 import { Context } from '@heddle/core/internal/compose/context'
+import { CHANNEL_STORAGE } from '@heddle/core/internal/compose/node'
 import { ORDERER_CHANNEL_PROVIDERS } from '@heddle/core/internal/compose/orderer'
 import { CommitSettingsToken, PEER_CHANNEL_PROVIDERS, PrivateDataOptionsToken } from '@heddle/core/internal/compose/peer'
+import type { Provider } from '@heddle/core/internal/compose/provider'
 import { Scope } from '@heddle/core/internal/compose/scope'
 import { DEFAULTS } from '@heddle/core/internal/config/defaults'
 import { type ChainSupportDeps, OrderingOptionsToken } from '@heddle/core/internal/flow/order/chain-support'
@@ -24,6 +26,9 @@ import { LEDGER_SUPPORT, PEER_CHANNEL_DEFAULTS } from './node-defaults.ts'
 
 /** The ports of a channel on either kind of node. The caller opens and closes the stores. */
 type ChannelPorts = Pick<ChainSupportDeps, 'channel' | 'store' | 'provider' | 'signer' | 'environment'>
+
+/** The caller brings the stores. */
+const isNeeded = (provider: Provider): boolean => !CHANNEL_STORAGE.includes(provider)
 
 /** What a peer's channel needs in addition. */
 export interface PeerChannelPorts extends ChannelPorts {
@@ -45,7 +50,7 @@ export async function openOrdererChannel(deps: ChainSupportDeps): Promise<Orderi
   const genesis = await deps.store.get(0)
   if (genesis === undefined) throw new OrderError('ORDER_CHAIN_EMPTY', 'no genesis block', { channel: deps.channel })
   const scope = channelScope(deps, genesis).set(Tokens.Consenter, deps.consenter).set(OrderingOptionsToken, deps)
-  await scope.open(ORDERER_CHANNEL_PROVIDERS)
+  await scope.open(ORDERER_CHANNEL_PROVIDERS.filter(isNeeded))
   return scope.get(OrderingHostToken)
 }
 
@@ -65,7 +70,7 @@ export async function openPeerChannel(ports: PeerChannelPorts): Promise<PeerChan
       transientStoreBytes: scaledToMemory(DEFAULTS['limits.transientStoreBytes'].value),
     })
     .set(ChaincodeRegistryToken, new ChaincodeRegistry())
-  await scope.open([...PEER_CHANNEL_PROVIDERS, ...PEER_CHANNEL_DEFAULTS, ...LEDGER_SUPPORT])
+  await scope.open([...PEER_CHANNEL_PROVIDERS.filter(isNeeded), ...PEER_CHANNEL_DEFAULTS, ...LEDGER_SUPPORT])
   return scope.get(PeerChannelToken)
 }
 

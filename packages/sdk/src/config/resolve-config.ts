@@ -156,6 +156,8 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
       privateDataTimeout: definition.limits?.privateDataTimeout ?? DEFAULTS['limits.privateDataTimeout'].value,
       transientStoreBytes: definition.limits?.transientStoreBytes ?? scaledToMemory(DEFAULTS['limits.transientStoreBytes'].value),
       stateCacheBytes: definition.limits?.stateCacheBytes ?? DEFAULTS['limits.stateCacheBytes'].value,
+      scrubPercent: definition.limits?.scrubPercent ?? DEFAULTS['limits.scrubPercent'].value,
+      scrubInterval: definition.limits?.scrubInterval ?? DEFAULTS['limits.scrubInterval'].value,
       proposalTimeWindow: definition.limits?.proposalTimeWindow ?? DEFAULTS['limits.proposalTimeWindow'].value,
     },
   }

@@ -425,6 +425,12 @@ export const NETWORK_SCHEMA: Schema = {
           description: 'Maximum bytes of uncommitted private data that a peer holds for each channel.',
         }),
         stateCacheBytes: withDefault('limits.stateCacheBytes', { ...COUNT(2 ** 32), description: 'Size of the state cache.' }),
+        scrubPercent: withDefault('limits.scrubPercent', {
+          ...COUNT(100),
+          minimum: 0,
+          description: 'Percent of the time for the scrub.',
+        }),
+        scrubInterval: withDefault('limits.scrubInterval', { ...COUNT(2 ** 48), description: 'Milliseconds between scrubs.' }),
         proposalTimeWindow: withDefault('limits.proposalTimeWindow', {
           ...COUNT(Number.MAX_SAFE_INTEGER),
           description: "Maximum difference between a proposal's timestamp and the endorser's clock in milliseconds.",

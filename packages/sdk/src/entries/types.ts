@@ -106,6 +106,7 @@ export type { FabricChannelConfig } from '@heddle/core/internal/config/fabric-ch
 export type { CollectionRecord } from '@heddle/core/internal/flow/commit/collection-history'
 export type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
 export type { RecoveryStatus } from '@heddle/core/internal/flow/order/recovery/channel-recovery'
+export type { ScrubStatus } from '@heddle/core/internal/flow/scrub/scrubber'
 export type { SnapshotInfo, StateEntry } from '@heddle/core/internal/flow/snapshot/format'
 export type { SnapshotReader, SnapshotSource } from '@heddle/core/internal/flow/snapshot/snapshot-reader'
 export type { ParticipationInfo } from '@heddle/core/internal/node/orderer/participation'

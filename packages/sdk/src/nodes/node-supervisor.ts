@@ -6,12 +6,15 @@ import { RetrierToken } from '@heddle/api/internal/concurrency/retrier'
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
 import type { Transport } from '@heddle/api/transport'
+import { messageOf } from '@heddle/api/utilities'
 import type { Container } from '@heddle/core'
 import { Tokens } from '@heddle/core'
 import type { NodeScope } from '@heddle/core/internal/compose/container'
 import { Context } from '@heddle/core/internal/compose/context'
 import type { Provider } from '@heddle/core/internal/compose/provider'
 import { Scope } from '@heddle/core/internal/compose/scope'
+import { damagedStore, isBlockDamage } from '@heddle/core/internal/flow/scrub/errors'
+import { ScrubRecord } from '@heddle/core/internal/flow/scrub/scrub-record'
 import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
 import { DiskWatch, DiskWatchToken } from '@heddle/core/internal/node/disk-watch'
 import { NodeError } from '@heddle/core/internal/node/errors'
@@ -24,6 +27,10 @@ import type { ChannelObserver } from '../status/channel-observer.ts'
 import { ChannelObserverToken } from '../status/channel-observer.ts'
 import type { NodeDeps } from './node-deps.ts'
 import { NodeDepsToken } from './node-deps.ts'
+import { ClosedRepairToken, RestartToken } from './scrubbing.ts'
+
+/** Each store may turn out to be damaged in turn. */
+const MAX_REPAIRS_AT_START = 5
 
 /** Starts and stops a peer or orderer of this process. It outlives restarts: each start opens a new node scope. */
 export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D extends NodeDeps = NodeDeps> {
@@ -107,7 +114,10 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
 
   /** What the node is doing to start; undefined if it is stopped or has started. */
   get starting(): string | undefined {
-    return this.scope !== undefined && this.scope === this.startingScope ? this.activity : undefined
+    if (this.scope === undefined) return undefined
+    for (const scope of this.channelScopes.values())
+      if (scope.find(ClosedRepairToken)) return scope.get(ClosedRepairToken).activity
+    return this.scope === this.startingScope ? this.activity : undefined
   }
 
   /** Uses another certificate for signatures and new connections. Open connections continue. */
@@ -186,9 +196,47 @@ export abstract class NodeSupervisor<N extends { stop(): Promise<void> }, D exte
   protected addChannelScope(parent: Scope, { name, genesis }: ChannelRecord): Scope {
     const scope = new Scope('channel', `${name} of ${this.name}`, parent).set(Tokens.ChannelName, name)
     if (genesis !== undefined) scope.set(Context.Genesis, genesis)
+    scope.set(RestartToken, () => {
+      const { logger } = parent.get(Tokens.Environment)
+      if (this.scope === parent) this.restart().catch((err) => logger.error({ err }, 'failed to restart'))
+    })
     this.channelScopes.set(name, scope)
     this.activity = `opening channel ${name}`
     return scope
+  }
+
+  /**
+   * Opens a channel, and repairs what keeps it from opening. If no node has supplied a damaged block yet, the channel stays closed until one does.
+   *
+   * @param addScope returns a new scope for the channel
+   * @param open it stops the scope if it fails because of damage
+   * @param repair the providers of a `ClosedRepair`
+   */
+  protected async openRepairing(
+    addScope: () => Scope,
+    open: (scope: Scope) => Promise<void>,
+    repair: readonly Provider[],
+  ): Promise<void> {
+    for (let repairs = 0; ; repairs++) {
+      const scope = addScope()
+      try {
+        return await open(scope)
+      } catch (error) {
+        const [disk, store] = [scope.get(Tokens.Disk), damagedStore(error)]
+        if (repairs === MAX_REPAIRS_AT_START || !scope.isOpen || disk.realPath('') === undefined) throw error
+        if (store !== undefined) {
+          const record = await ScrubRecord.open(disk, scope.get(Tokens.ChannelName))
+          if (!record.mayRebuild) throw error
+          await record.addFinding(messageOf(error), store)
+          continue
+        }
+        if (!isBlockDamage(error) || scope.get(Tokens.BlockStoreProvider).openDamaged === undefined) throw error
+        const closed = addScope()
+        await closed.open(repair)
+        if (!(await closed.get(ClosedRepairToken).isDone)) return
+        await closed.stop()
+      }
+    }
   }
 
   protected async openChannelScope(scope: Scope, channel: string, providers: readonly Provider[]): Promise<void> {

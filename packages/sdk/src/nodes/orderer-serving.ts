@@ -20,7 +20,7 @@ import { DiskWatchToken } from '@heddle/core/internal/node/disk-watch'
 import { OrdererNodeToken } from '@heddle/core/internal/node/orderer/orderer-node'
 import { openRecovery, readImport, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
 import { LocalTakeover } from '@heddle/core/internal/node/orderer/takeover'
-import { reportedProblem, reportedReason } from '@heddle/core/internal/node/status/node-progress'
+import { reportedProblem, reportedReason, scrubDetails } from '@heddle/core/internal/node/status/node-progress'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
 import { ProcessContext } from '../compose/process-context.ts'
 import { withdrawBroadcast } from '../rpc/broadcaster.ts'
@@ -34,6 +34,7 @@ import { ChannelMigration } from './channel-migration.ts'
 import { ConsenterSetToken } from './consenter-set.ts'
 import type { NodeDeps } from './node-deps.ts'
 import { NodeDepsToken, useDirectorySync } from './node-deps.ts'
+import { ORDERER_SCRUB, RestartToken } from './scrubbing.ts'
 import type { UnlistedPeers } from './unlisted-peers.ts'
 
 /** A channel as the orderer that serves it sees it. */
@@ -47,7 +48,6 @@ interface ServedChannel {
   /** Starts to use the TLS key by which a config names this orderer, if it does. */
   adoptClusterKey(config: ChannelConfig): Promise<void>
   readonly unlisted: UnlistedPeers
-  restart(): void
   readonly importProblem: NonNullable<RecoveryOptions['importProblem']>
 }
 
@@ -106,17 +106,28 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
   ),
   useFactory(
     OrderingOptionsToken,
-    [ChannelName, ServedChannelToken, ChannelMigrationToken, Config, Setups, ConsenterSetToken, NodeDepsToken, Tokens.Disk],
+    [
+      ChannelName,
+      ServedChannelToken,
+      ChannelMigrationToken,
+      Config,
+      Setups,
+      ConsenterSetToken,
+      NodeDepsToken,
+      Tokens.Disk,
+      RestartToken,
+    ],
     {
       async create(
         channel,
-        { record, onConfig, importProblem, unlisted, restart },
+        { record, onConfig, importProblem, unlisted },
         migration,
         { folder },
         setups,
         consenters,
         deps,
         disk,
+        restart,
       ) {
         const { directory } = deps
         return {
@@ -212,6 +223,7 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
               isLeader: status.consensus.role === 'leader',
               isFollower: !(migration.runs(ordering.consensusType) && consenters.isConsenter(ordering, known)),
               details: {
+                ...scrubDetails(status.scrub),
                 reason: reportedReason(status),
                 timeWindow: PROPOSAL_TIME_WINDOW_MS,
                 recovery: status.recovery,
@@ -245,6 +257,7 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
     }),
   }),
   useDirectorySync(DirectoryRoleToken, (role) => role),
+  ORDERER_SCRUB,
 ]
 
 function chainOf(host: OrderingHost): ConfigChain {

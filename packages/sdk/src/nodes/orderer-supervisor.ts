@@ -7,6 +7,7 @@ import { pluginStep } from '@heddle/core/internal/compose/plugins/plugin-step'
 import type { Scope } from '@heddle/core/internal/compose/scope'
 import type { TakeoverEndpoint } from '@heddle/core/internal/flow/order/migration/takeover-check'
 import { type OrderingHost, OrderingHostToken } from '@heddle/core/internal/flow/order/ordering-host'
+import { damagedStore, isBlockDamage } from '@heddle/core/internal/flow/scrub/errors'
 import { type OrdererNode, OrdererNodeToken } from '@heddle/core/internal/node/orderer/orderer-node'
 import type { OrdererComponents } from '@heddle/core/internal/node/orderer/participation'
 import { ORDERER_DEFAULTS } from '../compose/node-defaults.ts'
@@ -24,6 +25,7 @@ import {
   ServedChannelToken,
   storedIdentity,
 } from './orderer-serving.ts'
+import { ORDERER_CLOSED_REPAIR } from './scrubbing.ts'
 import { UnlistedPeers } from './unlisted-peers.ts'
 
 /** Starts and stops an orderer of this process, and opens its channels. */
@@ -127,27 +129,29 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
     const usesAnchors = parent.get(Context.Config).consortium || this.deps.fabricOf(channel) !== undefined
     const unlisted = this.unlisted.get(channel) ?? new UnlistedPeers(channel, this.deps.directory, usesAnchors)
     this.unlisted.set(channel, unlisted)
-    const scope = this.addChannelScope(parent, record).set(ServedChannelToken, {
-      record,
-      unlisted,
-      restart: () => {
-        if (this.scope === parent)
-          this.restart().catch((err) => components.environment.logger.error({ err }, 'failed to restart'))
-      },
-      identity: () => this.member.identity,
-      takeover: () => this.takeover(channel),
-      adoptClusterKey: (config) => this.adoptClusterKey(config),
-      importProblem: async (source, height) => {
-        const bridge = parent.get(ProcessContext.Resources).wire?.bridges.get(this.name)
-        return bridge === undefined
-          ? "its services, which look for Fabric's orderers, are not running"
-          : bridge.importProblem(channel, source, height)
-      },
-      onConfig: (config) => {
-        this.channels.onConfig(components, config)
-        this.deps.directory.follow(config, this.name)
-      },
-    })
+    const addScope = () =>
+      this.addChannelScope(parent, record).set(ServedChannelToken, {
+        record,
+        unlisted,
+        identity: () => this.member.identity,
+        takeover: () => this.takeover(channel),
+        adoptClusterKey: (config) => this.adoptClusterKey(config),
+        importProblem: async (source, height) => {
+          const bridge = parent.get(ProcessContext.Resources).wire?.bridges.get(this.name)
+          return bridge === undefined
+            ? "its services, which look for Fabric's orderers, are not running"
+            : bridge.importProblem(channel, source, height)
+        },
+        onConfig: (config) => {
+          this.channels.onConfig(components, config)
+          this.deps.directory.follow(config, this.name)
+        },
+      })
+    const open = (scope: Scope) => this.serveChannel(parent, scope, channel, components)
+    return this.openRepairing(addScope, open, [...ORDERER_CHANNEL_INPUTS, ORDERER_CLOSED_REPAIR])
+  }
+
+  private async serveChannel(parent: Scope, scope: Scope, channel: string, components: OrdererComponents): Promise<void> {
     try {
       await this.openChannelScope(scope, channel, [...ORDERER_CHANNEL_INPUTS, ...ORDERER_CHANNEL_PROVIDERS])
       scope.get(OrderingHostToken).failed.catch(components.onHalt)
@@ -155,6 +159,7 @@ export class OrdererSupervisor extends NodeSupervisor<OrdererNode> {
     } catch (error) {
       // The node was stopped meanwhile, and that stop missed the components that were created since.
       if (this.scope !== parent) await scope.stop().catch(() => {})
+      else if (isBlockDamage(error) || damagedStore(error) !== undefined) await this.closeChannel(channel).catch(() => {})
       throw error
     }
   }

@@ -1,7 +1,9 @@
 // How a peer's channel is connected to the rest of the network. compose/peer.ts lists the pipeline between these two lists.
 
+import type { Identity } from '@heddle/api'
 import type { DeliverEndpoint, NodeDirectory } from '@heddle/api/dissemination'
 import type { Address } from '@heddle/api/internal/model/address'
+import { unlessRefused } from '@heddle/api/internal/model/errors'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Transport } from '@heddle/api/transport'
 import { Tokens } from '@heddle/core'
@@ -20,7 +22,7 @@ import { HoldLimitsToken } from '@heddle/core/internal/node/peer/holds/key-holds
 import type { PeerChannel } from '@heddle/core/internal/node/peer/peer-channel'
 import { PeerChannelToken } from '@heddle/core/internal/node/peer/peer-channel'
 import { PeerNodeToken } from '@heddle/core/internal/node/peer/peer-node'
-import { REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
+import { REPORTED_PROBLEMS, scrubDetails } from '@heddle/core/internal/node/status/node-progress'
 import { peerAddress } from '../config/node-address.ts'
 import { serveEndorser, withdrawEndorser } from '../rpc/endorser-over-transport.ts'
 import { chaincodeAsker, progressAsker, serveProgress } from '../rpc/progress-over-transport.ts'
@@ -28,6 +30,7 @@ import type { RemoteNodes } from '../rpc/remote-nodes.ts'
 import { ChannelObserver, ChannelObserverToken } from '../status/channel-observer.ts'
 import type { HostedService } from './hosted-service.ts'
 import { NodeDepsToken, useDirectorySync } from './node-deps.ts'
+import { PEER_SCRUB } from './scrubbing.ts'
 
 /** How a peer reaches the other nodes. */
 export interface OtherNodes {
@@ -112,7 +115,8 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
     (transport, name, channel, provider) => {
       const { committer, ledger, environment } = channel
       serveNewestBlock(transport, name, () => ledger.block(ledger.height - 1))
-      serveBlocksToOrderers(transport, { channel: name, chain: committer, provider, clock: environment.clock })
+      const isMember = ({ bytes }: Identity) => unlessRefused(() => channel.host.member(bytes)) !== undefined
+      serveBlocksToOrderers(transport, { channel: name, chain: committer, provider, clock: environment.clock }, isMember)
       return () => stopServingOrderers(transport, name)
     },
   ),
@@ -131,12 +135,14 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
         ask: progressAsker(environment.transport, channel),
         chain: chainOf(peer),
         base: () => ledger.base,
+        onOtherCommitHash: () => peer.scrubber?.suggest(),
         report: () => ({
           identity: node.identity,
           problem: node.alive ? node.problem(channel) : REPORTED_PROBLEMS.starting,
           isLeader: false,
           isFollower: false,
           details: {
+            ...scrubDetails(peer.scrubber?.status),
             reason: node.reason(channel),
             timeWindow: limits.proposalTimeWindow,
             missingPrivateData: privateData.incomplete.slice(0, MAX_REPORTED_NAMES),
@@ -154,6 +160,7 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
   }),
   useStep('ServeProgress', [Tokens.Transport, ChannelObserverToken], serveProgress),
   useDirectorySync(PeerChannelToken, (channel) => ({ chain: chainOf(channel) })),
+  PEER_SCRUB,
 ]
 
 function chainOf({ committer, ledger }: Pick<PeerChannel, 'committer' | 'ledger'>): ConfigChain {

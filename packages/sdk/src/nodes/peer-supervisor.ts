@@ -40,6 +40,7 @@ import { NodeSupervisor } from './node-supervisor.ts'
 import { PeerChaincodes } from './peer-chaincodes.ts'
 import type { OtherNodes } from './peer-serving.ts'
 import { HostedServicesToken, OtherNodesToken, PEER_CHANNEL_INPUTS, PEER_CHANNEL_SERVING } from './peer-serving.ts'
+import { PEER_CLOSED_REPAIR } from './scrubbing.ts'
 import { continueInBackground, SnapshotJoins } from './snapshot-joins.ts'
 
 /** What a peer needs from its network beyond what every node does. */
@@ -199,23 +200,29 @@ export class PeerSupervisor extends NodeSupervisor<PeerNode, PeerDeps> {
     const record = this.deps.channels.get(channel)
     if (parent === undefined || current === undefined || record === undefined || current.channel(channel) !== undefined) return
     const origin = this.snapshotJoins.originOf(parent, record)
-    const scope = this.addChannelScope(parent, record).set(LedgerOriginToken, {
-      ...origin,
-      attempts: parent.get(DeathWatchToken).of(channel),
-      readJoinBlock: async () => {
-        const { consortium, folder } = parent.get(Context.Config)
-        if (!consortium || folder === undefined) return undefined
-        return (await import('../pki/stored-genesis.ts')).readJoinBlock(folder, channel)
-      },
-      progress: (stage, records) => {
-        this.activity = `${stage} the snapshot of channel ${channel}: ${records} records`
-        origin.progress(stage, records)
-      },
-      onReplay: (done, height) => {
-        this.activity = `replaying channel ${channel}: ${done} of ${height} blocks`
-        onReplay?.()
-      },
-    })
+    const addScope = () =>
+      this.addChannelScope(parent, record).set(LedgerOriginToken, {
+        ...origin,
+        attempts: parent.get(DeathWatchToken).of(channel),
+        readJoinBlock: async () => {
+          const { consortium, folder } = parent.get(Context.Config)
+          if (!consortium || folder === undefined) return undefined
+          return (await import('../pki/stored-genesis.ts')).readJoinBlock(folder, channel)
+        },
+        progress: (stage, records) => {
+          this.activity = `${stage} the snapshot of channel ${channel}: ${records} records`
+          origin.progress(stage, records)
+        },
+        onReplay: (done, height) => {
+          this.activity = `replaying channel ${channel}: ${done} of ${height} blocks`
+          onReplay?.()
+        },
+      })
+    const open = (scope: Scope) => this.serveChannel(parent, scope, channel)
+    return this.openRepairing(addScope, open, [...PEER_CHANNEL_INPUTS, PEER_CLOSED_REPAIR])
+  }
+
+  private async serveChannel(parent: Scope, scope: Scope, channel: string): Promise<void> {
     try {
       await this.openChannelScope(scope, channel, [...PEER_CHANNEL_INPUTS, ...PEER_CHANNEL_PROVIDERS, ...PEER_CHANNEL_DEFAULTS])
       scope.get(PeerChannelToken).committer.failed.catch((error: unknown) => this.onHalt(parent, error))

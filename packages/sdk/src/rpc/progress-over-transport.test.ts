@@ -44,6 +44,8 @@ it('passes on the details of a node, and tells it the organization that asks', a
     missingPrivateData: ['c/d'],
     recovery,
     hasLostState: true,
+    scrubbedAt: 9e11,
+    scrubFindings: 'damage',
     pluginCapability: 'NEW',
     isSharedWithFabric: true,
   }

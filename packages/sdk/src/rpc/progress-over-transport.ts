@@ -32,6 +32,8 @@ const Details = message('heddle.NodeDetails', {
   hasExternalLog: bool(8),
   pluginCapability: string(9),
   isSharedWithFabric: bool(10),
+  scrubbedAt: uint64(11),
+  scrubFindings: string(12),
 })
 const Progress = message('heddle.NodeProgress', {
   height: uint64(1),
@@ -59,6 +61,7 @@ export function serveProgress(
 /** Makes the details fit into an answer. Otherwise a member that lists many nodes could make an honest node look silent. */
 function shortened({
   reason = '',
+  scrubFindings = '',
   unreachable,
   missingPrivateData = [],
   recovery,
@@ -69,6 +72,7 @@ function shortened({
   return {
     ...rest,
     reason: reason.slice(0, MAX_REASON_CHARS),
+    scrubFindings: scrubFindings.slice(0, MAX_REASON_CHARS),
     round: unreachable && { unreachable: list(unreachable) },
     missingPrivateData: list(missingPrivateData),
     recovery: recovery && {
@@ -115,10 +119,11 @@ export function chaincodeAsker(transport: Transport, channel: string) {
     )
 }
 
-function detailsOf({ time, timeWindow, round, recovery, ...rest }: Infer<typeof Details>): NodeProgress['details'] {
+function detailsOf({ time, timeWindow, scrubbedAt, round, recovery, ...rest }: Infer<typeof Details>): NodeProgress['details'] {
   return {
     ...rest,
     time: safe(time),
+    scrubbedAt: safe(scrubbedAt),
     timeWindow: safe(timeWindow),
     unreachable: round?.unreachable,
     recovery: recovery && {

@@ -44,6 +44,8 @@ export interface ChannelObserverDeps extends Pick<ChainComparerDeps, 'base'> {
   readonly chain: ConfigChain
   readonly isSharedWithFabric: boolean
   readonly ask: ProgressAsker
+  /** Called when a peer claims another commit hash than this one's. */
+  onOtherCommitHash?(): void
   /** Returns what this node reports besides the end of its chain. */
   report(): Omit<NodeProgress, 'height' | 'blockHash' | 'commitHash' | 'details'> & { readonly details: NodeDetails }
   /** Only a peer has a gateway. */
@@ -85,10 +87,10 @@ export class ChannelObserver {
     const { details, ...report } = this.deps.report()
     const isRecent = lastRound !== undefined && environment.clock.monotonic() - lastRound.at < OBSERVATION_LIFETIME_MS
     const unreachable = isRecent && lastRound.silent.length <= MAX_REPORTED_NAMES ? lastRound.silent : undefined
-    const reason = callerMspId === self.mspId ? details.reason : undefined
+    const hidden = callerMspId === self.mspId ? {} : { reason: undefined, scrubFindings: details.scrubFindings && 'damage' }
     const pluginCapability = provider.signatureFormat?.().capability
     const time = Math.floor(environment.clock.now())
-    return { ...report, ...end, details: { ...details, reason, unreachable, time, pluginCapability, isSharedWithFabric } }
+    return { ...report, ...end, details: { ...details, ...hidden, unreachable, time, pluginCapability, isSharedWithFabric } }
   }
 
   /** Asks all nodes, for 1.2 s at most. Concurrent calls share one round, so clients cannot multiply the requests. */
@@ -131,6 +133,7 @@ export class ChannelObserver {
       const { progress, described } = await describe.ask(node, signal)
       if (progress === undefined) return described
       const [agreement, chaincodes] = await Promise.all([compare(node, progress), chaincodesOf(node)])
+      if (agreement?.result === 'other-commit') this.deps.onOtherCommitHash?.()
       return { ...described, chain: agreement, chaincodes, isLocal: gateway?.isLocal(node.name) === true }
     }
     const [nodes, observed, chaincodes] = await Promise.all([

@@ -102,12 +102,14 @@ function stepsFor(
           `its process died repeatedly at block ${node.height}; give it more memory or upgrade it`,
           ...names.map((name) => commandStep('node retry', { node: name, channel }, name)),
         )
+      if (node.problem?.includes('SCRUB_VERDICT_CHANGED'))
+        return whileStopped(names, ...names.map((name) => commandStep('node correct', { node: name, channel }, name)))
       if (!hasFoundFork(node)) return restartAfter('fix the cause in its log')
       return node.role === 'peer' || node.chain !== undefined
         ? restartAfter('it has met another chain; repair the orderers that have that')
         : SET_ASIDE_BY_LOG
     case 'block_damaged':
-      return 'restore it from a backup; see "Restore a node" in the guide "Back up and recover"'
+      return 'it fetches the block from another node; if none has it, restore it from a backup; see "Restore a node" in the guide "Back up and recover"'
     case 'backend_unavailable':
       return 'start or repair the database that its log or /readyz names; the node then continues by itself'
     case 'cannot_order':

@@ -60,25 +60,6 @@ async function corrupt(file: string, at: number, change: (byte: number) => numbe
 }
 
 describe('a corrupt data folder', () => {
-  for (const node of [PEER, 'orderer0.orderer']) {
-    it(`stops ${node} from starting with LEDGER_BLOCK_CORRUPT if its last block is corrupt`, async () => {
-      await copyNetwork()
-      const file = ledger(node, 'blocks/blocks-000000')
-      await corrupt(file, -40)
-      await expect(open()).rejects.toMatchObject({
-        code: 'LEDGER_BLOCK_CORRUPT',
-        duty: 'tell-operator',
-        message: expect.stringContaining(file),
-      })
-    })
-
-    it(`stops ${node} from starting with LEDGER_BLOCK_CORRUPT if its genesis block is corrupt`, async () => {
-      await copyNetwork()
-      await corrupt(ledger(node, 'blocks/blocks-000000'), 200)
-      await expect(open()).rejects.toMatchObject({ code: 'LEDGER_BLOCK_CORRUPT', data: { block: 0 } })
-    })
-  }
-
   it('fails reads of a corrupt middle block with LEDGER_BLOCK_CORRUPT, and never returns wrong data', async () => {
     const height = await copyNetwork()
     const file = ledger(PEER, 'blocks/blocks-000000')
@@ -100,14 +81,6 @@ describe('a corrupt data folder', () => {
     const bad = outcomes.indexOf('LEDGER_BLOCK_CORRUPT')
     expect(outcomes).toEqual(Array.from({ length: height }, (_, i) => (i === bad ? 'LEDGER_BLOCK_CORRUPT' : i)))
     expect(bad).toBeGreaterThan(0)
-  })
-
-  it('fails with LEDGER_BLOCKS_LOST if the acknowledged last block is truncated', async () => {
-    await copyNetwork()
-    const file = ledger('orderer0.orderer', 'blocks/blocks-000000')
-    const bytes = await readFile(file)
-    await writeFile(file, bytes.subarray(0, -100))
-    await expect(open()).rejects.toMatchObject({ code: 'LEDGER_BLOCKS_LOST' })
   })
 
   it('does not fork the chain if the only orderer is restored from an older backup, and a peer has the missing blocks', async () => {
@@ -135,11 +108,10 @@ describe('a corrupt data folder', () => {
         chaincodes: {},
       })
     await (await open()).stop()
-    const blocks = ledger(PEER, 'blocks')
-    await rename(blocks, `${blocks}-away`)
-    for (let time = 0; time < 3; time++) await expect(open()).rejects.toMatchObject({ code: 'LEDGER_BLOCKS_LOST' })
-    await rm(blocks, { recursive: true })
-    await rename(`${blocks}-away`, blocks)
+    const record = ledger(PEER, 'trusted-msps.json')
+    await corrupt(record, 0)
+    for (let time = 0; time < 3; time++) await expect(open()).rejects.toMatchObject({ code: 'NETWORK_DATA_CORRUPT' })
+    await corrupt(record, 0)
     await using network = await open()
     expect(network.peers.map((peer) => peer.height('main'))).toEqual([1, 1, 1, 1])
   })
@@ -183,6 +155,7 @@ describe('another format version is rejected and left unchanged', () => {
   it('block files: LEDGER_FORMAT_UNKNOWN', async () => {
     await copyNetwork()
     await corrupt(ledger(PEER, 'blocks/blocks-000000'), 11, () => 3)
+    await corrupt(ledger(PEER, 'blocks/blocks-000000'), 31)
     await expect(open()).rejects.toMatchObject({ code: 'LEDGER_FORMAT_UNKNOWN', data: { format: 3, known: 1 } })
   })
 

@@ -5,10 +5,11 @@ import { Readable } from 'node:stream'
 import { readMark } from '@heddle/api/internal/files/durable-mark'
 import { createNetwork, defineChaincode, resolveConfig } from '@heddle/sdk'
 import { captureNode, restoreFiles } from '@heddle/sdk/host'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 
 const PEER = 'peer0.org1'
 const ORDERER = 'orderer0.orderer'
+const WAIT = { timeout: 60_000, interval: 100 }
 const COLLECTION = '_implicit_org_Org1MSP'
 const secrets = defineChaincode({
   put: (stub) => stub.putPrivateData(COLLECTION, 'k', Buffer.from('the only copy')),
@@ -82,9 +83,6 @@ const PRIVATE_FILE = /peer0.*\/\d+\.private$/
 
 describe.each(Object.entries(DAMAGE))('a committed file with %s', (_, change) => {
   it.each([
-    ['the blocks of a peer', 'solo', /peer0.*\/blocks-\d+$/, 'LEDGER_BLOCK_CORRUPT'],
-    ['the blocks of an orderer', 'solo', /orderer0.*\/blocks-\d+$/, 'LEDGER_BLOCK_CORRUPT'],
-    ['private data', 'solo', PRIVATE_FILE, 'PRIVATE_STORE_CORRUPT'],
     ['a Raft log', 'raft', /orderer0.*\/log-\d+$/, 'RAFT_LOG_CORRUPT'],
     ['an embedded log', 'kafka', /\/log-\d+$/, 'LOG_CORRUPT'],
     ['BFT votes', 'bft', /orderer0.*\/votes-\d+$/, 'BFT_VOTE_LOG_CORRUPT'],
@@ -93,6 +91,22 @@ describe.each(Object.entries(DAMAGE))('a committed file with %s', (_, change) =>
     const isUnchanged = await damage(folder, pattern, change)
     await expect(use(folder, ordering)).rejects.toMatchObject({ code })
     await isUnchanged()
+  })
+
+  it.each([
+    ['a peer', /peer0.*\/blocks-\d+$/],
+    ['an orderer', /orderer0.*\/blocks-\d+$/],
+  ])('gets the same blocks back: those of %s', async (_name, pattern) => {
+    const hashOf = async (folder: string) => {
+      await using network = await createNetwork(definition(folder, 'solo'))
+      const value = () => network.gateway('Org1').contract('secrets').evaluate('get')
+      await vi.waitFor(async () => expect(Buffer.from(await value()).toString()).toBe('the only copy'), WAIT)
+      await vi.waitFor(() => expect(network.orderer(ORDERER).height('main')).toBe(network.peer(PEER).height('main')), WAIT)
+      return network.peer(PEER).commitHash('main')
+    }
+    const folder = await copyOf('solo')
+    await damage(folder, pattern, change)
+    expect(await hashOf(folder)).toBe(await hashOf(await copyOf('solo')))
   })
 
   it.each([
@@ -115,5 +129,6 @@ it('reports damage to a restored file that the node has not opened yet', async (
   }
   await restoreFiles(resolveConfig(definition(folder, 'solo'), { from: 'code' }), info, files())
   await damage(folder, PRIVATE_FILE, DAMAGE['a flipped bit']!)
-  await expect(use(folder, 'solo')).rejects.toMatchObject({ code: 'PRIVATE_STORE_CORRUPT' })
+  await using network = await createNetwork(definition(folder, 'solo'))
+  expect((await network.peer(PEER).scrub('main')).lastFound.join()).toContain('private data')
 })

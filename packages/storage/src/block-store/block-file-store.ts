@@ -1,25 +1,19 @@
 import { type BlockStore, BlockStoreError, type ChainStart, PrunedError, type TransactionLocation } from '@heddle/api/block-store'
+import { folderOf } from '@heddle/api/internal/files/path'
 import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
 import type { Block } from '@heddle/api/ledger'
 import type { Disk, Logger, Random } from '@heddle/api/utilities'
-import { displayPath, InFlightMap, removeMarkedFile, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
-import { LRUCache } from 'lru-cache'
+import { Mutex, removeMarkedFile, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import { type BlockIndex, entryOf, type IndexEntry, NONE_KNOWN } from './block-index.ts'
+import { BlockReader } from './block-reader.ts'
 import { readStart, type StoredStart, writeStart } from './chain-start.ts'
-import { envelopeLength, readEnvelope } from './envelope-table.ts'
 import { encodeFrameHeader, FRAME_HEADER_BYTES } from './frame.ts'
-import { openIndex } from './open-index.ts'
+import { indexedHeight, openIndex } from './open-index.ts'
 import { Packer } from './packer.ts'
 import { recover } from './recover.ts'
-import {
-  type BlockLocation,
-  createSegment,
-  openSegment,
-  readBlock,
-  type Segment,
-  segmentIndexes,
-  segmentPath,
-} from './segment.ts'
+import { createSegment, type Segment, segmentIndexes, segmentPath } from './segment.ts'
+import { finishSplice, isSpliceUnfinished, splice } from './splice.ts'
+import { survey } from './survey.ts'
 import { truncateFiles } from './truncate.ts'
 
 /** The options of the built-in plugin `files`. */
@@ -43,8 +37,6 @@ export interface BlockFileStoreDeps {
 }
 
 const DEFAULTS: Required<BlockFilesOptions> = { segmentBytes: 64 << 20, cacheBytes: 8 << 20, compress: false }
-/** The number of earlier files that stay open for reading. */
-const MAX_OPEN_FILES = 16
 
 /**
  * Stores blocks in append-only files.
@@ -56,13 +48,9 @@ export class BlockFileStore implements BlockStore {
   private readonly deps: BlockFileStoreDeps
   private readonly options: Required<BlockFilesOptions>
   private readonly index: BlockIndex
-  private readonly cache: LRUCache<number, Block>
-  /** Reads in flight. All clients whose transactions conflicted with one transaction request its block at the same time. */
-  private readonly reading = new InFlightMap<number, Promise<Block>>()
-  private readonly openSegments = new LRUCache<number, Promise<Segment>>({
-    max: MAX_OPEN_FILES,
-    dispose: (segment) => void segment.then(({ file }) => file.close()).catch(() => {}),
-  })
+  private readonly reader: BlockReader
+  /** Held while a sealed file is rewritten. */
+  private readonly rewriting = new Mutex()
   private readonly packer: Packer | undefined
   private segment: Segment | undefined
   /** Set while a new file is being created. Appends wait for it in call order. */
@@ -71,31 +59,33 @@ export class BlockFileStore implements BlockStore {
   private nextNumber: number
   private tipHash: Uint8Array | undefined
   private next: number
+  /** The number after that of the last block in a file. */
+  private written: number
   private tailHash: Uint8Array | undefined
   private failed: Error | undefined
-  private foundDamage: string | undefined
   private closed = false
+  private afterClose: (() => Promise<void>) | undefined
 
   private constructor(
     deps: BlockFileStoreDeps,
     options: Required<BlockFilesOptions>,
     index: BlockIndex,
-    cache: LRUCache<number, Block>,
     start: StoredStart,
     at: { height: number; lastHash: Uint8Array | undefined; last: Segment | undefined },
   ) {
     this.deps = deps
     this.options = options
     this.index = index
-    this.cache = cache
+    this.reader = new BlockReader({ ...deps, ...options, index, current: () => this.segment, first: () => this.first })
     this.start = start
     this.segment = at.last
     this.nextNumber = at.height
     this.tipHash = at.lastHash
-    this.next = at.height
+    this.next = this.written = at.height
     this.tailHash = at.lastHash
     const range = () => [this.start.segment, this.segment?.index ?? 0] as const
-    if (options.compress) this.packer = new Packer({ ...deps, range, replaced: (index) => this.openSegments.delete(index) })
+    if (options.compress)
+      this.packer = new Packer({ ...deps, range, mutex: this.rewriting, replaced: (index) => this.reader.evict(index) })
     this.packer?.wake()
   }
 
@@ -111,16 +101,50 @@ export class BlockFileStore implements BlockStore {
     return BlockFileStore.openIndexed(deps, options)
   }
 
+  /** See `BlockStoreProvider.openDamaged`. An index with gaps would accept a used transaction ID, so no other store ever sees this one's. */
+  static async openDamaged(
+    deps: BlockFileStoreDeps,
+    given: BlockFilesOptions,
+    onUnknownEnd: () => Promise<unknown>,
+  ): Promise<BlockFileStore> {
+    const { disk, folder, logger, random } = deps
+    const start = await readStart(disk, folder)
+    const knownHeight = await indexedHeight(disk, folder, logger)
+    const scratch = `${folder}-repair`
+    await disk.remove(`${scratch}-index`)
+    const index = await openIndex(disk, scratch, logger)
+    try {
+      const { gaps, end, isEndUnknown, empty, ...at } = await survey(disk, folder, start, knownHeight, index)
+      if (isEndUnknown) await onUnknownEnd()
+      for (const [segment, base] of empty) {
+        const path = segmentPath(folder, segment)
+        // Without an index, nothing says what the last file had. It may be the only copy of those blocks.
+        if (await disk.exists(path)) await disk.rename(path, `${path}.damaged`)
+        await (await createSegment(disk, folder, segment, base, random)).file.close()
+      }
+      // This seals all files, and records the height before the old index is gone.
+      const last = await createSegment(disk, folder, end, at.height, random)
+      await disk.remove(`${folder}-index`)
+      await disk.syncFolder(folderOf(folder))
+      const store = new BlockFileStore(deps, { ...DEFAULTS, ...given }, index, start, { ...at, last })
+      store.afterClose = () => disk.remove(`${scratch}-index`)
+      for (const number of gaps) await store.reread(number).catch(() => {})
+      return store
+    } catch (error) {
+      await index.close()
+      throw error
+    }
+  }
+
   private static async openIndexed(deps: BlockFileStoreDeps, options: Required<BlockFilesOptions>): Promise<BlockFileStore> {
     const { disk, folder, logger } = deps
     await disk.makeFolder(folder)
     const index = deps.index ?? (await openIndex(disk, folder, logger))
     try {
-      // LRUCache requires a positive size. No block fits in one byte, so 0 still disables the cache.
-      const cache = new LRUCache<number, Block>({ maxSize: Math.max(1, options.cacheBytes) })
+      if (await isSpliceUnfinished(disk, folder)) await finishSplice(disk, folder, index)
       const start = await readStart(disk, folder)
       const at = await recover(disk, folder, start, index, logger, (block, location) => index.add(entryOf(block, location)))
-      return new BlockFileStore(deps, options, index, cache, start, at)
+      return new BlockFileStore(deps, options, index, start, at)
     } catch (error) {
       await index.close()
       throw error
@@ -139,8 +163,8 @@ export class BlockFileStore implements BlockStore {
     return this.tipHash
   }
 
-  get damage(): string | undefined {
-    return this.foundDamage
+  get damage(): BlockStore['damage'] {
+    return this.reader.damage
   }
 
   append(block: Block): Promise<void> {
@@ -173,36 +197,50 @@ export class BlockFileStore implements BlockStore {
       for (const entry of entries) backpressure = this.index.add(entry) ?? backpressure
       if (backpressure !== undefined) await backpressure
     } catch (error) {
-      this.failed ??= new BlockStoreError(
-        'LEDGER_WRITE_FAILED',
-        `failed to store block ${blocks[0]!.number}: ${(error as Error).message}`,
-        { block: blocks[0]!.number },
-        { cause: error },
-      )
-      throw this.failed
+      throw this.writeFailed(blocks[0]!.number, error as Error)
     }
   }
 
   async get(number: number): Promise<Block | undefined> {
-    if (this.closed) throw closed()
-    if (!Number.isSafeInteger(number) || number < 0 || number >= this.nextNumber) return undefined
-    if (number < this.first) return number === this.start.configBlock?.number ? this.start.configBlock : undefined
-    const known = this.cache.get(number) ?? this.reading.get(number)
-    if (known !== undefined) return known
-    const reading = this.load(number)
-      .catch((error: unknown) => this.readFailed(number, error))
-      .finally(() => this.reading.delete(number))
-    this.reading.set(number, reading)
-    return reading
+    if (this.has(number)) return this.reader.get(number)
+    return number === this.start.configBlock?.number ? this.start.configBlock : undefined
+  }
+
+  async *verify(): AsyncIterable<void> {
+    yield* this.index.verify?.() ?? []
+  }
+
+  async reread(number: number): Promise<Block | undefined> {
+    return this.has(number) ? this.reader.reread(number) : this.get(number)
   }
 
   async envelope(blockNumber: number, txNumber: number, maxBytes = Number.POSITIVE_INFINITY): Promise<Uint8Array | undefined> {
-    const isOnDisk = !this.closed && blockNumber >= this.first && blockNumber < this.nextNumber && !this.cache.has(blockNumber)
-    const location = isOnDisk ? this.index.block(blockNumber) : undefined
-    if (location !== undefined && (envelopeLength(location, txNumber) ?? 0) > maxBytes) return undefined
-    const read = async () => location && readEnvelope(await this.segmentOf(location), location, txNumber)
+    const found = this.has(blockNumber) ? await this.reader.envelope(blockNumber, txNumber, maxBytes) : undefined
     // Reading the whole block overcomes or reports whatever went wrong.
-    return (await read().catch(() => undefined)) ?? (await this.get(blockNumber))?.data[txNumber]
+    return found === null ? undefined : (found ?? (await this.get(blockNumber))?.data[txNumber])
+  }
+
+  replace(blocks: readonly Block[]): Promise<void> {
+    return this.rewriting.run(async () => {
+      this.check()
+      const numbers = blocks.map(({ number }) => number)
+      if (!numbers.every((number, i) => this.has(number) && number === numbers[0]! + i))
+        throw new BlockStoreError('LEDGER_OUT_OF_ORDER', `cannot replace the blocks ${numbers[0]} to ${numbers.at(-1)}`)
+      while (this.rolling !== undefined) await this.rolling
+      // Only a sealed file is rewritten, so that appends need not wait.
+      if (this.segment!.base <= numbers.at(-1)!) {
+        this.rolling = this.roll(this.written)
+        await this.rolling.catch((error: Error) => Promise.reject(this.writeFailed(this.written, error)))
+        this.rolling = undefined
+      }
+      const { index, reader, start, options } = this
+      await splice({ ...this.deps, ...options, index, reader, start, lastSegment: this.segment!.index - 1 }, blocks)
+    })
+  }
+
+  private has(number: number): boolean {
+    if (this.closed) throw closed()
+    return Number.isSafeInteger(number) && number >= this.first && number < this.nextNumber
   }
 
   /**
@@ -213,47 +251,13 @@ export class BlockFileStore implements BlockStore {
     const { index, first } = this
     if (this.deps.index !== undefined || index.height <= first) return false
     try {
-      const ends = await Promise.all([first, index.height - 1].map((number) => this.load(number)))
+      const ends = await Promise.all([first, index.height - 1].map((number) => this.reader.load(number)))
       const ids = new Set(ends.flatMap((block) => (block.data.length > 0 && ledgerTransactionId(block.envelope(0))) || []))
       if (index.known([...ids]).size === ids.size) return false
-      for (let number = first; number < this.height; number++) await this.load(number)
+      for (let number = first; number < this.height; number++) await this.reader.load(number)
       return true
     } catch {
       return false
-    } finally {
-      this.cache.clear()
-    }
-  }
-
-  /** Otherwise only the client that asked for a damaged block would learn of it. */
-  private readFailed(number: number, error: unknown): never {
-    const isDamage =
-      error instanceof BlockStoreError && (error.code === 'LEDGER_BLOCK_CORRUPT' || error.code === 'LEDGER_BLOCKS_LOST')
-    // A read that overlaps with pruning or closing may miss an intact block.
-    if (isDamage && this.foundDamage === undefined && !this.closed && number >= this.first) {
-      this.foundDamage = error.message
-      this.deps.logger.error(
-        { err: error, block: number },
-        'a stored block is damaged; restore the ledger or fetch it from other nodes',
-      )
-    }
-    throw error
-  }
-
-  private async load(number: number): Promise<Block> {
-    const location = this.index.block(number)
-    if (location === undefined)
-      throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `block ${number} is not in the index`, { block: number })
-    for (;;) {
-      const segment = await this.segmentOf(location)
-      try {
-        const block = await readBlock(segment, location, number)
-        this.cache.set(number, block.undecoded(), { size: location.length })
-        return block
-      } catch (error) {
-        // Retry if the file was evicted and closed between the lookup and the read.
-        if (this.closed || (error as { code?: string }).code !== 'DISK_CLOSED') throw error
-      }
     }
   }
 
@@ -311,14 +315,14 @@ export class BlockFileStore implements BlockStore {
       if (isEmpty) {
         await this.segment?.file.close()
         this.segment = undefined
-        this.nextNumber = this.next = first
+        this.nextNumber = this.next = this.written = first
         this.tipHash = this.tailHash = start.previousHash
       }
     }
     if (this.index.prunedBelow < first) await this.index.addPruned(first, hasIds ? [] : txIds())
     for (const index of await segmentIndexes(disk, folder)) {
       if (index >= this.start.segment) break
-      this.openSegments.delete(index)
+      this.reader.evict(index)
       await removeMarkedFile(disk, segmentPath(folder, index))
     }
   }
@@ -334,11 +338,23 @@ export class BlockFileStore implements BlockStore {
     if (this.closed) return
     this.closed = true
     await this.rolling?.catch(() => {})
-    await this.packer?.stop()
-    for (const opening of [...this.openSegments.values()]) await (await opening.catch(() => undefined))?.file.close()
+    this.packer?.stop()
+    await this.rewriting.idle()
+    await this.reader.close()
     // This waits for syncs in flight, so that every append is either durable or rejected.
     await this.segment?.file.close()
     await this.index.close()
+    await this.afterClose?.()
+  }
+
+  private writeFailed(block: number, cause: Error): Error {
+    this.failed ??= new BlockStoreError(
+      'LEDGER_WRITE_FAILED',
+      `failed to store block ${block}: ${cause.message}`,
+      { block },
+      { cause },
+    )
+    return this.failed
   }
 
   /** Checks that the blocks continue the chain, and reserves their numbers. */
@@ -370,6 +386,7 @@ export class BlockFileStore implements BlockStore {
       chunks.push(encodeFrameHeader(content, block.number, this.nextNumber, segment.salt), ...content)
       lengths.push(content[0].length + content[1].length)
     }
+    this.written = blocks.at(-1)!.number + 1
     // A synchronous append is not awaited, so that the next append cannot overtake this one.
     const appended = segment.file.append(chunks)
     let offset = typeof appended === 'number' ? appended : await appended
@@ -388,30 +405,8 @@ export class BlockFileStore implements BlockStore {
     await full?.file.datasync()
     const { disk, folder, random } = this.deps
     this.segment = await createSegment(disk, folder, full === undefined ? this.start.segment : full.index + 1, first, random)
-    if (full !== undefined) this.openSegments.set(full.index, Promise.resolve(full))
+    if (full !== undefined) this.reader.adopt(full)
     this.packer?.wake()
-  }
-
-  private segmentOf(location: BlockLocation): Promise<Segment> | Segment {
-    const current = this.segment
-    if (current?.index === location.segment) return current
-    const open = this.openSegments.get(location.segment)
-    if (open !== undefined) return open
-    const { disk, folder } = this.deps
-    const opening = openSegment(disk, folder, location.segment).then((segment) => {
-      if (segment === undefined)
-        throw new BlockStoreError(
-          'LEDGER_BLOCK_CORRUPT',
-          `${displayPath(disk, segmentPath(folder, location.segment))} has no header`,
-          {
-            ...location,
-          },
-        )
-      return segment
-    })
-    opening.catch(() => this.openSegments.delete(location.segment))
-    this.openSegments.set(location.segment, opening)
-    return opening
   }
 
   private check(): void {

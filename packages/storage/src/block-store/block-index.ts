@@ -20,6 +20,9 @@ export interface BlockIndex {
   /** Adds a durable block, which is visible immediately. A returned promise signals backpressure. */
   add(entry: IndexEntry): Promise<void> | undefined
   block(number: number): BlockLocation | undefined
+  /** Durably changes the places of some blocks. */
+  relocate(locations: readonly (readonly [number: number, location: BlockLocation])[]): Promise<void>
+  verify?(): AsyncIterable<void>
   numberOf(hash: Uint8Array): number | undefined
   transaction(txId: string): TransactionLocation | undefined
   known(txIds: readonly string[]): ReadonlySet<string>

@@ -1,4 +1,4 @@
-import type { TransactionLocation } from '@heddle/api/block-store'
+import { BlockStoreError, type TransactionLocation } from '@heddle/api/block-store'
 import { BLOCKS_PER_BATCH, LevelStore, levelFailure, RECORDS_PER_BATCH } from '../level/level-store.ts'
 import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
 import { hashKey, MemoryBlockIndex } from './memory-index.ts'
@@ -88,22 +88,34 @@ export class LevelBlockIndex implements BlockIndex {
   block(number: number): BlockLocation | undefined {
     const recent = this.recent.block(number)
     if (recent !== undefined) return recent
-    const found = this.level.getText(`n${number}`)?.split(' ')
+    const found = this.read(`n${number}`)?.split(' ')
     return (
       found && { segment: Number(found[0]), offset: Number(found[1]), length: Number(found[2]), envelopes: found[3] || undefined }
     )
   }
 
+  async relocate(locations: Parameters<BlockIndex['relocate']>[0]): Promise<void> {
+    await this.flush()
+    while (this.running !== undefined) await this.running
+    const batch = this.level.batch()
+    for (const [number, location] of locations) batch.put(`n${number}`, encodeLocation(location))
+    this.running = this.level.write(batch).finally(() => {
+      this.running = undefined
+    })
+    await this.running
+    await this.level.flush()
+  }
+
   numberOf(hash: Uint8Array): number | undefined {
     const recent = this.recent.numberOf(hash)
     if (recent !== undefined) return recent
-    const found = this.level.getText(`h${hashKey(hash)}`)
+    const found = this.read(`h${hashKey(hash)}`)
     return found === undefined ? undefined : Number(found)
   }
 
   transaction(txId: string): TransactionLocation | undefined {
     // The first occurrence wins, and stored entries precede recent ones.
-    const found = this.level.getText(`t${txId}`)?.split(' ')
+    const found = this.read(`t${txId}`)?.split(' ')
     if (found === undefined) return this.recent.transaction(txId)
     if (found.length === 1) return undefined
     return { blockNumber: Number(found[0]), txNumber: Number(found[1]), code: Number(found[2]) }
@@ -126,7 +138,7 @@ export class LevelBlockIndex implements BlockIndex {
   }
 
   get prunedBelow(): number {
-    return Number(this.level.getText('s') ?? 0)
+    return Number(this.read('s') ?? 0)
   }
 
   async addPruned(first: number, txIds: AsyncIterable<readonly string[]> | readonly []): Promise<void> {
@@ -154,9 +166,21 @@ export class LevelBlockIndex implements BlockIndex {
     await this.level.close()
   }
 
+  verify(): AsyncIterable<void> {
+    return this.level.verify(indexError)
+  }
+
+  private read(key: string): string | undefined {
+    try {
+      return this.level.getText(key)
+    } catch (error) {
+      throw indexError(error)
+    }
+  }
+
   private isStored(txId: string): boolean {
     if (this.rebuilding === undefined && !this.filter.mayContain(txId)) return false
-    return this.level.getText(`t${txId}`) !== undefined
+    return this.read(`t${txId}`) !== undefined
   }
 
   /** Rebuilds the filter in the background. After a crash the stored filter is older than the index. */
@@ -173,7 +197,7 @@ export class LevelBlockIndex implements BlockIndex {
   }
 
   private async storeFilter(): Promise<void> {
-    const height = Number(this.level.getText('c') ?? 0)
+    const height = Number(this.read('c') ?? 0)
     if (height !== this.height || this.filter.layers.some(({ changed }) => changed))
       await storeFilter(this.level, this.filter, height)
   }
@@ -181,8 +205,10 @@ export class LevelBlockIndex implements BlockIndex {
   private async flush(): Promise<void> {
     this.flushTo = this.pending.at(-1)?.number ?? this.flushTo
     if (this.failed !== undefined) throw this.failed
-    this.running ??= this.write()
-    await this.running
+    do {
+      this.running ??= this.write()
+      await this.running
+    } while ((this.pending[0]?.number ?? Number.POSITIVE_INFINITY) <= this.flushTo)
   }
 
   private async write(): Promise<void> {
@@ -196,7 +222,7 @@ export class LevelBlockIndex implements BlockIndex {
         const batch = this.level.batch()
         const written = new Set<string>()
         for (const entry of this.writing) {
-          batch.put(`n${entry.number}`, `${entry.segment} ${entry.offset} ${entry.length} ${entry.envelopes ?? ''}`)
+          batch.put(`n${entry.number}`, encodeLocation(entry))
           batch.put(`h${hashKey(entry.hash)}`, `${entry.number}`)
           for (const { txId, txNumber, code } of entry.transactions) {
             if (written.has(txId) || this.isStored(txId)) continue
@@ -211,10 +237,21 @@ export class LevelBlockIndex implements BlockIndex {
         for (const entry of this.pending) this.recent.add(entry)
       }
     } catch (error) {
-      this.failed = error
-      throw error
+      this.failed = indexError(error)
+      throw this.failed
     } finally {
       this.running = undefined
     }
   }
+}
+
+function encodeLocation({ segment, offset, length, envelopes }: BlockLocation): string {
+  return `${segment} ${offset} ${length} ${envelopes ?? ''}`
+}
+
+function indexError(cause: unknown): unknown {
+  const { kind, message } = levelFailure(cause)
+  return kind === 'corrupt'
+    ? new BlockStoreError('LEDGER_INDEX_CORRUPT', `the block index is corrupt: ${message}`, {}, { cause })
+    : cause
 }

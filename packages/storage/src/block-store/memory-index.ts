@@ -27,6 +27,10 @@ export class MemoryBlockIndex implements BlockIndex {
     return this.blocks[number - this.first]
   }
 
+  async relocate(locations: Parameters<BlockIndex['relocate']>[0]): Promise<void> {
+    for (const [number, location] of locations) this.blocks[number - this.first] = location
+  }
+
   numberOf(hash: Uint8Array): number | undefined {
     return this.hashes.get(hashKey(hash))
   }

@@ -31,3 +31,15 @@ export async function openIndex(disk: Disk, folder: string, logger: Logger): Pro
     throw new BlockStoreError('LEDGER_WRITE_FAILED', `cannot create the block index ${path}`, { folder: path })
   return fresh
 }
+
+/** Returns the height of the index of a closed store, or 0 if the index does not bear it out. */
+export async function indexedHeight(disk: Disk, folder: string, logger: Logger): Promise<number> {
+  const index = await openIndex(disk, folder, logger)
+  try {
+    return index.block(index.height - 1) === undefined ? 0 : index.height
+  } catch {
+    return 0
+  } finally {
+    await index.close().catch(() => {})
+  }
+}

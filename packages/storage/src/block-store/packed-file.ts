@@ -64,7 +64,7 @@ export async function unpacked(file: ReadableFile): Promise<ReadableFile> {
 }
 
 /** Returns the original size, and the offsets of the pieces and of their end. Returns undefined if the table is damaged. */
-async function readTable(file: ReadableFile): Promise<{ size: number; starts: number[] } | undefined> {
+export async function readTable(file: ReadableFile): Promise<{ size: number; starts: number[] } | undefined> {
   const size = asBuffer(await file.read(file.size - TRAILER_BYTES, TRAILER_BYTES)).readUIntBE(0, 6)
   const length = 4 * Math.ceil(size / PIECE_BYTES) + TRAILER_BYTES
   if (length > file.size - PREFIX.length) return undefined

@@ -1,5 +1,5 @@
 import { temporaryPath } from '@heddle/api/internal/files/path'
-import type { Disk, Logger } from '@heddle/api/utilities'
+import type { Disk, Logger, Mutex } from '@heddle/api/utilities'
 import { isPacked, pack, type ReadableFile, unpacked } from './packed-file.ts'
 import { segmentPath } from './segment.ts'
 
@@ -11,6 +11,8 @@ export interface PackerDeps {
   readonly logger: Logger
   /** Returns the indexes of the first file that is kept, and of the one that is being appended to. */
   readonly range: () => readonly [first: number, current: number]
+  /** Held while a file is rewritten. */
+  readonly mutex: Mutex
   /** Called when a file has been replaced. */
   readonly replaced: (index: number) => void
 }
@@ -21,7 +23,6 @@ export class Packer {
   private readonly stopping = new AbortController()
   /** The first file that may not be packed yet. */
   private next: number | undefined
-  private running = Promise.resolve()
 
   constructor(deps: PackerDeps) {
     this.deps = deps
@@ -29,16 +30,15 @@ export class Packer {
 
   /** Packs what is sealed. After a failure, such as a full disk, the next call tries again. */
   wake(): void {
-    this.running = this.running
-      .then(() => this.run())
+    this.deps.mutex
+      .run(() => this.run())
       .catch((err: unknown) => {
         if (!this.stopping.signal.aborted) this.deps.logger.warn({ err }, 'failed to compress a block file; trying again later')
       })
   }
 
-  stop(): Promise<void> {
+  stop(): void {
     this.stopping.abort()
-    return this.running
   }
 
   private async run(): Promise<void> {
@@ -51,7 +51,10 @@ export class Packer {
     }
     for (; !signal.aborted && Math.max(this.next, range()[0]) < range()[1]; this.next++) {
       this.next = Math.max(this.next, range()[0])
-      await rewriteFile(disk, folder, this.next, async (file) => ((await isPacked(file)) ? undefined : pack(file)), signal)
+      const index = this.next
+      await withFile(disk, segmentPath(folder, index), async (file) => {
+        if (!(await isPacked(file))) await replaceFile(disk, folder, index, file, true, undefined, signal)
+      })
       replaced(this.next)
     }
   }
@@ -59,30 +62,35 @@ export class Packer {
 
 /** Makes a block file one that can be truncated and appended to. */
 export function unpackFile(disk: Disk, folder: string, index: number): Promise<void> {
-  async function* chunks(file: ReadableFile): AsyncGenerator<Uint8Array> {
-    for (let at = 0; at < file.size; at += COPY_BYTES) yield await file.read(at, Math.min(COPY_BYTES, file.size - at))
-  }
-  return rewriteFile(disk, folder, index, async (file) => ((await isPacked(file)) ? chunks(await unpacked(file)) : undefined))
+  return withFile(disk, segmentPath(folder, index), async (file) => {
+    if (await isPacked(file)) await replaceFile(disk, folder, index, await unpacked(file), false)
+  })
 }
 
-/** Atomically replaces a block file, unless `convert` returns undefined. */
-async function rewriteFile(
+/**
+ * Atomically replaces a block file.
+ *
+ * @param commit gets the function that puts the complete file in place
+ */
+export async function replaceFile(
   disk: Disk,
   folder: string,
   index: number,
-  convert: (file: ReadableFile) => Promise<AsyncIterable<Uint8Array> | undefined>,
+  content: ReadableFile,
+  compress: boolean,
+  commit = (rename: () => Promise<void>) => rename(),
   signal?: AbortSignal,
 ): Promise<void> {
-  const path = segmentPath(folder, index)
+  async function* plain(): AsyncGenerator<Uint8Array> {
+    for (let at = 0; at < content.size; at += COPY_BYTES) yield await content.read(at, Math.min(COPY_BYTES, content.size - at))
+  }
   // One name for all files, so that a crash leaves nothing behind for long.
   const temporary = temporaryPath(`${folder}/blocks`)
-  const write = async (file: ReadableFile): Promise<boolean> => {
-    const chunks = await convert(file)
-    if (chunks === undefined) return false
+  try {
     await disk.remove(temporary)
     const output = await disk.open(temporary, { create: true })
     try {
-      for await (const chunk of chunks) {
+      for await (const chunk of compress ? pack(content) : plain()) {
         signal?.throwIfAborted()
         await output.append([chunk])
       }
@@ -90,12 +98,10 @@ async function rewriteFile(
     } finally {
       await output.close()
     }
-    return true
-  }
-  try {
-    if (!(await withFile(disk, path, write))) return
-    await disk.rename(temporary, path)
-    await disk.syncFolder(folder)
+    await commit(async () => {
+      await disk.rename(temporary, segmentPath(folder, index))
+      await disk.syncFolder(folder)
+    })
   } catch (error) {
     await disk.remove(temporary).catch(() => {})
     throw error

@@ -33,23 +33,24 @@ export const fileBlockStore: Plugin<'blockStore', BlockFilesOptions> = {
   },
   create({ environment }, options) {
     const { disk, random, logger } = environment
-    const open = async (channel: string) => {
+    const open = async (channel: string, onUnknownEnd?: () => Promise<unknown>) => {
       // Loaded on demand, because it brings in native code.
       const { BlockFileStore } = await import('./block-file-store.ts')
-      return BlockFileStore.open(
-        {
-          disk,
-          folder: `${ledgerFolder(channel)}/blocks`,
-          random: random.fork(`block files of ${channel}`),
-          logger: logger.child({ subsystem: 'ledger', channel }),
-        },
-        // Compression runs in threads, which would make a network in memory depend on their timing.
-        { ...options, compress: options.compress !== false && disk.realPath('') !== undefined },
-      )
+      const deps = {
+        disk,
+        folder: `${ledgerFolder(channel)}/blocks`,
+        random: random.fork(`block files of ${channel}`),
+        logger: logger.child({ subsystem: 'ledger', channel }),
+      }
+      // Compression runs in threads, which would make a network in memory depend on their timing.
+      const given = { ...options, compress: options.compress !== false && disk.realPath('') !== undefined }
+      return onUnknownEnd === undefined ? BlockFileStore.open(deps, given) : BlockFileStore.openDamaged(deps, given, onUnknownEnd)
     }
     return {
-      open,
+      open: (channel) => open(channel),
+      openDamaged: open,
       truncate: async (channel, height) => (await open(channel)).closeAndTruncate(height),
+      reindex: (channel) => disk.remove(`${ledgerFolder(channel)}/blocks-index`),
       remove: (channel) => disk.remove(ledgerFolder(channel)),
       close: async () => {},
     }

@@ -68,6 +68,8 @@ export async function recover(
       }
       await last?.file.close()
       last = segment
+      // A repair of the first block has dropped the pruned ones in front of it.
+      if (segment.base === height) offset = SEGMENT_HEADER_BYTES
       if (offset === SEGMENT_HEADER_BYTES && segment.base !== height)
         throw corrupt(segment, 0, height, `is missing: the file starts at block ${segment.base}`)
 

@@ -13,7 +13,7 @@ import {
   type SegmentFile,
 } from '@heddle/api/utilities'
 import { BLOCK_FILE_FORMAT, blockFrames, FRAME_HEADER_BYTES } from './frame.ts'
-import { PACKED_VERSION, unpacked } from './packed-file.ts'
+import { PACKED_VERSION, readTable, unpacked } from './packed-file.ts'
 
 /** An open block file. Its `base` is the number of its first block. */
 export interface Segment extends SegmentFile {
@@ -66,7 +66,7 @@ export async function createSegment(disk: Disk, folder: string, index: number, f
 export async function openSegment(disk: Disk, folder: string, index: number): Promise<Segment | undefined> {
   const path = displayPath(disk, segmentPath(folder, index))
   const opened = await openSegmentFile(disk, segmentPath(folder, index), BLOCK_FILE_FORMAT, path).catch((error: unknown) =>
-    isPackedFormat(error) ? openPacked(disk, segmentPath(folder, index), path) : Promise.reject(error),
+    isUnknownFormat(error) ? openPacked(disk, segmentPath(folder, index), error) : Promise.reject(error),
   )
   if (opened === 'corrupt') throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `${path} has no valid header`, { path, offset: 0 })
   return opened === 'torn' ? undefined : { ...opened, index, path }
@@ -74,15 +74,30 @@ export async function openSegment(disk: Disk, folder: string, index: number): Pr
 
 /** Whether `openSegmentFile` has failed because the file is packed. */
 export function isPackedFormat(error: unknown): boolean {
-  return error instanceof BlockStoreError && error.code === 'LEDGER_FORMAT_UNKNOWN' && error.data.format === PACKED_VERSION
+  return isUnknownFormat(error) && error.data.format === PACKED_VERSION
 }
 
-async function openPacked(disk: Disk, path: string, name: string): Promise<Omit<Segment, 'index' | 'path'> | 'corrupt'> {
+function isUnknownFormat(error: unknown): error is BlockStoreError {
+  return error instanceof BlockStoreError && error.code === 'LEDGER_FORMAT_UNKNOWN'
+}
+
+async function openPacked(
+  disk: Disk,
+  path: string,
+  unknown: BlockStoreError,
+): Promise<Omit<Segment, 'index' | 'path'> | 'corrupt'> {
+  const name = displayPath(disk, path)
   const stored = await disk.open(path)
   let header: SegmentHeader | undefined
   try {
+    // No checksum covers the version of a packed file, but its table shows what it is.
+    if (!isPackedFormat(unknown)) return (await readTable(stored)) === undefined ? await Promise.reject(unknown) : 'corrupt'
     const { size, read } = await unpacked(stored)
-    header = decodeSegmentHeader(BLOCK_FILE_FORMAT, await read(0, SEGMENT_HEADER_BYTES), name)
+    const bytes = await read(0, SEGMENT_HEADER_BYTES)
+    header =
+      asBuffer(bytes).readUInt32BE(8) === BLOCK_FILE_FORMAT.version
+        ? decodeSegmentHeader(BLOCK_FILE_FORMAT, bytes, name)
+        : undefined
     if (header === undefined) return 'corrupt'
     const refuse = () => Promise.reject(new Error(`${name} is compressed`))
     const file = {
@@ -102,7 +117,8 @@ async function openPacked(disk: Disk, path: string, name: string): Promise<Omit<
 
 /** Reads, verifies and decodes one block. The index supplies its length, so a single disk read is enough. */
 export async function readBlock(segment: Segment, { offset, length }: BlockLocation, number: number): Promise<Block> {
-  if (offset + FRAME_HEADER_BYTES + length > segment.file.size) {
+  // A damaged index may have anything in place of the numbers.
+  if (!(offset >= 0 && length >= 0 && offset + FRAME_HEADER_BYTES + length <= segment.file.size)) {
     const data = { path: segment.path, offset, block: number }
     throw new BlockStoreError('LEDGER_BLOCKS_LOST', `${segment.path} ends before the end of block ${number}`, data)
   }

@@ -135,6 +135,10 @@ export class LevelHistory implements HistoryStore {
     }
   }
 
+  verify(): AsyncIterable<void> {
+    return this.store.verify((error) => historyError(error, this.path))
+  }
+
   async close(): Promise<void> {
     // Blocks that fail to be written are replayed at the next start.
     await this.write().catch(() => {})
@@ -162,12 +166,7 @@ function historyError(error: unknown, path: string): HistoryError {
     case 'locked':
       return new HistoryError('HISTORY_LOCKED', `${path} is already open`, data, options)
     case 'corrupt':
-      return new HistoryError(
-        'HISTORY_CORRUPT',
-        `${path}: ${failure.message}. Remove the folder: it is rebuilt from the blocks`,
-        data,
-        options,
-      )
+      return new HistoryError('HISTORY_CORRUPT', `${path}: ${failure.message}`, data, options)
     case 'format':
     case 'foreign':
       return new HistoryError('HISTORY_FORMAT_UNKNOWN', failure.message, data, options)

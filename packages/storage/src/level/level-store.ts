@@ -4,7 +4,7 @@ import { systemClock } from '@heddle/api/utilities'
 import type { ClassicLevel } from 'classic-level'
 import { Database } from './database.ts'
 import { LevelBatch } from './level-batch.ts'
-import { corruptTables, firstCorruptTable } from './table-check.ts'
+import { corruptTables, firstCorruptTable, hideResults } from './table-check.ts'
 
 /** The reason why a store could not be opened or used. Adapters convert it into their own errors. */
 export type LevelFailureKind = 'locked' | 'corrupt' | 'format' | 'foreign' | 'closed' | 'failed'
@@ -126,6 +126,7 @@ export class LevelStore {
       }
       const count = countOf(db)
       if ((await countAtCleanClose(path)) !== count) await checkMarks(db, path, count)
+      await hideResults(path, true)
       return new LevelStore(path, db, count)
     } catch (error) {
       await db.close()
@@ -176,8 +177,24 @@ export class LevelStore {
     const before = usedTables(db)
     await task()
     const after = new Set(usedTables(db))
-    const replaced = before.filter((table) => !after.has(table))
-    await checkTables(this.path, replaced).catch((error: unknown) => {
+    await this.check(before.filter((table) => !after.has(table)))
+  }
+
+  /**
+   * Verifies one table in each step.
+   *
+   * @param convert returns the adapter's error for a failure
+   */
+  async *verify(convert: (error: unknown) => unknown): AsyncIterable<void> {
+    try {
+      for (const table of usedTables(this.db)) yield await this.check([table])
+    } catch (error) {
+      throw convert(error)
+    }
+  }
+
+  private async check(tables: readonly number[]): Promise<void> {
+    await checkTables(this.path, tables).catch((error: unknown) => {
       const failure = levelFailure(error)
       if (failure.kind === 'corrupt') this.damage = failure
       throw failure
@@ -197,6 +214,7 @@ export class LevelStore {
       await this.flush()
       // If this fails, the next start checks the marks.
       await writeFile(join(this.path, CLEAN_CLOSE_FILE), `${count}\n`).catch(() => {})
+      await hideResults(this.path, false)
     }
     await this.database.close()
   }

@@ -114,12 +114,12 @@ describe('level state', () => {
     await db.close()
   })
 
-  it('is rejected with a hint to rebuild it when it is corrupt', async () => {
+  it('is rejected with the name of its folder when it is corrupt', async () => {
     await stored()
     await writeFile(join(folder, 'CURRENT'), 'MANIFEST-999999\n')
     await assert.rejects(new LevelStateDB(folder).open(), (error: { code: string; message: string }) => {
       assert.equal(error.code, 'STATE_DB_CORRUPT')
-      assert.match(error.message, /rebuilt from the blocks/)
+      assert.ok(error.message.includes(folder))
       return true
     })
   })

@@ -1,4 +1,4 @@
-import { readdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { readdir, readFile, rename, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32c } from './crc32c.ts'
 
@@ -64,6 +64,12 @@ export async function corruptTables(folder: string, now: number, recheckedBytes 
   if (intact.some((line) => !tables.has(line)))
     await writeFile(join(folder, CHECK_RESULTS_FILE), [since, ...intact].join('\n')).catch(() => {})
   return corrupt
+}
+
+/** Hides the earlier results while a store is open. LevelDB may abort the process at a damaged table, and the next start must then find that. */
+export async function hideResults(folder: string, isHidden: boolean): Promise<void> {
+  const [shown, hidden] = [join(folder, CHECK_RESULTS_FILE), join(folder, `${CHECK_RESULTS_FILE}.open`)]
+  await (isHidden ? rename(shown, hidden) : rename(hidden, shown)).catch(() => {})
 }
 
 /** Returns the first of some tables that does not match its checksums. One that a compaction has deleted is skipped. */

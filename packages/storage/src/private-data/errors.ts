@@ -4,8 +4,7 @@ import { errorFamily } from '@heddle/api'
 export class PrivateStoreError extends errorFamily('PrivateStoreError', {
   PRIVATE_STORE_CORRUPT: {
     duty: 'tell-operator',
-    meaning:
-      'A private data file is corrupt. Restore it from a backup, or move it and the state folder aside, so that the peer fetches the data from other members.',
+    meaning: 'A private data file is corrupt. A peer keeps what is intact in it, and fetches the rest from other members.',
   },
   PRIVATE_STORE_FORMAT_UNKNOWN: {
     duty: 'tell-operator',

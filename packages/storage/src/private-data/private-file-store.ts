@@ -1,6 +1,7 @@
 import { folderOf, temporaryPath } from '@heddle/api/internal/files/path'
+import { readFile } from '@heddle/api/internal/files/read-file'
 import type { BlockWriteSet, PrivateDataStore } from '@heddle/api/internal/ports/private-data'
-import { bytes, embed, message, repeated, string, uint32 } from '@heddle/api/model'
+import { bytes, decoded, embed, message, repeated, string, uint32 } from '@heddle/api/model'
 import type { Disk, Random } from '@heddle/api/utilities'
 import {
   createSegmentFile,
@@ -18,6 +19,7 @@ import {
 } from '@heddle/api/utilities'
 import { blockFrames, encodeFrameHeader } from '../block-store/frame.ts'
 import { PrivateStoreError } from './errors.ts'
+import { salvageFrames } from './salvage.ts'
 
 /** The number of blocks that share a file. Erasure rewrites whole files. */
 const BLOCKS_PER_FILE = 128
@@ -100,6 +102,24 @@ export class PrivateFileStore implements PrivateDataStore {
     await Promise.all([...files].map(([base, blocks]) => this.run(() => this.rewrite(base, new Map(blocks)))))
   }
 
+  salvage(
+    blockNumber: number,
+    sift: Parameters<NonNullable<PrivateDataStore['salvage']>>[1],
+  ): Promise<readonly [number, number]> {
+    const base = baseOf(blockNumber)
+    return this.run(async () => {
+      await this.evict(base)
+      const bodies = new Map<number, Uint8Array>()
+      const found = await salvageFrames(await readFile(this.disk, this.pathOf(base)), base, BLOCKS_PER_FILE)
+      for (const [number, { intact, doubtful }] of found) {
+        const sets = [intact ?? [], doubtful].flat().flatMap((body) => decoded(() => WriteSets.decode(body).sets) ?? [])
+        bodies.set(number, doubtful.length === 0 ? intact! : WriteSets.encode({ sets: [...(await sift(number, sets))] }))
+      }
+      await this.writeFile(base, async (number) => bodies.get(number))
+      return [base, base + BLOCKS_PER_FILE - 1]
+    })
+  }
+
   close(): Promise<void> {
     return this.mutex.run(async () => {
       this.failure ??= new PrivateStoreError('PRIVATE_STORE_FAILED', 'the private data store is closed')
@@ -112,16 +132,22 @@ export class PrivateFileStore implements PrivateDataStore {
   }
 
   private async rewrite(base: number, replacements: ReadonlyMap<number, readonly BlockWriteSet[]>): Promise<void> {
-    const { disk } = this
     const old = (await this.open(base)) ?? (await this.create(base))
+    await this.writeFile(base, async (blockNumber) => {
+      const sets = replacements.get(blockNumber)
+      if (sets !== undefined) return WriteSets.encode({ sets: [...sets] })
+      return old.offsets.has(blockNumber) ? this.read(old, blockNumber) : undefined
+    })
+  }
+
+  private async writeFile(base: number, bodyOf: (blockNumber: number) => Promise<Uint8Array | undefined>): Promise<void> {
+    const { disk } = this
     const path = this.pathOf(base)
     const next = await createSegmentFile(disk, temporaryPath(path), PRIVATE_FILE_FORMAT, base, this.random)
     try {
       for (let blockNumber = base; blockNumber < base + BLOCKS_PER_FILE; blockNumber++) {
-        const sets = replacements.get(blockNumber)
-        if (sets === undefined && !old.offsets.has(blockNumber)) continue
-        const body = sets === undefined ? await this.read(old, blockNumber) : WriteSets.encode({ sets: [...sets] })
-        if (body.length > 0) await append(next, blockNumber, body)
+        const body = await bodyOf(blockNumber)
+        if (body !== undefined && body.length > 0) await append(next, blockNumber, body)
       }
       await next.file.datasync()
     } finally {
@@ -197,8 +223,8 @@ export class PrivateFileStore implements PrivateDataStore {
 
   private corrupt(base: number, offset: number): PrivateStoreError {
     const path = displayPath(this.disk, this.pathOf(base))
-    const text = `${path} is corrupt at byte ${offset}: restore it from a backup, or move it and the state folder aside so that the peer fetches the data again`
-    return new PrivateStoreError('PRIVATE_STORE_CORRUPT', text, { path, offset })
+    const text = `${path} is corrupt at byte ${offset}`
+    return new PrivateStoreError('PRIVATE_STORE_CORRUPT', text, { path, offset, block: base })
   }
 }
 

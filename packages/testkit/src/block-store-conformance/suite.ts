@@ -3,6 +3,7 @@ import type { BlockStore, ChainStart } from '@heddle/api/block-store'
 import { Block } from '@heddle/api/ledger'
 import { cutWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
+import { progress } from '../wait.ts'
 import { longChain, sampleChain } from './chain.ts'
 import { type BlockStoreSubject, modelRules } from './model.ts'
 import { blockWorkload } from './workload.ts'
@@ -57,8 +58,13 @@ async function assertStartsAt(subject: BlockStoreSubject, start: ChainStart, blo
     assert.deepEqual(await collect(store.read(5)), [5, 6, 7])
     await assert.rejects(collect(store.read(4)), hasCode('LEDGER_BLOCK_PRUNED'))
     assert.deepEqual([...(await store.knownTransactions(['tx-0-0', 'tx-9-0', 'tx-7-0']))].sort(), ['tx-0-0', 'tx-7-0'])
-    const ids: string[] = []
-    for await (const batch of store.transactionIds!(7)) ids.push(...batch)
+    const idsBelow = async (height: number) => {
+      const ids: string[] = []
+      for await (const batch of store.transactionIds!(height)) ids.push(...batch)
+      return ids
+    }
+    const ids = await idsBelow(7)
+    assert.ok((await idsBelow(8)).includes('tx-7-1'), 'transactionIds misses an ID')
     assert.deepEqual(ids, [...new Set(ids)].sort())
     assert.ok(ids.includes('tx-4-1') && ids.includes('tx-6-1'), 'transactionIds misses an ID')
     assert.ok(!ids.includes('tx-7-1'), 'transactionIds(7) yields an ID of block 7')
@@ -227,6 +233,28 @@ const tests: Rules<BlockStoreSubject> = {
     await assertStartsAt(subject, start, blocks)
   }),
 
+  'if it has replace, takes copies with longer and shorter signatures during appends': needs('replace', async (subject) => {
+    const { store } = subject
+    const blocks = longChain(10).map((block) => block.withMetadata({ 0: new Uint8Array(50) }))
+    await store.appendAll(blocks.slice(0, 8))
+    for (const [from, to, bytes, next] of [
+      [2, 4, 900, 8],
+      [7, 8, 1, 9],
+    ] as const) {
+      for (let i = from; i < to; i++) blocks[i] = blocks[i]!.withMetadata({ 0: new Uint8Array(bytes) })
+      await Promise.all([store.replace!(blocks.slice(from, to)), store.append(blocks[next]!)])
+    }
+    const check = async (each: BlockStore): Promise<void> => {
+      for await (const _ of each.verify?.() ?? []) progress()
+      for (const block of blocks) {
+        await assertStored(each, block)
+        sameBlock(await (each.reread?.(block.number) ?? block), block)
+      }
+    }
+    await check(store)
+    if (subject.reopen !== undefined) await check(await subject.reopen())
+  }),
+
   'rejects calls after close, and close is idempotent': async ({ store }) => {
     const [block, next] = longChain(2)
     await store.append(block!)
@@ -263,7 +291,12 @@ export function blockStoreConformance(api: TestApi, suite: BlockStoreSuite): voi
         return storeSubject(given, given.store)
       },
       dispose: (subject) => subject.dispose(),
-      features: (subject) => ({ ...subject, durable: subject.reopen, startAt: subject.store.startAt }),
+      features: (subject) => ({
+        ...subject,
+        durable: subject.reopen,
+        startAt: subject.store.startAt,
+        replace: subject.store.replace,
+      }),
     },
     suite,
   )

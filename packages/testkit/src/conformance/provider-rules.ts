@@ -11,6 +11,7 @@ import { assertRecovered } from '../faults/store-rules.ts'
 import { intercepted } from '../intercepted.ts'
 import { RandomData } from '../random-data.ts'
 import { NotTested, needs, type Rules } from '../test-api.ts'
+import { progress } from '../wait.ts'
 import type { Fixture } from './fixture.ts'
 import { openStores, PEERS, type Store, type StoreKind, workloadOf } from './stores.ts'
 
@@ -123,6 +124,8 @@ export const stateProviderRules = (plugin: Plugin<'stateDb', never>): Rules<Fixt
       )
     }
     await db.erase(['cc'], new Map([['cc', [overwritten, deleted].map((value, k) => ({ key: `k${k}`, value }))]]))
+    for await (const _ of db.verify?.() ?? []) progress()
+    assert.equal(db.damage, undefined)
     const found = await db.getMany('cc', ['k0', 'k1'])
     assert.deepEqual(
       found.map((each) => each && Uint8Array.from(each.value)),
@@ -181,4 +184,20 @@ export const blockProviderRules = (plugin: Plugin<'blockStore', never>): Rules<F
 
   'remove deletes the blocks of one channel, with their index': deletes(plugin, 'remove', 0),
   'truncate deletes the last blocks of one channel, with their index': deletes(plugin, 'truncate', 2),
+
+  'reindex and openDamaged lose no block': needs<Fixture>('durable', async (fixture) => {
+    const { provider, advance } = await providerOf(fixture, plugin)
+    for (const channel of CHANNELS) {
+      const height = await advance(provider.open(channel), 0, 3, 'a new store must be empty')
+      await provider.reindex?.(channel)
+      if (provider.openDamaged !== undefined)
+        await advance(
+          provider.openDamaged(channel, async () => assert.fail('the end of an intact store is known')),
+          height,
+          0,
+          'openDamaged lost a block',
+        )
+      await advance(provider.open(channel), height, 2, 'a block was lost')
+    }
+  }),
 })

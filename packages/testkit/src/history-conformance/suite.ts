@@ -68,6 +68,18 @@ const rules: Rules<HistorySubject> = {
     matchModel(subject.store, (store) => store.close().then(() => subject.reopen!())),
   ),
 
+  'prune and verify keep the writes of later blocks': async ({ store }) => {
+    const heights = [4, 3, 2, 1].map((blockNumber) => ({ blockNumber, txNumber: 0 }))
+    for (const { blockNumber } of heights.toReversed())
+      await store.commit(blockNumber, [{ namespace: 'cc', key: 'k', txNumber: 0 }])
+    await store.prune?.(2, AbortSignal.abort())
+    await store.prune?.(3, new AbortController().signal)
+    for await (const _ of store.verify?.() ?? []) progress()
+    const found = (await store.writes('cc', 'k', 2)).map((each) => ({ ...each }))
+    await store.close()
+    assert.deepEqual(found, heights.slice(0, 2))
+  },
+
   'a read that fails, or follows close, never reports a write as absent': needs('durable', async (subject) => {
     await subject.store.commit(1, [{ namespace: 'cc', key: 'k', txNumber: 0 }])
     await subject.store.close()

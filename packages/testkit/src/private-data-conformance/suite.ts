@@ -125,6 +125,17 @@ const rules: Rules<PrivateDataSubject> = {
     await assertHas(store, 6, neighbor)
     await assertHas(store, 9000, [])
   },
+
+  'salvage keeps what is intact, and returns a range with its block': async ({ store }) => {
+    const data = new RandomData('salvage')
+    for (const block of [5, 1000]) {
+      const sets = writeSets(data, 2)
+      await store.put(block, sets)
+      const [first, last] = (await store.salvage?.(block, async () => [])) ?? [block, block]
+      assert.ok(first <= block && block <= last, `blocks ${first} to ${last} do not include ${block}`)
+      await assertHas(store, block, sets)
+    }
+  },
 }
 
 /** Registers the conformance tests of the PrivateDataStore port. */

@@ -4,7 +4,7 @@ import type { Rng } from './rng.ts'
 import type { Owner } from './scheduler.ts'
 
 function unsupported(): never {
-  throw new Error('the simulated block index does not support snapshots')
+  throw new Error('the simulated block index supports neither snapshots nor repairs')
 }
 
 /**
@@ -39,10 +39,11 @@ export class SimIndex {
       numberOf: (hash) => entries.find((entry) => Buffer.compare(entry.hash, hash) === 0)?.number,
       transaction: (txId) => transactions.get(txId),
       known: (txIds) => new Set(txIds.filter((txId) => transactions.has(txId))),
-      // Simulated nodes take no snapshots.
+      // Simulated nodes take no snapshots and repair no blocks.
       prunedBelow: 0,
       ids: unsupported,
       addPruned: unsupported,
+      relocate: unsupported,
       close: async () => {},
     }
   }

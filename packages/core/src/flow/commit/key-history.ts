@@ -1,5 +1,6 @@
 import type { BlockStore } from '@heddle/api/block-store'
 import type { KeyModification } from '@heddle/api/chaincode-runtime'
+import { inSlices } from '@heddle/api/internal/concurrency/work-slices'
 import type { Steps } from '@heddle/api/internal/model/steps'
 import type { HistoryEntry, HistoryOptions, HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
 import type { Block } from '@heddle/api/ledger'
@@ -89,4 +90,21 @@ function changeIn(view: EnvelopeView | undefined, namespace: string, key: string
   const isDelete = write.isDelete || write.value.length === 0
   // A view would keep the whole transaction in memory.
   return { txId: view.txId, value: new Uint8Array(write.value), timestamp: { seconds: Number(seconds), nanos }, isDelete }
+}
+
+/** Whether a history has every write of a block. */
+export async function hasAllWrites(history: HistoryStore, block: Block): Promise<boolean> {
+  for (const { namespace, key, txNumber } of await inSlices(historyWrites(block))) {
+    const [found] = await history.writes(namespace, key, 1, { blockNumber: block.number, txNumber: txNumber + 1 })
+    if (found?.blockNumber !== block.number || found.txNumber !== txNumber) return false
+  }
+  return true
+}
+
+/** Whether a history ends with the block's last write. One that was built from other blocks would hide changes. */
+export async function endsWith(history: HistoryStore, block: Block): Promise<boolean> {
+  const last = (await inSlices(historyWrites(block))).at(-1)
+  if (last === undefined) return true
+  const [newest] = await history.writes(last.namespace, last.key, 1)
+  return newest?.blockNumber === block.number && newest.txNumber === last.txNumber
 }

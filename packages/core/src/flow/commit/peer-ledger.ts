@@ -15,6 +15,8 @@ import { lastConfigOf } from '../../channel/block/block-metadata.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
 import { PrivateLedger } from '../private-data/private-ledger.ts'
+import { salvagingStore } from '../private-data/salvaging-store.ts'
+import { isBlockDamage } from '../scrub/errors.ts'
 import { SnapshotError } from '../snapshot/errors.ts'
 import type { SnapshotInfo } from '../snapshot/format.ts'
 import type { SnapshotReader } from '../snapshot/snapshot-reader.ts'
@@ -26,7 +28,7 @@ import type { UpdateBatch } from '../validate/update-batch.ts'
 import { commitHash, commitHashIn, commitHashMetadata } from './commit-hash.ts'
 import { contentHash } from './content-hash.ts'
 import { PeerLedgerError } from './errors.ts'
-import { historyWrites, keyHistory } from './key-history.ts'
+import { endsWith, hasAllWrites, historyWrites, keyHistory } from './key-history.ts'
 import { StateWriter } from './state-writer.ts'
 
 /** The open stores of a ledger. */
@@ -106,7 +108,11 @@ export class PeerLedger {
   private committing = false
   private failure: Error | undefined
 
-  private constructor(parts: PeerLedgerDeps) {
+  private constructor(
+    parts: PeerLedgerDeps,
+    /** @internal The ranges of blocks whose private data was salvaged from a damaged file, and has not been audited since. */
+    readonly salvaged: (readonly [first: number, last: number])[],
+  ) {
     this.channel = parts.channel
     this.blocks = parts.blocks
     this.state = parts.state
@@ -128,8 +134,10 @@ export class PeerLedger {
    *
    * @throws PeerLedgerError PEER_LEDGER_STATE_AHEAD, PEER_LEDGER_STATE_FOREIGN, PEER_LEDGER_NOT_VALIDATED
    */
-  static async open(parts: PeerLedgerDeps): Promise<PeerLedger> {
-    const ledger = new PeerLedger(parts)
+  static async open(given: PeerLedgerDeps): Promise<PeerLedger> {
+    const salvaged: PeerLedger['salvaged'] = []
+    const parts = { ...given, privateStore: salvagingStore(given.privateStore, given, (range) => salvaged.push(range)) }
+    const ledger = new PeerLedger(parts, salvaged)
     if (parts.base !== undefined) await ledger.restore(parts.base, parts)
     await ledger.recover(parts)
     await ledger.privateData.start()
@@ -224,6 +232,16 @@ export class PeerLedger {
     return (await this.historyStore?.writes(namespace, key, 1, transaction))?.[0]
   }
 
+  /** Checks the checksums of the state and the history, in steps. @internal */
+  async *verify(): AsyncIterable<void> {
+    for (const store of [this.state, this.historyStore]) yield* store?.verify?.() ?? []
+  }
+
+  /** Whether the history has every write of a committed block. @internal */
+  async hasHistoryOf(block: Block): Promise<boolean> {
+    return this.historyStore === undefined || hasAllWrites(this.historyStore, block)
+  }
+
   /** Yields the modifications of a key, by default newest first; nothing if history is disabled. */
   history(namespace: string, key: string, options?: HistoryOptions): AsyncIterable<HistoryEntry> {
     return this.historyStore === undefined ? nothing() : keyHistory(this.historyStore, this.blocks, namespace, key, options)
@@ -284,11 +302,19 @@ export class PeerLedger {
     const { block, blockHash, previousBlockHash } = base.info
     assertSupportsSnapshots(blocks)
     // A peer that pruned keeps the snapshot's own block, so that clients can always fetch the newest block and find the config.
-    const own = block < this.first ? undefined : await blocks.get(block)
+    // Damage to that block must not keep a ledger closed that starts there already.
+    const own =
+      block < this.first
+        ? undefined
+        : await blocks.get(block).catch((error) => (block === this.first && isBlockDamage(error) ? null : Promise.reject(error)))
     const start =
       own === undefined
         ? { first: block + 1, previousHash: Buffer.from(blockHash, 'hex') }
-        : { first: block, previousHash: Buffer.from(previousBlockHash, 'hex'), configBlock: await blocks.get(lastConfigOf(own)) }
+        : {
+            first: block,
+            previousHash: Buffer.from(previousBlockHash, 'hex'),
+            configBlock: own === null ? undefined : await blocks.get(lastConfigOf(own)),
+          }
     await blocks.startAt!(start, () => base.transactionIds())
     this.baseInfo = base.info
   }
@@ -331,14 +357,6 @@ export class PeerLedger {
     return this.stateMutex.run(() => this.stateWriter.commit(block, updates))
   }
 
-  /** Whether the history ends with the block's last write. A history built from other blocks would hide changes. */
-  private async hasWritesOf(block: Block): Promise<boolean> {
-    const last = (await inSlices(historyWrites(block))).at(-1)
-    if (last === undefined) return true
-    const [newest] = await this.historyStore!.writes(last.namespace, last.key, 1)
-    return newest?.blockNumber === block.number && newest.txNumber === last.txNumber
-  }
-
   private async recover({ channel, node, onReplay, attempts }: PeerLedgerDeps): Promise<void> {
     const label = node === undefined ? `channel ${channel}` : `channel ${channel} of ${node}`
     const { blocks, state, historyStore } = this
@@ -359,9 +377,9 @@ export class PeerLedger {
       throw new PeerLedgerError('PEER_LEDGER_STATE_FOREIGN', message, { block: stateFrom - 1 })
     }
     const indexed = historyStore === undefined || historyFrom === 0 ? undefined : await blocks.get(historyFrom - 1)
-    if (indexed !== undefined && !(await this.hasWritesOf(indexed))) {
-      const message = `${label}: the history does not match block ${historyFrom - 1}; remove the history folder so that it is rebuilt from the blocks`
-      throw new PeerLedgerError('PEER_LEDGER_STATE_FOREIGN', message, { block: historyFrom - 1 })
+    if (indexed !== undefined && !(await endsWith(historyStore!, indexed))) {
+      const message = `${label}: the history does not match block ${historyFrom - 1}`
+      throw new PeerLedgerError('PEER_LEDGER_STATE_FOREIGN', message, { block: historyFrom - 1, store: 'history' })
     }
     const from = Math.min(stateFrom, historyFrom)
     const fatal = attempts?.fatalBlock ?? -1

@@ -10,7 +10,7 @@ import type { UpdateBatch } from '../validate/update-batch.ts'
  * The state namespace of the expiry schedule. The U+0000 excludes it from chaincode access, the commit hash and the
  * content hash.
  */
-const EXPIRY_NAMESPACE = '\u0000expiry'
+export const EXPIRY_NAMESPACE = '\u0000expiry'
 
 const SCHEDULED = Uint8Array.of(1)
 /** The number of schedule entries fetched in one call. */

@@ -16,6 +16,7 @@ import type { Awaitable, Environment, Logger } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { inject, injectable } from '../../injection.ts'
 import { DeliverService } from '../deliver/deliver-service.ts'
+import type { Scrubber, ScrubStatus } from '../scrub/scrubber.ts'
 import { tipOf } from './block-assembly.ts'
 import { type ChainSupport, ChainSupportToken, type OrderingOptions, OrderingOptionsToken } from './chain-support.ts'
 import { ConfigScheduler } from './config-scheduler.ts'
@@ -39,6 +40,8 @@ export interface OrderingStatus {
   readonly halted: { readonly code: string; readonly message: string } | undefined
   /** Describes a damaged block that the node has read. */
   readonly damage: string | undefined
+  /** Undefined in a network in memory. */
+  readonly scrub?: ScrubStatus | undefined
   /** Whether the channel accepts only the config updates of a migration. */
   readonly isMaintenance: boolean
   /** Why this running orderer cannot order at the moment, for example because there is no leader or the log is unreachable. */
@@ -55,6 +58,8 @@ export const OrderingHostToken = coreToken<OrderingHost>('OrderingHost')
 /** The broadcast and deliver services of one channel on an orderer. It filters envelopes, passes them to consensus and serves the blocks. */
 @injectable()
 export class OrderingHost {
+  /** Set once the channel is served, if it is on a disk. */
+  scrubber: Scrubber | undefined
   private readonly logger: Logger
   private readonly chain: OrderedChain
   private readonly inFlight: InFlightEnvelopes
@@ -244,7 +249,8 @@ export class OrderingHost {
       configSequence: config.sequence,
       inFlight: { envelopes: this.inFlight.count, bytes: this.inFlight.bytes },
       halted: halted && { code: halted instanceof HeddleError ? halted.code : halted.name, message: halted.message },
-      damage: this.store.damage,
+      damage: this.scrubber?.damage ?? this.store.damage?.message,
+      scrub: this.scrubber?.status,
       isMaintenance: config.ordering.maintenance,
       notReadyReason: halted === undefined ? (this.service.notReadyReason ?? this.support.signerProblem) : undefined,
       recovery: this.support.recovery.status,

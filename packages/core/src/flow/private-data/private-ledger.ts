@@ -16,6 +16,7 @@ import {
   firstEntry,
   INDEX_NAMESPACE,
   indexDelete,
+  indexPut,
   missingEntry,
   scanIndex,
   type WriteRef,
@@ -171,6 +172,33 @@ export class PrivateLedger {
       })
     }
     return counts
+  }
+
+  /**
+   * Checks the private data of a committed block. What the store has lost is put back from the state, or recorded as missing.
+   *
+   * @returns whether anything was lost
+   * @throws ScrubError SCRUB_STORE_DAMAGED
+   */
+  audit(block: Block): Promise<boolean> {
+    const { store, state, amend } = this.deps
+    return this.mutex.run(async () => {
+      const held = new BlockWrites(await store.get(block.number))
+      const sets = hashedWriteSets(block).filter(({ isValid }) => isValid)
+      if (sets.length === 0) return false
+      const { auditBlock } = await import('./private-audit.ts')
+      const view = await state.snapshot()
+      const lost = await auditBlock(view, view.height!.blockNumber, block.number, sets, held).finally(() => view.release())
+      if (lost.length === 0) return false
+      // A purge since the view was taken is erased only after this, because erasure needs the mutex.
+      for (const { ref, write } of lost) if (write !== undefined) held.add(ref, [[ref.keyHash, write]])
+      await store.put(block.number, held.encode())
+      const missing = lost.flatMap(({ ref, hash, write }) =>
+        write === undefined ? indexPut(missingEntry.key(ref), ref, hash) : [],
+      )
+      await amend(async () => inSlices(distinctWrites(missing)))
+      return true
+    })
   }
 
   private async obtain(

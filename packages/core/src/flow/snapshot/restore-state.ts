@@ -14,14 +14,14 @@ const DELETIONS_PER_BATCH = 4096
  * records that block's hash. A restore that was interrupted is therefore recognized and repeated.
  *
  * @param state open, and not beyond the snapshot's block
- * @param progress called with the number of keys written so far; it may throw to abort
+ * @param progress called with the number of keys written so far, and awaited; it may throw to abort
  * @param privateStore the peer's private write sets; without it, the state gets only the hashes of private data
  * @throws SnapshotError
  */
 export async function restoreState(
   snapshot: SnapshotReader,
   state: StateDB,
-  progress?: (keys: number) => void,
+  progress?: (keys: number) => unknown,
   privateStore?: PrivateDataStore,
 ): Promise<void> {
   const { block, blockHash } = snapshot.info
@@ -30,7 +30,7 @@ export async function restoreState(
   let keys = 0
   const commit = async (writes: readonly StateWrite[]): Promise<void> => {
     await state.commit(writes, { blockNumber: block, txNumber: batches++ })
-    progress?.(keys)
+    await progress?.(keys)
   }
   if (before !== undefined) {
     let deletions: StateWrite[] = []

@@ -248,7 +248,7 @@ export class Committer {
     const { channel, node, committed: block } = this
     const keepsCode =
       cause instanceof HeddleError &&
-      ['PEER_BLOCK_FATAL', 'PEER_CHANNEL_FORKED', 'VALIDATION_DIFFERS_FROM_FABRIC'].includes(cause.code)
+      ['PEER_BLOCK_FATAL', 'PEER_CHANNEL_FORKED', 'SCRUB_VERDICT_CHANGED', 'VALIDATION_DIFFERS_FROM_FABRIC'].includes(cause.code)
     const message = `channel ${channel} of ${node} halted before block ${block}: ${messageOf(cause)}`
     const failure = keepsCode ? cause : new NodeError('PEER_CHANNEL_HALTED', message, { channel, node, block }, { cause })
     this.endedBy = failure

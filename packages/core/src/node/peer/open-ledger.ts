@@ -3,10 +3,12 @@ import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 import type { Block } from '@heddle/api/ledger'
 import { BlockMetadataIndex } from '@heddle/api/model'
+import type { StateDBProvider } from '@heddle/api/state-db'
 import type { Disk, Environment } from '@heddle/api/utilities'
 import { withListsFromChain } from '../../channel/config/earlier-lists.ts'
 import { PeerLedgerError } from '../../flow/commit/errors.ts'
 import { assertSupportsSnapshots, PeerLedger, type PeerLedgerDeps } from '../../flow/commit/peer-ledger.ts'
+import { storeDamaged } from '../../flow/scrub/errors.ts'
 import type { SnapshotReader } from '../../flow/snapshot/snapshot-reader.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from '../../flow/validate/config-state.ts'
 import { checkGenesis } from '../open-chain.ts'
@@ -66,6 +68,23 @@ export async function openLedger(
   if (genesis !== undefined && ledger.first === 0)
     await (ledger.height === 0 ? ledger.commitGenesis(genesis) : checkGenesis(blocks, genesis, node, channel))
   return ledger
+}
+
+/**
+ * Empties the state of a channel.
+ *
+ * @throws ScrubError SCRUB_STORE_DAMAGED if the plugin cannot, and an operator has not
+ */
+export async function discardState(stores: StateDBProvider, channel: string): Promise<void> {
+  const state = await (stores.openStaging?.(channel) ?? stores.open(channel))
+  try {
+    await state.open?.()
+    if ((await state.savePoint()) !== undefined)
+      throw storeDamaged('state', `its plugin cannot replace it; empty its store of channel ${channel}`)
+  } finally {
+    await state.close()
+  }
+  await stores.promoteStaging?.(channel)
 }
 
 /** Reads from an open ledger where its committer has to continue. */

@@ -6,6 +6,7 @@ import type { Environment } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { encodeLists } from '../../channel/config/listed-nodes.ts'
 import type { EndorserChannel } from '../../flow/endorse/endorser-channel.ts'
+import type { Scrubber, ScrubStatus } from '../../flow/scrub/scrubber.ts'
 import { limitMessage, rwsetLimit } from '../../flow/validate/reached-limits.ts'
 import { inject, injectable } from '../../injection.ts'
 import { NodeError } from '../errors.ts'
@@ -37,6 +38,8 @@ export interface PeerChannelStatus {
   readonly halted: { readonly code: string; readonly message: string } | undefined
   /** Describes a damaged block that the node has read. */
   readonly damage: string | undefined
+  /** Undefined in a network in memory. */
+  readonly scrub?: ScrubStatus | undefined
   /** The upkeep for which commits wait, and how far it is. */
   readonly busy?: string | undefined
   /** Whether the peer's config has the channel in maintenance mode. Orderers may not send it that config. */
@@ -57,6 +60,8 @@ export class PeerChannel {
   readonly mspId: string
   readonly environment: Environment
   readonly ordererHeights: OrdererHeightTracker
+  /** Set once the channel is served, if it is on a disk. */
+  scrubber: Scrubber | undefined
   /** Whether the peer's organization has been a member at any time since the peer started. */
   private hasBeenMember: boolean
 
@@ -143,7 +148,8 @@ export class PeerChannel {
       configSequence: committer.config.sequence,
       catchingUp: ordered === undefined ? undefined : { ordered },
       halted: failure === undefined ? undefined : { code: failure.code ?? 'UNKNOWN', message: failure.message },
-      damage: this.blockStore.damage,
+      damage: this.scrubber?.damage ?? this.blockStore.damage?.message,
+      scrub: this.scrubber?.status,
       busy: this.snapshots.busyReason,
       isMaintenance: committer.config.ordering.maintenance,
     }

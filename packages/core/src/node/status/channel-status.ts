@@ -26,6 +26,10 @@ export interface NodeDetails {
   readonly unreachable?: readonly string[] | undefined
   /** The collections in which a peer lacks values, as `CHAINCODE/COLLECTION`. Those of other organizations are not named. */
   readonly missingPrivateData?: readonly string[] | undefined
+  /** When its last complete scrub ended, in milliseconds since 1970. */
+  readonly scrubbedAt?: number | undefined
+  /** The damage that it has found in that scrub or since the one before, joined by semicolons. Other organizations get no details. */
+  readonly scrubFindings?: string | undefined
   /** The recovery that an orderer has not completed. */
   readonly recovery?: RecoveryStatus | undefined
   /** Whether an orderer knows that it has lost blocks or votes. */

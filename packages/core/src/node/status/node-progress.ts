@@ -1,6 +1,7 @@
 // What a peer or orderer tells the other members of a channel about itself. None of it is proved.
 
 import type { HeddleError } from '@heddle/api'
+import type { ScrubStatus } from '../../flow/scrub/scrubber.ts'
 import { MAX_REASON_CHARS, MAX_REPORTED_NAMES } from '../limits.ts'
 import type { NodeDetails } from './channel-status.ts'
 import { isPlainWord } from './remedy-steps.ts'
@@ -83,8 +84,9 @@ export function knownDetails(details: NodeDetails, isOwn: boolean, known: Readon
   const nameOf = (name: string): string => (known.has(name) || (isOwn && isPlainWord(name)) ? name : 'an unknown node')
   const list = (names: readonly string[], shown = nameOf) => [...new Set(names.slice(0, MAX_REPORTED_NAMES).map(shown))]
   return {
-    // A message may end in a command. The remedy has the complete one, so the message is cut before that clause.
-    reason: (isOwn && reason?.slice(0, MAX_REASON_CHARS).replace(/([;.] (?:(?![;.] )[^`])*)?`.*/s, '')) || undefined,
+    reason: (isOwn && withoutCommand(reason)) || undefined,
+    scrubbedAt: details.scrubbedAt || undefined,
+    scrubFindings: details.scrubFindings ? (isOwn && withoutCommand(details.scrubFindings)) || 'damage' : undefined,
     timeWindow,
     unreachable: unreachable && list(unreachable),
     missingPrivateData: list(missingPrivateData, (name) => (isOwn ? name : 'a collection')),
@@ -99,6 +101,16 @@ export function knownDetails(details: NodeDetails, isOwn: boolean, known: Readon
     isSharedWithFabric: details.isSharedWithFabric,
     pluginCapability: details.pluginCapability && isPlainWord(details.pluginCapability) ? details.pluginCapability : undefined,
   }
+}
+
+/** A message may end in a command. The remedy has the complete one, so the message is cut before that clause. */
+function withoutCommand(message: string | undefined): string | undefined {
+  return message?.slice(0, MAX_REASON_CHARS).replace(/([;.] (?:(?![;.] )[^`])*)?`.*/s, '')
+}
+
+/** Returns what a node reports of its scrub. */
+export function scrubDetails(scrub: ScrubStatus | undefined): NodeDetails {
+  return { scrubbedAt: scrub?.lastPassAt, scrubFindings: scrub && [...scrub.found, ...scrub.lastFound].join('; ') }
 }
 
 /** The words for the failures of a request that say more than silence does, by error code. */

@@ -17,6 +17,10 @@ export type DifferenceKind =
   | 'commit-hash'
   /** The peer's state database is corrupt, or differs from the state after this block. */
   | 'state'
+  /** The peer's block index, key history or store of private data is corrupt, or lacks something of this block. */
+  | 'index'
+  | 'history'
+  | 'private-data'
 
 /** A mismatch between the stored ledger and the recomputed one. */
 export interface Difference {

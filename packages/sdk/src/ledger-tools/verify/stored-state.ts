@@ -1,17 +1,17 @@
 import { constants, existsSync } from 'node:fs'
-import { copyFile, mkdtemp, readdir, rm } from 'node:fs/promises'
+import { copyFile, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import type { StateDB } from '@heddle/api'
 import { compareUtf8, isLocalNamespace } from '@heddle/api/ledger'
 import { sha256Hex } from '@heddle/api/model'
-import { StateError } from '@heddle/api/state-db'
+import { StateError, type StateReader } from '@heddle/api/state-db'
 import type { StateEntry } from '@heddle/core/internal/flow/snapshot/format'
 import { VerifyError } from '../offline/errors.ts'
 import type { ScratchFolder } from '../offline/scratch-folder.ts'
 
 /** A peer's state database, as far as verification reads it. It must not change meanwhile. */
-export type StoredState = Pick<StateDB, 'savePoint' | 'entries'>
+export type StoredState = Pick<StateDB, 'savePoint' | 'entries'> & { readonly reader?: () => StateReader }
 
 /** The files that hold LevelDB's data, and a finding of damage. Earlier results of table checks are left behind, so that every table is checked. */
 const DATA_FILE = /^(CURRENT|DAMAGED|MANIFEST-\d+|\d+\.(ldb|sst|log))$/
@@ -24,11 +24,8 @@ const COPY_ATTEMPTS = 10
  * @throws VerifyError VERIFY_FOLDER_UNREADABLE
  */
 export async function openStateCopy(folder: string, scratch: ScratchFolder): Promise<StoredState | undefined> {
-  if (!existsSync(folder) || (await dataFiles(folder)).length === 0) return undefined
-  const copy = await copyOf(folder, scratch.path).catch((cause: Error) => {
-    const message = `the state in ${folder} cannot be copied to ${tmpdir()}: ${cause.message}`
-    throw new VerifyError('VERIFY_FOLDER_UNREADABLE', message, { folder }, { cause })
-  })
+  const copy = await copyDatabase(folder, scratch)
+  if (copy === undefined) return undefined
   let db: StateDB | undefined
   return {
     async savePoint() {
@@ -39,7 +36,28 @@ export async function openStateCopy(folder: string, scratch: ScratchFolder): Pro
       return db.savePoint()
     },
     entries: () => db!.entries(),
+    reader: () => db!,
   }
+}
+
+/**
+ * Returns the path of a copy of a LevelDB folder, or undefined if there is no database.
+ *
+ * @throws VerifyError VERIFY_FOLDER_UNREADABLE
+ */
+export async function copyDatabase(folder: string, scratch: ScratchFolder): Promise<string | undefined> {
+  if (!existsSync(folder) || (await dataFiles(folder)).length === 0) return undefined
+  return copyOf(folder, scratch.path).catch((cause: Error) => {
+    const message = `${folder} cannot be copied to ${tmpdir()}: ${cause.message}`
+    throw new VerifyError('VERIFY_FOLDER_UNREADABLE', message, { folder }, { cause })
+  })
+}
+
+/** Returns a text that changes with every write to a LevelDB folder. */
+export async function versionOf(folder: string): Promise<string> {
+  const names = await dataFiles(folder).catch(() => [])
+  const sizes = await Promise.all(names.map((name) => stat(join(folder, name)).then(({ size }) => size, String)))
+  return `${names} ${sizes}`
 }
 
 /** Files are only appended to, so a copy is consistent if the manifest is copied first and no file came or went meanwhile. */

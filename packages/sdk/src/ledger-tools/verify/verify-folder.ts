@@ -1,10 +1,10 @@
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { ThreadedSignaturePool } from '@heddle/identity-x509/internal/signature-pool/threaded-signature-pool'
 import { type IdentitySource, openIdentity } from '../../compose/plugins/open-identity.ts'
 import { openLedgerWithBase, stateFolderIn } from '../offline/ledger-folder.ts'
 import { ScratchFolder } from '../offline/scratch-folder.ts'
 import type { VerifyReport } from './report.ts'
-import { openStateCopy } from './stored-state.ts'
+import { openStateCopy, versionOf } from './stored-state.ts'
 import type { LedgerVerifier, VerifyOptions } from './verify-ledger.ts'
 
 /** Options for `verifyFolder`. */
@@ -19,7 +19,7 @@ export interface VerifyFolderOptions extends Pick<VerifyOptions, 'progress'>, Id
 /**
  * Verifies the ledger in a folder of serialized blocks (`0000.block`, ...) or in a peer's data folder. It reads the
  * files and verifies all certificates and signatures itself, without using a running node's caches. If the folder contains
- * the peer's LevelDB state, a copy of it is compared with the replayed state. Both are in the system's temporary folder.
+ * the peer's LevelDB state, a copy of it is compared with the replayed state, and its block index, history and private data are checked. The copies are in the system's temporary folder.
  *
  * @throws VerifyError if there is no ledger or more than one, or if it needs another identity plugin; SnapshotError; PluginError
  * @throws ValidationHalted if a block cannot be validated
@@ -28,15 +28,20 @@ export async function verifyFolder(folder: string, options: VerifyFolderOptions 
   // The state is copied before the blocks are read, so that it is not ahead of them on a running peer.
   const stateFolder = await stateFolderIn(folder)
   await using scratch = await ScratchFolder.create()
+  const stateVersion = stateFolder === undefined ? '' : await versionOf(stateFolder)
   const state = stateFolder === undefined ? undefined : await openStateCopy(stateFolder, scratch)
-  return await (await replayFolder(folder, scratch, { ...options, state })).report()
+  return await (await replayFolder(folder, scratch, { ...options, state, stateVersion })).report()
 }
 
-/** Verifies the ledger in a folder, and returns the verifier with the ledger that it has recomputed in `scratch`. */
+/**
+ * Verifies the ledger in a folder, and returns the verifier with the ledger that it has recomputed in `scratch`.
+ *
+ * @param options with `stateVersion`, a peer's other stores are verified too; see `openPeerStores`
+ */
 export async function replayFolder(
   folder: string,
   scratch: ScratchFolder,
-  options: VerifyFolderOptions & Pick<VerifyOptions, 'state' | 'until'>,
+  options: VerifyFolderOptions & Pick<VerifyOptions, 'state' | 'until'> & { readonly stateVersion?: string },
 ): Promise<LedgerVerifier> {
   // These load the default stores, which the SDK's main entry must not.
   const { verifyLedger } = await import('./verify-ledger.ts')
@@ -44,10 +49,17 @@ export async function replayFolder(
   const { base, blocks } = await openLedgerWithBase(folder, options.snapshot)
   const index = scratch.own((await LevelBlockIndex.open(join(scratch.path, 'index')))!)
   const stores = { state: await scratch.openState(), index }
+  const { state, stateVersion } = options
+  const stateFolder = await stateFolderIn(folder)
+  const { openPeerStores } = await import('./peer-stores.ts')
+  const checkStores =
+    stateFolder === undefined || stateVersion === undefined
+      ? undefined
+      : await openPeerStores(dirname(stateFolder), scratch, index, { state, stateVersion })
   const signatures = new ThreadedSignaturePool()
   try {
     using identity = await openIdentity(options, signatures)
-    return await verifyLedger(blocks, { ...options, base, stores, provider: identity.provider })
+    return await verifyLedger(blocks, { ...options, base, stores, checkStores, provider: identity.provider })
   } finally {
     await signatures.close()
   }

@@ -40,6 +40,8 @@ export interface VerifyOptions {
   readonly until?: number | undefined
   /** The empty stores for the recomputed state and the transaction IDs. Default: in memory. */
   readonly stores?: { readonly state: StateDB; readonly index: BlockIndex }
+  /** Checks the peer's other stores against a block. */
+  readonly checkStores?: ((block: Block, stored: StoredBlock) => Promise<readonly Difference[]>) | undefined
   /** Called after each block. `share` is the part of the ledger's files that is done, from 0 to 1. */
   readonly progress?: (done: { readonly blocks: number; readonly transactions: number; readonly share: number }) => void
 }
@@ -108,6 +110,8 @@ export class LedgerVerifier {
   private first: Difference | null = null
   private second: Difference | undefined
   private differences = 0
+  /** Reported last, since a difference in the blocks or the state matters more. */
+  private readonly inStores: Difference[] = []
   /** Why the provider seems to be the wrong one. While this is set, only the hash chain is followed, in search of real damage. */
   private doubt: string | undefined
 
@@ -195,6 +199,9 @@ export class LedgerVerifier {
     }
     await this.remember(block)
     if (block.number === this.stateBlock) await this.compareState(this.options.state!)
+    // A block that is wrong itself explains any such difference.
+    if (this.first === null && stored.problem === undefined)
+      this.inStores.push(...((await this.options.checkStores?.(block, stored)) ?? []))
     this.options.progress?.({ blocks: this.height - this.firstBlock, transactions: this.transactions, share: stored.share ?? 0 })
     return true
   }
@@ -217,6 +224,7 @@ export class LedgerVerifier {
     if (this.unreadableState !== undefined) this.stateDiffers(this.unreadableState)
     if (this.complete && this.stateBlock !== undefined && this.stateBlock >= this.height)
       this.stateDiffers({ expected: 'no state after the last block', got: `the state of block ${this.stateBlock}` })
+    for (const difference of this.inStores.splice(0)) this.record(difference)
     const compared = this.commitHashes > 0 || !this.complete
     return {
       verified: this.first === null,

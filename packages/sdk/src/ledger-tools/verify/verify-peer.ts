@@ -7,6 +7,7 @@ import { stateFolderIn } from '../offline/ledger-folder.ts'
 import { ScratchFolder } from '../offline/scratch-folder.ts'
 import { configuredNodes, openStoppedNode, stateDbOf } from '../stopped-node.ts'
 import type { VerifyReport } from './report.ts'
+import { versionOf } from './stored-state.ts'
 import { replayFolder, type VerifyFolderOptions, verifyFolder } from './verify-folder.ts'
 
 /**
@@ -34,5 +35,7 @@ export async function verifyPeer(config: NetworkConfig, folder: string, given: V
   const state = stopped.own(await stores.open(channel))
   await state.open?.()
   await using scratch = await ScratchFolder.create()
-  return await (await replayFolder(folder, scratch, { ...options, state })).report()
+  const stored = { savePoint: () => state.savePoint(), entries: () => state.entries(), reader: () => state }
+  const stateVersion = await versionOf((await stateFolderIn(folder))!)
+  return await (await replayFolder(folder, scratch, { ...options, state: stored, stateVersion })).report()
 }

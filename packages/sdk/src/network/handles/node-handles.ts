@@ -4,6 +4,7 @@ import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Block } from '@heddle/api/ledger'
 import type { ClientIdentity } from '@heddle/client/internal/gateway/options'
 import type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
+import type { Scrubber, ScrubStatus } from '@heddle/core/internal/flow/scrub/scrubber'
 import type { SnapshotInfo } from '@heddle/core/internal/flow/snapshot/format'
 import { notRunning, unknownChannel } from '@heddle/core/internal/node/errors'
 import { OrdererApi } from '@heddle/core/internal/node/orderer/orderer-api'
@@ -154,6 +155,15 @@ export class Peer {
     return this.channelOf(channel).committer.reach(height, signal)
   }
 
+  /**
+   * Checks all of the node's files of a channel now, at full speed, and repairs what it can.
+   *
+   * @throws ScrubError for damage that needs a restart or an operator; NetworkError NETWORK_BAD_ARGUMENT in a network in memory
+   */
+  async scrub(channel: string): Promise<ScrubStatus> {
+    return scrubOf(this.channelOf(channel), channel)
+  }
+
   /** Takes and lists snapshots of a channel's ledger, and prunes its blocks. The result is valid until the peer stops. */
   snapshots(channel: string): ChannelSnapshots {
     return this.channelOf(channel).snapshots
@@ -278,6 +288,15 @@ export class Orderer {
     return this.orderer.host(channel)?.height
   }
 
+  /**
+   * Checks all of the node's files of a channel now, at full speed, and repairs what it can.
+   *
+   * @throws ScrubError for damage that needs a restart or an operator; NetworkError NETWORK_BAD_ARGUMENT in a network in memory
+   */
+  scrub(channel: string): Promise<ScrubStatus> {
+    return scrubOf(this.orderer.host(channel), channel)
+  }
+
   /** The names of the channels that the orderer serves or is joining; empty while it is stopped. */
   get channels(): readonly string[] {
     return this.orderer.participation.names
@@ -346,4 +365,9 @@ function readinessOf({ starting, notReadyReason, disk }: PeerSupervisor | Ordere
     ...(notReadyReason !== undefined && { notReadyReason }),
     ...disk.status,
   }
+}
+
+async function scrubOf(owner: { readonly scrubber: Scrubber | undefined } | undefined, channel: string): Promise<ScrubStatus> {
+  if (owner?.scrubber !== undefined) return owner.scrubber.scrub()
+  throw new NetworkError('NETWORK_BAD_ARGUMENT', `the node does not serve channel ${channel} from a disk`, { channel })
 }

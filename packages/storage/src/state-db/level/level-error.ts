@@ -13,10 +13,5 @@ export function levelStateError(folder: string, error: unknown): StateError {
   if (failure.kind === 'closed') return new StateError('STATE_DB_CLOSED', 'the state database is closed', data, options)
   const what = `${folder}: ${failure.message}`
   if (failure.kind === 'failed') return new StateError('STATE_DB_FAILED', what, data, options)
-  return new StateError(
-    'STATE_DB_CORRUPT',
-    `${what}. Stop the peer and remove the channel's state folder: it is rebuilt from the blocks`,
-    data,
-    options,
-  )
+  return new StateError('STATE_DB_CORRUPT', what, data, options)
 }

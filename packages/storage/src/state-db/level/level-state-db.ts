@@ -18,7 +18,7 @@ import { BoundedMap, Mutex } from '@heddle/api/utilities'
 import { eraseRanges } from '../../level/erase-ranges.ts'
 import { nameEnd, nameKey, splitName } from '../../level/keys.ts'
 import type { LevelBatch } from '../../level/level-batch.ts'
-import { LevelStore } from '../../level/level-store.ts'
+import { LevelFailure, LevelStore } from '../../level/level-store.ts'
 import type { StateEntry } from '../remote/remote-state-db.ts'
 import { findInIndexes, type IndexedSource } from '../rich-query/find-in-indexes.ts'
 import { openJsonQuery } from '../rich-query/open-json-query.ts'
@@ -132,6 +132,14 @@ export class LevelStateDB implements StateDB {
     await this.writes.idle()
     this.cache.clear()
     await store?.close()
+  }
+
+  get damage(): string | undefined {
+    return this.store?.damage?.message
+  }
+
+  async *verify(): AsyncIterable<void> {
+    yield* this.store?.verify((error) => this.error(error)) ?? []
   }
 
   savePoint(): Height | undefined {
@@ -292,7 +300,7 @@ export class LevelStateDB implements StateDB {
     try {
       yield* snapshot.allEntries!()
     } finally {
-      snapshot.release()
+      await snapshot.release()
     }
   }
 
@@ -302,7 +310,7 @@ export class LevelStateDB implements StateDB {
       for (let page = await iterator.nextv(1000); page.length > 0; page = await iterator.nextv(1000)) {
         for (const [stored, bytes] of page) {
           const { name, rest } = splitName(stored.slice(1))
-          yield { namespace: name, key: rest, ...decodeValue(name, rest, bytes) }
+          yield { namespace: name, key: rest, ...this.decode(name, rest, bytes) }
         }
       }
     } catch (error) {
@@ -369,7 +377,7 @@ export class LevelStateDB implements StateDB {
     } catch (error) {
       throw this.error(error)
     }
-    return bytes && decodeValue(namespace, key, bytes)
+    return bytes && this.decode(namespace, key, bytes)
   }
 
   private async loadMany(
@@ -392,7 +400,7 @@ export class LevelStateDB implements StateDB {
     for (let j = 0; j < missing.length; j++) {
       const i = missing[j]!
       const bytes = found[j]
-      values[i] = bytes && decodeValue(namespace, keys[i]!, bytes)
+      values[i] = bytes && this.decode(namespace, keys[i]!, bytes)
       // If a commit happened meanwhile, the value may be stale and must not be cached.
       if (shared.batch === this.batch) this.cache.store(namespace, keys[i]!, values[i], shared.batch)
     }
@@ -428,7 +436,7 @@ export class LevelStateDB implements StateDB {
         if (page.length === 0) await close()
         return page.map(([stored, bytes]) => {
           const key = stored.slice(prefix.length)
-          const { value, metadata, version } = decodeValue(namespace, key, bytes)
+          const { value, metadata, version } = this.decode(namespace, key, bytes)
           return { key, value, metadata, version }
         })
       },
@@ -451,7 +459,21 @@ export class LevelStateDB implements StateDB {
     return this.store
   }
 
+  private decode(namespace: string, key: string, bytes: Buffer): VersionedValue {
+    try {
+      return decodeValue(namespace, key, bytes)
+    } catch (error) {
+      throw this.error(error)
+    }
+  }
+
+  /** One damaged value makes all others doubtful, so the store then answers every read with the error. */
   private error(error: unknown): StateError {
-    return levelStateError(this.path, error)
+    const converted = levelStateError(this.path, error)
+    if (converted.code === 'STATE_DB_CORRUPT' && this.store !== undefined) {
+      this.store.damage ??= new LevelFailure('corrupt', converted.message)
+      this.cache.clear()
+    }
+    return converted
   }
 }

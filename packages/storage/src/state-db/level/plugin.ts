@@ -21,7 +21,8 @@ export const levelStateDb: Plugin<'stateDb', LevelStateOptions> = {
       checkTables: {
         type: 'boolean',
         default: true,
-        description: 'Verify table checksums at startup, at most once a day. Takes about two seconds per gigabyte.',
+        description:
+          'Verify table checksums at startup, at most once a day and after a crash. Takes about two seconds per gigabyte.',
       },
     },
   },

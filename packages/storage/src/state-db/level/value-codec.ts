@@ -53,8 +53,9 @@ export function decodeValue(namespace: string, key: string, bytes: Buffer): Vers
       throw new RangeError('checksum mismatch')
     return found
   } catch (cause) {
-    const what = `the stored value of ${JSON.stringify(key.slice(0, 250))} in ${JSON.stringify(namespace)} is corrupt`
-    const message = `${what}. Stop the peer and remove the channel's state folder: it is rebuilt from the blocks`
+    // The message is kept on disk, where no purge would reach the key of a private value.
+    const name = namespace.includes('\u0000') ? 'a key' : JSON.stringify(key.slice(0, 250))
+    const message = `the stored value of ${name} in ${JSON.stringify(namespace)} is corrupt`
     throw new StateError('STATE_DB_CORRUPT', message, { namespace, key }, { cause })
   }
 }

@@ -1,5 +1,6 @@
 import type { Retrier } from '@heddle/api/internal/concurrency/retrier'
 import type { StateDBProvider } from '@heddle/api/state-db'
+import { wrapPort } from '@heddle/api/utilities'
 import { ValueCache } from '../level/value-cache.ts'
 import { CachedStateDB } from './cached-state-db.ts'
 
@@ -10,12 +11,11 @@ import { CachedStateDB } from './cached-state-db.ts'
 export function remoteProvider(provider: StateDBProvider, cacheBytes: number, retrier: Retrier): StateDBProvider {
   const cache = new ValueCache(cacheBytes)
   let opened = 0
-  return {
+  return wrapPort(provider, {
     async open(channel) {
       const open = () => provider.open(channel)
       const store = await open().catch((error) => retrier.retry(`opening the state of channel ${channel}`, error, open))
       return new CachedStateDB(store, cache, opened++, retrier.environment)
     },
-    close: () => provider.close(),
-  }
+  })
 }

@@ -56,6 +56,11 @@ export class PrivateDataService {
     this.reconciler.request()
   }
 
+  /** Looks for missing data now. */
+  reconcile(): void {
+    this.reconciler.request()
+  }
+
   async stop(): Promise<void> {
     await Promise.all([this.server.stop(), this.reconciler.stop()])
   }

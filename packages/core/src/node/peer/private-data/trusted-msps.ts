@@ -120,6 +120,11 @@ export class TrustedMsps {
     })
   }
 
+  /** @throws NetworkError NETWORK_DATA_CORRUPT if the file is damaged, which would keep the peer from starting */
+  async checkFile(): Promise<void> {
+    await this.mutex.run(() => readRecord(this.deps.disk, this.path))
+  }
+
   /** Resolves when no write is in flight. */
   async stop(): Promise<void> {
     await this.mutex.idle()
@@ -202,16 +207,24 @@ function isAdmissible(definition: Uint8Array, previous: Uint8Array, provider: Id
 
 function writeRecord(disk: Disk, path: string, record: TrustRecord): Promise<void> {
   const definitions = [...record.definitions].map(([mspId, bytes]) => [mspId, Buffer.from(bytes).toString('base64')])
-  return writeAtomic(disk, path, Buffer.from(`${JSON.stringify({ format: FORMAT, ...record, definitions })}\n`))
+  const checksum = checksumOf(record.sequence, record.joinBlock, definitions)
+  return writeAtomic(disk, path, Buffer.from(`${JSON.stringify({ format: FORMAT, ...record, definitions, checksum })}\n`))
+}
+
+function checksumOf(...fields: unknown[]): string {
+  return sha256Hex(Buffer.from(JSON.stringify(fields)))
 }
 
 async function readRecord(disk: Disk, path: string): Promise<TrustRecord | undefined> {
   if (!(await disk.exists(path))) return undefined
   const text = (await readFile(disk, path)).toString()
   try {
-    const { format, sequence, joinBlock, definitions } = JSON.parse(text)
+    const { format, sequence, joinBlock, definitions, checksum } = JSON.parse(text)
     const entries = (definitions as [string, string][]).map(([mspId, bytes]) => [mspId, Buffer.from(bytes, 'base64')] as const)
-    if (format === FORMAT && Number.isSafeInteger(sequence)) return { sequence, joinBlock, definitions: new Map(entries) }
+    // Release 0.4 wrote no checksum.
+    const isIntact = checksum === undefined || checksum === checksumOf(sequence, joinBlock, definitions)
+    if (format === FORMAT && Number.isSafeInteger(sequence) && isIntact)
+      return { sequence, joinBlock, definitions: new Map(entries) }
   } catch {
     // Reported below.
   }

@@ -36,6 +36,8 @@ export class ChannelSnapshots {
   private holdsCommits = false
   /** @internal Returns the service plugins with the number of blocks that each has handled. */
   services: () => readonly { readonly name: string; readonly height: number }[] = () => []
+  /** @internal Checks the state against the blocks, and returns a height below which a snapshot may have damage that was repaired since. */
+  scrub: () => Promise<number> = async () => 0
 
   /** @internal */
   constructor(
@@ -145,8 +147,10 @@ export class ChannelSnapshots {
    * Deletes the blocks below that of a complete snapshot, for good. The peer keeps a copy of the snapshot, all transaction IDs and
    * the config block, but loses the history of keys before that block. Resolves with the number of the first block that remains.
    *
+   * It first scrubs the ledger.
+   *
    * @param block default: that of the newest snapshot
-   * @throws SnapshotError SNAPSHOT_BAD_REQUEST; SNAPSHOT_BUSY if a service plugin has yet to handle those blocks
+   * @throws ScrubError; SnapshotError SNAPSHOT_BAD_REQUEST, SNAPSHOT_DAMAGED; SNAPSHOT_BUSY if a service plugin has yet to handle those blocks
    */
   prune(block?: number): Promise<number> {
     return this.pruneMutex.run(async () => {
@@ -168,6 +172,11 @@ export class ChannelSnapshots {
       const own = await ledger.blocks.get(at)
       if (own === undefined || snapshot.info.channel !== channel || snapshot.info.blockHash !== hex(own.hash()))
         throw new SnapshotError('SNAPSHOT_FOREIGN', `${snapshot.source.place} is not a snapshot of this ledger`, { block: at })
+      // The snapshot is a copy of the state, and is about to replace the only thing that can show damage in it.
+      if (at + 1 < (await this.scrub()))
+        throw new SnapshotError('SNAPSHOT_DAMAGED', `the state was repaired after the snapshot of block ${at}; create another`, {
+          block: at,
+        })
       const base = await this.tracking('copying', (report) => retainSnapshot(this.disk, snapshot, () => report(0)))
       await committer.betweenCommits(() => ledger.startAfter(base))
       await this.pruneHistory()

@@ -1,0 +1,73 @@
+import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
+import { hashedNamespace } from '@heddle/api/internal/model/namespace'
+import { privateNamespace } from '@heddle/api/ledger'
+import type { StateReader } from '@heddle/api/state-db'
+import { storeDamaged } from '../scrub/errors.ts'
+import { keyOfHash } from '../validate/block-state.ts'
+import type { HashedWriteSet } from './block-writes.ts'
+import { INDEX_NAMESPACE, indexWrites, keysKey, keysNamespace, missingEntry, type WriteRef } from './index-layout.ts'
+import { PrivateState } from './private-state.ts'
+import { type BlockWrites, expectedHashes, type KeyWrite, matches } from './write-set.ts'
+
+/** A write that the peer has had and its store lacks, with the hash to match, and the plaintext if the state still has that. */
+export interface LostWrite {
+  readonly ref: WriteRef
+  readonly hash: Uint8Array
+  readonly write: KeyWrite | undefined
+}
+
+const KEY_STEPS = 50
+
+/**
+ * Checks that each live private write of a committed block is either held or recorded as missing, and that the state has what follows from it.
+ *
+ * @param lastBlock the block at which `view` stands
+ * @param sets those of the block's valid transactions
+ * @throws ScrubError SCRUB_STORE_DAMAGED
+ */
+export async function auditBlock(
+  view: StateReader,
+  lastBlock: number,
+  blockNumber: number,
+  sets: readonly HashedWriteSet[],
+  held: BlockWrites,
+): Promise<LostWrite[]> {
+  const state = new PrivateState(view)
+  const slices = new WorkSlices()
+  const lost: LostWrite[] = []
+  for (const set of sets) {
+    const { namespace, collection, txNumber, hashed } = set
+    const damaged = () =>
+      storeDamaged('state', `it lacks an entry for collection ${collection} of ${namespace} from block ${blockNumber}`)
+    const expected = await slices.run(expectedHashes(hashed))
+    const purged = new Set(await state.purged({ ...set, blockNumber }, [...expected.keys()]))
+    if (hashed.hashedWrites.some(({ isPurge, keyHash }) => isPurge && !purged.has(keyOfHash(keyHash)))) throw damaged()
+    if (await state.isExpired(set, blockNumber, lastBlock + 1)) continue
+    const withMetadata = new Set(hashed.metadataWrites.map(({ keyHash }) => keyOfHash(keyHash)))
+    for (const [keyHash, hash] of expected) {
+      await slices.spend(KEY_STEPS)
+      if (purged.has(keyHash)) continue
+      const ref = { namespace, collection, keyHash, blockNumber, txNumber }
+      for (const { key } of indexWrites(ref, await state.blockToLive(ref), undefined))
+        if (!(await view.get(INDEX_NAMESPACE, key))) throw damaged()
+      const name = await view.get(keysNamespace(ref), keysKey(keyHash))
+      const key = name && Buffer.from(name.value).toString()
+      const value = key === undefined ? undefined : await view.get(privateNamespace(namespace, collection), key)
+      const current =
+        value !== undefined && matches(value, hash)
+          ? { key: key!, value: value.value, writesMetadata: withMetadata.has(keyHash) }
+          : undefined
+      const write = held.get(set)?.get(keyHash)
+      if (write === undefined || !matches(write, hash)) {
+        if (!(await view.get(INDEX_NAMESPACE, missingEntry.key(ref)))) lost.push({ ref, hash, write: current })
+        continue
+      }
+      const { version, value: currentHash } = (await view.get(hashedNamespace(namespace, collection), keyHash)) ?? {}
+      const isCurrent = version?.blockNumber === blockNumber && version.txNumber === txNumber && matches(write, currentHash)
+      // A hostile endorser can give a write the hash that stands for a deletion.
+      if (isCurrent && write.value?.length && current === undefined && !(await view.get(INDEX_NAMESPACE, missingEntry.key(ref))))
+        throw damaged()
+    }
+  }
+  return lost
+}

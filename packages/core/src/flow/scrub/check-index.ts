@@ -1,0 +1,46 @@
+import type { BlockStore } from '@heddle/api/block-store'
+import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
+import { type Block, TxValidationCode } from '@heddle/api/ledger'
+import { BlockMetadataIndex } from '@heddle/api/model'
+import { storeDamaged } from './errors.ts'
+
+/**
+ * Checks that the lookups of a block store find an intact block and its transactions. A damaged entry hides the right one, so nothing else
+ * needs to be read.
+ *
+ * @returns whether a transaction is valid although its ID was used before, which only a damaged index can have caused
+ * @throws ScrubError SCRUB_STORE_DAMAGED
+ */
+export async function checkIndex(blocks: BlockStore, block: Block): Promise<boolean> {
+  const { number } = block
+  const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
+  const ids = block.data.map((_, i) => ledgerTransactionId(block.envelope(i)))
+  const known = await blocks.knownTransactions(ids.filter((id) => id !== undefined))
+  if ((await blocks.byHash(block.hash()))?.number !== number) throw storeDamaged('index', `it lacks the hash of block ${number}`)
+  let hasReplay = false
+  for (const [txNumber, id] of ids.entries()) {
+    if (id === undefined) continue
+    const at = await blocks.transaction(id)
+    const code = flags[txNumber] ?? TxValidationCode.NOT_VALIDATED
+    const isOwn = at?.blockNumber === number && at.txNumber === txNumber
+    // An earlier use of the ID is checked with its own block. That of a snapshot has no location.
+    const isLaterUse =
+      at === undefined
+        ? (blocks.first ?? 0) > 0
+        : at.blockNumber < number || (at.blockNumber === number && at.txNumber < txNumber)
+    if (!known.has(id) || (isOwn ? at.code !== code : !isLaterUse || (at !== undefined && !(await isAt(blocks, id, at)))))
+      throw storeDamaged('index', `it lacks transaction ${txNumber} of block ${number}`)
+    hasReplay ||= code === TxValidationCode.VALID && (at?.blockNumber ?? -1) < number
+  }
+  return hasReplay
+}
+
+async function isAt(
+  blocks: BlockStore,
+  id: string,
+  { blockNumber, txNumber }: { blockNumber: number; txNumber: number },
+): Promise<boolean> {
+  if (blockNumber < (blocks.first ?? 0)) return true
+  const block = await blocks.get(blockNumber)
+  return block !== undefined && txNumber < block.data.length && ledgerTransactionId(block.envelope(txNumber)) === id
+}

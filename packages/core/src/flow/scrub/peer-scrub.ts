@@ -1,0 +1,249 @@
+import type { IdentityProvider } from '@heddle/api'
+import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
+import { type Block, isLocalNamespace, validationCodeName } from '@heddle/api/ledger'
+import { messageOf } from '@heddle/api/utilities'
+import { commitHashIn } from '../commit/commit-hash.ts'
+import type { PeerLedger } from '../commit/peer-ledger.ts'
+import { SnapshotError } from '../snapshot/errors.ts'
+import type { SnapshotReader } from '../snapshot/snapshot-reader.ts'
+import { replay } from '../validate/replay.ts'
+import type { Run } from './block-repair.ts'
+import { replayCheckingReads } from './check-reads.ts'
+import { comparePage, compareValues, keyDamaged } from './compare-states.ts'
+import { damagedStore, isBlockDamage, ScrubError, storeDamaged } from './errors.ts'
+import { ReferenceState, type ScratchState } from './reference-state.ts'
+import type { ScrubRecord } from './scrub-record.ts'
+import type { LedgerScrub, Scrubber, ScrubStatus } from './scrubber.ts'
+import {
+  type BlockOutcome,
+  flagsOf,
+  guessOutcome,
+  hashAfter,
+  hashBefore,
+  withResults,
+  withValidatedResults,
+} from './stored-results.ts'
+
+/** A key of a position with this prefix is one of the private values of a namespace, and not of its hashes, whose keys are in hex. */
+const VALUES = 'values '
+
+type Progress = NonNullable<ScrubStatus['progress']>
+
+export interface PeerScrubDeps {
+  readonly ledger: PeerLedger
+  readonly provider: IdentityProvider
+  readonly record: ScrubRecord
+  /** Opens the snapshot that stands in for the first blocks. */
+  readonly base: () => Promise<SnapshotReader | undefined>
+  /** The store of the reference state. It survives a restart. */
+  readonly scratch: ScratchState
+  /** Reads the record of trusted MSPs, and throws if it is damaged. */
+  readonly checkTrust: () => Promise<unknown>
+  /** Called when private data was recorded as missing. */
+  readonly reconcile: () => void
+}
+
+/**
+ * The scrub of a peer's history, private data and state. It replays the chain into a reference state, and checks each block's entries in the
+ * history and its private data on the way. Then it compares the two states page by page. The peer goes on committing, and a slow
+ * scrub could never catch up with it, so each stage has a fixed end: keys that the state lacks must have been deleted by the blocks that came
+ * before the comparison ended.
+ *
+ * After damage to the state it validates each block instead of replaying it, to find out whether the damage has changed a verdict.
+ */
+export class PeerScrub implements LedgerScrub {
+  constructor(private readonly deps: PeerScrubDeps) {}
+
+  complete(run: Run): Promise<readonly Block[] | undefined> {
+    const { ledger } = this.deps
+    // A damaged index may call a malformed transaction valid.
+    return withResults(ledger, run, (...block) => guessOutcome(ledger, ...block)).catch((error) =>
+      damagedStore(error) === undefined ? undefined : Promise.reject(error),
+    )
+  }
+
+  async poll(scrubber: Scrubber): Promise<void> {
+    const { ledger } = this.deps
+    if (ledger.state.damage !== undefined) throw storeDamaged('state', ledger.state.damage)
+    for (const [first, last] of ledger.salvaged.splice(0)) {
+      await scrubber.found(
+        `the private data of blocks ${first} to ${last} was damaged; what is lost is fetched from other members`,
+      )
+      for (let number = Math.max(first, (ledger.base?.block ?? -1) + 1); number <= last && number < ledger.height; number++) {
+        const block = await scrubber.repairs.intact(number)
+        if (block !== undefined) await this.checkPrivateData(block)
+      }
+    }
+  }
+
+  async *check(scrubber: Scrubber): AsyncIterable<Progress> {
+    const { ledger, record, scratch } = this.deps
+    for await (const _ of ledger.verify()) yield { stage: 'blocks', block: ledger.height }
+    if ((record.data.position?.stage ?? 'blocks') === 'blocks') {
+      await scratch.remove()
+      await this.deps.checkTrust().catch((error) => scrubber.found(messageOf(error)))
+      await record.update({ position: { stage: 'replay', end: ledger.height } })
+    }
+    const baseBlock = async () => (await this.deps.base().catch(() => undefined))?.info.block
+    const before = await baseBlock()
+    try {
+      yield* this.replayAndCompare(scrubber)
+    } catch (error) {
+      if (!(error instanceof SnapshotError)) throw error
+      if ((await baseBlock()) !== before) await this.restart('the ledger was pruned')
+      // No other node has the same snapshot, and without it there is no reference.
+      await scrubber.found(
+        `the base snapshot is damaged: ${error.message}; restore the peer, or prune to a new snapshot whose hash other peers confirm`,
+      )
+    }
+    await scratch.remove()
+  }
+
+  private async *replayAndCompare(scrubber: Scrubber): AsyncIterable<Progress> {
+    const { ledger, scratch, provider } = this.deps
+    const base = await this.deps.base()
+    for await (const _ of base?.transactionIds() ?? []) yield { stage: 'blocks', block: ledger.height }
+    const store = await scratch.open().catch((error) => this.restart(`its own state is unreadable: ${messageOf(error)}`))
+    try {
+      const reference = new ReferenceState(store, { ledger, provider, base })
+      await reference.open(() => scrubber.rest({ stage: 'replay', block: base!.info.block }))
+      yield* this.checkWith(reference, scrubber)
+    } catch (error) {
+      if (store.damage !== undefined) await this.restart(`its own state is damaged: ${store.damage}`)
+      throw error
+    } finally {
+      await store.close()
+    }
+  }
+
+  private async *checkWith(reference: ReferenceState, scrubber: Scrubber): AsyncIterable<Progress> {
+    const { ledger, record } = this.deps
+    const validates = record.data.mustValidate === true
+    let position = record.data.position!
+    if (position.stage === 'replay') {
+      while (reference.height < position.end) {
+        await this.advance(reference, scrubber, validates)
+        yield { stage: validates ? 'validation' : 'replay', block: reference.height }
+      }
+      if (validates) await record.update({ soundFrom: position.end })
+      position = { stage: 'state', namespace: '', key: '' }
+    }
+    if (position.stage === 'state') {
+      yield* this.compare(reference, position)
+      const view = await ledger.snapshot()
+      position = { stage: 'deletions', end: view.height!.blockNumber + 1 }
+      await view.release()
+      await record.update({ position })
+    }
+    if (position.stage !== 'deletions' || (await reference.unexplained()) === undefined) return
+    while (reference.height < position.end) {
+      const block = await this.nextBlock(reference, scrubber)
+      if (block !== undefined) await reference.commit(block, await replay(block, reference.state))
+      yield { stage: 'state', block: reference.height }
+    }
+    const unexplained = await reference.unexplained()
+    if (unexplained !== undefined) throw keyDamaged(...unexplained)
+  }
+
+  private async *compare(reference: ReferenceState, from: { namespace: string; key: string }): AsyncIterable<Progress> {
+    const { ledger, record } = this.deps
+    let { key } = from
+    for (let namespace = await reference.namespaceFrom(from.namespace); namespace !== undefined; ) {
+      // The record is not private, so it never has the key of a private value.
+      const isValues = isHashes(namespace) && key.startsWith(VALUES)
+      record.data = { ...record.data, position: { stage: 'state', namespace, key: isValues ? VALUES : key } }
+      const view = await ledger.snapshot()
+      let next: string | undefined
+      try {
+        if (isValues) next = (await compareValues(view, namespace, key.slice(VALUES.length)))?.replace(/^/, VALUES)
+        else {
+          const page = await comparePage(view, reference.state, reference.height, namespace, key)
+          await reference.noteAbsent(namespace, page.absent)
+          next = page.next ?? (isHashes(namespace) ? VALUES : undefined)
+        }
+      } finally {
+        await view.release()
+      }
+      key = next ?? ''
+      if (next === undefined) namespace = await reference.namespaceFrom(`${namespace}\u0000`)
+      yield { stage: 'state', block: reference.height }
+    }
+  }
+
+  /** Returns the next block of the reference. If that is damaged, it repairs and commits it instead. */
+  private async nextBlock(reference: ReferenceState, scrubber: Scrubber): Promise<Block | undefined> {
+    const { ledger } = this.deps
+    if (reference.height <= (ledger.base?.block ?? -1)) await this.restart('the ledger was pruned')
+    const block = await ledger.blocks
+      .get(reference.height)
+      .catch((error) => (isBlockDamage(error) ? undefined : Promise.reject(error)))
+    if (block === undefined) await this.repair(reference, scrubber)
+    return block
+  }
+
+  /** Checks the next block of the reference, and commits it there. */
+  private async advance(reference: ReferenceState, scrubber: Scrubber, validates: boolean): Promise<void> {
+    const { ledger, record } = this.deps
+    const number = reference.height
+    const block = await this.nextBlock(reference, scrubber)
+    if (block === undefined) return
+    const stored = flagsOf(block)
+    const updates =
+      number === 0
+        ? await replay(block, reference.state)
+        : validates
+          ? undefined
+          : await replayCheckingReads(block, reference.state)
+    const outcome = updates === undefined ? await reference.validate(block) : { flags: stored, updates }
+    const previous = hashBefore(ledger, number, number > ledger.first ? await ledger.blocks.get(number - 1) : undefined)!
+    const changed = outcome.flags.findIndex((code, i) => code !== stored[i])
+    if (changed >= 0 || Buffer.compare(await hashAfter(previous, block, outcome), commitHashIn(block)) !== 0) {
+      // It has worked with other values than the blocks give, so its state was damaged at that time.
+      if (!validates) throw storeDamaged('state', `block ${number} has other results than its transactions give`)
+      const verdict = { block: number, message: changedVerdict(block, changed, outcome) }
+      await record.update({ verdict })
+      throw new ScrubError('SCRUB_VERDICT_CHANGED', verdict.message, { block: number })
+    }
+    if (!(await ledger.hasHistoryOf(block)) && number >= ledger.first)
+      throw storeDamaged('history', `it lacks a write of block ${number}`)
+    if (await this.checkPrivateData(block))
+      await scrubber.found(`private data of block ${number} was lost; it is fetched from other members`)
+    await reference.commit(block, outcome.updates)
+  }
+
+  /** Validates the good copies of the blocks at the reference's height. */
+  private async repair(reference: ReferenceState, scrubber: Scrubber): Promise<void> {
+    const { ledger, record } = this.deps
+    const number = reference.height
+    try {
+      await scrubber.repair(number, (run) => withValidatedResults(ledger, run, reference))
+    } catch (error) {
+      // The reference may have blocks that the ledger has not taken.
+      if (reference.height > number) await record.update({ position: undefined })
+      throw error
+    }
+  }
+
+  private async checkPrivateData(block: Block): Promise<boolean> {
+    const isLost = await this.deps.ledger.privateData.audit(block)
+    if (isLost) this.deps.reconcile()
+    return isLost
+  }
+
+  private async restart(reason: string): Promise<never> {
+    await this.deps.record.update({ position: undefined })
+    throw new Error(`the pass starts again, because ${reason}`)
+  }
+}
+
+function isHashes(namespace: string): boolean {
+  return namespace.includes('\u0000') && !isLocalNamespace(namespace)
+}
+
+function changedVerdict(block: Block, txNumber: number, { flags }: BlockOutcome): string {
+  const what =
+    txNumber < 0
+      ? `block ${block.number} has another commit hash`
+      : `transaction ${ledgerTransactionId(block.envelope(txNumber)) ?? txNumber} in block ${block.number} is ${validationCodeName(flags[txNumber]!)}, and not ${validationCodeName(flagsOf(block)[txNumber]!)}`
+  return `damage to the state has changed a result: ${what}`
+}

@@ -1,0 +1,88 @@
+import { crc32 } from 'node:zlib'
+import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
+import { readFile } from '@heddle/api/internal/files/read-file'
+import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
+import { type Disk, type Logger, Mutex } from '@heddle/api/utilities'
+import type { DerivedStore } from './errors.ts'
+
+/** A pass lists this many findings. */
+const MAX_FINDINGS = 20
+/** Further rebuilds without a clean pass in between would only hide a failing machine. */
+const MAX_REBUILDS = 10
+
+/** How far a pass is. The reference state records its own height. */
+type ScrubPosition =
+  | { readonly stage: 'blocks'; readonly block: number }
+  | { readonly stage: 'replay' | 'deletions'; readonly end: number }
+  | { readonly stage: 'state'; readonly namespace: string; readonly key: string }
+
+/** What the scrub of one channel remembers across restarts. */
+export interface ScrubData {
+  /** When the last complete pass ended, in milliseconds since 1970, and the damage that was found since the one before. */
+  readonly lastPass?: { readonly endedAt: number; readonly found: readonly string[] } | undefined
+  /** The damage that was found since then. */
+  readonly found?: readonly string[] | undefined
+  readonly position?: ScrubPosition | undefined
+  /** The stores that the next start discards. */
+  readonly damaged?: readonly DerivedStore[] | undefined
+  /** How many stores were discarded since the last complete pass. */
+  readonly rebuilds?: number | undefined
+  /** Whether the state has been damaged, so that the next pass must validate the blocks again. */
+  readonly mustValidate?: boolean | undefined
+  /** The height of the chain when that was last done. A snapshot of an earlier block may have the damage. */
+  readonly soundFrom?: number | undefined
+  /** The first block for which that has given another result. */
+  readonly verdict?: { readonly block: number; readonly message: string } | undefined
+}
+
+/** The file `scrub.json` of a ledger: a line of JSON and the line's CRC-32. It is written only once there is something to remember. */
+export class ScrubRecord {
+  private readonly mutex = new Mutex()
+
+  private constructor(
+    private readonly disk: Disk,
+    private readonly path: string,
+    public data: ScrubData,
+  ) {}
+
+  /** A damaged record costs a pass with validation, which finds the rest again. */
+  static async open(disk: Disk, channel: string): Promise<ScrubRecord> {
+    const path = `${ledgerFolder(channel)}/scrub.json`
+    const exists = disk.realPath(path) !== undefined && (await disk.exists(path))
+    const [json = '', checksum] = exists ? (await readFile(disk, path)).toString().split('\n') : []
+    return new ScrubRecord(disk, path, checksum === `${crc32(json)}` ? JSON.parse(json) : exists ? { mustValidate: true } : {})
+  }
+
+  /** Whether the node may rebuild one more store by itself. */
+  get mayRebuild(): boolean {
+    return (this.data.rebuilds ?? 0) < MAX_REBUILDS
+  }
+
+  /** The change is visible at once, and durable when the promise resolves. */
+  update(change: ScrubData): Promise<void> {
+    this.data = { ...this.data, ...change }
+    return this.mutex.run(() => {
+      const json = JSON.stringify(this.data)
+      return writeAtomic(this.disk, this.path, Buffer.from(`${json}\n${crc32(json)}\n`))
+    })
+  }
+
+  /** Records a finding, and the store that must be rebuilt because of it. */
+  addFinding(finding: string, store?: DerivedStore): Promise<void> {
+    const { found = [], damaged = [] } = this.data
+    return this.update({
+      found: [...new Set([...found, finding])].slice(0, MAX_FINDINGS),
+      ...(store && { damaged: [...new Set([...damaged, store])] }),
+      ...(store === 'state' && { mustValidate: true, position: undefined }),
+    })
+  }
+
+  /** Discards a store that was found to be damaged, before it is opened. The ledger then rebuilds it from the blocks. */
+  async discardIfDamaged(store: DerivedStore, discard: () => Promise<unknown> | undefined, logger: Logger): Promise<void> {
+    if (this.data.damaged?.includes(store) !== true) return
+    logger.warn({ store, found: this.data.found }, 'discarding a damaged store, and rebuilding it from the blocks')
+    await discard()
+    const { damaged, rebuilds = 0 } = this.data
+    await this.update({ damaged: damaged!.filter((each) => each !== store), rebuilds: rebuilds + 1 })
+  }
+}

@@ -1,0 +1,131 @@
+// Verifies what a peer keeps beside its blocks and its state. It works on copies, so the peer may be running.
+
+import { copyFile, mkdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { systemRandom } from '@heddle/api/internal/environment/random'
+import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
+import { type Block, TxValidationCode } from '@heddle/api/ledger'
+import { BlockMetadataIndex } from '@heddle/api/model'
+import { durableMarkPath, messageOf } from '@heddle/api/utilities'
+import { hasAllWrites } from '@heddle/core/internal/flow/commit/key-history'
+import { hashedWriteSets } from '@heddle/core/internal/flow/private-data/block-writes'
+import { auditBlock } from '@heddle/core/internal/flow/private-data/private-audit'
+import { BlockWrites } from '@heddle/core/internal/flow/private-data/write-set'
+import { damagedStore } from '@heddle/core/internal/flow/scrub/errors'
+import type { BlockIndex } from '@heddle/storage/internal/block-store/block-index'
+import { LevelBlockIndex } from '@heddle/storage/internal/block-store/level-index'
+import { segmentPath } from '@heddle/storage/internal/block-store/segment'
+import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
+import { LevelHistory } from '@heddle/storage/internal/history/level-history'
+import { PrivateFileStore, privateFileName } from '@heddle/storage/internal/private-data/private-file-store'
+import type { ScratchFolder } from '../offline/scratch-folder.ts'
+import type { StoredBlock } from '../offline/stored-block.ts'
+import type { Difference } from './report.ts'
+import { copyDatabase, type StoredState, versionOf } from './stored-state.ts'
+
+/** Returns what is wrong with a store's entries for a block, if anything is. */
+type Check = (block: Block, stored: StoredBlock) => Promise<string | undefined> | string | undefined
+
+/**
+ * Returns a function that checks the stores in a peer's ledger folder against a verified block. Each store is reported once. One that is
+ * missing or behind is no difference, because the peer's next start completes it.
+ *
+ * @param recomputed has the first use of each transaction ID up to that block
+ * @param stateVersion the `versionOf` the peer's state before `state` was copied
+ */
+export async function openPeerStores(
+  folder: string,
+  scratch: ScratchFolder,
+  recomputed: BlockIndex,
+  { state, stateVersion }: { readonly state: StoredState | undefined; readonly stateVersion: string },
+): Promise<(block: Block, stored: StoredBlock) => Promise<Difference[]>> {
+  const [index, history] = [
+    await copyDatabase(join(folder, 'blocks-index'), scratch),
+    await copyDatabase(join(folder, 'history'), scratch),
+  ]
+  const failing =
+    (error: unknown): Check =>
+    () =>
+      Promise.reject(error)
+  const isChanged = async () => (await versionOf(join(folder, 'state'))) !== stateVersion
+  const checks = new Map<Difference['what'], Check | undefined>([
+    ['index', index === undefined ? undefined : await indexCheck(index, scratch, recomputed)],
+    ['history', history === undefined ? undefined : await historyCheck(history, scratch).catch(failing)],
+    ['private-data', privateDataCheck(join(folder, 'private'), scratch, state, isChanged)],
+  ])
+  return async (block, stored) => {
+    const differences: Difference[] = []
+    for (const [what, check] of checks) {
+      const got = await (async () => check?.(block, stored))().catch((error: { code?: string }) =>
+        damagedStore(error) !== undefined || error.code === 'PRIVATE_STORE_CORRUPT' ? messageOf(error) : Promise.reject(error),
+      )
+      if (got === undefined) continue
+      checks.delete(what)
+      differences.push({ block: block.number, transaction: null, what, expected: 'the entries that follow from the block', got })
+    }
+    return differences
+  }
+}
+
+async function indexCheck(path: string, scratch: ScratchFolder, recomputed: BlockIndex): Promise<Check> {
+  const index = await LevelBlockIndex.open(path)
+  if (index === undefined) return () => 'an index that cannot be opened'
+  scratch.own(index)
+  return (block, { place, bytes }) => {
+    const { number } = block
+    if (number >= index.height) return undefined
+    const at = index.block(number)
+    if (at === undefined || at.length !== bytes!.length || `${segmentPath('', at.segment)} at byte ${at.offset}` !== `/${place}`)
+      return 'no or a wrong place for the block'
+    if (index.numberOf(block.hash()) !== number) return 'no entry for its hash'
+    const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
+    for (let i = 0; i < block.data.length; i++) {
+      const id = ledgerTransactionId(block.envelope(i))
+      const first = id === undefined ? undefined : recomputed.transaction(id)
+      if (first?.blockNumber !== number || first.txNumber !== i) continue
+      const found = index.known([id!]).size === 1 ? index.transaction(id!) : undefined
+      if (found?.blockNumber !== number || found.txNumber !== i || found.code !== (flags[i] ?? TxValidationCode.NOT_VALIDATED))
+        return `no or a wrong entry for transaction ${i}`
+    }
+    return undefined
+  }
+}
+
+async function historyCheck(path: string, scratch: ScratchFolder): Promise<Check> {
+  const history = scratch.own(await LevelHistory.open(path))
+  const saved = history.savePoint() ?? -1
+  return async (block) =>
+    block.number > saved || (await hasAllWrites(history, block)) ? undefined : 'no entry for one of its writes'
+}
+
+/** @param isChanged whether the peer has written since its state was copied, and so may have erased values since */
+function privateDataCheck(
+  folder: string,
+  scratch: ScratchFolder,
+  state: StoredState | undefined,
+  isChanged: () => Promise<boolean>,
+): Check {
+  const copies = join(scratch.path, 'private')
+  let open: { readonly name: string; readonly store: PrivateFileStore } | undefined
+  scratch.own({ close: async () => open?.store.close() })
+  return async (block) => {
+    const sets = hashedWriteSets(block).filter(({ isValid }) => isValid)
+    if (sets.length === 0) return undefined
+    const name = privateFileName(block.number)
+    if (open?.name !== name) {
+      await open?.store.close()
+      await rm(copies, { recursive: true, force: true })
+      await mkdir(copies)
+      // The mark comes first, so that it claims no more than the copy has.
+      for (const each of [durableMarkPath(name), name])
+        await copyFile(join(folder, each), join(copies, each)).catch((error) => error.code === 'ENOENT' || Promise.reject(error))
+      open = { name, store: new PrivateFileStore(fileDisk(scratch.path), 'private', systemRandom()) }
+    }
+    const held = new BlockWrites(await open.store.get(block.number))
+    // The comparison of the states reports one that is unreadable.
+    const saved = await (async () => state?.savePoint())().catch(() => undefined)
+    if (state?.reader === undefined || saved === undefined || saved.blockNumber < block.number) return undefined
+    const lost = await auditBlock(state.reader(), saved.blockNumber, block.number, sets, held)
+    return lost.length === 0 || (await isChanged()) ? undefined : `no value for ${lost.length} of its private writes`
+  }
+}

@@ -1,0 +1,169 @@
+import { type BlockStore, BlockStoreError } from '@heddle/api/block-store'
+import type { Block } from '@heddle/api/ledger'
+import type { Disk, Logger } from '@heddle/api/utilities'
+import { DiskError, displayPath, InFlightMap, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
+import { LRUCache } from 'lru-cache'
+import type { BlockIndex } from './block-index.ts'
+import { envelopeLength, readEnvelope } from './envelope-table.ts'
+import { openSegment, readBlock, type Segment, segmentPath } from './segment.ts'
+
+/** The number of earlier files that stay open for reading. */
+const MAX_OPEN_FILES = 16
+/** A repair finds the neighbors of a damaged block by itself. */
+const MAX_KNOWN_DAMAGE = 1000
+
+export interface BlockReaderDeps {
+  readonly disk: Disk
+  readonly folder: string
+  readonly logger: Logger
+  readonly index: BlockIndex
+  readonly cacheBytes: number
+  /** Returns the file that is being appended to. */
+  readonly current: () => Segment | undefined
+  /** Returns the number of the first block that is kept. */
+  readonly first: () => number
+}
+
+/** Reads stored blocks through the index, caches them, and remembers which are damaged. */
+export class BlockReader {
+  private readonly deps: BlockReaderDeps
+  private readonly cache: LRUCache<number, Block>
+  /** Reads in flight. All clients whose transactions conflicted with one transaction request its block at the same time. */
+  private readonly reading = new InFlightMap<number, Promise<Block>>()
+  private readonly openSegments = new LRUCache<number, Promise<Segment>>({
+    max: MAX_OPEN_FILES,
+    dispose: (segment) => void segment.then(({ file }) => file.close()).catch(() => {}),
+  })
+  private readonly damaged = new Map<number, string>()
+  /** Resolves when the last change of the blocks' places has ended. */
+  private moved = Promise.resolve()
+  private closed = false
+
+  constructor(deps: BlockReaderDeps) {
+    this.deps = deps
+    // LRUCache requires a positive size. No block fits in one byte, so 0 still disables the cache.
+    this.cache = new LRUCache({ maxSize: Math.max(1, deps.cacheBytes) })
+  }
+
+  get damage(): BlockStore['damage'] {
+    for (const [block, message] of this.damaged) if (block >= this.deps.first()) return { block, message }
+    return undefined
+  }
+
+  get(number: number): Promise<Block> | Block {
+    const known = this.cache.get(number) ?? this.reading.get(number)
+    if (known !== undefined) return known
+    const reading = this.read(number, false).finally(() => this.reading.delete(number))
+    this.reading.set(number, reading)
+    return reading
+  }
+
+  reread(number: number): Promise<Block> {
+    return this.read(number, true)
+  }
+
+  /** Returns null if the envelope is too long, and undefined if the whole block must be read. */
+  async envelope(blockNumber: number, txNumber: number, maxBytes: number): Promise<Uint8Array | null | undefined> {
+    const location = this.cache.has(blockNumber) ? undefined : this.deps.index.block(blockNumber)
+    if (location === undefined) return undefined
+    if ((envelopeLength(location, txNumber) ?? 0) > maxBytes) return null
+    const read = async () => readEnvelope(await this.segment(location.segment), location, txNumber)
+    return read().catch(() => undefined)
+  }
+
+  /** Reads a block without caching it or taking note of damage. */
+  async load(number: number, checksHeader = false): Promise<Block> {
+    const location = this.deps.index.block(number)
+    if (location === undefined)
+      throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `block ${number} is not in the index`, { block: number })
+    // An open file would hide damage to its header until the next start.
+    if (checksHeader && (location.offset === SEGMENT_HEADER_BYTES || number === this.deps.first()))
+      await (await this.open(location.segment)).file.close()
+    for (;;) {
+      try {
+        return await readBlock(await this.segment(location.segment), location, number)
+      } catch (error) {
+        // Retry if the file was evicted and closed between the lookup and the read.
+        if (this.closed || (error as { code?: string }).code !== 'DISK_CLOSED') throw error
+      }
+    }
+  }
+
+  segment(index: number): Promise<Segment> | Segment {
+    const current = this.deps.current()
+    if (current?.index === index) return current
+    const open = this.openSegments.get(index)
+    if (open !== undefined) return open
+    const opening = this.open(index)
+    opening.catch(() => this.openSegments.peek(index) === opening && this.openSegments.delete(index))
+    this.openSegments.set(index, opening)
+    return opening
+  }
+
+  /** Takes over a file that is no longer appended to. */
+  adopt(segment: Segment): void {
+    this.openSegments.set(segment.index, Promise.resolve(segment))
+  }
+
+  /** Closes a file that was replaced or is about to be removed. */
+  evict(index: number): void {
+    this.openSegments.delete(index)
+  }
+
+  /** Runs a task during which the index and the files disagree. Reads that fail meanwhile are repeated afterward. */
+  moving(task: () => Promise<void>): Promise<void> {
+    const moving = task()
+    this.moved = moving.catch(() => {})
+    return moving
+  }
+
+  repaired(number: number): void {
+    this.damaged.delete(number)
+    this.cache.delete(number)
+  }
+
+  async close(): Promise<void> {
+    this.closed = true
+    for (const opening of [...this.openSegments.values()]) await (await opening.catch(() => undefined))?.file.close()
+  }
+
+  private async read(number: number, isScrub: boolean): Promise<Block> {
+    for (;;) {
+      const { moved } = this
+      await moved
+      try {
+        const block = await this.load(number, isScrub)
+        if (isScrub) this.damaged.delete(number)
+        else this.cache.set(number, block.undecoded(), { size: this.deps.index.block(number)?.length ?? 1 })
+        return block
+      } catch (error) {
+        if (this.moved === moved) throw this.failed(number, error)
+      }
+    }
+  }
+
+  /** Otherwise only the client that asked for a damaged block would learn of it. */
+  private failed(number: number, error: unknown): unknown {
+    const isDamage =
+      error instanceof BlockStoreError && (error.code === 'LEDGER_BLOCK_CORRUPT' || error.code === 'LEDGER_BLOCKS_LOST')
+    // A read that overlaps with pruning or closing may miss an intact block.
+    if (!isDamage || this.closed || number < this.deps.first() || this.damaged.size >= MAX_KNOWN_DAMAGE) return error
+    if (this.damaged.size === 0) this.deps.logger.error({ err: error, block: number }, 'a stored block is damaged')
+    this.damaged.set(number, error.message)
+    return error
+  }
+
+  private async open(index: number): Promise<Segment> {
+    const { disk, folder } = this.deps
+    const path = displayPath(disk, segmentPath(folder, index))
+    const segment = await openSegment(disk, folder, index).catch((cause: unknown) => {
+      const isMissing = cause instanceof DiskError && cause.code === 'DISK_NOT_FOUND'
+      // The node itself has written this file, or has opened it before.
+      const isUnknown = cause instanceof BlockStoreError && cause.code === 'LEDGER_FORMAT_UNKNOWN'
+      if (!isMissing && !isUnknown) throw cause
+    })
+    if (segment === undefined)
+      throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `${path} is missing or has no valid header`, { path })
+    return segment
+  }
+}
