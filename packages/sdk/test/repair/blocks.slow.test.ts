@@ -1,0 +1,184 @@
+import { readFile, rm, stat, truncate } from 'node:fs/promises'
+import { verifyFolder } from '@heddle/sdk/admin'
+import { describe, expect, it, vi } from 'vitest'
+import { loseEntries, overwrite, Site, WAIT } from './damage.fixture.ts'
+
+const PEER = 'peer0.org2'
+const MARK = 'a value in an old block'
+const PLAIN = { blockStore: { use: 'files', options: { segmentBytes: 32 << 10, compress: false } } }
+const many = (count: number): string[] => Array.from({ length: count }, (_, i) => `${i}`)
+const ordererOf = ({ network }: Site): string => network.orderers[0]!.name
+
+async function expectSound(site: Site, ...nodes: string[]): Promise<void> {
+  await site.expectEqualPeers()
+  for (const node of nodes) expect(await site.scrub(node)).toBe('')
+  await site.network.stop()
+  expect(await verifyFolder(site.path(PEER))).toMatchObject({ verified: true })
+}
+
+describe('a running node', () => {
+  it('repairs a block that a read has found, with no scrub', async () => {
+    const site = await Site.create({ ...PLAIN, limits: { scrubPercent: 0 } })
+    const number = await site.put('a', MARK)
+    await site.put('b', ...many(12))
+    await site.whileStopped(() => site.flipInBlock(PEER, MARK))
+    const read = () => site.network.peer(PEER).block('main', number)
+    await expect(read()).rejects.toMatchObject({ code: 'LEDGER_BLOCK_CORRUPT' })
+    expect((await vi.waitFor(read, WAIT))!.encode()).toEqual(
+      (await site.network.peer('peer0.org1').block('main', number))!.encode(),
+    )
+  })
+
+  it('finds damage by itself, and shows it in its status, with details only for its organization', async () => {
+    const site = await Site.create({ ...PLAIN, limits: { scrubInterval: 1000, scrubPercent: 50 } })
+    const number = await site.put('a', MARK)
+    await site.flipInBlock(PEER, MARK)
+    const seenBy = async (peer: string) =>
+      (await site.network.peer(peer).host.status('main')).nodes.find(({ name }) => name === PEER)
+    await vi.waitFor(
+      async () => expect((await seenBy(PEER))?.scrubFindings).toBe(`block ${number} was damaged, and repaired`),
+      WAIT,
+    )
+    await vi.waitFor(async () => expect((await seenBy('peer0.org1'))?.scrubbedAt).toBeGreaterThan(0), WAIT)
+    expect([undefined, 'damage']).toContain((await seenBy('peer0.org1'))?.scrubFindings)
+  })
+
+  it.each<[string, (path: string, size: number) => Promise<void>]>([
+    ['a zeroed sector', (path, size) => overwrite(path, size >> 1, new Uint8Array(512))],
+    ['a zeroed header', (path) => overwrite(path, 0, new Uint8Array(512))],
+    ['a lost end', (path, size) => truncate(path, size - 100)],
+    ['a lost file', (path) => rm(path)],
+  ])('repairs %s of a compressed file, on a peer and on a solo orderer', async (_, damage) => {
+    const site = await Site.create()
+    await site.put('a', ...many(40))
+    const nodes = [PEER, ordererOf(site)]
+    await site.whileStopped(async () => {})
+    for (const node of nodes) {
+      const path = (await site.blockFiles(node))[2]!
+      await damage(path, (await stat(path)).size)
+    }
+    for (const node of nodes) expect(await site.scrub(node)).toMatch(/damaged, and repaired/)
+    await site.whileStopped(async () => {})
+    await expectSound(site, ...nodes)
+  })
+
+  it('gets a block from another peer while the orderer is down', async () => {
+    const site = await Site.create(PLAIN)
+    await site.put('a', MARK, 'later')
+    await site.whileStopped(() => site.flipInBlock(PEER, MARK))
+    await site.network.orderers[0]!.stop()
+    expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
+  })
+
+  it('keeps serving and names the block if no node has a good copy', async () => {
+    const site = await Site.create(PLAIN)
+    const number = await site.put('a', MARK)
+    await site.put('b', 'later')
+    await site.whileStopped(() => Promise.all([PEER, 'peer0.org1', ordererOf(site)].map((node) => site.flipInBlock(node, MARK))))
+    const peer = site.network.peer(PEER)
+    await expect(peer.scrub('main')).rejects.toMatchObject({ code: 'SCRUB_BLOCK_NOT_REPAIRED' })
+    const finding = (await peer.host.status('main')).findings.find(({ nodes }) => nodes.includes(PEER))
+    expect(finding).toMatchObject({
+      kind: 'block_damaged',
+      reason: expect.stringContaining(`block ${number} is damaged, and no node`),
+    })
+    await site.put('b', 'still working')
+    expect(await site.ask('Org2', 'get', 'b')).toBe('still working')
+  })
+
+  it('validates a block again whose index entries are lost too', async () => {
+    const site = await Site.create(PLAIN)
+    const proposals = await Promise.all(
+      [1, 2].map(() =>
+        site
+          .contract()
+          .newProposal('add', { arguments: ['counter'] })
+          .endorse(),
+      ),
+    )
+    await site.put('a', 'before')
+    const ids = proposals.map((each) => each.getTransactionId())
+    for (const each of proposals) await (await each.submit()).getStatus()
+    await site.put('a', 'after')
+    await site.whileStopped(async () => {
+      await site.flipInBlock(PEER, ids[1]!)
+      await loseEntries(site.path(PEER, 'blocks-index'), (key) => key === `t${ids[1]}`)
+    })
+    expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
+    await site.scrub(PEER)
+    await expectSound(site, PEER)
+  })
+})
+
+describe('a node that cannot open its chain', () => {
+  const removeIndex = (site: Site, node: string) => rm(site.path(node, 'blocks-index'), { recursive: true })
+  const DAMAGE: [string, (site: Site, node: string) => Promise<unknown>][] = [
+    ['its genesis block', (site, node) => site.flipInBlock(node, 'BatchTimeout')],
+    ['its last block', (site, node) => site.flipInBlock(node, 'the last value')],
+    [
+      'the header of its last file',
+      async (site, node) => overwrite((await site.blockFiles(node)).at(-1)!, 0, new Uint8Array(64)),
+    ],
+    ['a lost last file', async (site, node) => rm((await site.blockFiles(node)).at(-1)!)],
+    ['a lost file', async (site, node) => rm((await site.blockFiles(node))[1]!)],
+    ['an old block, with no index', (site, node) => site.flipInBlock(node, MARK).then(() => removeIndex(site, node))],
+    [
+      'its last block, with no index',
+      (site, node) => site.flipInBlock(node, 'the last value').then(() => removeIndex(site, node)),
+    ],
+  ]
+
+  it.each(DAMAGE)('repairs %s, on a peer and on a solo orderer of the same process', async (_, damage) => {
+    const site = await Site.create(PLAIN)
+    await site.put('a', MARK, ...many(20), 'the last value')
+    const nodes = [PEER, ordererOf(site)]
+    await site.whileStopped(() => Promise.all(nodes.map((node) => damage(site, node))))
+    for (const node of nodes) expect(await site.scrub(node)).toMatch(/damaged, and (repaired|is fetched)/)
+    await expectSound(site, ...nodes)
+  })
+
+  it('repairs a block that the rebuild of its state needs', async () => {
+    const site = await Site.create(PLAIN)
+    await site.put('a', MARK, 'later')
+    await site.whileStopped(() => site.flipInBlock(PEER, MARK).then(() => rm(site.path(PEER, 'state'), { recursive: true })))
+    expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
+    await expectSound(site, PEER)
+  })
+
+  it.each(['the first value', 'the last value'])('repairs the block with %s after pruning', async (mark) => {
+    const site = await Site.create(PLAIN)
+    await site.put('a', ...many(20), 'the first value')
+    const snapshots = site.network.peer(PEER).snapshots('main')
+    await snapshots.prune((await snapshots.create()).block)
+    await site.put('a', 'later', 'the last value')
+    await site.whileStopped(() => site.flipInBlock(PEER, mark))
+    expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
+    await expectSound(site, PEER)
+  })
+
+  it.each(['raft', 'bft'])('repairs the last block of a %s consenter, which goes on voting', async (use) => {
+    const site = await Site.create({ ...PLAIN, ordering: use, orderers: use === 'bft' ? 4 : 3 })
+    await site.put('a', 'earlier', 'the last value')
+    const [first, second] = site.network.orderers.map(({ name }) => name) as [string, string]
+    await vi.waitFor(() => expect(site.network.orderer(first).height('main')).toBe(site.network.peer(PEER).height('main')), WAIT)
+    await site.whileStopped(() => site.flipInBlock(first, 'the last value'))
+    expect(await site.scrub(first)).toMatch(/damaged, and repaired/)
+    await site.network.orderer(second).stop()
+    await vi.waitFor(() => site.contract().submit('put', 'a', 'with its vote'), WAIT)
+  })
+
+  it('changes no block if no node has a good copy, and says which it needs', async () => {
+    const site = await Site.create(PLAIN)
+    const number = await site.put('a', 'the last value')
+    const peer = site.network.peer(PEER)
+    await Promise.all([peer, site.network.peer('peer0.org1'), site.network.orderers[0]!].map((node) => node.stop()))
+    await site.flipInBlock(PEER, 'the last value')
+    const path = (await site.blockFiles(PEER)).at(-1)!
+    const damaged = await readFile(path)
+    await peer.start()
+    expect(JSON.stringify(peer.status())).toContain(`block ${number} is damaged, and no node has supplied a good copy`)
+    expect(await readFile(path)).toEqual(damaged)
+    await site.network.orderers[0]!.start()
+    expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
+  })
+})

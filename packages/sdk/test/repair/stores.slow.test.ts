@@ -1,0 +1,248 @@
+import { randomBytes } from 'node:crypto'
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { HashedRWSet } from '@heddle/api/model'
+import { correctLedger, verifyFolder } from '@heddle/sdk/admin'
+import { describe, expect, it, vi } from 'vitest'
+import { flipText, loseEntries, overwrite, Site, WAIT } from './damage.fixture.ts'
+
+const PEER = 'peer0.org2'
+const secret = (): string => randomBytes(24).toString('base64')
+const filesIn = async (folder: string): Promise<string[]> =>
+  (await readdir(folder, { recursive: true, withFileTypes: true })).flatMap((each) =>
+    each.isFile() ? join(each.parentPath, each.name) : [],
+  )
+
+describe('a derived store', () => {
+  it('is found to be sound under load, after pruning too', async () => {
+    const site = await Site.create()
+    let isLoaded = true
+    const load = (async () => {
+      for (let i = 0; isLoaded; i++) {
+        await site.hide(`key ${i % 5}`, secret())
+        await site.contract().submit(i % 3 === 0 ? 'purge' : 'add', `key ${i % 4}`)
+      }
+    })()
+    await site.network.peer(PEER).reach('main', 20)
+    const found = [await site.scrub(PEER)]
+    const snapshots = site.network.peer(PEER).snapshots('main')
+    await snapshots.prune((await snapshots.create()).block)
+    for (const node of [PEER, 'peer0.org1', PEER]) found.push(await site.scrub(node))
+    isLoaded = false
+    await load
+    expect(found).toEqual(['', '', '', ''])
+  })
+
+  it.each([
+    ['state', /state is damaged: the key "lost"/],
+    ['history', /history is damaged/],
+  ])('is rebuilt if the %s has lost an entry under valid checksums', async (store, finding) => {
+    const site = await Site.create()
+    await site.put('lost', '1', '2')
+    await site.put('other', '3')
+    await site.whileStopped(() => loseEntries(site.path(PEER, store), (key) => key.includes('lost')))
+    expect(await site.ask('Org2', store === 'state' ? 'get' : 'history', 'lost')).toBe('')
+    expect(await site.scrub(PEER)).toMatch(finding)
+    expect([await site.ask('Org2', 'get', 'lost'), await site.ask('Org2', 'history', 'lost')]).toEqual(['2', '2,1'])
+    await site.expectEqualPeers()
+  })
+
+  it.each(['t', 'h', 'n'])(
+    'is rebuilt if the block index has lost an entry of kind %s, on a peer and an orderer',
+    async (kind) => {
+      const site = await Site.create()
+      await site.put('a', '1', '2', '3')
+      const nodes = [PEER, site.network.orderers[0]!.name]
+      const block = (await site.network.peer(PEER).block('main', site.network.peer(PEER).height('main') - 2))!
+      const key = { t: block.envelope(0).txId, h: Buffer.from(block.hash()).toString('base64'), n: block.number }[kind]
+      await site.whileStopped(() =>
+        Promise.all(nodes.map((node) => loseEntries(site.path(node, 'blocks-index'), (each) => each === kind + key))),
+      )
+      for (const node of nodes) expect(await site.scrub(node)).not.toBe('')
+      for (const node of nodes) expect(await site.scrub(node)).toBe('')
+    },
+  )
+
+  it.each(['state', 'history', 'blocks-index'])('is rebuilt at the start if a table of %s fails its checksums', async (store) => {
+    const site = await Site.create()
+    await site.put('a', '1', '2')
+    await site.whileStopped(async () => {
+      for (const path of await filesIn(site.path(PEER, store)))
+        if (path.endsWith('.ldb')) await overwrite(path, 40, new Uint8Array(64))
+    })
+    await site.scrub(PEER)
+    expect(await site.ask('Org2', 'history', 'a')).toBe('2,1')
+    await site.expectEqualPeers()
+  })
+})
+
+it('does not prune to a snapshot that was taken from a damaged state', async () => {
+  const site = await Site.create()
+  await site.put('lost', '1')
+  await site.whileStopped(() => loseEntries(site.path(PEER, 'state'), (key) => key.includes('lost')))
+  const snapshots = () => site.network.peer(PEER).snapshots('main')
+  await snapshots().create()
+  await site.put('other', '2')
+  await expect(snapshots().prune()).rejects.toMatchObject({ code: 'SCRUB_STORE_DAMAGED' })
+  await site.scrub(PEER)
+  await expect(snapshots().prune()).rejects.toMatchObject({ code: 'SNAPSHOT_DAMAGED' })
+  await snapshots().create()
+  await snapshots().prune()
+  expect([await site.scrub(PEER), await site.ask('Org2', 'get', 'lost')]).toEqual(['', '1'])
+})
+
+it('finds nothing wrong with a private write whose hash a hostile endorser has made up', async () => {
+  const site = await Site.create()
+  const encode = HashedRWSet.encode.bind(HashedRWSet)
+  const hostile = vi.spyOn(HashedRWSet, 'encode').mockImplementation((set) =>
+    encode({
+      ...set,
+      hashedWrites: set.hashedWrites!.map((write) => ({ ...write, isDelete: false, valueHash: Uint8Array.of(1) })),
+    }),
+  )
+  await site.hide('key', '').finally(() => hostile.mockRestore())
+  await site.put('a', 'later')
+  expect(await site.scrub(PEER)).toBe('')
+})
+
+it('halts a peer whose damaged state has changed a verdict, until one command corrects it', async () => {
+  const site = await Site.create()
+  await site.hide('kept', 'a secret')
+  await site.put('counter', '1')
+  await site.whileStopped(() => loseEntries(site.path(PEER, 'state'), (key) => key.includes('counter')))
+  const transaction = await site
+    .contract()
+    .newProposal('add', { arguments: ['counter'], endorsingOrganizations: ['Org1MSP'] })
+    .endorse()
+  await (await transaction.submit()).getStatus()
+  // This overwrites the damage.
+  await site.put('counter', '2')
+  const peer = site.network.peer(PEER)
+  expect(peer.commitHash('main')).not.toBe(site.network.peer('peer0.org1').commitHash('main'))
+  const message = expect.stringMatching(`transaction ${transaction.getTransactionId()} .* is VALID, and not MVCC_READ_CONFLICT`)
+  const halted = () =>
+    vi.waitFor(() => expect(peer.scrub('main')).rejects.toMatchObject({ code: 'SCRUB_VERDICT_CHANGED', message }), WAIT)
+  await halted()
+  await peer.stop()
+  await overwrite(site.path(PEER, 'scrub.json'), 5, Uint8Array.of(0))
+  await peer.start()
+  await halted()
+  const { findings } = await peer.host.status('main')
+  expect(findings.flatMap(({ steps }) => steps)).toContainEqual(
+    expect.objectContaining({ run: expect.arrayContaining(['correct']) }),
+  )
+  await peer.stop()
+  await correctLedger(site.network.config, PEER, 'main')
+  await peer.start()
+  await site.expectEqualPeers()
+  expect([await site.ask('Org2', 'get', 'counter'), await site.ask('Org2', 'reveal', 'kept')]).toEqual(['2', 'a secret'])
+  await expect(correctLedger(site.network.config, PEER, 'main')).rejects.toMatchObject({ code: 'DISK_LOCKED' })
+})
+
+describe('private data', () => {
+  const privateFiles = async (site: Site, node: string) =>
+    (await filesIn(site.path(node, 'private'))).filter((path) => path.endsWith('.private'))
+
+  it('comes from another member, even if the state has lost it too', async () => {
+    const site = await Site.create()
+    const [lost, kept] = [secret(), secret()]
+    await site.hide('lost', lost)
+    await site.hide('kept', kept)
+    await site.whileStopped(async () => {
+      await flipText(await privateFiles(site, PEER), lost)
+      await rm(site.path(PEER, 'state'), { recursive: true })
+    })
+    expect(await site.scrub(PEER)).toMatch(/private data/)
+    await vi.waitFor(async () => expect(await site.ask('Org2', 'reveal', 'lost')).toBe(lost), WAIT)
+    expect(await site.ask('Org2', 'reveal', 'kept')).toBe(kept)
+  })
+
+  it.each<[string, (path: string, value: string) => Promise<void>]>([
+    ['a value', (path, value) => flipText([path], value)],
+    ['the header', (path) => overwrite(path, 2, Uint8Array.of(0))],
+    ['the whole file', (path) => rm(path)],
+  ])('that no other peer has survives damage to %s, and a purged value stays away', async (_, damage) => {
+    const site = await Site.create()
+    const [first, second, purged] = [secret(), secret(), secret()]
+    await site.hide('first', first, 'own')
+    await site.hide('purged', purged)
+    await site.hide('second', second, 'own')
+    await site.contract().submit('purge', 'purged')
+    await site.whileStopped(async () => damage((await privateFiles(site, 'peer0.org1'))[0]!, first))
+    expect(await site.scrub('peer0.org1')).toMatch(/private data/)
+    await site.whileStopped(() => rm(site.path('peer0.org1', 'state'), { recursive: true }))
+    expect([await site.ask('Org1', 'reveal', 'first', 'own'), await site.ask('Org1', 'reveal', 'second', 'own')]).toEqual([
+      first,
+      second,
+    ])
+    expect(await site.ask('Org1', 'reveal', 'purged')).toBe('')
+    expect(await site.network.peer('peer0.org1').missingPrivateData('main')).toEqual([])
+  })
+})
+
+describe('what cannot be derived is reported and kept', () => {
+  it('the base snapshot', async () => {
+    const site = await Site.create()
+    await site.put('a', 'a value in the snapshot')
+    const snapshots = site.network.peer(PEER).snapshots('main')
+    await snapshots.prune((await snapshots.create()).block)
+    const files = await filesIn(site.path(PEER, 'base'))
+    await flipText(files, 'a value in the snapshot')
+    expect(await site.scrub(PEER)).toMatch(/base snapshot is damaged/)
+    expect(await filesIn(site.path(PEER, 'base'))).toEqual(files)
+    await site.put('a', 'later')
+    await snapshots.prune((await snapshots.create()).block)
+    expect((await site.network.peer(PEER).scrub('main')).lastFound).toEqual([])
+  })
+
+  it.each([
+    ['a key', /peer0\.org2.*keystore/],
+    ['a Raft log', /orderer0.*log-\d+$/],
+  ])('%s', async (_, pattern) => {
+    const site = await Site.create({ ordering: 'raft' })
+    await site.put('a', '1', '2')
+    await site.network.stop()
+    const path = (await filesIn(site.folder)).find((each) => pattern.test(each))!
+    const bytes = await readFile(path)
+    await overwrite(path, 90, Uint8Array.of(bytes[90] === 65 ? 66 : 65))
+    const damaged = await readFile(path)
+    await expect(site.start()).rejects.toThrow(/key|corrupt/)
+    expect(await readFile(path)).toEqual(damaged)
+  })
+
+  it('the record of trusted MSPs', async () => {
+    const site = await Site.create()
+    const path = (await filesIn(join(site.folder, 'nodes', PEER))).find((each) => each.includes('trusted'))!
+    const damaged = (await readFile(path, 'utf8')).replace(/(?<=MSP",".{100})./, (digit) => (digit === 'A' ? 'B' : 'A'))
+    await writeFile(path, damaged)
+    expect(await site.scrub(PEER)).toMatch(/trusted.* is damaged/)
+    await expect(site.whileStopped(async () => {})).rejects.toMatchObject({ code: 'NETWORK_DATA_CORRUPT' })
+    expect(await readFile(path, 'utf8')).toBe(damaged)
+  })
+})
+
+describe('verification of a folder', () => {
+  it.each([
+    ['blocks-index', 'index', (key: string) => key.startsWith('t')],
+    ['history', 'history', (key: string) => key.includes('lost')],
+  ])('finds lost entries in %s', async (store, what, isLost) => {
+    const site = await Site.create()
+    await site.put('lost', '1')
+    await site.network.stop()
+    await loseEntries(site.path(PEER, store), isLost)
+    expect(await verifyFolder(site.path(PEER))).toMatchObject({ verified: false, firstDifference: { what } })
+  })
+
+  it('finds damaged and lost private data', async () => {
+    const site = await Site.create()
+    const value = secret()
+    await site.hide('a', value)
+    await site.network.stop()
+    const folder = site.path('peer0.org1')
+    expect(await verifyFolder(folder)).toMatchObject({ verified: true })
+    await flipText(await filesIn(join(folder, 'private')), value)
+    expect(await verifyFolder(folder)).toMatchObject({ verified: false, firstDifference: { what: 'private-data' } })
+    await rm(join(folder, 'private'), { recursive: true })
+    expect(await verifyFolder(folder)).toMatchObject({ verified: false, firstDifference: { what: 'private-data' } })
+  })
+})
