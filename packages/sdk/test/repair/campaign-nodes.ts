@@ -59,8 +59,10 @@ const commands = {
         throw error
       }),
     )
-    if (name.startsWith('peer'))
-      await eventually(async () => assert.deepEqual(await network.peer(name).missingPrivateData('main'), []))
+    // An organization's approvals have no other copy, so damage to both its file and its state loses them.
+    const missing = async () =>
+      (await network.peer(name).missingPrivateData('main')).filter((each) => each.collection === 'shared')
+    if (name.startsWith('peer')) await eventually(async () => assert.deepEqual(await missing(), []))
     return lastFound.length
   },
 
