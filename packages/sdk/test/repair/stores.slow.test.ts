@@ -143,6 +143,20 @@ describe('private data', () => {
   const privateFiles = async (site: Site, node: string) =>
     (await filesIn(site.path(node, 'private'))).filter((path) => path.endsWith('.private'))
 
+  it('of a pruned block is put back, so that a rebuild of the state still has it', async () => {
+    const site = await Site.create()
+    const value = secret()
+    await site.hide('key', value, 'own')
+    await site.put('a', 'later')
+    const snapshots = site.network.peer('peer0.org1').snapshots('main')
+    await snapshots.prune((await snapshots.create()).block)
+    expect(await site.scrub('peer0.org1')).toBe('')
+    await flipText(await privateFiles(site, 'peer0.org1'), value)
+    expect(await site.scrub('peer0.org1')).toMatch(/pruned blocks was lost in collection own/)
+    await site.whileStopped(() => rm(site.path('peer0.org1', 'state'), { recursive: true }))
+    expect([await site.ask('Org1', 'reveal', 'key', 'own'), await site.scrub('peer0.org1')]).toEqual([value, ''])
+  })
+
   it('comes from another member, even if the state has lost it too', async () => {
     const site = await Site.create()
     const [lost, kept] = [secret(), secret()]

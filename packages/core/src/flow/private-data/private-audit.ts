@@ -1,11 +1,19 @@
 import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
-import { hashedNamespace } from '@heddle/api/internal/model/namespace'
+import { hashedKey, hashedNamespace } from '@heddle/api/internal/model/namespace'
 import { privateNamespace } from '@heddle/api/ledger'
 import type { StateReader } from '@heddle/api/state-db'
 import { storeDamaged } from '../scrub/errors.ts'
 import { keyOfHash } from '../validate/block-state.ts'
 import type { HashedWriteSet } from './block-writes.ts'
-import { INDEX_NAMESPACE, indexWrites, keysKey, keysNamespace, missingEntry, type WriteRef } from './index-layout.ts'
+import {
+  type CollectionName,
+  INDEX_NAMESPACE,
+  indexWrites,
+  keysKey,
+  keysNamespace,
+  missingEntry,
+  type WriteRef,
+} from './index-layout.ts'
 import { PrivateState } from './private-state.ts'
 import { type BlockWrites, expectedHashes, type KeyWrite, matches } from './write-set.ts'
 
@@ -70,4 +78,24 @@ export async function auditBlock(
     }
   }
   return lost
+}
+
+/** Returns the writes that have given some keys their current values, of those that are in blocks up to `lastPruned`. */
+export async function prunedWrites(
+  view: StateReader,
+  name: CollectionName,
+  keys: readonly string[],
+  lastPruned: number,
+): Promise<{ readonly ref: WriteRef; readonly write: KeyWrite }[]> {
+  const { namespace, collection } = name
+  const writes = []
+  for (const key of keys) {
+    const keyHash = hashedKey(key)
+    const origin = (await view.get(keysNamespace(name), keysKey(keyHash)))?.version
+    if (origin === undefined || origin.blockNumber > lastPruned) continue
+    const value = (await view.get(privateNamespace(namespace, collection), key))?.value
+    if (value !== undefined && matches({ value }, (await view.get(hashedNamespace(namespace, collection), keyHash))?.value))
+      writes.push({ ref: { namespace, collection, keyHash, ...origin }, write: { key, value, writesMetadata: false } })
+  }
+  return writes
 }

@@ -201,6 +201,25 @@ export class PrivateLedger {
     })
   }
 
+  /** Like `audit`, for the current values of some keys whose blocks are pruned. A rebuild of the state needs them in the store. */
+  auditPruned(name: CollectionName, keys: readonly string[], lastPruned: number): Promise<boolean> {
+    const { store, state } = this.deps
+    return this.mutex.run(async () => {
+      const { prunedWrites } = await import('./private-audit.ts')
+      const view = await state.snapshot()
+      const writes = await prunedWrites(view, name, keys, lastPruned).finally(() => view.release())
+      let isLost = false
+      for (const [blockNumber, ofBlock] of Map.groupBy(writes, ({ ref }) => ref.blockNumber)) {
+        const held = new BlockWrites(await store.get(blockNumber))
+        const lost = ofBlock.filter(({ ref }) => held.get(ref)?.has(ref.keyHash) !== true)
+        for (const { ref, write } of lost) held.add(ref, [[ref.keyHash, write]])
+        if (lost.length > 0) await store.put(blockNumber, held.encode())
+        isLost ||= lost.length > 0
+      }
+      return isLost
+    })
+  }
+
   private async obtain(
     blockNumber: number,
     sets: readonly HashedWriteSet[],

@@ -42,14 +42,14 @@ export function keyDamaged(namespace: string, key: string): Error {
   )
 }
 
-/** Like `comparePage`, for the private values of a collection. Each must match its hash, or it has come back after its deletion. */
-export async function compareValues(state: StateReader, hashes: string, start: string): Promise<string | undefined> {
+/** Checks a page of the private values of a collection, and returns their keys. Each must match its hash, or it has come back after its deletion. */
+export async function compareValues(state: StateReader, hashes: string, start: string): Promise<readonly string[]> {
   const [chaincode, collection] = hashes.split('\u0000') as [string, string]
   const values = await page(state, privateNamespace(chaincode, collection), start)
   for (const { key, value, version } of values)
     if (!isSame({ value: sha256(value), version }, await state.get(hashes, hashedKey(key)), false))
       throw storeDamaged('state', `a value of collection ${collection} of ${chaincode} does not match its hash`)
-  return values.length === 0 ? undefined : `${values.at(-1)!.key}\u0000`
+  return values.map(({ key }) => key)
 }
 
 async function page(state: StateReader, namespace: string, start: string): Promise<readonly KeyedValue[]> {

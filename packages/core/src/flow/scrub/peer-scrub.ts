@@ -129,7 +129,7 @@ export class PeerScrub implements LedgerScrub {
       position = { stage: 'state', namespace: '', key: '' }
     }
     if (position.stage === 'state') {
-      yield* this.compare(reference, position)
+      yield* this.compare(reference, position, scrubber)
       const view = await ledger.snapshot()
       position = { stage: 'deletions', end: view.height!.blockNumber + 1 }
       await view.release()
@@ -145,7 +145,11 @@ export class PeerScrub implements LedgerScrub {
     if (unexplained !== undefined) throw keyDamaged(...unexplained)
   }
 
-  private async *compare(reference: ReferenceState, from: { namespace: string; key: string }): AsyncIterable<Progress> {
+  private async *compare(
+    reference: ReferenceState,
+    from: { namespace: string; key: string },
+    scrubber: Scrubber,
+  ): AsyncIterable<Progress> {
     const { ledger, record } = this.deps
     let { key } = from
     for (let namespace = await reference.namespaceFrom(from.namespace); namespace !== undefined; ) {
@@ -154,9 +158,12 @@ export class PeerScrub implements LedgerScrub {
       record.data = { ...record.data, position: { stage: 'state', namespace, key: isValues ? VALUES : key } }
       const view = await ledger.snapshot()
       let next: string | undefined
+      let values: readonly string[] = []
       try {
-        if (isValues) next = (await compareValues(view, namespace, key.slice(VALUES.length)))?.replace(/^/, VALUES)
-        else {
+        if (isValues) {
+          values = await compareValues(view, namespace, key.slice(VALUES.length))
+          next = values.length === 0 ? undefined : `${VALUES}${values.at(-1)}\u0000`
+        } else {
           const page = await comparePage(view, reference.state, reference.height, namespace, key)
           await reference.noteAbsent(namespace, page.absent)
           next = page.next ?? (isHashes(namespace) ? VALUES : undefined)
@@ -164,6 +171,7 @@ export class PeerScrub implements LedgerScrub {
       } finally {
         await view.release()
       }
+      if (values.length > 0) await this.checkPruned(namespace, values, scrubber)
       key = next ?? ''
       if (next === undefined) namespace = await reference.namespaceFrom(`${namespace}\u0000`)
       yield { stage: 'state', block: reference.height }
@@ -222,6 +230,13 @@ export class PeerScrub implements LedgerScrub {
       if (reference.height > number) await record.update({ position: undefined })
       throw error
     }
+  }
+
+  private async checkPruned(hashes: string, keys: readonly string[], scrubber: Scrubber): Promise<void> {
+    const { base, privateData } = this.deps.ledger
+    const [namespace, collection] = hashes.split('\u0000') as [string, string]
+    if (base !== undefined && (await privateData.auditPruned({ namespace, collection }, keys, base.block)))
+      await scrubber.found(`private data of pruned blocks was lost in collection ${collection}, and taken from the state`)
   }
 
   private async checkPrivateData(block: Block): Promise<boolean> {
