@@ -1,4 +1,4 @@
-import { cp, mkdtemp, open, readFile, rm } from 'node:fs/promises'
+import { cp, mkdtemp, open, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Disk, silentLogger, wrapPort } from '@heddle/api/utilities'
@@ -11,6 +11,20 @@ import { longChain } from '../src/block-store-conformance/chain.ts'
 const chain = longChain(12, 2, 40)
 const copies = chain.map((block) => block.withMetadata({ 0: new Uint8Array(70) }))
 const depsOf = (disk: Disk) => ({ disk, folder: 'blocks', random: seededRandom('segments'), logger: silentLogger })
+
+/** LevelDB may compact the index meanwhile, so the copy is repeated until no file of it has come or gone. */
+async function copyNode(from: string, to: string): Promise<void> {
+  const names = async () => (await readdir(join(from, 'blocks-index'))).join()
+  for (let isStable = false; !isStable; ) {
+    const before = await names()
+    await rm(to, { recursive: true, force: true })
+    const isCopied = await cp(from, to, { recursive: true }).then(
+      () => true,
+      (error) => (error.code === 'ENOENT' ? false : Promise.reject(error)),
+    )
+    isStable = isCopied && before === (await names())
+  }
+}
 
 describe.each([false, true])('with compress: %s', (compress) => {
   const options = { segmentBytes: 1500, compress }
@@ -34,7 +48,7 @@ describe.each([false, true])('with compress: %s', (compress) => {
       <A extends unknown[]>(step: (...args: A) => Promise<void>) =>
       async (...args: A) => {
         await step(...args)
-        if (images >= 0) await cp(join(root, 'node'), join(root, `${images++}`), { recursive: true })
+        if (images >= 0) await copyNode(join(root, 'node'), join(root, `${images++}`))
       }
     const watched = wrapPort(disk, { rename: thenCopy(disk.rename.bind(disk)), remove: thenCopy(disk.remove.bind(disk)) })
     const store = await BlockFileStore.open(depsOf(watched), options)
