@@ -22,6 +22,8 @@ export interface Reply {
   /** The CPU time of all threads, including the compactions that followed. */
   readonly cpuMilliseconds: number
   readonly memoryMiB: number
+  /** The size of one peer's state. */
+  readonly stateBytes: number
 }
 
 const KEYS_PER_TRANSACTION = 500
@@ -57,8 +59,8 @@ async function run(request: Request): Promise<number | undefined> {
       await inFlight(request.blocks - height(), IN_FLIGHT, () => bench.write(`key${written++ % 10_000}`))
       break
     case 'work':
-      // 7919 is prime, so every key is used before any is repeated.
-      await inFlight(request.transactions, IN_FLIGHT, () => bench.write(`key${(written++ * 7919) % request.keys}`))
+      // The step is prime, so every key is used before any is repeated. It is large, so that a round reads from all tables.
+      await inFlight(request.transactions, IN_FLIGHT, () => bench.write(`key${(written++ * 1_000_003) % request.keys}`))
       break
     case 'restart':
       return bench.restart()
@@ -109,7 +111,12 @@ process.on('message', async (request: Request) => {
   if (request.do === 'end') return
   await waitUntilIdle()
   const cpuMilliseconds = cpu() - before
-  const reply: Reply = { milliseconds, cpuMilliseconds, memoryMiB: await memory() }
+  const reply: Reply = {
+    milliseconds,
+    cpuMilliseconds,
+    memoryMiB: await memory(),
+    stateBytes: await bench.bytes('peer0.org1', 'state'),
+  }
   process.send!(reply)
 })
 process.send!('ready')

@@ -2,13 +2,15 @@
 //
 // Each size is a network in its own process. The sizes alternate round by round, so other load on the machine affects
 // them equally, and the median of the per-round ratios shows the effect of size. Compactions finish before the next
-// network runs.
+// network runs. `--full` adds a state of 20 million keys, which needs 30 GB of disk.
 
+import process from 'node:process'
 import { type BenchmarkRow, percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
 import { Child } from '../../packages/testkit/src/child.ts'
 import type { Reply, Request } from './growing-network.ts'
 
-const KEYS = [10_000, 100_000, 1_000_000]
+const KEYS = [10_000, 100_000, 1_000_000, ...(process.argv.includes('--full') ? [20_000_000] : [])]
+const KEYS_PER_FILL = 1_000_000
 const BLOCKS = [1_000, 10_000]
 /**
  * The warm-up transactions, on another channel and equal for all sizes. Until the caches, the V8 heap and the allocator
@@ -31,6 +33,7 @@ class GrowingNetwork {
   readonly samples: Sample[] = []
   readonly restarts: number[] = []
   memory = 0
+  stateBytes = 0
   private readonly process: Child
 
   constructor(size: number, mode: 'batches' | 'single') {
@@ -51,6 +54,7 @@ class GrowingNetwork {
   async call(request: Request): Promise<Reply> {
     const reply = await this.process.request<Reply>(request, undefined, Infinity)
     this.memory = reply.memoryMiB
+    this.stateBytes = reply.stateBytes
     return reply
   }
 
@@ -121,11 +125,21 @@ async function rounds(
 const withManyKeys = (log: (line: string) => void): Promise<BenchmarkRow[]> =>
   withNetworks(KEYS, 'batches', async (networks) => {
     for (const network of networks) {
-      log(`filling the state with ${network.size} keys`)
-      await network.call({ do: 'fill', keys: network.size })
+      for (let keys = 0; keys < network.size; ) {
+        keys = Math.min(keys + KEYS_PER_FILL, network.size)
+        const { milliseconds, memoryMiB } = await network.call({ do: 'fill', keys })
+        log(
+          `filled ${keys} of ${network.size} keys; this step took ${(milliseconds / 1e3).toFixed(0)} s, at ${memoryMiB.toFixed(0)} MiB`,
+        )
+      }
     }
     await rounds(networks, TRANSACTIONS, ({ size }) => size, log)
-    return networks.slice(1).flatMap((network) => rowsOf(network, networks[0]!, 'keys', `with ${KEYS[0]} keys`))
+    return networks
+      .slice(1)
+      .flatMap((network) => [
+        ...rowsOf(network, networks[0]!, 'keys', `with ${KEYS[0]} keys`),
+        row(`disk-${network.size}-keys`, 'bytes/key', network.stateBytes / network.size),
+      ])
   })
 
 const withManyBlocks = (log: (line: string) => void): Promise<BenchmarkRow[]> =>

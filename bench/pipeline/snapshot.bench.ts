@@ -1,7 +1,11 @@
-// Compares joining by a snapshot with replaying the chain, and measures the memory of a join with a large state.
+// Measures the upkeep of a ledger: its disk use, a join by a snapshot, a rebuild, a restore and a scrub against fetching and validating the
+// chain, and how a snapshot of a large state affects commits.
 // `--transactions N` and `--keys N` change the sizes.
+import { rm } from 'node:fs/promises'
 import process from 'node:process'
+import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
+import { backUpNode, rebuildState, restoreNode } from '@heddle/sdk/admin'
 import { row, runBenchmark } from '@heddle/testkit/benchmark'
 import { Child } from '../../packages/testkit/src/child.ts'
 import { inFlight, settled, twoOrganizations } from './two-organizations.ts'
@@ -40,11 +44,39 @@ await runBenchmark('snapshot', async (log) => {
   const joined = await add('joined', { snapshot })
   const replayed = await add('replayed')
 
+  const disk = []
+  for (const store of ['blocks', 'blocks-index', 'history', 'state'])
+    disk.push(row(`disk for ${store}`, 'bytes/transaction', (await bench.bytes(source.name, store)) / TRANSACTIONS))
+
+  log('scrubbing a peer, rebuilding its state, and restoring it')
+  const other = network.peers[1]!
+  const scrubbed = await timed(() => other.scrub('main'))
+  const backup = `${bench.path(other.name)}.tar`
+  const backedUp = await timed(() => backUpNode(network.config, other.name, backup))
+  await other.stop()
+  const command = await timed(() => rebuildState(network.config, other.name))
+  await rm(bench.path(other.name, 'state'), { recursive: true })
+  const rebuilt = await timed(() => other.start())
+  await other.stop()
+  await rm(bench.path(other.name), { recursive: true })
+  const restored = await timed(() => restoreNode(network.config, backup).then(() => other.start()))
+  if (other.commitHash('main') !== source.commitHash('main')) throw new Error('the restored peer has another commit hash')
+
   log(`filling the state up to ${KEYS} keys`)
   const fills = Math.ceil((KEYS - TRANSACTIONS) / KEYS_PER_TRANSACTION)
   await inFlight(fills, 8, (index) => bench.fill(TRANSACTIONS + index * KEYS_PER_TRANSACTION, KEYS_PER_TRANSACTION))
   await source.reach('main', network.channel('main').height)
+  /** Commits one transaction after another until `work` is done, and returns the longest time for one, in seconds. */
+  async function longestCommit(work: Promise<unknown>): Promise<number> {
+    let [longest, isDone] = [0, false]
+    const ending = work.finally(() => (isDone = true))
+    while (!isDone) longest = Math.max(longest, (await timed(() => bench.write('key0'))).wall)
+    await ending
+    return longest
+  }
   const taken = await timed(() => source.snapshots('main').create())
+  const quiet = await longestCommit(setTimeout(taken.wall * 1e3))
+  const during = await longestCommit(source.snapshots('main').create())
   const { path } = await source.snapshots('main').create()
   log('joining by its snapshot in a new process')
   const child = Child.node('the joining peer', new URL('joining-peer.ts', import.meta.url), [path!], {
@@ -54,8 +86,19 @@ await runBenchmark('snapshot', async (log) => {
   const large = (await child.waitForMessage(undefined, 3_600_000)) as { seconds: number; peakMiB: number }
   const replay = `replaying ${TRANSACTIONS} transactions`
   return [
-    row('join by snapshot', 's', joined.wall, { name: replay, value: replayed.wall }),
-    row('join by snapshot, CPU time', 's', joined.cpu, { name: replay, value: replayed.cpu }),
+    ...disk,
+    ...Object.entries({
+      'join by snapshot': joined,
+      'rebuild the state at a start': rebuilt,
+      'rebuild and verify the state offline': command,
+      'back up': backedUp,
+      'restore and start': restored,
+      'scrub at full speed': scrubbed,
+    }).flatMap(([name, { wall, cpu }]) => [
+      row(name, 's', wall, { name: replay, value: replayed.wall }),
+      row(`${name}, CPU time`, 's', cpu, { name: replay, value: replayed.cpu }),
+    ]),
+    row('slowest transaction during a snapshot', 's', during, { name: 'without a snapshot', value: quiet }),
     row(`take a snapshot of ${KEYS} keys`, 's', taken.wall),
     row(`join with ${KEYS} keys`, 's', large.seconds),
     row(`join with ${KEYS} keys, peak resident memory`, 'MiB', large.peakMiB, { name: 'target', value: 512 }),

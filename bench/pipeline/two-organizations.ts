@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { statSync } from 'node:fs'
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import solo from '@heddle/consensus-solo'
@@ -14,6 +15,10 @@ import { countingDisk, type DiskWork } from './counting-disk.ts'
 export interface Bench {
   readonly network: Network
   readonly contract: Contract
+  /** Returns the path of a node's folder, or of a store of its ledger of channel `main`. */
+  path(node: string, store?: string): string
+  /** Returns the size of the files of such a store. */
+  bytes(node: string, store: string): Promise<number>
   /** The disk work of all nodes so far. Nothing is counted for an in-memory network. */
   readonly disk: Readonly<DiskWork>
   /** Submits a transaction that reads a key and writes 256 bytes to it. Resolves when it is VALID on the gateway's peer. */
@@ -68,7 +73,15 @@ export async function twoOrganizations(options: Partial<NetworkOptions> = {}, is
   const contractOf = (): Contract => network.gateway('Org1').channel(network.channels[0]!).contract('kv')
   let contract = contractOf()
   let written = 0
+  const path: Bench['path'] = (node, store) => join(folder, 'nodes', node, ...(store ? ['ledgers', 'main', store] : []))
   return {
+    path,
+    async bytes(node, store) {
+      const names = await readdir(path(node, store))
+      // A compaction may remove a file meanwhile.
+      const sizes = names.map((name) => statSync(join(path(node, store), name), { throwIfNoEntry: false })?.size ?? 0)
+      return sizes.reduce((sum, size) => sum + size, 0)
+    },
     get network() {
       return network
     },
