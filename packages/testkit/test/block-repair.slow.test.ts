@@ -1,7 +1,7 @@
 import { cp, mkdtemp, open, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type Disk, silentLogger, wrapPort } from '@heddle/api/utilities'
+import { type Disk, DiskError, silentLogger, wrapPort } from '@heddle/api/utilities'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { seededRandom } from '../../api/src/environment/random.ts'
 import { BlockFileStore } from '../../storage/src/block-store/block-file-store.ts'
@@ -39,6 +39,29 @@ describe.each([false, true])('with compress: %s', (compress) => {
     await store.close()
     return root
   }
+
+  it('a disk that fills at any step of a replacement loses no block, and the replacement can be repeated', async () => {
+    for (let room = 0, isDone = false; !isDone; room++) {
+      const disk = fileDisk(join(await written(), 'node'))
+      let left = Number.POSITIVE_INFINITY
+      const filling = wrapPort(disk, {
+        open: (path, how) =>
+          how?.create && left-- <= 0 ? Promise.reject(new DiskError('DISK_FULL', 'no space')) : disk.open(path, how),
+      })
+      const store = await BlockFileStore.open(depsOf(filling), options)
+      left = room
+      isDone = await store.replace(copies.slice(1, 7)).then(
+        () => true,
+        (error) => (error.code === 'DISK_FULL' ? false : Promise.reject(error)),
+      )
+      expect(isDone && room < 2).toBe(false)
+      for (const { number, header } of chain) expect((await store.reread(number))!.header).toEqual(header)
+      left = Number.POSITIVE_INFINITY
+      await store.replace(copies.slice(1, 7))
+      for (const copy of copies.slice(1, 7)) expect((await store.reread(copy.number))!.encode()).toEqual(copy.encode())
+      await store.close()
+    }
+  })
 
   it('a kill at any step of a replacement leaves each block as it was or replaced', async () => {
     const root = await written()

@@ -90,13 +90,24 @@ function peerRepair(peer: ResolvedByName<typeof PEER>): Repair & NonNullable<Clo
   }
 }
 
-function ordererRepair(orderer: ResolvedByName<typeof ORDERER>): Repair {
-  const { options, genesis, channel, deps } = orderer
+function ordererRepair(orderer: ResolvedByName<typeof ORDERER>): Repair & { readonly markRestored: () => Promise<unknown> } {
+  const { options, genesis, channel, deps, environment } = orderer
   const orderers = () => [
     ...(deps.channels.get(channel)?.orderers ?? []),
     ...deps.directory.orderers(channel).map(({ name }) => name),
   ]
-  return { ...repairOf(orderer, () => [...orderers(), ...(options.peers?.() ?? [])]), genesis }
+  const markRestored = async () =>
+    writeRecovery(environment.disk, channel, {
+      lost: undefined,
+      ...(await readRecovery(environment.disk, channel)),
+      isRestored: true,
+    })
+  return {
+    ...repairOf(orderer, () => [...orderers(), ...(options.peers?.() ?? [])]),
+    genesis,
+    markRestored,
+    onUnconfirmed: async (source) => orderers().includes(source) || markRestored(),
+  }
 }
 
 function scratchState(disk: Disk, folder: string): ScratchState {
@@ -227,10 +238,8 @@ export const PEER_CLOSED_REPAIR = useStoppable(ClosedRepairToken, { ...PEER, ...
   return startClosedRepair(components, { ...repair, peer: repair }, (record) => record.update({ damaged: ['state', 'history'] }))
 })
 
-/** An orderer that does not know where its chain ended must find the longest one before it orders, as after a restore. */
-export const ORDERER_CLOSED_REPAIR = useStoppable(ClosedRepairToken, { ...ORDERER, ...CLOSED }, (components) =>
-  startClosedRepair(components, ordererRepair(components), async () => {
-    const [{ disk }, channel] = [components.environment, components.channel]
-    await writeRecovery(disk, channel, { lost: undefined, ...(await readRecovery(disk, channel)), isRestored: true })
-  }),
-)
+/** An orderer that does not know where its chain ended, or has only a peer's word for it, must find the longest one, as after a restore. */
+export const ORDERER_CLOSED_REPAIR = useStoppable(ClosedRepairToken, { ...ORDERER, ...CLOSED }, (components) => {
+  const repair = ordererRepair(components)
+  return startClosedRepair(components, repair, repair.markRestored)
+})

@@ -1,4 +1,7 @@
 import { readFile, rm, stat, truncate } from 'node:fs/promises'
+import { Block, TxValidationCode } from '@heddle/api/ledger'
+import { BlockMetadataIndex } from '@heddle/api/model'
+import { BlockRepair } from '@heddle/core/internal/flow/scrub/block-repair'
 import { verifyFolder } from '@heddle/sdk/admin'
 import { describe, expect, it, vi } from 'vitest'
 import { loseEntries, overwrite, Site, WAIT } from './damage.fixture.ts'
@@ -68,6 +71,42 @@ describe('a running node', () => {
     await site.whileStopped(() => site.flipInBlock(PEER, MARK))
     await site.network.orderers[0]!.stop()
     expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
+  })
+
+  it('skips the nodes that supply a wrong block, and takes no validation codes from the one that it uses', async () => {
+    const site = await Site.create(PLAIN)
+    const number = await site.put('a', MARK)
+    await site.put('a', 'later')
+    const [good, later] = (await Promise.all([0, 1].map((i) => site.network.peer(PEER).block('main', number + i)))) as [
+      Block,
+      Block,
+    ]
+    const offers = [
+      [],
+      [later],
+      [Block.of(good.header, later.data, good.metadata)],
+      [Block.of({ ...good.header, dataHash: later.header.dataHash }, later.data, good.metadata)],
+      [good.withMetadata({ [BlockMetadataIndex.SIGNATURES]: later.metadataAt(BlockMetadataIndex.SIGNATURES) })],
+      [good.withMetadata({ [BlockMetadataIndex.TRANSACTIONS_FILTER]: Uint8Array.of(TxValidationCode.MVCC_READ_CONFLICT) })],
+    ]
+    const asked = new Set<number>()
+    const sources = offers.map((blocks, i) => ({
+      name: `liar ${i}`,
+      async *blocks() {
+        asked.add(i)
+        yield* blocks
+      },
+    }))
+    const { repair } = BlockRepair.prototype
+    using _ = vi.spyOn(BlockRepair.prototype, 'repair').mockImplementation(function (this: BlockRepair, ...args) {
+      Object.assign(Reflect.get(this, 'deps'), { sources: () => sources })
+      return repair.apply(this, args)
+    })
+    await site.flipInBlock(PEER, MARK)
+    expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
+    expect(asked.size).toBe(offers.length)
+    await site.whileStopped(async () => {})
+    expect((await site.network.peer(PEER).block('main', number))!.encode()).toEqual(good.encode())
   })
 
   it('keeps serving and names the block if no node has a good copy', async () => {
@@ -154,6 +193,35 @@ describe('a node that cannot open its chain', () => {
     await site.whileStopped(() => site.flipInBlock(PEER, mark))
     expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
     await expectSound(site, PEER)
+  })
+
+  it.each([
+    ['is the last', 0],
+    ['has lost its index too', 2],
+  ])('starts after the block of its base snapshot if that is damaged and %s', async (_, later) => {
+    const site = await Site.create(PLAIN)
+    const number = await site.put('a', ...many(20), MARK)
+    const snapshots = site.network.peer(PEER).snapshots('main')
+    await snapshots.prune((await snapshots.create()).block)
+    await site.put('b', ...many(later))
+    await site.whileStopped(() => site.flipInBlock(PEER, MARK).then(() => later > 0 && removeIndex(site, PEER)))
+    expect(await site.scrub(PEER)).toContain(`block ${number} was damaged, and is pruned`)
+    await expect(site.network.peer(PEER).block('main', number)).rejects.toMatchObject({ code: 'LEDGER_BLOCK_PRUNED' })
+    expect(await site.ask('Org2', 'get', 'a')).toBe(MARK)
+    await site.whileStopped(async () => {})
+    await expectSound(site, PEER)
+  })
+
+  it('compares its chain with the others before it orders, if it is an orderer that got its last block from a peer', async () => {
+    const site = await Site.create(PLAIN)
+    await site.put('a', 'the last value')
+    const [orderer, silent] = [site.network.orderers[0]!, site.network.peer(PEER)]
+    await Promise.all([orderer.stop(), silent.stop()])
+    await site.flipInBlock(orderer.name, 'the last value')
+    await orderer.start()
+    await vi.waitFor(() => expect(JSON.stringify(orderer.status())).toContain(PEER), WAIT)
+    await silent.start()
+    await vi.waitFor(() => site.put('a', 'later'), WAIT)
   })
 
   it.each(['raft', 'bft'])('repairs the last block of a %s consenter, which goes on voting', async (use) => {

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { HashedRWSet } from '@heddle/api/model'
-import { correctLedger, verifyFolder } from '@heddle/sdk/admin'
+import { backUpNode, correctLedger, restoreNode, verifyFolder } from '@heddle/sdk/admin'
 import { describe, expect, it, vi } from 'vitest'
 import { flipText, loseEntries, overwrite, Site, WAIT } from './damage.fixture.ts'
 
@@ -131,7 +131,11 @@ it('halts a peer whose damaged state has changed a verdict, until one command co
   expect(findings.flatMap(({ steps }) => steps)).toContainEqual(
     expect.objectContaining({ run: expect.arrayContaining(['correct']) }),
   )
+  const backup = join(site.folder, 'backup.tar')
+  await backUpNode(site.network.config, PEER, backup)
   await peer.stop()
+  await rm(join(site.folder, 'nodes', PEER), { recursive: true })
+  await restoreNode(site.network.config, backup)
   await correctLedger(site.network.config, PEER, 'main')
   await peer.start()
   await site.expectEqualPeers()

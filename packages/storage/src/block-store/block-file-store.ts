@@ -304,12 +304,18 @@ export class BlockFileStore implements BlockStore {
         segment: this.segment === undefined ? this.start.segment : this.segment.index + 1,
         offset: SEGMENT_HEADER_BYTES,
       }
-      const location = isEmpty ? next : this.index.block(first)
+      const isFileStart = first === this.segment?.base
+      const location = isEmpty ? next : isFileStart ? { ...next, segment: next.segment - 1 } : this.index.block(first)
       if (first < this.first || location === undefined) {
         const message = `cannot start the chain at block ${first}: it has blocks ${this.first} to ${this.nextNumber - 1}`
         throw new BlockStoreError('LEDGER_OUT_OF_ORDER', message, { block: first })
       }
-      const stored = { ...start, segment: location.segment, offset: location.offset }
+      const stored = {
+        ...start,
+        configBlock: start.configBlock ?? this.start.configBlock,
+        segment: location.segment,
+        offset: location.offset,
+      }
       await writeStart(disk, folder, stored)
       this.start = stored
       if (isEmpty) {

@@ -31,6 +31,8 @@ export interface BlockRepairDeps {
   /** Returns the config of the snapshot that stands in for the first blocks. */
   readonly baseConfig?: () => Promise<ChannelConfig | undefined>
   readonly sources: () => readonly RepairSource[]
+  /** Awaited before a copy is stored whose hash no later block fixes, so that it could be from an abandoned chain. */
+  readonly onUnconfirmed?: (source: string) => Promise<unknown>
 }
 
 /** Consecutive blocks as the orderers have signed them, with the intact blocks on both sides, if there are any. */
@@ -105,13 +107,15 @@ export class BlockRepair {
   }
 
   private async fetch(wanted: Wanted, signal: AbortSignal): Promise<readonly Block[]> {
-    const { sources, logger, genesis } = this.deps
+    const { sources, logger, genesis, onUnconfirmed } = this.deps
     // No signature covers the metadata of the genesis block, so the node's own copy comes first.
     if (wanted.to === 0 && genesis !== undefined && hasHash(genesis, wanted.hash)) return [genesis]
     for (const source of sources()) {
       signal.throwIfAborted()
       try {
-        return await this.fetchFrom(source, wanted, signal)
+        const run = await this.fetchFrom(source, wanted, signal)
+        if (wanted.hash === undefined) await onUnconfirmed?.(source.name)
+        return run
       } catch (err) {
         logger.debug({ err, node: source.name, block: wanted.from }, `a node has supplied no good copy: ${messageOf(err)}`)
       }

@@ -35,6 +35,8 @@ export interface ScrubData {
   readonly verdict?: { readonly block: number; readonly message: string } | undefined
 }
 
+export const scrubRecordFile = (channel: string): string => `${ledgerFolder(channel)}/scrub.json`
+
 /** The file `scrub.json` of a ledger: a line of JSON and the line's CRC-32. It is written only once there is something to remember. */
 export class ScrubRecord {
   private readonly mutex = new Mutex()
@@ -47,7 +49,7 @@ export class ScrubRecord {
 
   /** A damaged record costs a pass with validation, which finds the rest again. */
   static async open(disk: Disk, channel: string): Promise<ScrubRecord> {
-    const path = `${ledgerFolder(channel)}/scrub.json`
+    const path = scrubRecordFile(channel)
     const exists = disk.realPath(path) !== undefined && (await disk.exists(path))
     const [json = '', checksum] = exists ? (await readFile(disk, path)).toString().split('\n') : []
     return new ScrubRecord(disk, path, checksum === `${crc32(json)}` ? JSON.parse(json) : exists ? { mustValidate: true } : {})

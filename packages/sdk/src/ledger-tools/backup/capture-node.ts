@@ -8,6 +8,7 @@ import { DataFolder, LEDGERS_FOLDER, ledgerFolder, trustedMspsFile } from '@hedd
 import { Block } from '@heddle/api/ledger'
 import type { Disk } from '@heddle/api/utilities'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
+import { scrubRecordFile } from '@heddle/core/internal/flow/scrub/scrub-record'
 import { CHAINCODE_SETTINGS_FILE } from '@heddle/core/internal/node/peer/chaincode/recorded-settings'
 import { numbersIn } from '@heddle/core/internal/node/peer/snapshots/base'
 import { KEY_FOLDERS } from '@heddle/core/internal/node/staged-restore'
@@ -71,6 +72,8 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
     ...(await filesIn(disk, 'joined')),
     ...starts,
     ...names.map(trustedMspsFile),
+    // The blocks may have results that damage has changed, and only this file says so.
+    ...names.map(scrubRecordFile),
     'state-owner',
     CHAINCODE_SETTINGS_FILE,
   ])

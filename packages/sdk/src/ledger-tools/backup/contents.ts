@@ -42,7 +42,7 @@ const PATHS: readonly RegExp[] = [
   /^ledgers\/[^/]+\/blocks\/(blocks-\d{6,}|chain-start)$/,
   /^ledgers\/[^/]+\/private\/\d+\.private$/,
   /^ledgers\/[^/]+\/base\/\d+\/[^/]+$/,
-  /^ledgers\/[^/]+\/trusted-msps\.json$/,
+  /^ledgers\/[^/]+\/(trusted-msps|scrub)\.json$/,
   /^chaincodes\/[0-9a-f]{64}\.tar\.gz$/,
   /^services\/[^/]+@[^/]+\.json$/,
   /^state-owner$/,
