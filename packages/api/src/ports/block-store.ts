@@ -95,7 +95,8 @@ export interface BlockStore {
   transactionIds?(height: number): AsyncIterable<readonly string[]>
   /**
    * Durably moves the start of the chain forward. An empty store continues at `start.first`; any other has that block and discards
-   * the earlier ones. No append is in flight meanwhile. The peer repeats the call whenever it opens the store, which completes an
+   * the earlier ones. A store that reports `damage` also accepts its height, if its only block is damaged.
+   * No append is in flight meanwhile. The peer repeats the call whenever it opens the store, which completes an
    * interrupted one.
    *
    * @param txIds yields the IDs of the transactions before the start, which `knownTransactions` must report. The store calls it only

@@ -155,9 +155,10 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
       Tokens.PrivateDataStore,
       LedgerOriginToken,
       StateSupportToken,
+      ScrubRecordToken,
     ],
     {
-      create: (channel, node, { logger, clock, disk }, blocks, state, history, privateStore, origin, support) =>
+      create: (channel, node, { logger, clock, disk }, blocks, state, history, privateStore, origin, support, record) =>
         openLedger(
           {
             channel,
@@ -168,6 +169,7 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
             privateStore,
             clock,
             disk,
+            record,
             logger: logger.child({ subsystem: 'ledger', channel }),
           },
           origin,

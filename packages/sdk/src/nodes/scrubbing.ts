@@ -165,12 +165,14 @@ export const PEER_SCRUB = useStoppable(
     if (environment.disk.realPath('') === undefined) return NO_SCRUB
     const { PeerScrub } = await import('@heddle/core/internal/flow/scrub/peer-scrub')
     const repair = peerRepair(components)
-    peer.snapshots.scrub = () => peer.scrubber!.scrub().then(() => record.data.soundFrom ?? 0)
     const reconcile = () => peer.privateData.reconcile()
-    return startScrub(components, peer, peer.committer.failed, {
+    const { committer } = peer
+    const scrub = new PeerScrub({ ...repair, ledger, committer, record, reconcile, checkTrust: () => trust.checkFile() })
+    peer.snapshots.scrub = (snapshot) => scrub.checkSnapshot(snapshot, peer.scrubber!)
+    return startScrub(components, peer, committer.failed, {
       ...repair,
-      halt: (error) => void peer.committer.halt(error),
-      ledger: new PeerScrub({ ...repair, ledger, record, reconcile, checkTrust: () => trust.checkFile() }),
+      halt: (error) => void committer.halt(error),
+      ledger: scrub,
     })
   },
 )

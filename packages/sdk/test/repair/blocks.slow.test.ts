@@ -4,11 +4,10 @@ import { BlockMetadataIndex } from '@heddle/api/model'
 import { BlockRepair } from '@heddle/core/internal/flow/scrub/block-repair'
 import { verifyFolder } from '@heddle/sdk/admin'
 import { describe, expect, it, vi } from 'vitest'
-import { loseEntries, overwrite, Site, WAIT } from './damage.fixture.ts'
+import { loseEntries, overwrite, PLAIN, Site, WAIT } from './damage.fixture.ts'
 
 const PEER = 'peer0.org2'
 const MARK = 'a value in an old block'
-const PLAIN = { blockStore: { use: 'files', options: { segmentBytes: 32 << 10, compress: false } } }
 const many = (count: number): string[] => Array.from({ length: count }, (_, i) => `${i}`)
 const ordererOf = ({ network }: Site): string => network.orderers[0]!.name
 
@@ -186,29 +185,11 @@ describe('a node that cannot open its chain', () => {
 
   it.each(['the first value', 'the last value'])('repairs the block with %s after pruning', async (mark) => {
     const site = await Site.create(PLAIN)
-    await site.put('a', ...many(20), 'the first value')
-    const snapshots = site.network.peer(PEER).snapshots('main')
-    await snapshots.prune((await snapshots.create()).block)
-    await site.put('a', 'later', 'the last value')
+    await site.put('a', ...many(20))
+    await site.prune(PEER)
+    await site.put('a', 'the first value', 'the last value')
     await site.whileStopped(() => site.flipInBlock(PEER, mark))
     expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
-    await expectSound(site, PEER)
-  })
-
-  it.each([
-    ['is the last', 0],
-    ['has lost its index too', 2],
-  ])('starts after the block of its base snapshot if that is damaged and %s', async (_, later) => {
-    const site = await Site.create(PLAIN)
-    const number = await site.put('a', ...many(20), MARK)
-    const snapshots = site.network.peer(PEER).snapshots('main')
-    await snapshots.prune((await snapshots.create()).block)
-    await site.put('b', ...many(later))
-    await site.whileStopped(() => site.flipInBlock(PEER, MARK).then(() => later > 0 && removeIndex(site, PEER)))
-    expect(await site.scrub(PEER)).toContain(`block ${number} was damaged, and is pruned`)
-    await expect(site.network.peer(PEER).block('main', number)).rejects.toMatchObject({ code: 'LEDGER_BLOCK_PRUNED' })
-    expect(await site.ask('Org2', 'get', 'a')).toBe(MARK)
-    await site.whileStopped(async () => {})
     await expectSound(site, PEER)
   })
 

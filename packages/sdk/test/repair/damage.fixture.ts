@@ -1,11 +1,14 @@
-import { open, readdir, readFile } from 'node:fs/promises'
+import { open, readdir, readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import type { NetworkOptions } from '@heddle/sdk'
+import { backUpNode, restoreNode } from '@heddle/sdk/admin'
 import { ClassicLevel } from 'classic-level'
 import { expect, onTestFinished, vi } from 'vitest'
 import { temporaryFolder } from '../support/network/snapshot.fixture.ts'
 import { Records } from './records.fixture.ts'
 
 export const WAIT = { timeout: 90_000, interval: 100 }
+export const PLAIN = { blockStore: { use: 'files', options: { segmentBytes: 32 << 10, compress: false } } }
 
 /** A network whose files a test damages. */
 export class Site extends Records {
@@ -44,6 +47,33 @@ export class Site extends Records {
       this.reported.set(name, lastPassAt)
       return [...earlier, ...lastFound].join('\n')
     }, WAIT)
+  }
+
+  /** Commits a transaction that only Org1 endorses, whatever result either peer gives it. */
+  async submitAtOrg1(name: string, ...args: string[]): Promise<void> {
+    const proposal = this.contract().newProposal(name, { arguments: args, endorsingOrganizations: ['Org1MSP'] })
+    await (await (await proposal.endorse()).submit()).getStatus()
+    await this.network.channel('main').synchronize()
+  }
+
+  async prune(peer: string): Promise<void> {
+    const snapshots = this.network.peer(peer).snapshots('main')
+    await snapshots.prune((await snapshots.create()).block)
+  }
+
+  /** Replaces a peer's folder with a backup of it. */
+  async restore(peer: string): Promise<void> {
+    const backup = join(this.folder, 'backup.tar')
+    await backUpNode(this.network.config, peer, backup)
+    await this.node(peer).stop()
+    await rm(join(this.folder, 'nodes', peer), { recursive: true })
+    await restoreNode(this.network.config, backup)
+    await this.node(peer).start()
+  }
+
+  async expectChangedVerdict(peer: string, message: unknown = expect.any(String)): Promise<void> {
+    const scrub = () => this.node(peer).scrub('main')
+    await vi.waitFor(() => expect(scrub()).rejects.toMatchObject({ code: 'SCRUB_VERDICT_CHANGED', message }), WAIT)
   }
 
   async expectEqualPeers(): Promise<void> {

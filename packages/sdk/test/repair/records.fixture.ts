@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { createNetwork, defineChaincode, type Network, type NetworkOptions } from '@heddle/sdk'
+import { createNetwork, defineChaincode, KeyEndorsementPolicy, type Network, type NetworkOptions } from '@heddle/sdk'
 import { text } from '../support/network/asset.fixture.ts'
 
 const MEMBERS = "OR('Org1MSP.member','Org2MSP.member')"
@@ -17,6 +17,16 @@ const records = defineChaincode({
   },
   hide: (stub, key = '', collection = 'shared') => stub.putPrivateData(collection, key, stub.getTransient().get('value')!),
   reveal: (stub, key = '', collection = 'shared') => stub.getPrivateData(collection, key),
+  async renew(stub, key = '', collection = 'shared') {
+    const policy = new KeyEndorsementPolicy()
+    policy.addOrgs('MEMBER', 'Org1MSP')
+    await stub.setPrivateDataValidationParameter(collection, key, policy.getPolicy())
+  },
+  async owned(stub, owner = '') {
+    const keys: string[] = []
+    for await (const { key } of stub.getQueryResult(JSON.stringify({ selector: { owner } }))) keys.push(key)
+    return keys.join()
+  },
   purge: (stub, key = '') => stub.purgePrivateData('shared', key),
 })
 
@@ -36,13 +46,16 @@ export class Records {
     const collections = [
       { name: 'shared', policy: MEMBERS, maxPeerCount: 1, requiredPeerCount: 0 },
       { name: 'own', policy: own, maxPeerCount: 0 },
+      { name: 'brief', policy: own, maxPeerCount: 0, blockToLive: 3 },
     ]
     this.network = await createNetwork({
       organizations: ['Org1', 'Org2'],
       storage: { folder: this.folder },
       log: { level: process.env.HEDDLE_TEST_LOG === undefined ? 'silent' : 'warn' },
       blockStore: { use: 'files', options: { segmentBytes: 32 << 10 } },
-      chaincodes: { records: { chaincode: records, endorsement: MEMBERS, collections } },
+      chaincodes: {
+        records: { chaincode: records, endorsement: MEMBERS, collections, indexes: [{ name: 'byOwner', fields: ['owner'] }] },
+      },
       ...this.options,
     })
   }

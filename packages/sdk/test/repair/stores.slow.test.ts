@@ -2,7 +2,8 @@ import { randomBytes } from 'node:crypto'
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { HashedRWSet } from '@heddle/api/model'
-import { backUpNode, correctLedger, restoreNode, verifyFolder } from '@heddle/sdk/admin'
+import { correctLedger, rebuildState, verifyFolder } from '@heddle/sdk/admin'
+import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, vi } from 'vitest'
 import { flipText, loseEntries, overwrite, Site, WAIT } from './damage.fixture.ts'
 
@@ -76,19 +77,53 @@ describe('a derived store', () => {
   })
 })
 
-it('does not prune to a snapshot that was taken from a damaged state', async () => {
+it.each<[string, (db: ClassicLevel) => Promise<unknown>, string]>([
+  ['the config', async (db) => db.del((await db.keys().all()).find((key) => key.includes('CHANNEL_CONFIG'))!), 'state'],
+  ['a bit of its save point', async (db) => db.put('p', `${Number(await db.get('p')) + 64}`), 'history'],
+])('rebuilds at the start a store that has lost %s', async (_, damage, store) => {
   const site = await Site.create()
-  await site.put('lost', '1')
-  await site.whileStopped(() => loseEntries(site.path(PEER, 'state'), (key) => key.includes('lost')))
-  const snapshots = () => site.network.peer(PEER).snapshots('main')
-  await snapshots().create()
-  await site.put('other', '2')
-  await expect(snapshots().prune()).rejects.toMatchObject({ code: 'SCRUB_STORE_DAMAGED' })
-  await site.scrub(PEER)
-  await expect(snapshots().prune()).rejects.toMatchObject({ code: 'SNAPSHOT_DAMAGED' })
-  await snapshots().create()
-  await snapshots().prune()
-  expect([await site.scrub(PEER), await site.ask('Org2', 'get', 'lost')]).toEqual(['', '1'])
+  await site.put('a', '1')
+  await site.whileStopped(async () => {
+    await using db = new ClassicLevel(site.path(PEER, store))
+    await damage(db)
+  })
+  expect(await site.scrub(PEER)).not.toBe('')
+  await site.expectEqualPeers()
+})
+
+it('finds a lost row of an index for rich queries', async () => {
+  const site = await Site.create()
+  for (const key of ['car1', 'car2']) await site.put(key, '{"owner":"ann"}')
+  await site.whileStopped(async () => {
+    await using db = new ClassicLevel<Buffer, Buffer>(site.path(PEER, 'state'), { keyEncoding: 'buffer' })
+    await db.del((await db.keys({ gte: Buffer.from('i'), lt: Buffer.from('j') }).all()).find((key) => key.includes('car1'))!)
+  })
+  expect(await site.ask('Org2', 'owned', 'ann')).toBe('car2')
+  expect(await site.scrub(PEER)).toContain('lacks a row')
+  await vi.waitFor(async () => expect(await site.ask('Org2', 'owned', 'ann')).toBe('car1,car2'), WAIT)
+})
+
+it('puts a value that has outlived its write set back into a damaged file', async () => {
+  const [site, peer] = [await Site.create(), 'peer0.org1']
+  await site.hide('key', 'the renewed secret', 'brief')
+  await site.put('a', '1', '2')
+  await site.submitAtOrg1('renew', 'key', 'brief')
+  await site.put('a', '3')
+  await site.whileStopped(async () => flipText(await filesIn(site.path(peer, 'private')), 'the renewed secret'))
+  await site.scrub(peer)
+  await site.whileStopped(() => rm(site.path(peer, 'state'), { recursive: true }))
+  expect(await site.ask('Org1', 'reveal', 'key', 'brief')).toBe('the renewed secret')
+})
+
+it.each<[string, (site: Site) => Promise<unknown>]>([
+  ['rebuilt', (site) => rebuildState(site.network.config, PEER)],
+  ['removed', (site) => rm(site.path(PEER, 'state'), { recursive: true })],
+])('finds a changed verdict after an operator has %s the damaged state', async (_, replace) => {
+  const site = await Site.create()
+  await site.whileStopped(() => loseEntries(site.path(PEER, 'state'), (key) => key.includes('namespaces/metadata/records')))
+  await site.submitAtOrg1('put', 'a', '1')
+  await site.whileStopped(() => replace(site))
+  await site.expectChangedVerdict(PEER)
 })
 
 it('finds nothing wrong with a private write whose hash a hostile endorser has made up', async () => {
@@ -120,22 +155,18 @@ it('halts a peer whose damaged state has changed a verdict, until one command co
   const peer = site.network.peer(PEER)
   expect(peer.commitHash('main')).not.toBe(site.network.peer('peer0.org1').commitHash('main'))
   const message = expect.stringMatching(`transaction ${transaction.getTransactionId()} .* is VALID, and not MVCC_READ_CONFLICT`)
-  const halted = () =>
-    vi.waitFor(() => expect(peer.scrub('main')).rejects.toMatchObject({ code: 'SCRUB_VERDICT_CHANGED', message }), WAIT)
-  await halted()
+  await site.expectChangedVerdict(PEER, message)
   await peer.stop()
   await overwrite(site.path(PEER, 'scrub.json'), 5, Uint8Array.of(0))
   await peer.start()
-  await halted()
+  await site.expectChangedVerdict(PEER, message)
   const { findings } = await peer.host.status('main')
   expect(findings.flatMap(({ steps }) => steps)).toContainEqual(
     expect.objectContaining({ run: expect.arrayContaining(['correct']) }),
   )
-  const backup = join(site.folder, 'backup.tar')
-  await backUpNode(site.network.config, PEER, backup)
+  await site.restore(PEER)
+  await site.expectChangedVerdict(PEER, message)
   await peer.stop()
-  await rm(join(site.folder, 'nodes', PEER), { recursive: true })
-  await restoreNode(site.network.config, backup)
   await correctLedger(site.network.config, PEER, 'main')
   await peer.start()
   await site.expectEqualPeers()

@@ -207,6 +207,11 @@ export class BlockFileStore implements BlockStore {
   }
 
   async *verify(): AsyncIterable<void> {
+    const { disk, folder, logger } = this.deps
+    await readStart(disk, folder).catch((err: unknown) => {
+      logger.warn({ err }, 'the record of the start of the chain is unreadable; writing it again')
+      return writeStart(disk, folder, this.start)
+    })
     yield* this.index.verify?.() ?? []
   }
 
@@ -299,6 +304,7 @@ export class BlockFileStore implements BlockStore {
     const isEmpty = this.nextNumber === this.first
     const hasIds = !isEmpty && this.index.prunedBelow >= this.first
     if (first !== this.first) {
+      if (!isEmpty && first === this.nextNumber && first !== this.segment!.base) await this.roll(first)
       // An empty store has a file if it crashed before its first block was written. That file names another first block.
       const next = {
         segment: this.segment === undefined ? this.start.segment : this.segment.index + 1,

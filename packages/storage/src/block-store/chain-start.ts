@@ -24,7 +24,11 @@ export async function readStart(disk: Disk, folder: string): Promise<StoredStart
   if (!(await disk.exists(path))) return GENESIS
   const [json = '', checksum] = (await readFile(disk, path)).toString().split('\n')
   if (checksum !== `${crc32(json)}`)
-    throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `${displayPath(disk, path)} does not match its checksum`, { path })
+    throw new BlockStoreError(
+      'LEDGER_BLOCK_CORRUPT',
+      `${displayPath(disk, path)} does not match its checksum; restore the peer`,
+      { path },
+    )
   const { first, previousHash, segment, offset, configBlock } = JSON.parse(json)
   return {
     first,

@@ -252,7 +252,9 @@ export class PeerLedger {
     const stored = await this.state.get(CONFIG_NAMESPACE, CONFIG_KEY)
     const { config } = stored === undefined ? {} : ConfigEnvelope.decode(stored.value)
     if (config !== undefined) return channelConfigFrom(this.channel, config, provider)
-    throw new PeerLedgerError('PEER_LEDGER_NO_CONFIG', `the state of channel ${this.channel} holds no configuration`)
+    throw new PeerLedgerError('PEER_LEDGER_NO_CONFIG', `the state of channel ${this.channel} holds no configuration`, {
+      store: 'state',
+    })
   }
 
   /** Returns a hash for comparing the content of two networks; see ContentHasher. It reads the entire state. */
@@ -369,7 +371,8 @@ export class PeerLedger {
     const historyFrom = historyStore === undefined ? height : Math.max(this.first, ((await historyStore.savePoint()) ?? -1) + 1)
     if (stateFrom > height || historyFrom > height) {
       const message = `${label}: ${height} blocks, but a state of ${stateFrom} and a history of ${historyFrom}`
-      throw new PeerLedgerError('PEER_LEDGER_STATE_AHEAD', message, { blocks: height, state: stateFrom, history: historyFrom })
+      const data = { blocks: height, state: stateFrom, history: historyFrom, ...(stateFrom === height && { store: 'history' }) }
+      throw new PeerLedgerError('PEER_LEDGER_STATE_AHEAD', message, data)
     }
     const committed = stateFrom === 0 ? undefined : await blocks.get(stateFrom - 1)
     if (committed !== undefined && !(await this.stateWriter.endsWith(committed))) {

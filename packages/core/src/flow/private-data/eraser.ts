@@ -3,7 +3,7 @@ import { inSlices } from '@heddle/api/internal/concurrency/work-slices'
 import type { BlockWriteSet, PrivateDataStore } from '@heddle/api/internal/ports/private-data'
 import { privateNamespace } from '@heddle/api/ledger'
 import { isAbove, type StateWrite } from '@heddle/api/state-db'
-import type { Clock, Logger, Mutex, Timer } from '@heddle/api/utilities'
+import { type Clock, type Logger, Mutex, type Timer } from '@heddle/api/utilities'
 import {
   distinctWrites,
   EXPIRE,
@@ -58,6 +58,7 @@ export class Eraser {
   private delay = MIN_ERASE_DELAY_MS
   private timer: Timer | undefined
   private running: Promise<void> | undefined
+  private readonly rounds = new Mutex()
   private holds = 0
   private isStopped = false
 
@@ -96,6 +97,12 @@ export class Eraser {
     }
   }
 
+  /** Erases at once what is due after a block, and returns whether nothing of that is left. */
+  async eraseThrough(block: number): Promise<boolean> {
+    if (this.nextDue <= block && this.holds === 0) await this.run()
+    return this.nextDue > block
+  }
+
   /** Plans an erasure if anything is due. */
   schedule(): void {
     if (!this.isDue || this.isStopped || this.holds > 0 || this.timer !== undefined) return
@@ -117,7 +124,9 @@ export class Eraser {
     const started = clock.monotonic()
     const height = this.deps.height()
     try {
-      while (this.nextDue < height) await this.round(height)
+      await this.rounds.run(async () => {
+        while (this.nextDue < height) await this.round(height)
+      })
       this.delay = Math.min(Math.max(MIN_ERASE_DELAY_MS, DELAY_FACTOR * (clock.monotonic() - started)), MAX_ERASE_DELAY_MS)
     } catch (err) {
       this.delay = MAX_ERASE_DELAY_MS

@@ -1,5 +1,6 @@
 import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
 import { hashedKey, hashedNamespace } from '@heddle/api/internal/model/namespace'
+import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import { privateNamespace } from '@heddle/api/ledger'
 import type { StateReader } from '@heddle/api/state-db'
 import { storeDamaged } from '../scrub/errors.ts'
@@ -15,7 +16,7 @@ import {
   type WriteRef,
 } from './index-layout.ts'
 import { PrivateState } from './private-state.ts'
-import { type BlockWrites, expectedHashes, type KeyWrite, matches } from './write-set.ts'
+import { type BlockWrites, decodeWriteSet, expectedHashes, type KeyWrite, matches } from './write-set.ts'
 
 /** A write that the peer has had and its store lacks, with the hash to match, and the plaintext if the state still has that. */
 export interface LostWrite {
@@ -45,19 +46,19 @@ export async function auditBlock(
   const lost: LostWrite[] = []
   for (const set of sets) {
     const { namespace, collection, txNumber, hashed } = set
-    const damaged = () =>
-      storeDamaged('state', `it lacks an entry for collection ${collection} of ${namespace} from block ${blockNumber}`)
+    const damaged = () => lacksEntry({ ...set, blockNumber })
     const expected = await slices.run(expectedHashes(hashed))
     const purged = new Set(await state.purged({ ...set, blockNumber }, [...expected.keys()]))
     if (hashed.hashedWrites.some(({ isPurge, keyHash }) => isPurge && !purged.has(keyOfHash(keyHash)))) throw damaged()
-    if (await state.isExpired(set, blockNumber, lastBlock + 1)) continue
+    const isExpired = await state.isExpired(set, blockNumber, lastBlock + 1)
     const withMetadata = new Set(hashed.metadataWrites.map(({ keyHash }) => keyOfHash(keyHash)))
     for (const [keyHash, hash] of expected) {
       await slices.spend(KEY_STEPS)
       if (purged.has(keyHash)) continue
       const ref = { namespace, collection, keyHash, blockNumber, txNumber }
-      for (const { key } of indexWrites(ref, await state.blockToLive(ref), undefined))
-        if (!(await view.get(INDEX_NAMESPACE, key))) throw damaged()
+      // A metadata write makes a value outlive its write set.
+      if (isExpired && (await state.currentVersion(ref)) === undefined) continue
+      await auditEntries(view, ref, isExpired ? 0 : await state.blockToLive(ref))
       const name = await view.get(keysNamespace(ref), keysKey(keyHash))
       const key = name && Buffer.from(name.value).toString()
       const value = key === undefined ? undefined : await view.get(privateNamespace(namespace, collection), key)
@@ -78,6 +79,37 @@ export async function auditBlock(
     }
   }
   return lost
+}
+
+/**
+ * Checks the index entries of the stored write sets of a pruned block. No erasure may be rewriting those.
+ *
+ * @throws ScrubError SCRUB_STORE_DAMAGED
+ */
+export async function auditStored(
+  view: StateReader,
+  lastBlock: number,
+  blockNumber: number,
+  sets: readonly BlockWriteSet[],
+): Promise<void> {
+  const state = new PrivateState(view)
+  const slices = new WorkSlices()
+  for (const { rwset, ...set } of sets) {
+    const blockToLive = (await state.isExpired(set, blockNumber, lastBlock + 1)) ? 0 : await state.blockToLive(set)
+    for (const keyHash of decodeWriteSet(rwset)?.keys() ?? []) {
+      await slices.spend(KEY_STEPS)
+      await auditEntries(view, { ...set, keyHash, blockNumber }, blockToLive)
+    }
+  }
+}
+
+async function auditEntries(view: StateReader, ref: WriteRef, blockToLive: number): Promise<void> {
+  for (const { key } of indexWrites(ref, blockToLive, undefined))
+    if (!(await view.get(INDEX_NAMESPACE, key))) throw lacksEntry(ref)
+}
+
+function lacksEntry({ namespace, collection, blockNumber }: Omit<WriteRef, 'keyHash'>): Error {
+  return storeDamaged('state', `it lacks an entry for collection ${collection} of ${namespace} from block ${blockNumber}`)
 }
 
 /** Returns the writes that have given some keys their current values, of those that are in blocks up to `lastPruned`. */

@@ -99,6 +99,11 @@ export class PrivateLedger {
     return this.eraser.hold()
   }
 
+  /** Erases what has expired or was purged up to a committed block. Returns false if that has failed or must wait. */
+  eraseThrough(block: number): Promise<boolean> {
+    return this.eraser.eraseThrough(block)
+  }
+
   /** Reports that the ledger's height has grown. */
   committed(): void {
     this.eraser.schedule()
@@ -199,6 +204,22 @@ export class PrivateLedger {
       await amend(async () => inSlices(distinctWrites(missing)))
       return true
     })
+  }
+
+  /**
+   * Checks that erasure can find what the store has of pruned blocks, one block in each step.
+   *
+   * @throws ScrubError SCRUB_STORE_DAMAGED
+   */
+  async *auditIndex(lastPruned: number): AsyncIterable<void> {
+    const { store, state } = this.deps
+    const { auditStored } = await import('./private-audit.ts')
+    for (const number of (await store.blockNumbers()).filter((each) => each <= lastPruned))
+      yield await this.mutex.run(async () => {
+        const sets = await store.get(number)
+        const view = await state.snapshot()
+        await auditStored(view, view.height!.blockNumber, number, sets).finally(() => view.release())
+      })
   }
 
   /** Like `audit`, for the current values of some keys whose blocks are pruned. A rebuild of the state needs them in the store. */

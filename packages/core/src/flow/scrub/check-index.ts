@@ -8,16 +8,14 @@ import { storeDamaged } from './errors.ts'
  * Checks that the lookups of a block store find an intact block and its transactions. A damaged entry hides the right one, so nothing else
  * needs to be read.
  *
- * @returns whether a transaction is valid although its ID was used before, which only a damaged index can have caused
  * @throws ScrubError SCRUB_STORE_DAMAGED
  */
-export async function checkIndex(blocks: BlockStore, block: Block): Promise<boolean> {
+export async function checkIndex(blocks: BlockStore, block: Block): Promise<void> {
   const { number } = block
   const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
   const ids = block.data.map((_, i) => ledgerTransactionId(block.envelope(i)))
   const known = await blocks.knownTransactions(ids.filter((id) => id !== undefined))
   if ((await blocks.byHash(block.hash()))?.number !== number) throw storeDamaged('index', `it lacks the hash of block ${number}`)
-  let hasReplay = false
   for (const [txNumber, id] of ids.entries()) {
     if (id === undefined) continue
     const at = await blocks.transaction(id)
@@ -30,9 +28,30 @@ export async function checkIndex(blocks: BlockStore, block: Block): Promise<bool
         : at.blockNumber < number || (at.blockNumber === number && at.txNumber < txNumber)
     if (!known.has(id) || (isOwn ? at.code !== code : !isLaterUse || (at !== undefined && !(await isAt(blocks, id, at)))))
       throw storeDamaged('index', `it lacks transaction ${txNumber} of block ${number}`)
-    hasReplay ||= code === TxValidationCode.VALID && (at?.blockNumber ?? -1) < number
   }
-  return hasReplay
+}
+
+/**
+ * Checks that a block store has some transaction IDs of a base snapshot, and has not taken one for new in a later block.
+ *
+ * @throws ScrubError SCRUB_STORE_DAMAGED
+ */
+export async function checkPrunedIds(blocks: BlockStore, ids: readonly string[], baseBlock: number): Promise<void> {
+  const known = await blocks.knownTransactions(ids)
+  for (const id of ids) {
+    const at = await blocks.transaction(id)
+    if (!known.has(id) || (at !== undefined && at.blockNumber > baseBlock && at.code === TxValidationCode.VALID))
+      throw storeDamaged('index', 'it has lost a transaction ID of the base snapshot')
+  }
+}
+
+/** Whether a block has a valid transaction whose ID an earlier block has used. */
+export async function hasUsedId(blocks: BlockStore, block: Block): Promise<boolean> {
+  for (const [txNumber, code] of block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER).entries()) {
+    const id = code === TxValidationCode.VALID ? ledgerTransactionId(block.envelope(txNumber)) : undefined
+    if (id !== undefined && (await blocks.transaction(id))?.blockNumber !== block.number) return true
+  }
+  return false
 }
 
 async function isAt(

@@ -3,6 +3,7 @@
 import type { Block } from '@heddle/api/ledger'
 import type { SnapshotReader } from '../snapshot/snapshot-reader.ts'
 import { replay } from '../validate/replay.ts'
+import { dropDamagedBaseBlock } from './base-block.ts'
 import { BlockRepair, type BlockRepairDeps, describeRepair, type Run } from './block-repair.ts'
 import { ReferenceState, type ScratchState } from './reference-state.ts'
 import type { ScrubRecord } from './scrub-record.ts'
@@ -43,20 +44,9 @@ export async function repairClosed(deps: ClosedRepairDeps, signal: AbortSignal):
     return withValidatedResults({ blocks, height: blocks.height, base: base?.info, commitHash: undefined }, run, reference)
   }
 
-  /** Only the state before the snapshot could confirm the codes of its own block. A peer that has joined by it lacks that block too. */
-  async function dropBaseBlock(damaged: number): Promise<boolean> {
-    const base = await peer?.base()
-    if (base?.info.block !== damaged) return false
-    await record.addFinding(`block ${damaged} was damaged, and is pruned, because the base snapshot stands in for it`)
-    await blocks.startAt!({ first: damaged + 1, previousHash: Buffer.from(base.info.blockHash, 'hex') }, () =>
-      base.transactionIds(),
-    )
-    return true
-  }
-
   try {
+    await dropDamagedBaseBlock(blocks, await peer?.base(), (finding) => record.addFinding(finding))
     for (let damage = blocks.damage; damage !== undefined; damage = blocks.damage) {
-      if (await dropBaseBlock(damage.block)) continue
       const repaired = await repairs.repair(damage.block, signal, complete)
       if (repaired.length > 0) await record.addFinding(describeRepair(repaired))
     }

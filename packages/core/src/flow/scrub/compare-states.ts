@@ -3,6 +3,7 @@ import { compareUtf8, privateNamespace } from '@heddle/api/ledger'
 import { sha256 } from '@heddle/api/model'
 import type { KeyedValue, StateReader, VersionedValue } from '@heddle/api/state-db'
 import { EXPIRY_NAMESPACE } from '../commit/private-expiry.ts'
+import { keysKey, keysNamespace } from '../private-data/index-layout.ts'
 import { storeDamaged } from './errors.ts'
 
 const PAGE_KEYS = 500
@@ -12,7 +13,7 @@ const PAGE_KEYS = 500
  * pass.
  *
  * @param height that of the reference
- * @returns the keys that the state lacks, which a later block may have deleted; and where to go on, unless the namespace has ended
+ * @returns the keys that the state has; those that it lacks, which a later block may have deleted; and where to go on, unless the namespace has ended
  * @throws ScrubError SCRUB_STORE_DAMAGED
  */
 export async function comparePage(
@@ -21,18 +22,18 @@ export async function comparePage(
   height: number,
   namespace: string,
   start: string,
-): Promise<{ readonly absent: readonly string[]; readonly next: string | undefined }> {
+): Promise<{ readonly present: readonly string[]; readonly absent: readonly string[]; readonly next: string | undefined }> {
   const [found, expected] = [await page(state, namespace, start), await page(reference, namespace, start)]
   // A store may end a page early, so the two are compared as far as both go.
   const [last] = [found.at(-1)?.key ?? [], expected.at(-1)?.key ?? []].flat().sort(compareUtf8)
-  if (last === undefined) return { absent: [], next: undefined }
+  if (last === undefined) return { present: [], absent: [], next: undefined }
   const inRange = (entries: readonly KeyedValue[]) =>
     new Map(entries.filter(({ key }) => compareUtf8(key, last) <= 0).map((each) => [each.key, each]))
   const [own, right] = [inRange(found), inRange(expected)]
   // A peer that has pruned still has the schedule of keys that were overwritten before its snapshot.
   for (const [key, entry] of namespace === EXPIRY_NAMESPACE ? [] : own)
     if (entry.version.blockNumber < height && !isSame(entry, right.get(key))) throw keyDamaged(namespace, key)
-  return { absent: [...right.keys()].filter((key) => !own.has(key)), next: `${last}\u0000` }
+  return { present: [...own.keys()], absent: [...right.keys()].filter((key) => !own.has(key)), next: `${last}\u0000` }
 }
 
 export function keyDamaged(namespace: string, key: string): Error {
@@ -50,6 +51,14 @@ export async function compareValues(state: StateReader, hashes: string, start: s
     if (!isSame({ value: sha256(value), version }, await state.get(hashes, hashedKey(key)), false))
       throw storeDamaged('state', `a value of collection ${collection} of ${chaincode} does not match its hash`)
   return values.map(({ key }) => key)
+}
+
+/** Checks that the state has the private value of each hash whose key it knows. The two are written and deleted together. */
+export async function checkValuesExist(state: StateReader, hashes: string, keyHashes: readonly string[]): Promise<void> {
+  const [namespace, collection] = hashes.split('\u0000') as [string, string]
+  for (const name of await state.getMany(keysNamespace({ namespace, collection }), keyHashes.map(keysKey)))
+    if (name && !(await state.get(privateNamespace(namespace, collection), Buffer.from(name.value).toString())))
+      throw storeDamaged('state', `it lacks a value of collection ${collection} of ${namespace}`)
 }
 
 async function page(state: StateReader, namespace: string, start: string): Promise<readonly KeyedValue[]> {

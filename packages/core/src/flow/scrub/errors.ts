@@ -1,4 +1,5 @@
 import { errorFamily, HeddleError } from '@heddle/api'
+import { PeerLedgerError } from '../commit/errors.ts'
 
 /** What a scrub has found, or has failed to repair. */
 export class ScrubError extends errorFamily('ScrubError', {
@@ -36,7 +37,8 @@ export function storeDamaged(store: DerivedStore, reason: string): ScrubError {
 export function damagedStore(error: unknown): DerivedStore | undefined {
   if (!(error instanceof Error)) return undefined
   const { code, data } = error as Partial<HeddleError>
-  if (code === 'SCRUB_STORE_DAMAGED' || code === 'PEER_LEDGER_STATE_FOREIGN') return data!.store as DerivedStore | undefined
+  if (error instanceof ScrubError || (error instanceof PeerLedgerError && data?.store !== undefined))
+    return data?.store as DerivedStore | undefined
   return STORES_BY_CODE[code ?? ''] ?? damagedStore(error.cause)
 }
 

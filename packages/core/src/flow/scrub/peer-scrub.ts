@@ -5,11 +5,15 @@ import { messageOf } from '@heddle/api/utilities'
 import { commitHashIn } from '../commit/commit-hash.ts'
 import type { PeerLedger } from '../commit/peer-ledger.ts'
 import { SnapshotError } from '../snapshot/errors.ts'
+import type { SnapshotInfo } from '../snapshot/format.ts'
 import type { SnapshotReader } from '../snapshot/snapshot-reader.ts'
+import { snapshotHash } from '../snapshot/snapshot-writer.ts'
 import { replay } from '../validate/replay.ts'
+import { dropDamagedBaseBlock } from './base-block.ts'
 import type { Run } from './block-repair.ts'
+import { checkPrunedIds, hasUsedId } from './check-index.ts'
 import { replayCheckingReads } from './check-reads.ts'
-import { comparePage, compareValues, keyDamaged } from './compare-states.ts'
+import { checkValuesExist, comparePage, compareValues, keyDamaged } from './compare-states.ts'
 import { damagedStore, isBlockDamage, ScrubError, storeDamaged } from './errors.ts'
 import { ReferenceState, type ScratchState } from './reference-state.ts'
 import type { ScrubRecord } from './scrub-record.ts'
@@ -31,6 +35,7 @@ type Progress = NonNullable<ScrubStatus['progress']>
 
 export interface PeerScrubDeps {
   readonly ledger: PeerLedger
+  readonly committer: { betweenCommits<T>(work: () => Promise<T>): Promise<T> }
   readonly provider: IdentityProvider
   readonly record: ScrubRecord
   /** Opens the snapshot that stands in for the first blocks. */
@@ -52,7 +57,26 @@ export interface PeerScrubDeps {
  * After damage to the state it validates each block instead of replaying it, to find out whether the damage has changed a verdict.
  */
 export class PeerScrub implements LedgerScrub {
+  /** The snapshot that the peer is about to prune to. */
+  private candidate: { readonly info: SnapshotInfo; isRight?: boolean } | undefined
+
   constructor(private readonly deps: PeerScrubDeps) {}
+
+  /**
+   * Runs a pass, and returns whether a snapshot of this ledger equals the reference at its block. Calls must not overlap.
+   *
+   * @throws ScrubError; SnapshotError SNAPSHOT_BUSY
+   */
+  async checkSnapshot(info: SnapshotInfo, scrubber: Scrubber): Promise<boolean> {
+    const candidate: NonNullable<PeerScrub['candidate']> = { info }
+    this.candidate = candidate
+    await scrubber.scrub().finally(() => (this.candidate = undefined))
+    if (candidate.isRight !== undefined) return candidate.isRight
+    throw new SnapshotError(
+      'SNAPSHOT_BUSY',
+      `damage has kept the scrub from checking the snapshot of block ${info.block}; try again`,
+    )
+  }
 
   complete(run: Run): Promise<readonly Block[] | undefined> {
     const { ledger } = this.deps
@@ -63,8 +87,16 @@ export class PeerScrub implements LedgerScrub {
   }
 
   async poll(scrubber: Scrubber): Promise<void> {
-    const { ledger } = this.deps
+    const { ledger, committer, base } = this.deps
     if (ledger.state.damage !== undefined) throw storeDamaged('state', ledger.state.damage)
+    if (
+      ledger.blocks.damage !== undefined &&
+      ledger.base?.block === ledger.first &&
+      !(await scrubber.repairs.intact(ledger.first))
+    )
+      await committer.betweenCommits(async () =>
+        dropDamagedBaseBlock(ledger.blocks, await base(), (finding) => scrubber.found(finding)),
+      )
     for (const [first, last] of ledger.salvaged.splice(0)) {
       await scrubber.found(
         `the private data of blocks ${first} to ${last} was damaged; what is lost is fetched from other members`,
@@ -91,7 +123,8 @@ export class PeerScrub implements LedgerScrub {
     } catch (error) {
       if (!(error instanceof SnapshotError)) throw error
       if ((await baseBlock()) !== before) await this.restart('the ledger was pruned')
-      // No other node has the same snapshot, and without it there is no reference.
+      // No other node has the same snapshot, and without it there is no reference. The operator must vouch for the one that replaces it.
+      if (this.candidate !== undefined) this.candidate.isRight ??= true
       await scrubber.found(
         `the base snapshot is damaged: ${error.message}; restore the peer, or prune to a new snapshot whose hash other peers confirm`,
       )
@@ -102,7 +135,12 @@ export class PeerScrub implements LedgerScrub {
   private async *replayAndCompare(scrubber: Scrubber): AsyncIterable<Progress> {
     const { ledger, scratch, provider } = this.deps
     const base = await this.deps.base()
-    for await (const _ of base?.transactionIds() ?? []) yield { stage: 'blocks', block: ledger.height }
+    for await (const ids of base?.transactionIds() ?? []) {
+      await checkPrunedIds(ledger.blocks, ids, base!.info.block)
+      yield { stage: 'blocks', block: ledger.height }
+    }
+    for await (const _ of base === undefined ? [] : ledger.privateData.auditIndex(base.info.block))
+      yield { stage: 'blocks', block: ledger.height }
     const store = await scratch.open().catch((error) => this.restart(`its own state is unreadable: ${messageOf(error)}`))
     try {
       const reference = new ReferenceState(store, { ledger, provider, base })
@@ -118,14 +156,14 @@ export class PeerScrub implements LedgerScrub {
 
   private async *checkWith(reference: ReferenceState, scrubber: Scrubber): AsyncIterable<Progress> {
     const { ledger, record } = this.deps
-    const validates = record.data.mustValidate === true
+    const validates = record.data.mustValidate !== undefined
     let position = record.data.position!
     if (position.stage === 'replay') {
       while (reference.height < position.end) {
         await this.advance(reference, scrubber, validates)
+        await this.checkCandidate(reference, scrubber.signal)
         yield { stage: validates ? 'validation' : 'replay', block: reference.height }
       }
-      if (validates) await record.update({ soundFrom: position.end })
       position = { stage: 'state', namespace: '', key: '' }
     }
     if (position.stage === 'state') {
@@ -143,6 +181,17 @@ export class PeerScrub implements LedgerScrub {
     }
     const unexplained = await reference.unexplained()
     if (unexplained !== undefined) throw keyDamaged(...unexplained)
+  }
+
+  private async checkCandidate({ height, state }: ReferenceState, signal: AbortSignal): Promise<void> {
+    const { candidate } = this
+    if (candidate?.info.block !== height - 1) return
+    const { info } = candidate
+    const { blocks } = this.deps.ledger
+    const content = { ...info, entries: state.entries(), transactionIds: () => blocks.transactionIds!(height) }
+    candidate.isRight =
+      (await snapshotHash(content, () => signal.throwIfAborted())) === info.hash &&
+      Buffer.from(info.commitHash, 'hex').equals(commitHashIn((await blocks.get(info.block))!))
   }
 
   private async *compare(
@@ -165,6 +214,7 @@ export class PeerScrub implements LedgerScrub {
           next = values.length === 0 ? undefined : `${VALUES}${values.at(-1)}\u0000`
         } else {
           const page = await comparePage(view, reference.state, reference.height, namespace, key)
+          if (isHashes(namespace)) await checkValuesExist(view, namespace, page.present)
           await reference.noteAbsent(namespace, page.absent)
           next = page.next ?? (isHashes(namespace) ? VALUES : undefined)
         }
@@ -199,7 +249,7 @@ export class PeerScrub implements LedgerScrub {
     const updates =
       number === 0
         ? await replay(block, reference.state)
-        : validates
+        : validates || (await hasUsedId(ledger.blocks, block))
           ? undefined
           : await replayCheckingReads(block, reference.state)
     const outcome = updates === undefined ? await reference.validate(block) : { flags: stored, updates }

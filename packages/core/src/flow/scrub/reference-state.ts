@@ -6,6 +6,7 @@ import { wrapPort } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { withListsFromChain } from '../../channel/config/earlier-lists.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
+import { COLLECTION_HISTORY_NAMESPACE } from '../commit/collection-history.ts'
 import type { PeerLedger } from '../commit/peer-ledger.ts'
 import { EXPIRY_NAMESPACE } from '../commit/private-expiry.ts'
 import { StateWriter } from '../commit/state-writer.ts'
@@ -53,7 +54,7 @@ export class ReferenceState {
   ) {
     const listing = (writes: readonly StateWrite[]): StateWrite[] =>
       [...new Set(writes.map(({ namespace }) => namespace))]
-        .filter((name) => !isLocalNamespace(name) || name === EXPIRY_NAMESPACE)
+        .filter((name) => !isLocalNamespace(name) || name === EXPIRY_NAMESPACE || name === COLLECTION_HISTORY_NAMESPACE)
         .map((name) => ({ namespace: NAMESPACES, key: `#${name}`, ...LISTED }))
     const explained = (writes: readonly StateWrite[]): StateWrite[] =>
       writes.flatMap((write) => (write.value === undefined ? { ...write, ...absentKey(write.namespace, write.key) } : []))

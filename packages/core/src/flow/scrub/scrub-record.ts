@@ -27,10 +27,8 @@ export interface ScrubData {
   readonly damaged?: readonly DerivedStore[] | undefined
   /** How many stores were discarded since the last complete pass. */
   readonly rebuilds?: number | undefined
-  /** Whether the state has been damaged, so that the next pass must validate the blocks again. */
-  readonly mustValidate?: boolean | undefined
-  /** The height of the chain when that was last done. A snapshot of an earlier block may have the damage. */
-  readonly soundFrom?: number | undefined
+  /** When the blocks must be validated again: at once after damage to the state, and in the next pass if it was replaced for an unknown reason. */
+  readonly mustValidate?: 'now' | 'later' | undefined
   /** The first block for which that has given another result. */
   readonly verdict?: { readonly block: number; readonly message: string } | undefined
 }
@@ -52,7 +50,7 @@ export class ScrubRecord {
     const path = scrubRecordFile(channel)
     const exists = disk.realPath(path) !== undefined && (await disk.exists(path))
     const [json = '', checksum] = exists ? (await readFile(disk, path)).toString().split('\n') : []
-    return new ScrubRecord(disk, path, checksum === `${crc32(json)}` ? JSON.parse(json) : exists ? { mustValidate: true } : {})
+    return new ScrubRecord(disk, path, checksum === `${crc32(json)}` ? JSON.parse(json) : exists ? { mustValidate: 'now' } : {})
   }
 
   /** Whether the node may rebuild one more store by itself. */
@@ -74,9 +72,15 @@ export class ScrubRecord {
     const { found = [], damaged = [] } = this.data
     return this.update({
       found: [...new Set([...found, finding])].slice(0, MAX_FINDINGS),
-      ...(store && { damaged: [...new Set([...damaged, store])] }),
-      ...(store === 'state' && { mustValidate: true, position: undefined }),
+      ...(store && { damaged: [...new Set([...damaged, store])], position: undefined }),
+      ...(store === 'state' && { mustValidate: 'now' }),
     })
+  }
+
+  /** Records that the state is built anew. Whoever has asked for that may have seen damage, of which only the stored results now have a trace. */
+  async noteNewState(): Promise<void> {
+    if (this.disk.realPath(this.path) !== undefined)
+      await this.update({ mustValidate: this.data.mustValidate ?? 'later', position: undefined })
   }
 
   /** Discards a store that was found to be damaged, before it is opened. The ledger then rebuilds it from the blocks. */

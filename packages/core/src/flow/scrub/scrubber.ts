@@ -185,7 +185,7 @@ export class Scrubber {
   }
 
   private get isUrgent(): boolean {
-    return this.deps.record.data.mustValidate === true || this.awaitsReplay !== undefined
+    return this.deps.record.data.mustValidate === 'now' || this.awaitsReplay !== undefined
   }
 
   private get isDue(): boolean {
@@ -297,13 +297,12 @@ export class Scrubber {
   }
 
   private async checkBlock(block: Block, previous: Block | undefined): Promise<void> {
-    const { blocks, record, ledger } = this.deps
+    const { blocks } = this.deps
     const isLinked = previous?.number !== block.number - 1 || Buffer.compare(previous.hash(), block.header.previousHash) === 0
     // No repair can start from this, because the store takes the block for intact.
     if (!isLinked || !block.hasDataHash()) await this.found(`block ${block.number} contradicts its hashes; restore the node`)
     try {
-      if ((await checkIndex(blocks, block)) && ledger !== undefined && !record.data.mustValidate)
-        await record.update({ mustValidate: true })
+      await checkIndex(blocks, block)
     } catch (error) {
       if (block.number < (blocks.first ?? 0)) return
       if (!isBlockDamage(error)) throw error

@@ -51,14 +51,13 @@ export async function withResults(
   const after = blocks.at(-1)!.number + 1
   const tipHash = ledger.height === after ? ledger.commitHash : undefined
   const following = tipHash === undefined ? (next ?? (await ledger.blocks.get(after))) : undefined
-  const before = hashBefore(ledger, blocks[0]!.number, previous)
-  let hash = before
+  let hash = hashBefore(ledger, blocks[0]!.number, previous)
+  if (hash === undefined) return undefined
   const stored: Block[] = []
   for (const block of [...blocks, ...(following ? [following] : [])]) {
     const outcome = await outcomeOf(block, block !== following)
     if (outcome === undefined) return undefined
-    // Nothing can confirm the codes of that block, and nothing depends on them. They come from the peer's own index.
-    hash = hash === undefined ? Buffer.from(ledger.base!.commitHash, 'hex') : await hashAfter(hash, block, outcome)
+    hash = await hashAfter(hash, block, outcome)
     const metadata = {
       [BlockMetadataIndex.TRANSACTIONS_FILTER]: outcome.flags,
       [BlockMetadataIndex.COMMIT_HASH]: hash.length > 0 ? commitHashMetadata(hash) : NONE,
@@ -66,7 +65,7 @@ export async function withResults(
     if (block !== following) stored.push(block.withMetadata(metadata))
   }
   const expected = tipHash ?? (following && commitHashIn(following))
-  return expected === undefined || Buffer.compare(hash!, expected) === 0 ? stored : undefined
+  return expected === undefined || Buffer.compare(hash, expected) === 0 ? stored : undefined
 }
 
 /**

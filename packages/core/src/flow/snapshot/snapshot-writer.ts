@@ -93,6 +93,14 @@ export async function writeSnapshot(
   return { channel, block, blockHash, previousBlockHash, commitHash, hash }
 }
 
+/** Returns the hash that a snapshot of some content has, without storing it. */
+export async function snapshotHash(content: SnapshotContent, progress: () => void): Promise<string> {
+  const ignore = async () => {}
+  // Writing a snapshot uses nothing else of a disk.
+  const nowhere = { open: async () => ({ append: ignore, datasync: ignore, close: ignore }) } as unknown as Disk
+  return (await writeSnapshot(nowhere, '', content, progress)).hash
+}
+
 /**
  * Fabric orders IDs by length first. Valid IDs all have the same length, but any client can add invalid transactions with hundreds of other
  * lengths, and a pass over all IDs for each would take as much longer. A pass therefore writes the IDs of one length, and

@@ -12,7 +12,7 @@ import { scrubRecordFile } from '@heddle/core/internal/flow/scrub/scrub-record'
 import { CHAINCODE_SETTINGS_FILE } from '@heddle/core/internal/node/peer/chaincode/recorded-settings'
 import { numbersIn } from '@heddle/core/internal/node/peer/snapshots/base'
 import { KEY_FOLDERS } from '@heddle/core/internal/node/staged-restore'
-import { readStart, START_FILE } from '@heddle/storage/internal/block-store/chain-start'
+import { readStart, START_FILE, type StoredStart } from '@heddle/storage/internal/block-store/chain-start'
 import { BLOCK_FILE_FORMAT } from '@heddle/storage/internal/block-store/frame'
 import { segmentPath, segmentsEnd } from '@heddle/storage/internal/block-store/segment'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
@@ -41,7 +41,7 @@ export interface NodeCapture {
 /** The files of one channel up to a fixed height. */
 interface Chain {
   readonly channel: BackedUpChannel
-  readonly first: number
+  readonly start: StoredStart
   readonly base: readonly string[]
   /** The block files. All but the last are complete. */
   readonly segments: readonly string[]
@@ -94,8 +94,8 @@ export async function captureNode(config: NetworkConfig, node: string, { withKey
     } catch (error) {
       changedIfMissing(error)
     }
-    for (const { channel, first } of chains)
-      if ((await readStart(disk, `${ledgerFolder(channel.name)}/blocks`)).first !== first)
+    for (const { channel, start } of chains)
+      if ((await readStart(disk, `${ledgerFolder(channel.name)}/blocks`)).first !== start.first)
         throw new BackupError('BACKUP_SOURCE_CHANGED', `${node} pruned channel ${channel.name} during the backup`)
   }
 
@@ -124,7 +124,8 @@ async function fixChain(disk: Disk, name: string, dataFolder: string): Promise<C
       `the blocks of channel ${name} are not in ${disk.realPath(blocks)}; if a block store plugin keeps them elsewhere, back them up with that store's tools`,
     )
   // A peer that prunes stores the base first, so a base that is read later is never older than the start.
-  const { first, segment } = await readStart(disk, blocks)
+  const start = await readStart(disk, blocks)
+  const { first, segment } = start
   const baseBlock = (await numbersIn(disk, `${ledger}/base`)).at(-1)
   if (first > 0 && baseBlock === undefined)
     throw new BackupError('BACKUP_SOURCE_DAMAGED', `the snapshot in ${disk.realPath(`${ledger}/base`)} is missing`)
@@ -134,7 +135,7 @@ async function fixChain(disk: Disk, name: string, dataFolder: string): Promise<C
   let last: IntactPart | undefined
   while (last === undefined && segments.length > 0) {
     await using file = await LiveFile.open(disk.realPath(segments.at(-1)!)!)
-    const part = await file.intactPart(BLOCK_FILE_FORMAT, 'blocks')
+    const part = await file.intactPart(BLOCK_FILE_FORMAT, 'blocks', start)
     if (part.bytes > 0) last = part
     else segments.pop()
   }
@@ -142,19 +143,19 @@ async function fixChain(disk: Disk, name: string, dataFolder: string): Promise<C
   const genesisHash = genesis && { genesisHash: Buffer.from(genesis.hash()).toString('hex') }
   return {
     channel: { name, height: last === undefined ? first : last.base + last.frames, ...genesisHash },
-    first,
+    start,
     base,
     segments,
     last,
   }
 }
 
-async function* blockFiles(disk: Disk, { channel, segments, last }: Chain): AsyncIterable<BackupFile> {
+async function* blockFiles(disk: Disk, { channel, start, segments, last }: Chain): AsyncIterable<BackupFile> {
   let next: number | undefined
   for (const path of segments)
     yield* copy(disk, path, async (file) => {
       const isLast = path === segments.at(-1)
-      const { bytes, base, frames, firstFrame } = isLast ? last! : await file.intactPart(BLOCK_FILE_FORMAT, 'blocks')
+      const { bytes, base, frames, firstFrame } = isLast ? last! : await file.intactPart(BLOCK_FILE_FORMAT, 'blocks', start)
       if (!isLast && bytes < file.size) throw file.damaged(bytes)
       if (base !== (next ?? base))
         throw new BackupError('BACKUP_SOURCE_DAMAGED', `${disk.realPath(path)} starts at block ${base} instead of ${next}`)

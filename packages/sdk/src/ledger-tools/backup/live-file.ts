@@ -62,18 +62,23 @@ export class LiveFile implements AsyncDisposable {
    * Verifies the checksums of the frames, and finds where a write in flight or reserved space begins.
    *
    * @param unit what the `durable` field of a frame counts
+   * @param start that of the chain. Nothing repairs the pruned blocks in front of it, so they are not verified.
    * @throws BackupError BACKUP_SOURCE_DAMAGED
    */
-  async intactPart(format: SegmentFormat, unit: 'blocks' | 'bytes'): Promise<IntactPart> {
+  async intactPart(
+    format: SegmentFormat,
+    unit: 'blocks' | 'bytes',
+    start?: { first: number; offset: number },
+  ): Promise<IntactPart> {
     const header = decodeSegmentHeader(format, await this.read(0, SEGMENT_HEADER_BYTES), this.path)
     if (header === undefined && (this.size > SEGMENT_HEADER_BYTES || this.mark !== undefined)) throw this.damaged(0)
     if (header === undefined) return { bytes: 0, base: 0, frames: 0, firstFrame: undefined }
     const layout = blockFrames(header.salt)
-    let bytes = SEGMENT_HEADER_BYTES
-    let frames = 0
+    const pruned = Math.max(0, (start?.first ?? 0) - header.base)
+    let [bytes, frames] = [pruned > 0 ? start!.offset : SEGMENT_HEADER_BYTES, pruned]
     let firstFrame: Uint8Array | undefined
     for await (const { end, body } of scanFrames(this, layout, bytes)) {
-      firstFrame ??= body
+      if (frames === 0) firstFrame = body
       frames++
       bytes = end
     }

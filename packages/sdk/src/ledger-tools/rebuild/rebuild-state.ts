@@ -4,6 +4,7 @@ import { suggestion } from '@heddle/api/internal/config/nearest'
 import { DataFolder, LEDGERS_FOLDER, ledgerFolder } from '@heddle/api/internal/files/data-folder'
 import type { StateDBProvider } from '@heddle/api/state-db'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
+import { ScrubRecord } from '@heddle/core/internal/flow/scrub/scrub-record'
 import { retainedSnapshot } from '@heddle/core/internal/node/peer/snapshots/base'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
 import { levelStateDb } from '@heddle/storage/internal/state-db/level/plugin'
@@ -115,6 +116,7 @@ export async function rebuildState(config: NetworkConfig, node: string, options:
     } finally {
       await target.close()
     }
+    if (!isEmpty) await (await ScrubRecord.open(disk, channel)).noteNewState()
     await stores.promoteStaging?.(channel)
     // No purge would ever reach the private data in it.
     if (leavesLevel) await disk.remove(levelFolder)

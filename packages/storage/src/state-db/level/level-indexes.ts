@@ -83,7 +83,7 @@ export class LevelIndexes {
   }
 
   /** Returns the indexes that are complete in a snapshot. */
-  ready(namespace: string, snapshot: Snapshot): OrderedIndex[] {
+  ready(namespace: string, snapshot?: Snapshot): OrderedIndex[] {
     return this.catalog(namespace, snapshot).flatMap(({ state, definition }) =>
       state === 'ready' ? new OrderedIndex(definition) : [],
     )
@@ -163,6 +163,24 @@ export class LevelIndexes {
     this.erased.delete(namespace)
   }
 
+  /** Checks that each value has its row in every complete index, one slice in each step. Queries notice the other kinds of damage. */
+  async *verify(): AsyncIterable<void> {
+    for (const namespace of [...this.maintained.keys()])
+      for (let cursor: string | undefined, isDone = false; !isDone; )
+        yield await this.slice(async () => {
+          const indexes = this.ready(namespace)
+          const page = await this.valuesAfter(namespace, cursor)
+          for (const { key, value } of page)
+            for (const [i, entry] of entriesOf(indexes, key, value).entries()) {
+              const row = entry && rowKey(prefixOf(namespace, indexes[i]!.id), entry, key)
+              if (row && this.store.db.getSync<Buffer, Buffer>(row, { keyEncoding: 'buffer' }) === undefined)
+                throw new LevelFailure('corrupt', `an index of ${namespace} lacks a row`)
+            }
+          cursor = page.at(-1)?.key
+          isDone = cursor === undefined
+        })
+  }
+
   /** See `StateDB.setIndexes`. */
   set(namespace: string, definitions: readonly IndexDefinition[]): Promise<void> {
     // Definitions with the same fields share one index, under the first name.
@@ -213,20 +231,27 @@ export class LevelIndexes {
     if (record === undefined) return false
     const index = new OrderedIndex(record.definition)
     const rows = prefixOf(namespace, index.id)
-    const prefix = `s${nameKey(namespace)}`
-    const start = record.cursor === undefined ? prefix : `${prefix}${record.cursor}\0`
-    const values = this.store.db.iterator({ gte: start, lt: `s${nameEnd(namespace)}`, ...SLICE })
-    const page = await values.nextv(SLICE_ENTRIES).finally(() => values.close())
+    const page = await this.valuesAfter(namespace, record.cursor)
     const batch = this.store.batch()
-    let cursor: string | undefined
-    for (const [stored, bytes] of page) {
-      cursor = stored.slice(prefix.length)
-      const [entry] = noteEntries(batch, namespace, [index], cursor, decodeValue(namespace, cursor, bytes).value)
-      if (entry !== undefined) putRow(batch, rows, entry, cursor)
+    for (const { key, value } of page) {
+      const [entry] = noteEntries(batch, namespace, [index], key, value)
+      if (entry !== undefined) putRow(batch, rows, entry, key)
     }
+    const cursor = page.at(-1)?.key
     const next: IndexRecord = { ...record, state: cursor === undefined ? 'ready' : 'building', cursor }
     await this.save(namespace, records.with(records.indexOf(record), next), batch)
     return true
+  }
+
+  private async valuesAfter(namespace: string, cursor: string | undefined): Promise<{ key: string; value: Uint8Array }[]> {
+    const prefix = `s${nameKey(namespace)}`
+    const start = cursor === undefined ? prefix : `${prefix}${cursor}\0`
+    const values = this.store.db.iterator({ gte: start, lt: `s${nameEnd(namespace)}`, ...SLICE })
+    const page = await values.nextv(SLICE_ENTRIES).finally(() => values.close())
+    return page.map(([stored, bytes]) => {
+      const key = stored.slice(prefix.length)
+      return { key, value: decodeValue(namespace, key, bytes).value }
+    })
   }
 
   private async deleteRows(prefix: Buffer): Promise<void> {

@@ -140,6 +140,11 @@ export class LevelStateDB implements StateDB {
 
   async *verify(): AsyncIterable<void> {
     yield* this.store?.verify((error) => this.error(error)) ?? []
+    try {
+      yield* this.indexes?.verify() ?? []
+    } catch (error) {
+      throw this.error(error)
+    }
   }
 
   savePoint(): Height | undefined {

@@ -4,6 +4,7 @@ import { type Disk, type Environment, type Logger, Mutex } from '@heddle/api/uti
 import { chaincodeWithoutHistory } from '../../../flow/commit/collection-history.ts'
 import { assertSupportsSnapshots, type PeerLedger, PeerLedgerToken } from '../../../flow/commit/peer-ledger.ts'
 import { SnapshotError } from '../../../flow/snapshot/errors.ts'
+import type { SnapshotInfo } from '../../../flow/snapshot/format.ts'
 import type { SnapshotContent } from '../../../flow/snapshot/snapshot-writer.ts'
 import { inject, injectable } from '../../../injection.ts'
 import { MAX_SNAPSHOT_REQUESTS } from '../../limits.ts'
@@ -36,8 +37,8 @@ export class ChannelSnapshots {
   private holdsCommits = false
   /** @internal Returns the service plugins with the number of blocks that each has handled. */
   services: () => readonly { readonly name: string; readonly height: number }[] = () => []
-  /** @internal Checks the state against the blocks, and returns a height below which a snapshot may have damage that was repaired since. */
-  scrub: () => Promise<number> = async () => 0
+  /** @internal Scrubs the ledger, and returns whether a snapshot has what the blocks give. */
+  scrub: (snapshot: SnapshotInfo) => Promise<boolean> = async () => true
 
   /** @internal */
   constructor(
@@ -147,10 +148,10 @@ export class ChannelSnapshots {
    * Deletes the blocks below that of a complete snapshot, for good. The peer keeps a copy of the snapshot, all transaction IDs and
    * the config block, but loses the history of keys before that block. Resolves with the number of the first block that remains.
    *
-   * It first scrubs the ledger.
+   * It first scrubs the ledger, and compares the snapshot with the state that the blocks give.
    *
    * @param block default: that of the newest snapshot
-   * @throws ScrubError; SnapshotError SNAPSHOT_BAD_REQUEST, SNAPSHOT_DAMAGED; SNAPSHOT_BUSY if a service plugin has yet to handle those blocks
+   * @throws ScrubError; SnapshotError SNAPSHOT_BAD_REQUEST, SNAPSHOT_DAMAGED; SNAPSHOT_BUSY if a service plugin or erasure has yet to handle those blocks
    */
   prune(block?: number): Promise<number> {
     return this.pruneMutex.run(async () => {
@@ -173,10 +174,16 @@ export class ChannelSnapshots {
       if (own === undefined || snapshot.info.channel !== channel || snapshot.info.blockHash !== hex(own.hash()))
         throw new SnapshotError('SNAPSHOT_FOREIGN', `${snapshot.source.place} is not a snapshot of this ledger`, { block: at })
       // The snapshot is a copy of the state, and is about to replace the only thing that can show damage in it.
-      if (at + 1 < (await this.scrub()))
-        throw new SnapshotError('SNAPSHOT_DAMAGED', `the state was repaired after the snapshot of block ${at}; create another`, {
-          block: at,
-        })
+      if (!(await this.scrub(snapshot.info))) {
+        const folder = this.folder('completed', at)
+        await this.disk.remove(`${folder}.damaged`)
+        await this.disk.rename(folder, `${folder}.damaged`)
+        const message = `the snapshot of block ${at} was taken from a damaged state, and is now set aside; create another`
+        throw new SnapshotError('SNAPSHOT_DAMAGED', message, { block: at })
+      }
+      // No snapshot records a purge, so a rebuild of the state could not finish one.
+      if (!(await ledger.privateData.eraseThrough(at)))
+        throw new SnapshotError('SNAPSHOT_BUSY', `private data that was purged up to block ${at} is not erased yet; try again`)
       const base = await this.tracking('copying', (report) => retainSnapshot(this.disk, snapshot, () => report(0)))
       await committer.betweenCommits(() => ledger.startAfter(base))
       await this.pruneHistory()
