@@ -77,7 +77,7 @@ export class ScrubRecord {
     })
   }
 
-  /** Records that the state is built anew. Whoever has asked for that may have seen damage, of which only the stored results now have a trace. */
+  /** Records that the state is built again. Whoever has asked for that may have seen damage, of which only the stored results now have a trace. */
   async noteNewState(): Promise<void> {
     if (this.disk.realPath(this.path) !== undefined)
       await this.update({ mustValidate: this.data.mustValidate ?? 'later', position: undefined })

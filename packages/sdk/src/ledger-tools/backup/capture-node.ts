@@ -12,7 +12,7 @@ import { scrubRecordFile } from '@heddle/core/internal/flow/scrub/scrub-record'
 import { CHAINCODE_SETTINGS_FILE } from '@heddle/core/internal/node/peer/chaincode/recorded-settings'
 import { numbersIn } from '@heddle/core/internal/node/peer/snapshots/base'
 import { KEY_FOLDERS } from '@heddle/core/internal/node/staged-restore'
-import { readStart, START_FILE, type StoredStart } from '@heddle/storage/internal/block-store/chain-start'
+import { readStart, START_FILE } from '@heddle/storage/internal/block-store/chain-start'
 import { BLOCK_FILE_FORMAT } from '@heddle/storage/internal/block-store/frame'
 import { segmentPath, segmentsEnd } from '@heddle/storage/internal/block-store/segment'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
@@ -41,7 +41,7 @@ export interface NodeCapture {
 /** The files of one channel up to a fixed height. */
 interface Chain {
   readonly channel: BackedUpChannel
-  readonly start: StoredStart
+  readonly start: { readonly first: number; readonly offset: number }
   readonly base: readonly string[]
   /** The block files. All but the last are complete. */
   readonly segments: readonly string[]
