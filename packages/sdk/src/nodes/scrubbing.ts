@@ -16,6 +16,7 @@ import { damagedStore } from '@heddle/core/internal/flow/scrub/errors'
 import type { ScratchState } from '@heddle/core/internal/flow/scrub/reference-state'
 import { ScrubRecord } from '@heddle/core/internal/flow/scrub/scrub-record'
 import type { Scrubber, ScrubberDeps } from '@heddle/core/internal/flow/scrub/scrubber'
+import { DiskWatchToken } from '@heddle/core/internal/node/disk-watch'
 import { notRunning } from '@heddle/core/internal/node/errors'
 import { readRecovery, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
 import { BlockSourcesToken } from '@heddle/core/internal/node/peer/dissemination-host'
@@ -27,6 +28,9 @@ import { NodeDepsToken } from './node-deps.ts'
 
 /** A replay reads few keys twice. */
 const REFERENCE_OPTIONS = { cacheBytes: 1 << 20, blockCacheBytes: 4 << 20, writeBufferBytes: 4 << 20 }
+/** The scrub leaves the smaller of these to commits and their compactions. */
+const RESERVED_BYTES = 1 << 30
+const RESERVED_SHARE = 0.02
 const INITIAL_BACKOFF_MS = 500
 const MAX_BACKOFF_MS = 30_000
 
@@ -159,7 +163,7 @@ async function startScrub(
 
 export const PEER_SCRUB = useStoppable(
   ScrubToken,
-  { ...PEER, ...OPEN, peer: PeerChannelToken, ledger: Tokens.PeerLedger, trust: TrustedMspsToken },
+  { ...PEER, ...OPEN, peer: PeerChannelToken, ledger: Tokens.PeerLedger, trust: TrustedMspsToken, disk: DiskWatchToken },
   async (components) => {
     const { peer, ledger, record, trust, environment } = components
     if (environment.disk.realPath('') === undefined) return NO_SCRUB
@@ -167,7 +171,11 @@ export const PEER_SCRUB = useStoppable(
     const repair = peerRepair(components)
     const reconcile = () => peer.privateData.reconcile()
     const { committer } = peer
-    const scrub = new PeerScrub({ ...repair, ledger, committer, record, reconcile, checkTrust: () => trust.checkFile() })
+    const hasRoom = (): boolean => {
+      const { freeBytes = 0, totalBytes = 0 } = components.disk.status
+      return freeBytes >= Math.min(RESERVED_BYTES, totalBytes * RESERVED_SHARE)
+    }
+    const scrub = new PeerScrub({ ...repair, ledger, committer, record, reconcile, hasRoom, checkTrust: () => trust.checkFile() })
     peer.snapshots.scrub = (snapshot) => scrub.checkSnapshot(snapshot, peer.scrubber!)
     return startScrub(components, peer, committer.failed, {
       ...repair,

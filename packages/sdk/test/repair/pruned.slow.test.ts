@@ -1,8 +1,8 @@
 import { readdir, readFile, rm } from 'node:fs/promises'
-import { BlockMetadataIndex } from '@heddle/api/model'
+import { BlockMetadataIndex, HashedRWSet } from '@heddle/api/model'
 import { OrderingHost } from '@heddle/core/internal/flow/order/ordering-host'
 import { Eraser } from '@heddle/core/internal/flow/private-data/eraser'
-import { correctLedger } from '@heddle/sdk/admin'
+import { correctLedger, verifyFolder } from '@heddle/sdk/admin'
 import { describe, expect, it, vi } from 'vitest'
 import { loseEntries, overwrite, PLAIN, Site } from './damage.fixture.ts'
 
@@ -80,6 +80,7 @@ describe('a pruned peer', () => {
     await site.whileStopped(() =>
       Promise.all(nodes.map((node) => loseEntries(site.path(node, 'blocks-index'), (key) => key === `t${envelope.txId}`))),
     )
+    expect(await verifyFolder(site.path(PEER))).toMatchObject({ verified: false })
     if (!isReplayed) return expect(await site.scrub(PEER)).toContain('lost a transaction ID')
     await site.put('other', '1')
     await (broadcast.mock.contexts.at(-1) as OrderingHost).broadcast(envelope)
@@ -89,14 +90,16 @@ describe('a pruned peer', () => {
 
   it.each([
     ['a private value', (key: string) => key.endsWith('hidden key')],
+    ['the key of a value', (key: string) => /private-keys.+records/s.test(key)],
     ['the entry by which a purge finds a value', (key: string) => key.includes('written\0records\0shared')],
-  ])('finds that its state has lost %s', async (_, isLost) => {
+  ])('finds that its state has lost %s', async (name, isLost) => {
     const site = await Site.create()
     await site.share('hidden key', SECRET)
     await site.put('a', '1')
     await site.prune(PEER)
     await site.whileStopped(() => loseEntries(site.path(PEER, 'state'), isLost))
-    expect(await site.scrub(PEER)).toContain('state is damaged')
+    if (!name.includes('purge')) expect(await verifyFolder(site.path(PEER))).toMatchObject({ verified: false })
+    expect(await site.scrub(PEER)).toMatch(/state (is damaged|had lost)/)
     expect(await site.ask('Org2', 'reveal', 'hidden key')).toBe(SECRET)
     await site.submitAtOrg1('purge', 'hidden key')
     expect(await hasSecret(site)).toBe(false)
@@ -123,6 +126,20 @@ describe('a pruned peer', () => {
       expect([...next!.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)]).toEqual([0])
     },
   )
+
+  it('does not put back a value that a hostile endorser has written and purged at once', async () => {
+    const site = await Site.create()
+    const encode = HashedRWSet.encode.bind(HashedRWSet)
+    const hostile = vi
+      .spyOn(HashedRWSet, 'encode')
+      .mockImplementation((set) =>
+        encode({ ...set, hashedWrites: set.hashedWrites!.map((write) => ({ ...write, isPurge: true })) }),
+      )
+    await site.share('key', SECRET).finally(() => hostile.mockRestore())
+    await site.put('a', '1')
+    await site.prune(PEER)
+    expect([await site.scrub(PEER), await site.scrub(PEER), await hasSecret(site)]).toEqual(['', '', false])
+  })
 
   it('writes the record of the start of its chain again', async () => {
     const site = await Site.create()

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import fs from 'node:fs'
+import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { HashedRWSet } from '@heddle/api/model'
 import { correctLedger, rebuildState, verifyFolder } from '@heddle/sdk/admin'
 import { ClassicLevel } from 'classic-level'
@@ -99,8 +100,43 @@ it('finds a lost row of an index for rich queries', async () => {
     await db.del((await db.keys({ gte: Buffer.from('i'), lt: Buffer.from('j') }).all()).find((key) => key.includes('car1'))!)
   })
   expect(await site.ask('Org2', 'owned', 'ann')).toBe('car2')
+  expect(await verifyFolder(site.path(PEER))).toMatchObject({ verified: false })
   expect(await site.scrub(PEER)).toContain('lacks a row')
   await vi.waitFor(async () => expect(await site.ask('Org2', 'owned', 'ann')).toBe('car1,car2'), WAIT)
+})
+
+it('gives up its second state when the disk is nearly full, and says so', async () => {
+  const site = await Site.create()
+  await site.put('a', '1')
+  const [real, scratch] = [fs.statfsSync, site.path(PEER, 'scrub')]
+  using _ = vi.spyOn(fs, 'statfsSync').mockImplementation(((path: string) => {
+    const blocks = fs.existsSync(scratch) ? 100_000 : 1_000_000
+    return { ...real(path), bsize: 4096, blocks: 100_000_000, bfree: blocks, bavail: blocks }
+  }) as typeof real)
+  expect(await site.scrub(PEER)).toContain('no room')
+  expect(fs.existsSync(scratch)).toBe(false)
+  await expect(site.prune(PEER)).rejects.toMatchObject({ code: 'SNAPSHOT_BUSY', message: expect.stringContaining('no room') })
+})
+
+it.each([
+  ['purged', 'shared', 'written'],
+  ['expired', 'brief', 'erase'],
+])('erases a value that was %s after the state had lost the entry for that', async (how, collection, entry) => {
+  const [site, peer, value] = [await Site.create(), 'peer0.org1', secret()]
+  const isStored = async () =>
+    (await Promise.all((await filesIn(site.path(peer, 'private'))).map((path) => readFile(path)))).some((bytes) =>
+      bytes.includes(value),
+    )
+  await site.hide('key', value, collection)
+  await site.whileStopped(() =>
+    loseEntries(site.path(peer, 'state'), (key) => key.includes(`${entry}\0`) && key.includes(collection)),
+  )
+  await (how === 'purged' ? site.submitAtOrg1('purge', 'key') : site.put('a', '1', '2', '3', '4'))
+  await site.whileStopped(async () => {})
+  expect(await isStored()).toBe(true)
+  await site.scrub(peer)
+  await site.network.stop()
+  expect(await isStored()).toBe(false)
 })
 
 it('puts a value that has outlived its write set back into a damaged file', async () => {
@@ -234,13 +270,16 @@ describe('what cannot be derived is reported and kept', () => {
     const site = await Site.create()
     await site.put('a', 'a value in the snapshot')
     const snapshots = site.network.peer(PEER).snapshots('main')
-    await snapshots.prune((await snapshots.create()).block)
+    const { path } = await snapshots.create()
+    await snapshots.prune()
     const files = await filesIn(site.path(PEER, 'base'))
     await flipText(files, 'a value in the snapshot')
     expect(await site.scrub(PEER)).toMatch(/base snapshot is damaged/)
     expect(await filesIn(site.path(PEER, 'base'))).toEqual(files)
     await site.put('a', 'later')
-    await snapshots.prune((await snapshots.create()).block)
+    await expect(site.prune(PEER)).rejects.toMatchObject({ message: expect.stringContaining('base snapshot is damaged') })
+    await cp(path!, dirname(files[0]!), { recursive: true })
+    await site.prune(PEER)
     expect((await site.network.peer(PEER).scrub('main')).lastFound).toEqual([])
   })
 

@@ -2,7 +2,7 @@ import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
 import { hashedKey, hashedNamespace } from '@heddle/api/internal/model/namespace'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import { privateNamespace } from '@heddle/api/ledger'
-import type { StateReader } from '@heddle/api/state-db'
+import type { StateReader, StateWrite } from '@heddle/api/state-db'
 import { storeDamaged } from '../scrub/errors.ts'
 import { keyOfHash } from '../validate/block-state.ts'
 import type { HashedWriteSet } from './block-writes.ts'
@@ -46,7 +46,8 @@ export async function auditBlock(
   const lost: LostWrite[] = []
   for (const set of sets) {
     const { namespace, collection, txNumber, hashed } = set
-    const damaged = () => lacksEntry({ ...set, blockNumber })
+    const damaged = () =>
+      storeDamaged('state', `it lacks an entry for collection ${collection} of ${namespace} from block ${blockNumber}`)
     const expected = await slices.run(expectedHashes(hashed))
     const purged = new Set(await state.purged({ ...set, blockNumber }, [...expected.keys()]))
     if (hashed.hashedWrites.some(({ isPurge, keyHash }) => isPurge && !purged.has(keyOfHash(keyHash)))) throw damaged()
@@ -58,7 +59,7 @@ export async function auditBlock(
       const ref = { namespace, collection, keyHash, blockNumber, txNumber }
       // A metadata write makes a value outlive its write set.
       if (isExpired && (await state.currentVersion(ref)) === undefined) continue
-      await auditEntries(view, ref, isExpired ? 0 : await state.blockToLive(ref))
+      if ((await lostEntries(view, ref, isExpired ? 0 : await state.blockToLive(ref))).length > 0) throw damaged()
       const name = await view.get(keysNamespace(ref), keysKey(keyHash))
       const key = name && Buffer.from(name.value).toString()
       const value = key === undefined ? undefined : await view.get(privateNamespace(namespace, collection), key)
@@ -82,34 +83,40 @@ export async function auditBlock(
 }
 
 /**
- * Checks the index entries of the stored write sets of a pruned block. No erasure may be rewriting those.
+ * Finds out what erasure needs for the stored write sets of a committed block. No erasure may be rewriting those.
  *
- * @throws ScrubError SCRUB_STORE_DAMAGED
+ * @returns the index entries that the state lacks, and the writes that are purged or have expired
  */
 export async function auditStored(
   view: StateReader,
   lastBlock: number,
   blockNumber: number,
   sets: readonly BlockWriteSet[],
-): Promise<void> {
+): Promise<{ readonly lost: StateWrite[]; readonly due: WriteRef[] }> {
   const state = new PrivateState(view)
   const slices = new WorkSlices()
+  const [lost, due]: [StateWrite[], WriteRef[]] = [[], []]
   for (const { rwset, ...set } of sets) {
-    const blockToLive = (await state.isExpired(set, blockNumber, lastBlock + 1)) ? 0 : await state.blockToLive(set)
-    for (const keyHash of decodeWriteSet(rwset)?.keys() ?? []) {
+    const keyHashes = [...(decodeWriteSet(rwset)?.keys() ?? [])]
+    const isExpired = await state.isExpired(set, blockNumber, lastBlock + 1)
+    const purged = new Set(await state.purged({ ...set, blockNumber }, keyHashes))
+    for (const keyHash of keyHashes) {
       await slices.spend(KEY_STEPS)
-      await auditEntries(view, { ...set, keyHash, blockNumber }, blockToLive)
+      const ref = { ...set, keyHash, blockNumber }
+      lost.push(...(await lostEntries(view, ref, isExpired ? 0 : await state.blockToLive(set))))
+      if ((isExpired || purged.has(keyHash)) && (await state.currentVersion(ref)) === undefined) due.push(ref)
     }
   }
+  return { lost, due }
 }
 
-async function auditEntries(view: StateReader, ref: WriteRef, blockToLive: number): Promise<void> {
-  for (const { key } of indexWrites(ref, blockToLive, undefined))
-    if (!(await view.get(INDEX_NAMESPACE, key))) throw lacksEntry(ref)
-}
-
-function lacksEntry({ namespace, collection, blockNumber }: Omit<WriteRef, 'keyHash'>): Error {
-  return storeDamaged('state', `it lacks an entry for collection ${collection} of ${namespace} from block ${blockNumber}`)
+async function lostEntries(view: StateReader, ref: WriteRef, blockToLive: number): Promise<StateWrite[]> {
+  const writes = indexWrites(ref, blockToLive, undefined)
+  const found = await view.getMany(
+    INDEX_NAMESPACE,
+    writes.map(({ key }) => key),
+  )
+  return writes.filter((_, i) => found[i] === undefined)
 }
 
 /** Returns the writes that have given some keys their current values, of those that are in blocks up to `lastPruned`. */
@@ -125,6 +132,8 @@ export async function prunedWrites(
     const keyHash = hashedKey(key)
     const origin = (await view.get(keysNamespace(name), keysKey(keyHash)))?.version
     if (origin === undefined || origin.blockNumber > lastPruned) continue
+    // A hostile endorser can purge a key and keep its hash.
+    if ((await new PrivateState(view).purged({ ...name, ...origin }, [keyHash])).length > 0) continue
     const value = (await view.get(privateNamespace(namespace, collection), key))?.value
     if (value !== undefined && matches({ value }, (await view.get(hashedNamespace(namespace, collection), keyHash))?.value))
       writes.push({ ref: { namespace, collection, keyHash, ...origin }, write: { key, value, writesMetadata: false } })

@@ -13,6 +13,8 @@ import {
   after,
   type CollectionName,
   distinctWrites,
+  EXPIRE,
+  eraseEntry,
   firstEntry,
   INDEX_NAMESPACE,
   indexDelete,
@@ -206,20 +208,26 @@ export class PrivateLedger {
     })
   }
 
-  /**
-   * Checks that erasure can find what the store has of pruned blocks, one block in each step.
-   *
-   * @throws ScrubError SCRUB_STORE_DAMAGED
-   */
-  async *auditIndex(lastPruned: number): AsyncIterable<void> {
-    const { store, state } = this.deps
+  /** Makes sure that erasure reaches every stored write. Yields for each block whether the state had lost an entry for that. */
+  async *auditErasure(): AsyncIterable<boolean> {
+    const { store, state, amend, height } = this.deps
     const { auditStored } = await import('./private-audit.ts')
-    for (const number of (await store.blockNumbers()).filter((each) => each <= lastPruned))
+    const end = height()
+    for (const number of (await store.blockNumbers()).filter((each) => each < end)) {
       yield await this.mutex.run(async () => {
         const sets = await store.get(number)
         const view = await state.snapshot()
-        await auditStored(view, view.height!.blockNumber, number, sets).finally(() => view.release())
+        const { lost, due } = await auditStored(view, view.height!.blockNumber, number, sets).finally(() => view.release())
+        const writes = [...lost, ...due.map((ref) => indexPut(eraseEntry.key(number, ref), ref, EXPIRE))]
+        if (writes.length === 0) return false
+        await amend(async () => {
+          this.eraser.note(writes)
+          return inSlices(distinctWrites(writes))
+        })
+        this.eraser.schedule()
+        return lost.length > 0
       })
+    }
   }
 
   /** Like `audit`, for the current values of some keys whose blocks are pruned. A rebuild of the state needs them in the store. */

@@ -1,5 +1,5 @@
 import { hashedKey } from '@heddle/api/internal/model/namespace'
-import { compareUtf8, privateNamespace } from '@heddle/api/ledger'
+import { compareUtf8, isLocalNamespace, privateNamespace } from '@heddle/api/ledger'
 import { sha256 } from '@heddle/api/model'
 import type { KeyedValue, StateReader, VersionedValue } from '@heddle/api/state-db'
 import { EXPIRY_NAMESPACE } from '../commit/private-expiry.ts'
@@ -36,6 +36,11 @@ export async function comparePage(
   return { present: [...own.keys()], absent: [...right.keys()].filter((key) => !own.has(key)), next: `${last}\u0000` }
 }
 
+/** Whether a namespace has the hashes of a collection. */
+export function isHashes(namespace: string): boolean {
+  return namespace.includes('\u0000') && !isLocalNamespace(namespace)
+}
+
 export function keyDamaged(namespace: string, key: string): Error {
   return storeDamaged(
     'state',
@@ -47,9 +52,14 @@ export function keyDamaged(namespace: string, key: string): Error {
 export async function compareValues(state: StateReader, hashes: string, start: string): Promise<readonly string[]> {
   const [chaincode, collection] = hashes.split('\u0000') as [string, string]
   const values = await page(state, privateNamespace(chaincode, collection), start)
-  for (const { key, value, version } of values)
-    if (!isSame({ value: sha256(value), version }, await state.get(hashes, hashedKey(key)), false))
+  for (const { key, value, version } of values) {
+    const keyHash = hashedKey(key)
+    if (!isSame({ value: sha256(value), version }, await state.get(hashes, keyHash), false))
       throw storeDamaged('state', `a value of collection ${collection} of ${chaincode} does not match its hash`)
+    // A deletion finds the value by this entry. A store may take that of an empty key for a deletion itself.
+    if (key !== '' && !(await state.get(keysNamespace({ namespace: chaincode, collection }), keysKey(keyHash))))
+      throw storeDamaged('state', `it lacks the key of a value of collection ${collection} of ${chaincode}`)
+  }
   return values.map(({ key }) => key)
 }
 

@@ -1,7 +1,8 @@
 import type { IdentityProvider } from '@heddle/api'
 import { ledgerTransactionId } from '@heddle/api/internal/model/transaction-id'
-import { type Block, isLocalNamespace, validationCodeName } from '@heddle/api/ledger'
-import { messageOf } from '@heddle/api/utilities'
+import { isDiskFull } from '@heddle/api/internal/ports/disk-errors'
+import { type Block, validationCodeName } from '@heddle/api/ledger'
+import { DiskError, messageOf } from '@heddle/api/utilities'
 import { commitHashIn } from '../commit/commit-hash.ts'
 import type { PeerLedger } from '../commit/peer-ledger.ts'
 import { SnapshotError } from '../snapshot/errors.ts'
@@ -13,7 +14,7 @@ import { dropDamagedBaseBlock } from './base-block.ts'
 import type { Run } from './block-repair.ts'
 import { checkPrunedIds, hasUsedId } from './check-index.ts'
 import { replayCheckingReads } from './check-reads.ts'
-import { checkValuesExist, comparePage, compareValues, keyDamaged } from './compare-states.ts'
+import { checkValuesExist, comparePage, compareValues, isHashes, keyDamaged } from './compare-states.ts'
 import { damagedStore, isBlockDamage, ScrubError, storeDamaged } from './errors.ts'
 import { ReferenceState, type ScratchState } from './reference-state.ts'
 import type { ScrubRecord } from './scrub-record.ts'
@@ -42,6 +43,8 @@ export interface PeerScrubDeps {
   readonly base: () => Promise<SnapshotReader | undefined>
   /** The store of the reference state. It survives a restart. */
   readonly scratch: ScratchState
+  /** Whether the disk has room for that store to grow. */
+  readonly hasRoom: () => boolean
   /** Reads the record of trusted MSPs, and throws if it is damaged. */
   readonly checkTrust: () => Promise<unknown>
   /** Called when private data was recorded as missing. */
@@ -70,11 +73,11 @@ export class PeerScrub implements LedgerScrub {
   async checkSnapshot(info: SnapshotInfo, scrubber: Scrubber): Promise<boolean> {
     const candidate: NonNullable<PeerScrub['candidate']> = { info }
     this.candidate = candidate
-    await scrubber.scrub().finally(() => (this.candidate = undefined))
+    const { lastFound } = await scrubber.scrub().finally(() => (this.candidate = undefined))
     if (candidate.isRight !== undefined) return candidate.isRight
     throw new SnapshotError(
       'SNAPSHOT_BUSY',
-      `damage has kept the scrub from checking the snapshot of block ${info.block}; try again`,
+      `the scrub could not check the snapshot of block ${info.block}: ${lastFound.join('; ')}`,
     )
   }
 
@@ -113,23 +116,35 @@ export class PeerScrub implements LedgerScrub {
     for await (const _ of ledger.verify()) yield { stage: 'blocks', block: ledger.height }
     if ((record.data.position?.stage ?? 'blocks') === 'blocks') {
       await scratch.remove()
+      for await (const isLost of ledger.privateData.auditErasure()) {
+        if (isLost) await scrubber.found('the state had lost the entries by which erasure finds some private data')
+        yield { stage: 'blocks', block: ledger.height }
+      }
       await this.deps.checkTrust().catch((error) => scrubber.found(messageOf(error)))
       await record.update({ position: { stage: 'replay', end: ledger.height } })
     }
     const baseBlock = async () => (await this.deps.base().catch(() => undefined))?.info.block
     const before = await baseBlock()
     try {
-      yield* this.replayAndCompare(scrubber)
+      for await (const progress of this.replayAndCompare(scrubber)) yield this.withRoom(progress)
     } catch (error) {
-      if (!(error instanceof SnapshotError)) throw error
-      if ((await baseBlock()) !== before) await this.restart('the ledger was pruned')
-      // No other node has the same snapshot, and without it there is no reference. The operator must vouch for the one that replaces it.
-      if (this.candidate !== undefined) this.candidate.isRight ??= true
-      await scrubber.found(
-        `the base snapshot is damaged: ${error.message}; restore the peer, or prune to a new snapshot whose hash other peers confirm`,
-      )
+      if (isDiskFull(error)) {
+        await scratch.remove()
+        await scrubber.found('the disk has no room for a second state, so only the blocks were scrubbed; enlarge it')
+      } else if (error instanceof SnapshotError) {
+        if ((await baseBlock()) !== before) await this.restart('the ledger was pruned')
+        await scrubber.found(
+          `the base snapshot is damaged or unreadable: ${error.message}; replace it with an intact copy, or restore the peer`,
+        )
+      } else throw error
     }
     await scratch.remove()
+  }
+
+  /** The reference must not take the space that commits need. */
+  private withRoom(progress: Progress): Progress {
+    if (this.deps.hasRoom()) return progress
+    throw new DiskError('DISK_FULL', 'the disk is nearly full')
   }
 
   private async *replayAndCompare(scrubber: Scrubber): AsyncIterable<Progress> {
@@ -139,12 +154,11 @@ export class PeerScrub implements LedgerScrub {
       await checkPrunedIds(ledger.blocks, ids, base!.info.block)
       yield { stage: 'blocks', block: ledger.height }
     }
-    for await (const _ of base === undefined ? [] : ledger.privateData.auditIndex(base.info.block))
-      yield { stage: 'blocks', block: ledger.height }
+    yield { stage: 'blocks', block: ledger.height }
     const store = await scratch.open().catch((error) => this.restart(`its own state is unreadable: ${messageOf(error)}`))
     try {
       const reference = new ReferenceState(store, { ledger, provider, base })
-      await reference.open(() => scrubber.rest({ stage: 'replay', block: base!.info.block }))
+      await reference.open(() => scrubber.rest(this.withRoom({ stage: 'replay', block: base!.info.block })))
       yield* this.checkWith(reference, scrubber)
     } catch (error) {
       if (store.damage !== undefined) await this.restart(`its own state is damaged: ${store.damage}`)
@@ -164,6 +178,7 @@ export class PeerScrub implements LedgerScrub {
         await this.checkCandidate(reference, scrubber.signal)
         yield { stage: validates ? 'validation' : 'replay', block: reference.height }
       }
+      if (validates) await record.update({ mustValidate: undefined })
       position = { stage: 'state', namespace: '', key: '' }
     }
     if (position.stage === 'state') {
@@ -299,10 +314,6 @@ export class PeerScrub implements LedgerScrub {
     await this.deps.record.update({ position: undefined })
     throw new Error(`the pass starts again, because ${reason}`)
   }
-}
-
-function isHashes(namespace: string): boolean {
-  return namespace.includes('\u0000') && !isLocalNamespace(namespace)
 }
 
 function changedVerdict(block: Block, txNumber: number, { flags }: BlockOutcome): string {

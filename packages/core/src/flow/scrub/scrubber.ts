@@ -249,7 +249,8 @@ export class Scrubber {
         found: undefined,
         position: undefined,
         rebuilds: undefined,
-        mustValidate: undefined,
+        // The pass has ended before its validation, and would do so again at once.
+        mustValidate: record.data.mustValidate && 'later',
       })
       this.publish()
       for (const request of requests) request.resolve()

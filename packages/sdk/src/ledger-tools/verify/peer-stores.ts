@@ -11,7 +11,9 @@ import { hasAllWrites } from '@heddle/core/internal/flow/commit/key-history'
 import { hashedWriteSets } from '@heddle/core/internal/flow/private-data/block-writes'
 import { auditBlock } from '@heddle/core/internal/flow/private-data/private-audit'
 import { BlockWrites } from '@heddle/core/internal/flow/private-data/write-set'
+import { checkValuesExist, compareValues, isHashes } from '@heddle/core/internal/flow/scrub/compare-states'
 import { damagedStore } from '@heddle/core/internal/flow/scrub/errors'
+import type { SnapshotReader } from '@heddle/core/internal/flow/snapshot/snapshot-reader'
 import type { BlockIndex } from '@heddle/storage/internal/block-store/block-index'
 import { LevelBlockIndex } from '@heddle/storage/internal/block-store/level-index'
 import { segmentPath } from '@heddle/storage/internal/block-store/segment'
@@ -26,51 +28,98 @@ import { copyDatabase, type StoredState, versionOf } from './stored-state.ts'
 /** Returns what is wrong with a store's entries for a block, if anything is. */
 type Check = (block: Block, stored: StoredBlock) => Promise<string | undefined> | string | undefined
 
+/** The checks of a peer's other stores. A store that is missing or behind is no difference, because the peer's next start completes it. */
+export interface PeerStores {
+  /** Checks their entries for a verified block. Each store is reported once. */
+  checkBlock(block: Block, stored: StoredBlock): Promise<Difference[]>
+  /** Checks the entries that belong to no stored block. */
+  checkRest(): Promise<Difference[]>
+}
+
 /**
- * Returns a function that checks the stores in a peer's ledger folder against a verified block. Each store is reported once. One that is
- * missing or behind is no difference, because the peer's next start completes it.
+ * Opens copies of the stores in a peer's ledger folder.
  *
- * @param recomputed has the first use of each transaction ID up to that block
+ * @param recomputed the stores that verification fills
  * @param stateVersion the `versionOf` the peer's state before `state` was copied
  */
 export async function openPeerStores(
   folder: string,
   scratch: ScratchFolder,
-  recomputed: BlockIndex,
-  { state, stateVersion }: { readonly state: StoredState | undefined; readonly stateVersion: string },
-): Promise<(block: Block, stored: StoredBlock) => Promise<Difference[]>> {
-  const [index, history] = [
+  recomputed: { readonly state: StoredState; readonly index: BlockIndex },
+  {
+    state,
+    stateVersion,
+    base,
+  }: { readonly state: StoredState | undefined; readonly stateVersion: string; readonly base: SnapshotReader | undefined },
+): Promise<PeerStores> {
+  const [indexPath, history] = [
     await copyDatabase(join(folder, 'blocks-index'), scratch),
     await copyDatabase(join(folder, 'history'), scratch),
   ]
+  const index = indexPath === undefined ? undefined : await LevelBlockIndex.open(indexPath)
+  if (index !== undefined) scratch.own(index)
   const failing =
     (error: unknown): Check =>
     () =>
       Promise.reject(error)
   const isChanged = async () => (await versionOf(join(folder, 'state'))) !== stateVersion
   const checks = new Map<Difference['what'], Check | undefined>([
-    ['index', index === undefined ? undefined : await indexCheck(index, scratch, recomputed)],
+    ['index', indexPath === undefined ? undefined : indexCheck(index, recomputed.index)],
     ['history', history === undefined ? undefined : await historyCheck(history, scratch).catch(failing)],
     ['private-data', privateDataCheck(join(folder, 'private'), scratch, state, isChanged)],
   ])
-  return async (block, stored) => {
+  async function run(block: number, each: Iterable<readonly [Difference['what'], () => Promise<string | undefined>]>) {
     const differences: Difference[] = []
-    for (const [what, check] of checks) {
-      const got = await (async () => check?.(block, stored))().catch((error: { code?: string }) =>
+    for (const [what, check] of each) {
+      const got = await check().catch((error: { code?: string }) =>
         damagedStore(error) !== undefined || error.code === 'PRIVATE_STORE_CORRUPT' ? messageOf(error) : Promise.reject(error),
       )
       if (got === undefined) continue
       checks.delete(what)
-      differences.push({ block: block.number, transaction: null, what, expected: 'the entries that follow from the block', got })
+      differences.push({ block, transaction: null, what, expected: 'the entries that follow from the blocks', got })
     }
     return differences
   }
+  return {
+    checkBlock: (block, stored) =>
+      run(
+        block.number,
+        [...checks].map(([what, check]) => [what, async () => check?.(block, stored)]),
+      ),
+    checkRest: () =>
+      run(base?.info.block ?? 0, [
+        ['index', () => checkBaseIds(index, base)],
+        ['state', () => checkLocalEntries(state, recomputed.state)],
+      ]),
+  }
 }
 
-async function indexCheck(path: string, scratch: ScratchFolder, recomputed: BlockIndex): Promise<Check> {
-  const index = await LevelBlockIndex.open(path)
+async function checkBaseIds(index: BlockIndex | undefined, base: SnapshotReader | undefined): Promise<string | undefined> {
+  if (index === undefined || base === undefined || index.prunedBelow < base.info.block) return undefined
+  for await (const ids of base.transactionIds())
+    if (index.known(ids).size < ids.length) return 'no entry for a transaction ID of the base snapshot'
+  return undefined
+}
+
+/** Checks what only this peer has: the rows of its query indexes, and its private values. */
+async function checkLocalEntries(state: StoredState | undefined, recomputed: StoredState): Promise<undefined> {
+  const reader = (await state?.savePoint()) && state!.reader?.()
+  if (reader === undefined) return
+  for await (const _ of reader.verify?.() ?? []);
+  let last: string | undefined
+  for await (const { namespace, key } of recomputed.entries()) {
+    if (!isHashes(namespace)) continue
+    await checkValuesExist(reader, namespace, [key])
+    for (let start: string | undefined = namespace === last ? undefined : ''; start !== undefined; ) {
+      const end: string | undefined = (await compareValues(reader, namespace, start)).at(-1)
+      start = end === undefined ? undefined : `${end}\u0000`
+    }
+    last = namespace
+  }
+}
+
+function indexCheck(index: BlockIndex | undefined, recomputed: BlockIndex): Check {
   if (index === undefined) return () => 'an index that cannot be opened'
-  scratch.own(index)
   return (block, { place, bytes }) => {
     const { number } = block
     if (number >= index.height) return undefined

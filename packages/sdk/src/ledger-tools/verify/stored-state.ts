@@ -5,13 +5,13 @@ import { basename, join } from 'node:path'
 import type { StateDB } from '@heddle/api'
 import { compareUtf8, isLocalNamespace } from '@heddle/api/ledger'
 import { sha256Hex } from '@heddle/api/model'
-import { StateError, type StateReader } from '@heddle/api/state-db'
+import { StateError } from '@heddle/api/state-db'
 import type { StateEntry } from '@heddle/core/internal/flow/snapshot/format'
 import { VerifyError } from '../offline/errors.ts'
 import type { ScratchFolder } from '../offline/scratch-folder.ts'
 
 /** A peer's state database, as far as verification reads it. It must not change meanwhile. */
-export type StoredState = Pick<StateDB, 'savePoint' | 'entries'> & { readonly reader?: () => StateReader }
+export type StoredState = Pick<StateDB, 'savePoint' | 'entries'> & { readonly reader?: () => StateDB }
 
 /** The files that hold LevelDB's data, and a finding of damage. Earlier results of table checks are left behind, so that every table is checked. */
 const DATA_FILE = /^(CURRENT|DAMAGED|MANIFEST-\d+|\d+\.(ldb|sst|log))$/

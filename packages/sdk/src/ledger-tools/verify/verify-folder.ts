@@ -52,14 +52,14 @@ export async function replayFolder(
   const { state, stateVersion } = options
   const stateFolder = await stateFolderIn(folder)
   const { openPeerStores } = await import('./peer-stores.ts')
-  const checkStores =
+  const peerStores =
     stateFolder === undefined || stateVersion === undefined
       ? undefined
-      : await openPeerStores(dirname(stateFolder), scratch, index, { state, stateVersion })
+      : await openPeerStores(dirname(stateFolder), scratch, stores, { state, stateVersion, base })
   const signatures = new ThreadedSignaturePool()
   try {
     using identity = await openIdentity(options, signatures)
-    return await verifyLedger(blocks, { ...options, base, stores, checkStores, provider: identity.provider })
+    return await verifyLedger(blocks, { ...options, base, stores, peerStores, provider: identity.provider })
   } finally {
     await signatures.close()
   }

@@ -25,6 +25,7 @@ import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-s
 import { acceptsBlockSignature, hasOtherScheme, isUnreadableMsp, pluginMissing } from '../offline/other-identity-plugin.ts'
 import type { StoredBlock } from '../offline/stored-block.ts'
 import { chainDifferences, dataDifference, lastConfigAfter, metadataDifferences, readStored } from './block-checks.ts'
+import type { PeerStores } from './peer-stores.ts'
 import type { Difference, DifferenceKind, VerifyReport } from './report.ts'
 import { corruption, type StateDifference, type StoredState, stateDifferences } from './stored-state.ts'
 
@@ -40,8 +41,7 @@ export interface VerifyOptions {
   readonly until?: number | undefined
   /** The empty stores for the recomputed state and the transaction IDs. Default: in memory. */
   readonly stores?: { readonly state: StateDB; readonly index: BlockIndex }
-  /** Checks the peer's other stores against a block. */
-  readonly checkStores?: ((block: Block, stored: StoredBlock) => Promise<readonly Difference[]>) | undefined
+  readonly peerStores?: PeerStores | undefined
   /** Called after each block. `share` is the part of the ledger's files that is done, from 0 to 1. */
   readonly progress?: (done: { readonly blocks: number; readonly transactions: number; readonly share: number }) => void
 }
@@ -201,7 +201,7 @@ export class LedgerVerifier {
     if (block.number === this.stateBlock) await this.compareState(this.options.state!)
     // A block that is wrong itself explains any such difference.
     if (this.first === null && stored.problem === undefined)
-      this.inStores.push(...((await this.options.checkStores?.(block, stored)) ?? []))
+      this.inStores.push(...((await this.options.peerStores?.checkBlock(block, stored)) ?? []))
     this.options.progress?.({ blocks: this.height - this.firstBlock, transactions: this.transactions, share: stored.share ?? 0 })
     return true
   }
@@ -224,6 +224,8 @@ export class LedgerVerifier {
     if (this.unreadableState !== undefined) this.stateDiffers(this.unreadableState)
     if (this.complete && this.stateBlock !== undefined && this.stateBlock >= this.height)
       this.stateDiffers({ expected: 'no state after the last block', got: `the state of block ${this.stateBlock}` })
+    if (this.first === null && this.inStores.length === 0)
+      this.inStores.push(...((await this.options.peerStores?.checkRest()) ?? []))
     for (const difference of this.inStores.splice(0)) this.record(difference)
     const compared = this.commitHashes > 0 || !this.complete
     return {
