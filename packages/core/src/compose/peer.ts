@@ -126,13 +126,17 @@ export const GATEWAY_PROVIDERS: readonly Provider[] = [useClass(Tokens.GatewaySe
 export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
   // Stores
   ...CHANNEL_STORAGE,
-  useFactory(StateDB, [Tokens.StateDBProvider, ChannelName, Plugins, PluginContext, ScrubRecordToken], {
+  useFactory(StateDB, [Tokens.StateDBProvider, ChannelName, Plugins, PluginContext, ScrubRecordToken, BlockStore], {
     async create(stores, channel, plugins, context, record) {
       await record.discardIfDamaged('state', () => discardState(stores, channel), context.environment.logger.child({ channel }))
       return pluginStep(plugins.stateDbOf(context.node), context, () => stores.open(channel))
     },
-    // A store in plain JavaScript may have nothing to open.
-    start: (db, _stores, _channel, plugins, context) => pluginStep(plugins.stateDbOf(context.node), context, () => db.open?.()),
+    start: (db, _stores, _channel, plugins, context, record, blocks) =>
+      pluginStep(plugins.stateDbOf(context.node), context, async () => {
+        // A store in plain JavaScript may have nothing to open.
+        await db.open?.()
+        if (blocks.height > 0 && (await db.savePoint()) === undefined) await record.noteNewState()
+      }),
     stop: close,
   }),
 
@@ -155,10 +159,9 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
       Tokens.PrivateDataStore,
       LedgerOriginToken,
       StateSupportToken,
-      ScrubRecordToken,
     ],
     {
-      create: (channel, node, { logger, clock, disk }, blocks, state, history, privateStore, origin, support, record) =>
+      create: (channel, node, { logger, clock, disk }, blocks, state, history, privateStore, origin, support) =>
         openLedger(
           {
             channel,
@@ -169,7 +172,6 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
             privateStore,
             clock,
             disk,
-            record,
             logger: logger.child({ subsystem: 'ledger', channel }),
           },
           origin,

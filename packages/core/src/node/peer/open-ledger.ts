@@ -9,7 +9,6 @@ import { withListsFromChain } from '../../channel/config/earlier-lists.ts'
 import { PeerLedgerError } from '../../flow/commit/errors.ts'
 import { assertSupportsSnapshots, PeerLedger, type PeerLedgerDeps } from '../../flow/commit/peer-ledger.ts'
 import { storeDamaged } from '../../flow/scrub/errors.ts'
-import type { ScrubRecord } from '../../flow/scrub/scrub-record.ts'
 import type { SnapshotReader } from '../../flow/snapshot/snapshot-reader.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from '../../flow/validate/config-state.ts'
 import { checkGenesis } from '../open-chain.ts'
@@ -42,11 +41,10 @@ export const LedgerOriginToken = coreToken<LedgerOrigin>('LedgerOrigin')
  * @throws PeerLedgerError, NodeError NODE_WRONG_GENESIS, SnapshotError
  */
 export async function openLedger(
-  deps: PeerLedgerDeps & { readonly node: string; readonly disk: Disk; readonly record: ScrubRecord },
+  deps: PeerLedgerDeps & { readonly node: string; readonly disk: Disk },
   { genesis, createBase, progress, onReplay, attempts }: LedgerOrigin,
 ): Promise<PeerLedger> {
   const { disk, node, channel, blocks, state } = deps
-  if (blocks.height > 0 && (await state.savePoint()) === undefined) await deps.record.noteNewState()
   let base = await retainedSnapshot(disk, channel)
   if (base === undefined && createBase !== undefined && blocks.height === 0 && (await state.savePoint()) === undefined) {
     assertSupportsSnapshots(blocks)
