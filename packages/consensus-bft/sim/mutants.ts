@@ -203,8 +203,9 @@ export const mutants: readonly Mutant[] = [
     file: `${host}/verify-batch.ts`,
     find: '  if (count > 1) assertFits(config, submissions)\n',
     replace: '',
+    also: { file: `${kit}/envelopes/envelope-fetcher.ts`, find: 'bytes > this.maxBytes(ids.length)', replace: 'false' },
     focus: attack('oversized batch'),
-    seed: 160,
+    seed: 0,
   },
   {
     name: 'bft host: signature of a config envelope not checked',

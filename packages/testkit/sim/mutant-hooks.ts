@@ -12,7 +12,7 @@ import type { Mutant } from '@heddle/testkit/simulator'
 const root = process.env.HEDDLE_ROOT!
 
 /** Uses tsc, because Node cannot run the decorators and parameter properties in core's source. */
-function compile({ file, find, replace }: Mutant): string {
+function compile({ file, find, replace }: NonNullable<Mutant['also']>): string {
   const folder = mkdtempSync(join(tmpdir(), 'heddle-mutant-'))
   try {
     writeFileSync(join(folder, 'mutant.mts'), readFileSync(join(root, file), 'utf8').split(find).join(replace))
@@ -27,7 +27,9 @@ function compile({ file, find, replace }: Mutant): string {
 
 if (process.env.HEDDLE_SIM_MUTANT !== undefined) {
   const mutant = JSON.parse(process.env.HEDDLE_SIM_MUTANT) as Mutant
-  const target = pathToFileURL(join(root, mutant.file.replace(/\/src\/(.*)\.ts$/, '/dist/$1.js'))).href
-  const source = compile(mutant)
-  registerHooks({ load: (url, context, next) => (url === target ? { ...next(url, context), source } : next(url, context)) })
+  for (const change of [mutant, mutant.also ?? []].flat()) {
+    const target = pathToFileURL(join(root, change.file.replace(/\/src\/(.*)\.ts$/, '/dist/$1.js'))).href
+    const source = compile(change)
+    registerHooks({ load: (url, context, next) => (url === target ? { ...next(url, context), source } : next(url, context)) })
+  }
 }

@@ -88,7 +88,8 @@ async function allMutants(plugin: string | undefined, only: string | undefined):
 }
 
 /** Checks that a mutant still applies to the source. Otherwise it would prove nothing. */
-export function checkMutant({ name, file, find, replace }: Mutant): void {
+export function checkMutant({ name, file, find, replace, also }: Mutant): void {
+  if (also !== undefined) checkMutant({ name, ...also })
   const parts = readFileSync(join(root, file), 'utf8').split(find).length - 1
   if (parts !== 1) throw new Error(`mutant "${name}": its text occurs ${parts} times in ${file}, not once`)
   if (find === replace) throw new Error(`mutant "${name}" changes nothing`)

@@ -12,6 +12,8 @@ export interface Mutant {
   /** The text to replace. It must occur in the file exactly once. */
   readonly find: string
   readonly replace: string
+  /** A second change, in another file, if that has the same check. */
+  readonly also?: Pick<Mutant, 'file' | 'find' | 'replace'>
   /** The subject whose simulation must detect the mutant. Default: the subject that lists it. */
   readonly subject?: string
   /** Biases the plans so that the mutant is detected sooner. */
