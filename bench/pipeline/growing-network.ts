@@ -59,8 +59,9 @@ async function run(request: Request): Promise<number | undefined> {
       await inFlight(request.blocks - height(), IN_FLIGHT, () => bench.write(`key${written++ % 10_000}`))
       break
     case 'work':
-      // The step is prime, so every key is used before any is repeated. It is large, so that a round reads from all tables.
-      await inFlight(request.transactions, IN_FLIGHT, () => bench.write(`key${(written++ * 1_000_003) % request.keys}`))
+      // The step has no factor in common with any size, so every key is used before any is repeated. Its remainder is large for
+      // each size, so that a round reads from all tables.
+      await inFlight(request.transactions, IN_FLIGHT, () => bench.write(`key${(written++ * 6_180_339) % request.keys}`))
       break
     case 'restart':
       return bench.restart()
