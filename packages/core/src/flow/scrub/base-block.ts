@@ -1,6 +1,6 @@
 import type { BlockStore } from '@heddle/api/block-store'
 import type { SnapshotReader } from '../snapshot/snapshot-reader.ts'
-import { isBlockDamage } from './errors.ts'
+import { intactBlock } from './block-repair.ts'
 
 /**
  * Prunes the base snapshot's own block if that is damaged. It cannot be repaired, because only the state before it could confirm its validation
@@ -13,11 +13,7 @@ export async function dropDamagedBaseBlock(
 ): Promise<void> {
   if (base === undefined || base.info.block !== blocks.first) return
   const { block, blockHash } = base.info
-  try {
-    await (blocks.reread?.(block) ?? blocks.get(block))
-  } catch (error) {
-    if (!isBlockDamage(error)) throw error
-    await found(`block ${block} was damaged, and is pruned, because the base snapshot stands in for it`)
-    await blocks.startAt!({ first: block + 1, previousHash: Buffer.from(blockHash, 'hex') }, () => base.transactionIds())
-  }
+  if (block >= blocks.height || (await intactBlock(blocks, block)) !== undefined) return
+  await found(`block ${block} was damaged, and is pruned, because the base snapshot stands in for it`)
+  await blocks.startAt!({ first: block + 1, previousHash: Buffer.from(blockHash, 'hex') }, () => base.transactionIds())
 }

@@ -46,15 +46,8 @@ export interface Run {
 export class BlockRepair {
   constructor(private readonly deps: BlockRepairDeps) {}
 
-  /** Reads a block from the medium. Returns undefined if it is damaged. */
-  async intact(number: number): Promise<Block | undefined> {
-    const { blocks } = this.deps
-    try {
-      return await (blocks.reread?.(number) ?? blocks.get(number))
-    } catch (error) {
-      if (!isBlockDamage(error)) throw error
-      return undefined
-    }
+  intact(number: number): Promise<Block | undefined> {
+    return intactBlock(this.deps.blocks, number)
   }
 
   /**
@@ -167,6 +160,16 @@ interface Wanted {
   readonly previous: Block | undefined
   /** Undefined for the genesis block. */
   readonly config: ChannelConfig | undefined
+}
+
+/** Reads a block from the medium. Returns undefined if it is damaged. */
+export async function intactBlock(blocks: BlockStore, number: number): Promise<Block | undefined> {
+  try {
+    return await (blocks.reread?.(number) ?? blocks.get(number))
+  } catch (error) {
+    if (!isBlockDamage(error)) throw error
+    return undefined
+  }
 }
 
 function hasHash(block: Block, hash: Uint8Array | undefined): boolean {

@@ -64,3 +64,6 @@ export interface VerifyReport {
   /** The recomputed hash of the final chaincode state. */
   readonly contentHash: string
 }
+
+/** Called after each block. `share` is the part of the ledger's files that is done, from 0 to 1. */
+export type VerifyProgress = (done: { readonly blocks: number; readonly transactions: number; readonly share: number }) => void

@@ -3,12 +3,14 @@ import { ThreadedSignaturePool } from '@heddle/identity-x509/internal/signature-
 import { type IdentitySource, openIdentity } from '../../compose/plugins/open-identity.ts'
 import { openLedgerWithBase, stateFolderIn } from '../offline/ledger-folder.ts'
 import { ScratchFolder } from '../offline/scratch-folder.ts'
-import type { VerifyReport } from './report.ts'
+import type { VerifyProgress, VerifyReport } from './report.ts'
 import { openStateCopy, versionOf } from './stored-state.ts'
 import type { LedgerVerifier, VerifyOptions } from './verify-ledger.ts'
 
 /** Options for `verifyFolder`. */
-export interface VerifyFolderOptions extends Pick<VerifyOptions, 'progress'>, IdentitySource {
+export interface VerifyFolderOptions extends IdentitySource {
+  /** Reports how far the verification is. */
+  readonly progress?: VerifyProgress
   /**
    * The folder of a snapshot to start from. The snapshot is trusted, and only the later blocks are needed and verified. Default: the
    * snapshot that the peer's chain starts after, if any.

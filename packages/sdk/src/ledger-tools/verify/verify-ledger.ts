@@ -26,7 +26,7 @@ import { acceptsBlockSignature, hasOtherScheme, isUnreadableMsp, pluginMissing }
 import type { StoredBlock } from '../offline/stored-block.ts'
 import { chainDifferences, dataDifference, lastConfigAfter, metadataDifferences, readStored } from './block-checks.ts'
 import type { PeerStores } from './peer-stores.ts'
-import type { Difference, DifferenceKind, VerifyReport } from './report.ts'
+import type { Difference, DifferenceKind, VerifyProgress, VerifyReport } from './report.ts'
 import { corruption, type StateDifference, type StoredState, stateDifferences } from './stored-state.ts'
 
 /** Options for verifying a ledger. */
@@ -42,8 +42,7 @@ export interface VerifyOptions {
   /** The empty stores for the recomputed state and the transaction IDs. Default: in memory. */
   readonly stores?: { readonly state: StateDB; readonly index: BlockIndex }
   readonly peerStores?: PeerStores | undefined
-  /** Called after each block. `share` is the part of the ledger's files that is done, from 0 to 1. */
-  readonly progress?: (done: { readonly blocks: number; readonly transactions: number; readonly share: number }) => void
+  readonly progress?: VerifyProgress
 }
 
 const NONE = new Uint8Array(0)
