@@ -1,4 +1,5 @@
 import { BlockStoreError, type TransactionLocation } from '@heddle/api/block-store'
+import { NO_VALUE } from '../level/level-batch.ts'
 import { BLOCKS_PER_BATCH, LevelStore, levelFailure, RECORDS_PER_BATCH } from '../level/level-store.ts'
 import { type BlockIndex, type IndexEntry, NONE_KNOWN } from './block-index.ts'
 import { hashKey, MemoryBlockIndex } from './memory-index.ts'
@@ -149,7 +150,7 @@ export class LevelBlockIndex implements BlockIndex {
       const batch = level.batch().del('fc')
       for (const txId of ids) {
         this.filter.add(txId)
-        batch.put(`t${txId}`, '')
+        batch.put(`t${txId}`, NO_VALUE)
       }
       await level.write(batch)
     }

@@ -3,7 +3,7 @@ import type { HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/hist
 import type { Height } from '@heddle/api/state-db'
 import { rewriteRange } from '../level/erase-ranges.ts'
 import { nameKey, numberKey, parseNumberKey } from '../level/keys.ts'
-import type { LevelBatch } from '../level/level-batch.ts'
+import { type LevelBatch, NO_VALUE } from '../level/level-batch.ts'
 import { BLOCKS_PER_BATCH, LevelStore, levelFailure, RECORDS_PER_BATCH } from '../level/level-store.ts'
 import { HistoryError } from './errors.ts'
 
@@ -66,7 +66,7 @@ export class LevelHistory implements HistoryStore {
       for (const { namespace, key, txNumber } of writes) {
         // A read during a pause writes the batch. Its save point is still the previous block's, so a crash loses nothing.
         this.batch ??= this.store.batch()
-        this.batch.put(`h${nameKey(namespace)}${nameKey(key)}${numberKey(blockNumber)}${numberKey(txNumber)}`, '')
+        this.batch.put(`h${nameKey(namespace)}${nameKey(key)}${numberKey(blockNumber)}${numberKey(txNumber)}`, NO_VALUE)
         const pause = slices.spend(PUT_STEPS)
         if (pause !== undefined) await pause
       }

@@ -8,6 +8,9 @@ interface NativeBatch {
   _write(options: object): Promise<void>
 }
 
+/** The value of an entry whose key says everything. Readers must also accept an empty one, which release 0.4 wrote. */
+export const NO_VALUE = '-'
+
 /** A native batch never shrinks, so one that exceeded this size is not reused. */
 const MAX_REUSED_BYTES = 1 << 20
 
@@ -28,7 +31,9 @@ export class LevelBatch {
     this.native = batch as unknown as NativeBatch
   }
 
+  /** @param value must not be empty, because classic-level 3 never frees its copy of an empty one: 32 bytes for each write */
   put(key: string | Uint8Array, value: string | Uint8Array): this {
+    if (value.length === 0) throw new RangeError('an empty value would leak native memory')
     this.native._put(key, value)
     this.bytes += key.length + value.length
     return this

@@ -24,6 +24,12 @@ afterEach(() => rm(folder, { recursive: true }))
 const name = fc.string({ unit: fc.constantFrom('a', 'b', '\0', '\u0001', 'é', '\uFFFD', '\u{10000}'), maxLength: 5 })
 const compare = (a: string, b: string): number => Math.sign(Buffer.compare(Buffer.from(a), Buffer.from(b)))
 
+it('refuses an empty value, which the native layer would leak', async () => {
+  const store = await LevelStore.open(folder, { format: '1', contents: 'test', cacheBytes: 1 << 20, writeBufferBytes: 1 << 20 })
+  for (const value of ['', new Uint8Array(0)]) expect(() => store.batch().put('key', value)).toThrow(RangeError)
+  await store.close()
+})
+
 it('does not keep the batches that are too large to reuse', async () => {
   const store = await LevelStore.open(folder, { format: '1', contents: 'test', cacheBytes: 1 << 20, writeBufferBytes: 1 << 20 })
   const create = store.db.batch.bind(store.db)
