@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { statSync } from 'node:fs'
+import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import solo from '@heddle/consensus-solo'
-import { folderBytes } from '@heddle/core/internal/node/disk-usage'
 import { type ChaincodeStub, type Contract, createNetwork, type Network, type NetworkOptions, Tokens } from '@heddle/sdk'
 import { fileDisk } from '@heddle/sdk/testing'
 import { countingDisk, type DiskWork } from './counting-disk.ts'
@@ -76,7 +76,12 @@ export async function twoOrganizations(options: Partial<NetworkOptions> = {}, is
   const path: Bench['path'] = (node, store) => join(folder, 'nodes', node, ...(store ? ['ledgers', 'main', store] : []))
   return {
     path,
-    bytes: (node, store) => folderBytes(path(node, store)),
+    async bytes(node, store) {
+      const names = await readdir(path(node, store))
+      // A compaction may remove a file meanwhile.
+      const sizes = names.map((name) => statSync(join(path(node, store), name), { throwIfNoEntry: false })?.size ?? 0)
+      return sizes.reduce((sum, size) => sum + size, 0)
+    },
     get network() {
       return network
     },
