@@ -29,8 +29,8 @@ export class Paxos implements LeaderProtocol<Message> {
     else this.postponeElection()
   }
 
-  status() {
-    return { hasLostState: this.state.isRejoining === true }
+  get hasLostState(): boolean {
+    return this.state.isRejoining === true
   }
 
   propose(batch: Uint8Array): void {

@@ -26,6 +26,9 @@ const BY_CODE: Readonly<Record<string, string>> = {
   VERIFY_IDENTITY_PLUGIN_MISSING: `${NAME_PLUGIN}; if that is the one in use, the ledger is forged`,
   CHANNEL_UNKNOWN_CAPABILITY: UNKNOWN_CAPABILITY,
   VALIDATION_CAPABILITY_UNKNOWN: UNKNOWN_CAPABILITY,
+  NODE_RESTORE_INCOMPLETE: 'run `heddle restore` again',
+  PEER_LEDGER_STATE_AHEAD:
+    'if the peer was restored and its state is in a server, run `heddle node rebuild`; otherwise blocks were lost, so run `heddle restore`',
   PLUGIN_NOT_FOUND: "`heddle add --help` lists Heddle's own packages",
   LEDGER_DIFFERS: "move the node's data aside and run `heddle restore`, or let the peer fetch the chain again",
 }

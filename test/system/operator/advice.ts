@@ -44,7 +44,10 @@ const NOTES: readonly (readonly [RegExp, (reading: Reading) => Outcome | Promise
   [/^make sure that no peer that is not listed here has more than (\d+) blocks/, checkUnlistedPeers],
   [/^wait until (\S+) is ready/, ({ named }) => waitUntilReady(named[0]!)],
   [/^find out the greatest height .* recovery of (.*) needs(?: to set the blocks from (\d+) on aside)?/, recoverWithHeight],
-  [/^its log names the first block that differs/, setAsideByLog],
+  [
+    /^go on only if the organizations agree to continue the chain of (.*?);/,
+    ({ named }) => (named.some(({ role }) => role === 'peer') ? undefined : 'stop'),
+  ],
   [/joined by a snapshot of an abandoned chain must join again/, retireIfAbandoned],
   [/^agree with the other organizations on the chain/, ({ world }) => chooseChain(world)],
 ]
@@ -118,15 +121,6 @@ async function waitUntilReady(node: Node): Promise<Outcome> {
 
 function recoverWithHeight({ world, named, match }: Reading): Promise<Outcome> {
   return recoverOffline(world, named, match[2])
-}
-
-/** Runs the command in the log of each halted orderer, if the chain that it would continue is that of a peer. */
-async function setAsideByLog({ world, nodes }: Reading): Promise<Outcome> {
-  const message = nodes[0]!.orderer?.status().channels[0]?.halted?.message ?? ''
-  const [, others = '', from] = /the chain of (.*?) contradicts.*--set-aside (\d+)/.exec(message) ?? []
-  return world.named(others.split(', ')).some(({ role }) => role === 'peer')
-    ? recoverOffline(world, [nodes[0]!], from)
-    : undefined
 }
 
 /** Recovers orderers as the guide says. */

@@ -19,30 +19,30 @@ const startsWith =
 const settlesAfter = (operations: readonly OperationName[], variant?: Variant) => (plan: Plan) =>
   startsWith(operations, variant)(plan) && plan.steps[operations.length - 1]!.settle
 
-const recovery = `${core}/flow/order/recovery/channel-recovery.ts`
+const recovery = `${core}/flow/order/recovery/recovery-rule.ts`
 
 /** Each mutant restores a fault of an earlier release, or one that this scenario has found. */
 export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'recovery: an emptied orderer does not ask for the chain',
     file: recovery,
-    find: 'return this.record !== undefined || chain.tip.number === 0 || this.isSoleOrderer()',
-    replace: 'return this.isPending',
+    find: "return cause !== undefined || height === 1 || ordering.kind === 'sole'",
+    replace: "return cause !== undefined && cause !== 'empty'",
     // A peer that is running would stop the orderer anyway, by proving a later block.
     isExposedBy: startsWith(['loseOrderers'], { isRecovered: false, arePeersDown: true }),
   },
   {
     name: 'recovery: an emptied orderer takes silence for agreement',
     file: recovery,
-    find: 'const isNew = this.height === 1 && !this.isPending && (await record.isFounded?.()) === true',
-    replace: 'const isNew = !this.isPending',
+    find: 'height === 1 && evidence.isCalledNew && !isStranded',
+    replace: 'true',
     isExposedBy: (plan) => plan.orderers === 1 && startsWith(['loseOrderers'], { isRecovered: false, arePeersDown: true })(plan),
   },
   {
     name: 'recovery: an orderer does not wait for peers that are down',
     file: recovery,
-    find: 'if (this.height < (record.peerHeight ?? 0)) return false',
-    replace: 'if (!search.waitingFor.some((node) => members().includes(node))) return true',
+    find: 'if (height < (statedHeight ?? 0)) return false',
+    replace: 'if (open.every(isPeer)) return true',
     isExposedBy: (plan) =>
       plan.ordering !== 'raft' && startsWith(['loseOrderers'], { isRecovered: true, arePeersDown: true })(plan),
   },
@@ -56,10 +56,10 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   },
   {
     name: 'recovery: the search needs the plugin of the genesis block',
-    file: recovery,
-    find: 'if (this.searchedEpoch !== undefined)',
+    file: `${core}/flow/order/recovery/channel-recovery.ts`,
+    find: 'if (this.settledEpoch !== undefined)',
     replace:
-      'if (chain.epoch.number > 0 || !this.deps.runs(chain.config.ordering.consensusType)) return false; if (this.searchedEpoch !== undefined)',
+      'if (this.deps.chain.epoch.number > 0 || !this.deps.runs(this.deps.chain.config.ordering.consensusType)) return false; if (this.settledEpoch !== undefined)',
     isExposedBy: startsWith(['migrate', 'loseOrderers'], { isRecovered: true }),
   },
   {

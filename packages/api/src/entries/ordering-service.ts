@@ -14,7 +14,6 @@ export type {
   BlockProposalSupport,
   BlockPuller,
   BlockSignature,
-  ChainComparison,
   ChannelHost,
   ConfigSubmission,
   ConsenterInfo,
@@ -25,11 +24,10 @@ export type {
   OrdererCluster,
   OrderingConfig,
   OrderingService,
-  PeerTip,
   QuorumSupport,
   Submission,
   SubmissionChecker,
   Tip,
 } from '../ports/ordering-service.ts'
 export { definePlugin, type PluginContext, type PluginFactory } from '../ports/plugin.ts'
-export type { Recovery } from '../ports/recovery.ts'
+export type { ChainComparison, Recovery, RecoveryStanding } from '../ports/recovery.ts'

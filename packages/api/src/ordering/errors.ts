@@ -70,7 +70,7 @@ export class OrderError extends errorFamily('OrderError', {
   ORDER_CHAIN_DIVERGED: {
     duty: 'tell-operator',
     meaning:
-      'The orderers have signed different blocks with the number `data.block`, and this one has another chain than other nodes. It serves none of its blocks. Choose a chain. The message and `heddle status` have the command that sets the blocks of the other aside.',
+      'The orderers have signed different blocks with the number `data.block`, and this one has another chain than other nodes. It serves none of its blocks. Choose a chain. The status of the channel has the command that sets the blocks of the other aside.',
   },
   ORDER_HANDED_OVER: {
     duty: 'retry',

@@ -70,13 +70,9 @@ export const ONBOARDING_MAX_BACKOFF_MS = 30_000
 /** The time allowed for fetching a single block from an orderer. */
 export const ONBOARDING_BLOCK_TIMEOUT_MS = 10_000
 
-/** The time allowed for a peer to report its tip, and then to send the complete block. */
-export const PEER_TIP_TIMEOUT_MS = 2_000
-export const PEER_BLOCK_TIMEOUT_MS = 10_000
-export const PEER_TIP_RETRY_INTERVAL_MS = 250
-
-/** The time allowed for other orderers to send the blocks with which a chain is compared. */
-export const COMPARE_CHAINS_TIMEOUT_MS = 2_000
+/** When a plugin compares chains: how long a node may be silent, and the time for all its answers, which may include a whole block. */
+export const COMPARE_CHAINS_SILENCE_MS = 2_000
+export const COMPARE_CHAINS_TIMEOUT_MS = 12_000
 
 /** Reading of an ordered log pauses while more blocks than this are not yet durable. */
 export const LOG_MAX_PENDING_BLOCKS = 16

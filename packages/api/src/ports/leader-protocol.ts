@@ -76,7 +76,9 @@ export interface LeaderProtocol<Message = unknown> {
    * leader has then committed batches, which may differ from those that this one has proposed.
    */
   caughtUp?(): Awaitable<void>
-  /** Returns JSON data for operators, which the host adds to its own. With `hasLostState: true`, `heddle status` learns of a loss that outlasts a `save`. */
+  /** Tells `heddle status` of a loss that outlasts a `save`: the protocol has not yet made up for the votes that this node has forgotten. */
+  readonly hasLostState?: boolean
+  /** Returns JSON data for operators, which the host adds to its own. */
   status?(): Readonly<Record<string, unknown>>
   /** Releases what the protocol holds besides timers. It must not wait for `save`. */
   stop?(): Awaitable<void>

@@ -3,7 +3,9 @@ import type { EnvelopeView } from '../model/envelope-view.ts'
 import type { Cost } from '../model/transaction-cost.ts'
 import type { Environment } from './environment.ts'
 import type { Lifecycle } from './lifecycle.ts'
-import type { Recovery } from './recovery.ts'
+import type { Recovery, RecoveryStanding, Tip } from './recovery.ts'
+
+export type { Tip }
 
 /** The result of ordering an envelope: the durable block that contains it. */
 export interface Ordered {
@@ -78,22 +80,6 @@ export interface BatchDigest {
   /** The data hash of the batch's block. */
   readonly dataHash: Uint8Array
   readonly isConfig: boolean
-}
-
-/** The end of the chain, from which a plugin resumes. */
-export interface Tip {
-  /** The number of the last block. */
-  readonly number: number
-  readonly headerHash: Uint8Array
-  readonly lastConfig: number
-  /** The `consenterMetadata` of the decision that created the last block. It is empty for the genesis block. */
-  readonly consenterMetadata: Uint8Array
-}
-
-/** The chain tip of a peer. */
-export interface PeerTip {
-  readonly peer: string
-  readonly tip: Tip
 }
 
 /**
@@ -196,13 +182,8 @@ export interface OrdererChannelInfo {
   readonly genesisHash: Uint8Array
   /** The configuration in block `genesisNumber`. */
   readonly genesisConfig: OrderingConfig
-  /** Set while the node must recover the channel, for example after a restore. */
-  readonly recovery?: Recovery | undefined
-  /**
-   * True while the plugin starts if the ledger was empty, and the host has fetched all its blocks from other nodes. The node is then either
-   * new or has lost its disk, and the chain does not tell which.
-   */
-  readonly wasEmpty?: boolean
+  /** What this node has lost, if anything, and how to compare its chain with those of other nodes. */
+  readonly recovery: Recovery
 }
 
 /** Turns ordered envelopes into blocks. Every ordering plugin needs this role. */
@@ -315,17 +296,6 @@ export interface QuorumSupport {
   verifyVote(consenter: number, vote: Uint8Array, signature: Uint8Array): Promise<boolean>
 }
 
-/** How the chain of another orderer relates to that of this one. */
-export interface ChainComparison {
-  readonly orderer: string
-  /** The number of its last block. */
-  readonly tip: number
-  /** The number of the last block that both have. */
-  readonly compared: number
-  /** Whether that block has the same hash on both. */
-  readonly agrees: boolean
-}
-
 /** Fetches blocks that this orderer is missing from other nodes. */
 export interface BlockPuller {
   /**
@@ -340,20 +310,6 @@ export interface BlockPuller {
    * @param node the only node to ask, once. Default: all orderers and peers.
    */
   pullNewest(signal: AbortSignal, node?: string): Promise<boolean>
-  /**
-   * Compares block hashes with each other orderer that responds within two seconds. The responses are authenticated but not verified
-   * against signatures, so a Byzantine fault tolerant plugin must not rely on them.
-   */
-  compareChains(signal: AbortSignal): Promise<readonly ChainComparison[]>
-  /**
-   * Returns the tip of the peer with the longest chain, verified against the orderers' signatures. Returns undefined
-   * if no peer that responds within a few seconds is ahead of this orderer. A plugin whose log can lose its tail uses
-   * this to detect the loss.
-   *
-   * @param retryForMs how long to keep retrying peers that do not respond; after an outage, peers may start more
-   *   slowly than orderers. Default: query each peer once.
-   */
-  furthestPeer(signal: AbortSignal, retryForMs?: number): Promise<PeerTip | undefined>
 }
 
 /** Membership of and messaging between the orderers of a channel. */
@@ -409,12 +365,10 @@ export interface OrderingService extends Lifecycle {
    * `decide`, the block may not be durable yet.
    */
   adopted(tip: Tip, block: Block, durable: Promise<void>): void
-  /**
-   * Returns JSON data for operators. `heddle status` understands three fields: `role: 'leader'`, `needsReadmission: true` for a
-   * consenter that takes no part until a config update removes it and another adds it, and `hasLostState: true` for one that knows that it
-   * has lost blocks or votes. It advises a recovery only if too many consenters report one of the last two.
-   */
+  /** Returns JSON data for operators. `heddle status` shows a node with `role: 'leader'` as the leader. */
   status(): Readonly<Record<string, unknown>>
+  /** Default: this node has lost nothing. */
+  readonly standing?: RecoveryStanding | undefined
   /**
    * Why this node temporarily cannot order, such as `there is no leader`, or undefined if it can. Readiness probes
    * report it. Use `failed` for conditions that do not resolve by themselves.

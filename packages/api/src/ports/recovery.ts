@@ -1,28 +1,74 @@
+// How an ordering plugin takes part in recovery. The host tells it what the node has lost, and the plugin tells the host where it stands.
+
+/** The end of the chain, from which a plugin resumes. */
+export interface Tip {
+  /** The number of the last block. */
+  readonly number: number
+  readonly headerHash: Uint8Array
+  readonly lastConfig: number
+  /** The `consenterMetadata` of the decision that created the last block. It is empty for the genesis block. */
+  readonly consenterMetadata: Uint8Array
+}
+
 /**
- * A recovery that is pending after `heddle restore` or `heddle channel recover`. The host has already fetched the longest verified chain
- * when the plugin starts. A plugin that keeps votes or a log of its own must make up for them before it orders, and then calls `complete`.
- * Any other may ignore it: the recovery also ends with the first block that the plugin decides.
+ * What the host knows about a loss on this node. It has already fetched the longest verified chain when the plugin starts. If a recovery
+ * `isPending`, a plugin that keeps votes or a log of its own must make up for them before it orders, and then calls `complete`. Any other
+ * may ignore all this: the recovery also ends with the first block that the plugin decides.
  */
 export interface Recovery {
+  /** Whether the node `isRestored`, or the operator has named the `lost` nodes. */
+  readonly isPending: boolean
   /**
    * Whether the node's folder came from a backup. A backup has the blocks but none of the plugin's files, and the node may have voted,
    * signed or acknowledged more since it was taken.
    */
   readonly isRestored: boolean
   /**
+   * True while the plugin starts if nothing is pending, but the ledger was empty and the host has fetched all its blocks from other nodes.
+   * The node is then either new or has lost its disk, and the chain does not tell which.
+   */
+  readonly wasEmpty: boolean
+  /**
    * Set if the operator has confirmed that the channel continues from the longest remaining chain. It names the orderers and peers that are
    * permanently lost, and may be empty.
    */
   readonly lost: readonly string[] | undefined
-  /** The nodes that `pullLongest` is waiting for. */
-  readonly waitingFor: readonly string[]
   /**
-   * Waits until every orderer and peer that is not lost has confirmed that it has no block beyond the tip, fetching any that it has, or until
-   * `signal` aborts. The host has done so already if `lost` is set, or if it knows that no other orderer is a consenter.
+   * Asks the other orderers, or the peers, how their chains relate to this one. A node that is silent for two seconds is left out. The node
+   * that has proved the latest block comes first. A plugin whose log can lose its tail uses this to detect the loss.
+   *
+   * @param retryForMs how long to keep asking silent nodes while none has proved a later block; after an outage, peers may start more
+   *   slowly than orderers. Default: ask each node once.
+   */
+  compareChains(among: 'orderers' | 'peers', signal: AbortSignal, retryForMs?: number): Promise<readonly ChainComparison[]>
+  /**
+   * For a restored consenter that turns out to be the only one. The host may have relied on other consenters, so it now fetches the blocks
+   * of all nodes, as it does for a sole orderer. Resolves when it has them, or when `signal` aborts.
    *
    * @throws OrderError ORDER_HANDED_OVER if a fetched block hands the channel to another plugin; ORDER_CHAIN_DIVERGED
    */
-  pullLongest(signal: AbortSignal): Promise<void>
+  confirmAlone(signal: AbortSignal): Promise<void>
   /** Ends the recovery. Whatever the plugin needs after a crash must be durable first. */
   complete(): Promise<void>
+}
+
+/** How the chain of another node relates to that of this orderer. Only `provenTip` is verified, and the rest is that node's word. */
+export interface ChainComparison {
+  readonly node: string
+  /** The number of its last block, or -1 if it has none. */
+  readonly last: number
+  /** Whether the chains are equal as far as both go. */
+  readonly agrees: boolean
+  /** The number of the last block that both have. If the chains differ, it is the first block that is known to. */
+  readonly compared: number
+  /** Its latest block beyond this orderer's tip that the channel's orderers have signed, if any. It may be of another chain. */
+  readonly provenTip: Tip | undefined
+}
+
+/** What a plugin knows about its own part in consensus. `heddle status` advises a recovery only if too many consenters report either. */
+export interface RecoveryStanding {
+  /** Whether this consenter knows that it has lost blocks or votes, and has not made up for them yet. */
+  readonly hasLostState: boolean
+  /** Whether it takes no part until a config update removes it and another adds it. */
+  readonly needsReadmission: boolean
 }

@@ -2,7 +2,7 @@ import { HeddleError } from '@heddle/api'
 import type { LeaderHost, LeaderProtocol } from '@heddle/api/internal/ports/leader-protocol'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
 import { SerializedIdentity } from '@heddle/api/model'
-import type { ChannelHost, Tip } from '@heddle/api/ordering-service'
+import type { ChannelHost, RecoveryStanding, Tip } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Awaitable, Logger } from '@heddle/api/utilities'
 import { messageOf } from '@heddle/api/utilities'
@@ -85,7 +85,7 @@ export class ProtocolDriver implements LeaderDriver {
     const { host, store, pipeline, timing } = this
     const { isStateless } = this.deps
     if (this.isConsenter && !isStateless) await store.open([...this.listed.keys()])
-    await host.recovery?.complete()
+    if (host.recovery.isPending) await host.recovery.complete()
     if (this.isStopped) return
     this.state = 'open'
     if (!this.isConsenter) return pipeline.follower.follow()
@@ -148,16 +148,17 @@ export class ProtocolDriver implements LeaderDriver {
   status(): Readonly<Record<string, unknown>> {
     if (!this.isConsenter) return { role: 'none' }
     const own = this.state === 'running' ? this.protocol!.status?.() : { waitingFor: this.probe?.waitingFor ?? [] }
+    return { lastIndex: this.sequence.position.index, ...own }
+  }
+
+  get standing(): RecoveryStanding | undefined {
+    if (!this.isConsenter) return undefined
     const { admitted, state } = this.store.stored
     // A member of a new channel has no state either, but it has no blocks.
     const isLost =
       admitted === undefined ? this.probe !== undefined && this.host.tip.number > this.host.genesisNumber : admitted.isLost
-    return {
-      lastIndex: this.sequence.position.index,
-      ...own,
-      ...(this.probe?.isExcluded && { needsReadmission: true }),
-      ...(isLost && state === undefined && { hasLostState: true }),
-    }
+    const hasLostState = (isLost && state === undefined) || (this.state === 'running' && this.protocol!.hasLostState === true)
+    return { hasLostState, needsReadmission: this.probe?.isExcluded === true }
   }
 
   private get isStopped(): boolean {

@@ -1,7 +1,7 @@
 // The lower half of `orderingFromLeader`, for a protocol that has its own formats for batches and messages.
 
 import type { EnvelopeView } from '@heddle/api/ledger'
-import type { ChannelHost, ConfigSubmission, Decided, Decision, Tip } from '@heddle/api/ordering-service'
+import type { ChannelHost, ConfigSubmission, Decided, Decision, RecoveryStanding, Tip } from '@heddle/api/ordering-service'
 import type { Timers } from '@heddle/api/utilities'
 import type { BlockFollower } from './block-follower.ts'
 import type { PipelineMessage } from './pipeline-messages.ts'
@@ -59,6 +59,8 @@ export interface LeaderDriver {
   readonly isConsenter: boolean
   /** Why this node cannot take envelopes, whichever node leads. */
   readonly unavailableReason: string | undefined
+  /** See `OrderingService.standing`. */
+  readonly standing?: RecoveryStanding | undefined
   start(): Promise<void>
   /** Hands over the leadership before a stop. */
   resign?(): Promise<void>

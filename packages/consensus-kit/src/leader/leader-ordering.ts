@@ -2,7 +2,16 @@ import type { OrderingService } from '@heddle/api'
 import { handled } from '@heddle/api/internal/concurrency/handled'
 import { Timers } from '@heddle/api/internal/concurrency/timers'
 import type { Block } from '@heddle/api/ledger'
-import type { ChannelHost, ConfigSubmission, Decided, Decision, Ordered, Submission, Tip } from '@heddle/api/ordering-service'
+import type {
+  ChannelHost,
+  ConfigSubmission,
+  Decided,
+  Decision,
+  Ordered,
+  RecoveryStanding,
+  Submission,
+  Tip,
+} from '@heddle/api/ordering-service'
 import type { Clock } from '@heddle/api/utilities'
 import { BlockFollower } from './block-follower.ts'
 import type { LeaderDriver, LeaderPipeline } from './driver.ts'
@@ -86,6 +95,10 @@ export class LeaderOrdering implements OrderingService {
   /** A node that only follows the chain is always ready. */
   get notReadyReason(): string | undefined {
     return this.driver.isConsenter ? (this.unavailableReason ?? this.router.notReadyReason) : undefined
+  }
+
+  get standing(): RecoveryStanding | undefined {
+    return this.driver.standing
   }
 
   status(): Readonly<Record<string, unknown>> {

@@ -27,7 +27,7 @@ export class LocalLogOrdering implements OrderingService {
 
   async start(): Promise<void> {
     const { recovery, tip, environment } = this.deps.host
-    if (recovery !== undefined) {
+    if (recovery.isPending) {
       await writeAtomic(environment.disk, this.path, Buffer.from(`${tip.number}\n`))
       await recovery.complete()
     }

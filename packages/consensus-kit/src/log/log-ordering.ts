@@ -116,8 +116,8 @@ export class LogOrdering implements OrderingService {
       largestRecord,
       after: this.consumed.position,
       furthest: async (signal, retryForMs) => {
-        const found = await host.furthestPeer(signal, retryForMs)
-        return found && { peer: found.peer, position: this.cursorAt(found.tip).position }
+        const [found] = await host.recovery.compareChains('peers', signal, retryForMs)
+        return found?.provenTip && { peer: found.node, position: this.cursorAt(found.provenTip).position }
       },
     })
     const log = checkedLog(opened, host)

@@ -25,9 +25,9 @@ export async function pullOlderBlocks(host: ChannelHost, last: number, signal: A
  */
 export async function reconcileChain(host: ChannelHost, isTipVerifiable: () => boolean, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
-    const comparisons = await host.compareChains(signal)
+    const comparisons = await host.recovery.compareChains('orderers', signal)
     assertSameChain(comparisons)
-    const furthest = Math.max(...comparisons.filter(({ agrees }) => agrees).map(({ tip }) => tip))
+    const furthest = Math.max(...comparisons.filter(({ agrees }) => agrees).map(({ last }) => last))
     if (isTipVerifiable() || furthest <= host.tip.number) return
     try {
       return await host.pull(host.tip.number + 1, furthest, signal)
@@ -51,7 +51,7 @@ function assertSameChain(comparisons: readonly ChainComparison[]): void {
   // An orderer that has not reached the disputed block supports neither side.
   const disputed = Math.min(...differing.map(({ compared }) => compared))
   if (comparisons.filter(({ agrees, compared }) => agrees && compared >= disputed).length >= differing.length) return
-  const orderers = differing.map(({ orderer }) => orderer)
-  const message = `block ${first.compared} of this orderer differs from that of ${first.orderer}; they have read different records from the log`
+  const orderers = differing.map(({ node }) => node)
+  const message = `block ${first.compared} of this orderer differs from that of ${first.node}; they have read different records from the log`
   throw new LogError('LOG_CHAIN_DIFFERS', message, { block: first.compared, orderers })
 }

@@ -63,7 +63,7 @@ export async function openReplica(deps: OpenReplicaDeps): Promise<OpenResult> {
   }
   if (known === undefined) {
     // One of several may just have started late. If it has taken part before, the others say so when it probes them.
-    const mayBeNew = host.wasEmpty === true && initialIds.length > 1
+    const mayBeNew = host.recovery.wasEmpty && initialIds.length > 1
     if (isInitialMember && metadata !== undefined && !mayBeNew) return { blockedBy: 'lost-log' }
     const identity = { channel, genesis: host.genesisHash, member: id, incarnation: uniqueNumber(environment) }
     await log.create(identity)

@@ -7,7 +7,7 @@ import type {
   LeaderPipeline,
   OrderingConfig,
   PipelineMessage,
-  Recovery,
+  RecoveryStanding,
   Tip,
 } from '@heddle/consensus-kit'
 import type { RaftCore } from '../core/raft-core.ts'
@@ -120,8 +120,7 @@ export class RaftOrdering implements LeaderDriver {
     if (this.state !== 'new') return
     this.useLog(log.stored(channel, genesisHash))
     this.state = 'serving'
-    const { recovery } = this.host
-    this.startup = (recovery === undefined ? this.checkExclusion() : this.recover(recovery)).catch((error) => this.fail(error))
+    this.startup = (this.host.recovery.isPending ? this.recover() : this.checkExclusion()).catch((error) => this.fail(error))
     await this.join()
   }
 
@@ -190,6 +189,14 @@ export class RaftOrdering implements LeaderDriver {
     this.running?.logLeaderlessCause()
   }
 
+  get standing(): RecoveryStanding {
+    const core = this.running?.status()
+    return {
+      needsReadmission: this.own !== undefined && this.retired !== false,
+      hasLostState: core !== undefined && this.hasLostState(core),
+    }
+  }
+
   status(): Readonly<Record<string, unknown>> {
     const core = this.running?.status()
     const { role, term, leader } = this.role
@@ -208,8 +215,6 @@ export class RaftOrdering implements LeaderDriver {
         this.silent?.reason ??
         core?.silent ??
         (this.exclusionCheck ? 'returning' : this.recovery === undefined ? 'no' : 'recovering'),
-      needsReadmission: this.own !== undefined && this.retired !== false,
-      hasLostState: core !== undefined && this.hasLostState(core),
       changing: core?.changing ?? false,
       members: this.consenters.consenters.map(({ id, host }) => ({
         id,
@@ -293,13 +298,12 @@ export class RaftOrdering implements LeaderDriver {
   }
 
   /** Replaces the log, if necessary, and then joins consensus. */
-  private async recover(recovery: Recovery): Promise<void> {
+  private async recover(): Promise<void> {
     // All survivors must derive the new ids from the chain, because their logs may come from different recoveries.
     const own = this.stored
-    if (recovery.lost !== undefined) this.useLog(undefined)
+    if (this.host.recovery.lost !== undefined) this.useLog(undefined)
     this.recovery = new LogRecovery({
       host: this.host,
-      recovery,
       log: this.deps.log(),
       link: this.link,
       follower: this.pipeline.follower,

@@ -41,9 +41,9 @@ export async function isExcludedOnPeers(
   retryForMs: number,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const found = await host.furthestPeer(signal, retryForMs)
+  const [furthest] = await host.recovery.compareChains('peers', signal, retryForMs)
   try {
-    const { ids = [], next = 0 } = (found && readBlockMetadata(found.tip)?.ids) ?? {}
+    const { ids = [], next = 0 } = (furthest?.provenTip && readBlockMetadata(furthest.provenTip)?.ids) ?? {}
     // The excluded consenters may have been removed since, which leaves only ids that this node has never heard of.
     if (ids.length > 0 && ids.every((each) => each >= own.next)) return true
     if (!isProvisional(host, id)) return !ids.includes(id) && ids.includes(EXCLUDED) && id < next
@@ -70,8 +70,10 @@ export async function hasChainContinued(
 ): Promise<boolean> {
   const isInEveryQuorum = consenters.filter(({ id }) => id !== EXCLUDED).length <= 2
   if (!isInEveryQuorum || entries.some(({ kind }) => kind !== 'empty')) return false
-  const ahead = (await host.compareChains(signal)).filter(({ agrees, tip, compared }) => agrees && tip > compared)
-  return ahead.some(({ orderer }) => consenters.some((each) => link.names.search(each) === orderer))
+  const ahead = (await host.recovery.compareChains('orderers', signal)).filter(
+    ({ agrees, last, compared }) => agrees && last > compared,
+  )
+  return ahead.some(({ node }) => consenters.some((each) => link.names.search(each) === node))
 }
 
 /** Returns the lowest consenter id in a block. A recovery gives each survivor an unused id, which is greater than all before it. */
@@ -91,7 +93,7 @@ export function generationOf(tip: Tip): number | undefined {
  */
 export async function haltIfDiverged(host: ChannelHost, survivor: string, signal: AbortSignal): Promise<void> {
   const { number } = host.tip
-  const other = (await host.compareChains(signal)).find(({ orderer }) => orderer === survivor)
+  const other = (await host.recovery.compareChains('orderers', signal)).find(({ node }) => node === survivor)
   if (other === undefined || (other.agrees && other.compared >= number)) return
   const message = `channel ${host.channel} was recovered without this orderer, whose block ${number} is not in the chain of ${survivor}`
   host.halt(new OrderError('ORDER_CHAIN_DIVERGED', message, { block: number }))

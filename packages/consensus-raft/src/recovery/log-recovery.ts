@@ -1,5 +1,5 @@
 import { type Logger, sleep } from '@heddle/api/utilities'
-import type { ChannelHost, Recovery } from '@heddle/consensus-kit'
+import type { ChannelHost } from '@heddle/consensus-kit'
 import { type BlockFollower, uniqueNumber } from '@heddle/consensus-kit'
 import { RECOVERY_WARNING_TIMEOUTS } from '../limits.ts'
 import type { StoredLog, WriteAheadLog } from '../log/write-ahead-log.ts'
@@ -13,7 +13,6 @@ import { type LogStart, type Reports, rejoinState } from './rejoin.ts'
 
 export interface LogRecoveryDeps {
   readonly host: ChannelHost
-  readonly recovery: Recovery
   readonly log: WriteAheadLog
   readonly link: ClusterLink
   readonly follower: BlockFollower
@@ -56,7 +55,7 @@ export class LogRecovery {
 
   constructor(deps: LogRecoveryDeps) {
     this.deps = deps
-    this.isRequested = deps.recovery.lost !== undefined
+    this.isRequested = deps.host.recovery.lost !== undefined
     this.nonce = uniqueNumber(deps.host.environment)
   }
 
@@ -78,7 +77,7 @@ export class LogRecovery {
 
   /** Resolves with the new log, or with undefined if the node keeps what it has or `signal` aborts. */
   async run(signal: AbortSignal): Promise<StoredLog | undefined> {
-    const { host, log, recovery, follower } = this.deps
+    const { host, log, follower } = this.deps
     const outcome = await this.decide(signal)
     if (outcome === undefined) return undefined
     follower.pause()
@@ -90,12 +89,13 @@ export class LogRecovery {
       await log.create(identity, { snapshot, ...(hardState && { hardState }) })
       stored = { identity, hardState, snapshot, entries: [] }
     }
-    await recovery.complete()
+    await host.recovery.complete()
     return stored
   }
 
   private async decide(signal: AbortSignal): Promise<Outcome | undefined> {
-    const { recovery, logger } = this.deps
+    const { host, logger } = this.deps
+    const { recovery } = host
     if (recovery.lost !== undefined) {
       const outcome = await this.poll(signal, () => this.restart(recovery.lost!))
       if (outcome !== 'unchanged' || !recovery.isRestored) return outcome
@@ -109,7 +109,7 @@ export class LogRecovery {
       if (this.others().length > 0) return this.rejoin()
       if (hasLongestChain) return this.restart([])
       // A single consenter has no cluster to rejoin. The fetched blocks may add consenters, however.
-      await recovery.pullLongest(signal)
+      await recovery.confirmAlone(signal)
       hasLongestChain = true
       return undefined
     })
@@ -136,7 +136,7 @@ export class LogRecovery {
         continue
       logged = this.reason
       // Silence may be a partition, so only a view of all nodes can tell what is safe.
-      logger.warn({}, `${logged}; \`heddle status --channel ${host.channel}\` shows why, and how to continue`)
+      logger.warn({}, `${logged}; the status of the channel shows why, and how to continue`)
     }
     return undefined
   }

@@ -10,7 +10,7 @@ export class NodeError extends errorFamily('NodeError', {
   PEER_BLOCK_FATAL: {
     duty: 'tell-operator',
     meaning:
-      "The peer's process died three times in a row at the same block, so the peer halted that channel and serves its others. Give it more memory or upgrade it, run `heddle node retry`, and restart it.",
+      "The peer's process died three times in a row at the same block, so the peer halted that channel and serves its others. Give it more memory or upgrade it, let it retry the block, and restart it.",
   },
   PEER_CHANNEL_FORKED: {
     duty: 'tell-operator',
@@ -44,7 +44,7 @@ export class NodeError extends errorFamily('NodeError', {
   },
   NODE_RESTORE_INCOMPLETE: {
     duty: 'tell-operator',
-    meaning: 'A restore of this node was interrupted, so it does not start. Run `heddle restore` again.',
+    meaning: 'A restore of this node was interrupted, so it does not start. Restore it again.',
   },
   NODE_WRONG_GENESIS: {
     duty: 'tell-operator',

@@ -105,7 +105,7 @@ export type {
 export type { FabricChannelConfig } from '@heddle/core/internal/config/fabric-channel'
 export type { CollectionRecord } from '@heddle/core/internal/flow/commit/collection-history'
 export type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
-export type { RecoveryStatus } from '@heddle/core/internal/flow/order/recovery/channel-recovery'
+export type { ChainConflict, RecoveryStatus } from '@heddle/core/internal/flow/order/recovery/recovery-status'
 export type { ScrubStatus } from '@heddle/core/internal/flow/scrub/scrubber'
 export type { SnapshotInfo, StateEntry } from '@heddle/core/internal/flow/snapshot/format'
 export type { SnapshotReader, SnapshotSource } from '@heddle/core/internal/flow/snapshot/snapshot-reader'
@@ -133,9 +133,9 @@ export type {
   FindingKind,
   MspChange,
   NodeDetails,
+  RemedyStep,
   StatusCaller,
 } from '@heddle/core/internal/node/status/channel-status'
-export type { RemedyStep } from '@heddle/core/internal/node/status/remedy-steps'
 export type { IssuedCertificate, X509IdentityOptions } from '@heddle/identity-x509'
 export type { SubjectName } from '@heddle/identity-x509/internal/ca/certificate-encoding'
 export type { Enrollment, EnrollmentOptions, EnrollmentRole, Registration } from '@heddle/identity-x509/internal/ca/certification'

@@ -227,6 +227,7 @@ export const ORDERER_CHANNEL_SERVING: readonly Provider[] = [
                 reason: reportedReason(status),
                 timeWindow: PROPOSAL_TIME_WINDOW_MS,
                 recovery: status.recovery,
+                conflict: status.conflict,
                 hasLostState: support.recovery.isRestored || status.consensus.hasLostState === true,
                 hasExternalLog: consenters.capabilitiesOf(ordering.consensusType)?.externalLog,
               },

@@ -14,7 +14,7 @@ import { ChaincodePreloaderToken, CommitSettingsToken, PrivateDataOptionsToken }
 import { pluginStep } from '@heddle/core/internal/compose/plugins/plugin-step'
 import type { Provider } from '@heddle/core/internal/compose/provider'
 import { useFactory, useStep } from '@heddle/core/internal/compose/provider'
-import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '@heddle/core/internal/flow/order/furthest-peer'
+import { serveBlocksToOrderers, serveNewestBlock, stopServingOrderers } from '@heddle/core/internal/flow/deliver/serve-orderers'
 import { MAX_REPORTED_NAMES } from '@heddle/core/internal/node/limits'
 import { BlockSourcesToken } from '@heddle/core/internal/node/peer/dissemination-host'
 import { EndorsementForecaster } from '@heddle/core/internal/node/peer/gateway/endorsement-forecast'

@@ -34,6 +34,7 @@ const Details = message('heddle.NodeDetails', {
   isSharedWithFabric: bool(10),
   scrubbedAt: uint64(11),
   scrubFindings: string(12),
+  conflict: embed(13, message('heddle.ChainConflict', { block: uint64(1), nodes: repeated(string(2)) })),
 })
 const Progress = message('heddle.NodeProgress', {
   height: uint64(1),
@@ -65,6 +66,7 @@ function shortened({
   unreachable,
   missingPrivateData = [],
   recovery,
+  conflict,
   ...rest
 }: NonNullable<NodeProgress['details']>) {
   const short = (name: string): string => (Buffer.byteLength(name) > MAX_REPORTED_NAME_BYTES ? 'an overlong name' : name)
@@ -75,6 +77,7 @@ function shortened({
     scrubFindings: scrubFindings.slice(0, MAX_REASON_CHARS),
     round: unreachable && { unreachable: list(unreachable) },
     missingPrivateData: list(missingPrivateData),
+    conflict: conflict && { block: conflict.block, nodes: list(conflict.nodes) },
     recovery: recovery && {
       ...recovery,
       lost: list(recovery.lost),
@@ -119,13 +122,22 @@ export function chaincodeAsker(transport: Transport, channel: string) {
     )
 }
 
-function detailsOf({ time, timeWindow, scrubbedAt, round, recovery, ...rest }: Infer<typeof Details>): NodeProgress['details'] {
+function detailsOf({
+  time,
+  timeWindow,
+  scrubbedAt,
+  round,
+  recovery,
+  conflict,
+  ...rest
+}: Infer<typeof Details>): NodeProgress['details'] {
   return {
     ...rest,
     time: safe(time),
     scrubbedAt: safe(scrubbedAt),
     timeWindow: safe(timeWindow),
     unreachable: round?.unreachable,
+    conflict: conflict && { block: safe(conflict.block), nodes: conflict.nodes },
     recovery: recovery && {
       ...recovery,
       cause: recovery.cause === 'requested' || recovery.cause === 'restored' ? recovery.cause : 'empty',

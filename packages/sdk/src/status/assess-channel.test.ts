@@ -323,14 +323,6 @@ describe('the reason of a node', () => {
     expect(JSON.stringify(assess(halted, {}, { mspId: 'a' }))).not.toContain('/data')
   })
 
-  it.each([
-    ['there is no leader', 'there is no leader'],
-    ['it died at block 3. Give it more memory, run `heddle node retry`, and restart it', 'it died at block 3'],
-    ['it waits for peer0.a; it was restored; stop it, and run `heddle channel recover`', 'it waits for peer0.a; it was restored'],
-  ])('%j is shown without a command', (reason, shown) => {
-    expect(knownDetails({ reason }, true, known).reason).toBe(shown)
-  })
-
   it('has nothing but known names if it comes from another organization', () => {
     const names = ['peer0.a', 'EVIL']
     const recovery = {

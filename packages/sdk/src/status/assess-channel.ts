@@ -23,10 +23,10 @@ import {
   selfOf,
 } from '@heddle/core/internal/node/status/channel-status'
 import { REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
-import { describeAdvice } from '@heddle/core/internal/node/status/remedy-steps'
 import { chaincodeStatuses, endorsementFindings } from './assess-endorsement.ts'
 import { areOrderersBehind, lostQuorum, quorumOf } from './recovery-advice.ts'
 import { adviceFor, hasFoundFork, type NodeFindingKind } from './remedies.ts'
+import { describeAdvice } from './remedy-steps.ts'
 
 /** One problem of one node. */
 interface Fault extends Pick<ChannelFinding, 'problem' | 'reason' | 'isClaim'> {
@@ -333,10 +333,10 @@ function noConsenter(nodes: readonly ChannelNode[]): Fault[] {
 /** Joins the nodes that are alike in everything that their advice depends on. */
 function grouped(faults: readonly Fault[], observation: ChannelObservation, canOrder: boolean): ChannelFinding[] {
   const keyOf = ({ kind, problem, reason, node }: Fault): string => {
-    const { role, chain, height, mspId, recovery, hasLostState } = node
+    const { role, chain, height, mspId, recovery, conflict, hasLostState } = node
     const variant: Partial<Record<FindingKind, unknown>> = {
       diverged: kind === 'diverged' && adviceFor(kind, [node], observation, canOrder),
-      halted: [role, chain === undefined, height],
+      halted: [role, chain === undefined, height, conflict],
       recovering: recovery,
       cannot_order: hasLostState,
       not_consenter: node.isConsenter,

@@ -3,8 +3,9 @@ import type {
   ChannelFinding,
   ChannelObservation,
   EndorsementForecast,
+  RemedyStep,
 } from '@heddle/core/internal/node/status/channel-status'
-import { describeAdvice, type RemedyStep } from '@heddle/core/internal/node/status/remedy-steps'
+import { describeAdvice } from './remedy-steps.ts'
 
 /** Returns the answer for each chaincode. Nothing commits unless the gateway can get transactions ordered and committed. */
 export function chaincodeStatuses(forecasts: readonly EndorsementForecast[], canSubmit: boolean): ChaincodeStatus[] {

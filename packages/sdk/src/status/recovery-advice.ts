@@ -2,7 +2,7 @@
 // silent nodes may be ordering on the other side of a partition, and a recovery that only some orderers start keeps the channel down.
 
 import { MAX_REPORTED_NAMES } from '@heddle/core/internal/node/limits'
-import type { Advice, ChannelNode, ChannelObservation } from '@heddle/core/internal/node/status/channel-status'
+import type { Advice, ChannelNode, ChannelObservation, RemedyStep } from '@heddle/core/internal/node/status/channel-status'
 import {
   credible,
   cutOffFrom,
@@ -12,11 +12,13 @@ import {
   orders,
   selfOf,
 } from '@heddle/core/internal/node/status/channel-status'
-import { REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
-import { commandStep, isPlainWord, type RemedyStep, whileStopped } from '@heddle/core/internal/node/status/remedy-steps'
+import { isPlainWord, REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
+import { commandStep, whileStopped } from './remedy-steps.ts'
 
 const LATER_MEMBER =
   'if a member was admitted in a block that these nodes lack, they cannot hear its peers; see "How an orderer finds the longest chain" in the guide "Back up and recover"'
+const PRUNED =
+  'the nodes that are ahead have pruned the blocks that it lacks; start a node that still has them, or restore a newer backup'
 const GUIDE = 'see "Recover from a lost majority" in the guide "Back up and recover"'
 
 /** Returns how many consenters a block needs under BFT, or under a plugin with a majority rule. */
@@ -139,76 +141,121 @@ function giveUpSteps(observation: ChannelObservation, awaited: readonly string[]
   return [{ note }, ...recoverSteps(observation, remaining, { lost })]
 }
 
-/** Returns how to end the recovery for which some orderers wait in the same way. */
+/** Some orderers that report the same verdict, with what all parts of their advice need. */
+interface Waiting {
+  readonly observation: ChannelObservation
+  readonly orderers: readonly ChannelNode[]
+  readonly recovery: NonNullable<ChannelNode['recovery']>
+  readonly canOrder: boolean
+  /** The consenters that the recovery has not given up. */
+  readonly consenters: readonly ChannelNode[]
+  /** The steps that withdraw the request, if there is one. */
+  readonly cancel: readonly RemedyStep[] | undefined
+}
+
+/**
+ * Returns how to end the recovery for which some orderers wait in the same way. Their verdict says what they need. This adds what they cannot
+ * see: which of those nodes are down, whether the channel orders without them, and what the other consenters are doing.
+ */
 export function recoveryAdvice(observation: ChannelObservation, orderers: readonly ChannelNode[], canOrder: boolean): Advice {
+  const { nodes } = observation
+  const recovery = orderers[0]!.recovery!
+  const { cause, lost, waitingFor, needsHeight, needsPrunedBlocks } = recovery
+  const isLost = ({ name, mspId }: ChannelNode): boolean => lost.includes(name) || lost.includes(`@${mspId}`)
+  const consenters = nodes.filter((node) => orders(node) && !isLost(node))
+  const cancel = cause === 'requested' ? cancelSteps(observation, orderers) : undefined
+  const waiting = { observation, orderers, recovery, canOrder, consenters, cancel }
+
+  const alive = namesOf(nodes.filter((node) => orders(node) && isLost(node) && !isSilent(node)))
+  if (cancel !== undefined && alive.length > 0)
+    return { steps: cancel, alternative: [{ note: 'only if the nodes that it gives up must never run again' }, { stop: alive }] }
+  // Once the rule is satisfied, the plugin waits for the other consenters.
+  const awaited = waitingFor.length > 0 || needsHeight ? waitingFor : namesOf(consenters)
+  const down = namesOf(nodes.filter((node) => isSilent(node) && awaited.includes(node.name)))
+  if (cause === 'empty' && waitingFor.length > 0 && !needsHeight && nodes.every(({ height = 1 }) => height <= 1))
+    return newChannelAdvice(waiting, down)
+  if (down.length > 0) {
+    const steps = [{ start: down }, reconnect(down), { note: `if their data is destroyed, ${GUIDE}` }]
+    return { steps, alternative: cancel ?? (canOrder ? undefined : giveUpSteps(observation, awaited)) }
+  }
+  if (needsPrunedBlocks) return { steps: [{ note: PRUNED }], alternative: withoutPeers(waiting) }
+  if (needsHeight) return heightAdvice(waiting)
+  return waitingFor.length > 0 ? unreachedAdvice(waiting) : pluginAdvice(waiting)
+}
+
+function cancelSteps(observation: ChannelObservation, orderers: readonly ChannelNode[]): RemedyStep[] {
   const { channel, nodes } = observation
-  const { cause, lost, waitingFor, needsHeight, statedHeight = 0, needsPrunedBlocks } = orderers[0]!.recovery!
   const concerned = credible(orderers, observation).length > 0 ? nodes : orderers
   const requested = namesOf(concerned.filter(({ recovery }) => recovery?.cause === 'requested'))
   const withdraw = requested.map((node) => commandStep('channel recover', { channel, node, cancel: true }, node))
   // At the end of a recovery, the orderers that have just finished it look like ones that have never started it.
-  const cancel = [
+  return [
     { note: 'cancel the recovery if status still shows it a few seconds from now' },
     ...whileStopped(requested, ...withdraw),
   ]
-  const finish = (...steps: RemedyStep[]): Advice => ({ steps, alternative: cause === 'requested' ? cancel : undefined })
-  const isLost = ({ name, mspId }: ChannelNode): boolean => lost.includes(name) || lost.includes(`@${mspId}`)
-  const consenters = nodes.filter((node) => orders(node) && !isLost(node))
+}
 
-  const alive = namesOf(nodes.filter((node) => orders(node) && isLost(node) && !isSilent(node)))
-  if (cause === 'requested' && alive.length > 0)
-    return { steps: cancel, alternative: [{ note: 'only if the nodes that it gives up must never run again' }, { stop: alive }] }
+function reconnect(nodes: readonly string[]): RemedyStep {
+  return { note: `make sure that ${nodes.join(', ')} can be reached from the orderers` }
+}
 
-  // Once the host has the longest chain, the plugin waits for the other consenters.
-  const awaited = waitingFor.length > 0 || needsHeight ? waitingFor : namesOf(consenters)
-  const down = namesOf(nodes.filter((node) => isSilent(node) && awaited.includes(node.name)))
-  const reconnect = { note: `make sure that ${(down.length > 0 ? down : awaited).join(', ')} can be reached from the orderers` }
-  const isNew = cause === 'empty' && waitingFor.length > 0 && nodes.every(({ height = 1 }) => height <= 1)
-  if (isNew && !needsHeight) {
-    const begin = namesOf(orderers).map((node) => commandStep('channel recover', { channel, node, 'peer-height': 1 }, node))
-    const condition = { note: 'only if the channel is new, so that no node has a block after the genesis block' }
-    return { steps: [...(down.length > 0 ? [{ start: down }] : []), reconnect], alternative: [condition, ...begin] }
-  }
-  if (down.length > 0) {
-    const advice = finish({ start: down }, reconnect, { note: `if their data is destroyed, ${GUIDE}` })
-    return cause === 'requested' || canOrder ? advice : { ...advice, alternative: giveUpSteps(observation, awaited) }
-  }
-  // A peer can respond to status and still give the orderers no blocks, or have only those of an abandoned chain.
-  const peers = namesOf(nodes.filter(({ role }) => role === 'peer')).filter((name) => waitingFor.includes(name))
-  const withoutPeers =
-    canOrder || cause === 'requested' || peers.length === 0
-      ? undefined
-      : [
-          { note: `only if the organizations agree to give up the blocks that only ${peers.join(', ')} may have` },
-          ...recoverSteps(observation, namesOf(consenters), { lost: peers }),
-        ]
-  if (needsPrunedBlocks) {
-    const note =
-      'the nodes that are ahead have pruned the blocks that it lacks; start a node that still has them, or restore a newer backup'
-    return { steps: [{ note }], alternative: withoutPeers }
-  }
+/** For empty orderers, when no node that responds has a block. */
+function newChannelAdvice({ observation: { channel }, orderers, recovery }: Waiting, down: readonly string[]): Advice {
+  const begin = namesOf(orderers).map((node) => commandStep('channel recover', { channel, node, 'peer-height': 1 }, node))
+  const condition = { note: 'only if the channel is new, so that no node has a block after the genesis block' }
+  const steps = down.length > 0 ? [{ start: down }, reconnect(down)] : [reconnect(recovery.waitingFor)]
+  return { steps, alternative: [condition, ...begin] }
+}
+
+/** A peer can respond to status and still give the orderers no blocks, or have only those of an abandoned chain. */
+function withoutPeers({ observation, recovery, consenters, canOrder, cancel }: Waiting): RemedyStep[] | undefined {
+  const peers = namesOf(observation.nodes.filter(({ role, name }) => role === 'peer' && recovery.waitingFor.includes(name)))
+  if (canOrder || cancel !== undefined || peers.length === 0) return undefined
+  const note = `only if the organizations agree to give up the blocks that only ${peers.join(', ')} may have`
+  return [{ note }, ...recoverSteps(observation, namesOf(consenters), { lost: peers })]
+}
+
+function heightSteps({ observation, orderers, recovery: { lost } }: Waiting): RemedyStep[] {
+  return recoverSteps(observation, namesOf(orderers), { lost }, true)
+}
+
+/** For the verdict that asks the operator for the peers' height. */
+function heightAdvice(waiting: Waiting): Advice {
+  const { observation, orderers, recovery, cancel } = waiting
+  const { statedHeight = 0 } = recovery
   // No figure helps an orderer before it has the blocks, and a restart would only interrupt its search for them.
   const self = selfOf(observation)
-  if (needsHeight && self?.role === 'peer' && orderers.some(({ height }) => height! < self.height!))
-    return finish({ note: `make sure that ${self.name} can be reached from the orderers, and wait until they have its blocks` })
-  const heightSteps = recoverSteps(observation, namesOf(orderers), { lost }, true)
-  if (needsHeight && statedHeight === 0) return finish(...heightSteps)
-  if (needsHeight) {
-    const named = namesOf(nodes.filter(({ role, height = 0 }) => role === 'peer' && height >= statedHeight)).join(', ')
-    const connect = named
-      ? `make sure that ${named} can be reached from the orderers`
-      : `find the peer with ${statedHeight} blocks, and let it connect to the orderers; ${LATER_MEMBER}`
-    return { steps: [{ note: connect }], alternative: [{ note: 'only if no peer has that many' }, ...heightSteps] }
+  if (self?.role === 'peer' && orderers.some(({ height }) => height! < self.height!)) {
+    const note = `make sure that ${self.name} can be reached from the orderers, and wait until they have its blocks`
+    return { steps: [{ note }], alternative: cancel }
   }
-  // A config may name an anchor peer at which nothing has ever listened. During a migration, the peers do not know the new consenters yet.
-  const lookUp = { note: 'its /readyz has the names of the nodes that it waits for' }
-  if (waitingFor.length > 0 && !nodes.some(({ name }) => waitingFor.includes(name)))
-    return { steps: [reconnect, lookUp], alternative: [{ note: 'only if no peer runs there any more' }, ...heightSteps] }
-  if (waitingFor.length > 0) return withoutPeers ? { steps: [reconnect], alternative: withoutPeers } : finish(reconnect)
+  if (statedHeight === 0) return { steps: heightSteps(waiting), alternative: cancel }
+  const named = namesOf(observation.nodes.filter(({ role, height = 0 }) => role === 'peer' && height >= statedHeight))
+  const find = { note: `find the peer with ${statedHeight} blocks, and let it connect to the orderers; ${LATER_MEMBER}` }
+  return {
+    steps: [named.length > 0 ? reconnect(named) : find],
+    alternative: [{ note: 'only if no peer has that many' }, ...heightSteps(waiting)],
+  }
+}
 
+/** For the verdict to wait for nodes of which none is known to be down. */
+function unreachedAdvice(waiting: Waiting): Advice {
+  const { waitingFor } = waiting.recovery
+  if (waiting.observation.nodes.some(({ name }) => waitingFor.includes(name)))
+    return { steps: [reconnect(waitingFor)], alternative: withoutPeers(waiting) ?? waiting.cancel }
+  // A config may name an anchor peer at which nothing has ever listened. During a migration, the peers do not know the new consenters yet.
+  return {
+    steps: [reconnect(waitingFor), { note: 'its /readyz has the names of the nodes that it waits for' }],
+    alternative: [{ note: 'only if no peer runs there any more' }, ...heightSteps(waiting)],
+  }
+}
+
+/** For orderers whose plugin has started, and waits for consenters that all respond. */
+function pluginAdvice({ observation, orderers, recovery: { lost }, consenters, canOrder, cancel }: Waiting): Advice {
+  const finish = (...steps: RemedyStep[]): Advice => ({ steps, alternative: cancel })
   const hasJoined = ({ recovery }: ChannelNode): boolean => recovery?.cause === 'requested' && `${recovery.lost}` === `${lost}`
   const others = namesOf(consenters.filter((node) => !hasJoined(node)))
-  if (cause === 'requested' && !canOrder && others.length > 0) {
+  if (cancel !== undefined && !canOrder && others.length > 0) {
     const join = [{ note: `let ${others.join(', ')} start the same recovery` }, ...recoverSteps(observation, others, { lost })]
     const hasEvidence = isLossCertain(observation) || areOrderersBehind(observation)
     if (hasEvidence && lost.length === 0) return finish(...join)
@@ -222,6 +269,6 @@ export function recoveryAdvice(observation: ChannelObservation, orderers: readon
   const [first, ...rest] = restored
   if (!canOrder || credible(restored, observation).length < 2)
     return finish({ note: 'wait; it continues by itself once the other consenters have no problem' })
-  const update = (option: 'add' | 'remove') => rest.map((node) => consenterStep(channel, option, node))
+  const update = (option: 'add' | 'remove') => rest.map((node) => consenterStep(observation.channel, option, node))
   return finish(...update('remove'), { note: `wait until ${first!.name} is ready` }, ...update('add'))
 }

@@ -1,4 +1,12 @@
-import type { Advice, ChannelNode, ChannelObservation, FindingKind } from '@heddle/core/internal/node/status/channel-status'
+import type { OrderingStatus } from '@heddle/core/internal/flow/order/ordering-host'
+import type { ChainConflict } from '@heddle/core/internal/flow/order/recovery/recovery-status'
+import type {
+  Advice,
+  ChannelNode,
+  ChannelObservation,
+  FindingKind,
+  RemedyStep,
+} from '@heddle/core/internal/node/status/channel-status'
 import {
   credible,
   cutOffFrom,
@@ -9,12 +17,13 @@ import {
   orders,
   selfOf,
 } from '@heddle/core/internal/node/status/channel-status'
-import { REFUSALS, REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
-import { commandStep, describeAdvice, type RemedyStep, whileStopped } from '@heddle/core/internal/node/status/remedy-steps'
+import { haltedProblem, REFUSALS, REPORTED_PROBLEMS } from '@heddle/core/internal/node/status/node-progress'
 import { consenterStep, lossSteps, lostQuorumAdvice, recoverSteps, recoveryAdvice } from './recovery-advice.ts'
+import { commandStep, describeAdvice, whileStopped } from './remedy-steps.ts'
 
 const GUIDE = 'see "Repair a diverged orderer" in the guide "Back up and recover"'
 const WRONG_SNAPSHOT = 'a peer that joined by a snapshot of an abandoned chain must join again by another'
+/** For an orderer of release 0.4, which does not report its conflict. */
 const SET_ASIDE_BY_LOG = `its log names the first block that differs, the nodes that have another, and the command that continues their chain; run that only if those are the peers; ${GUIDE}`
 
 /** The kinds of findings that concern nodes. Those about endorsement come with their own advice. */
@@ -24,6 +33,24 @@ export type NodeFindingKind = Exclude<FindingKind, 'cannot_endorse'>
 export function maintenanceRemedy(channel: string): string {
   return describeAdvice(maintenanceAdvice(channel))
 }
+
+/** Returns a node's own status of a channel, with the command that ends its halt in the message, if there is one. */
+export function withHaltRemedy<T extends HaltedChannel>(node: string, status: T): T {
+  const { channel, halted, conflict } = status
+  if (halted === undefined) return status
+  const setAside = conflict && commandStep('channel recover', { channel, node, 'set-aside': conflict.block })
+  const steps = {
+    PEER_BLOCK_FATAL: [retryStep(channel, node), ...whileStopped([node])],
+    SCRUB_VERDICT_CHANGED: whileStopped([node], correctStep(channel, node)),
+    ORDER_CHAIN_DIVERGED: setAside && [agreementStep(conflict), ...whileStopped([node], setAside)],
+  }[halted.code]
+  return steps ? { ...status, halted: { ...halted, message: `${halted.message}; ${describeAdvice({ steps })}` } } : status
+}
+
+type HaltedChannel = Pick<OrderingStatus, 'channel' | 'halted' | 'conflict'>
+
+const retryStep = (channel: string, node: string): RemedyStep => commandStep('node retry', { node, channel }, node)
+const correctStep = (channel: string, node: string): RemedyStep => commandStep('node correct', { node, channel }, node)
 
 function maintenanceAdvice(channel: string): Advice {
   return {
@@ -96,18 +123,19 @@ function stepsFor(
     case 'disk_full':
       return 'enlarge its disk, or remove files that are not in its ledgers; the node then continues by itself'
     case 'halted':
-      if (node.problem?.includes('VALIDATION_DIFFERS_FROM_FABRIC')) return "it cannot pass that block; use one of Fabric's peers"
-      if (node.problem?.includes('PEER_BLOCK_FATAL'))
+      if (node.problem === haltedProblem('VALIDATION_DIFFERS_FROM_FABRIC'))
+        return "it cannot pass that block; use one of Fabric's peers"
+      if (node.problem === haltedProblem('PEER_BLOCK_FATAL'))
         return restartAfter(
           `its process died repeatedly at block ${node.height}; give it more memory or upgrade it`,
-          ...names.map((name) => commandStep('node retry', { node: name, channel }, name)),
+          ...names.map((name) => retryStep(channel, name)),
         )
-      if (node.problem?.includes('SCRUB_VERDICT_CHANGED'))
-        return whileStopped(names, ...names.map((name) => commandStep('node correct', { node: name, channel }, name)))
+      if (node.problem === haltedProblem('SCRUB_VERDICT_CHANGED'))
+        return whileStopped(names, ...names.map((name) => correctStep(channel, name)))
       if (!hasFoundFork(node)) return restartAfter('fix the cause in its log')
       return node.role === 'peer' || node.chain !== undefined
         ? restartAfter('it has met another chain; repair the orderers that have that')
-        : SET_ASIDE_BY_LOG
+        : conflictSteps(observation, nodes)
     case 'block_damaged':
       return 'it fetches the block from another node; if none has it, restore it from a backup; see "Restore a node" in the guide "Back up and recover"'
     case 'backend_unavailable':
@@ -172,7 +200,7 @@ function divergenceSteps(observation: ChannelObservation, node: ChannelNode): st
   if (block === undefined) {
     if (node.chain?.result === 'other-block' && node.chain.isProved)
       return `the chains part at a block that was pruned; ask a peer that has all blocks for the status; ${WRONG_SNAPSHOT}`
-    if (hasFoundFork(node) && node.role === 'orderer') return SET_ASIDE_BY_LOG
+    if (hasFoundFork(node) && node.role === 'orderer') return conflictSteps(observation, [node])
     const check =
       node.role === 'peer' ? `verify its ledger; ${WRONG_SNAPSHOT}` : 'read its /readyz, which compares it with the other nodes'
     return `no signed block shows this, so change nothing yet; ask its operator to ${check}`
@@ -193,11 +221,22 @@ function divergenceSteps(observation: ChannelObservation, node: ChannelNode): st
   return [{ note: "continue the peers' chain" }, ...recoverSteps(observation, namesOf(orderers).sort(), { 'set-aside': block })]
 }
 
+/** Returns how orderers that have halted at the same conflict continue with the other chain. Only they have seen it. */
+function conflictSteps(observation: ChannelObservation, orderers: readonly ChannelNode[]): string | RemedyStep[] {
+  const { conflict } = orderers[0]!
+  if (conflict === undefined) return SET_ASIDE_BY_LOG
+  return [agreementStep(conflict), ...recoverSteps(observation, namesOf(orderers), { 'set-aside': conflict.block })]
+}
+
+function agreementStep({ nodes }: ChainConflict): RemedyStep {
+  return { note: `go on only if the organizations agree to continue the chain of ${nodes.join(', ')}; ${GUIDE}` }
+}
+
 function provedFork({ chain }: ChannelNode): number | undefined {
   return chain?.result === 'other-block' && chain.isProved ? chain.block : undefined
 }
 
 /** Whether a node says that it has halted at a second chain. */
-export function hasFoundFork({ problem = '' }: ChannelNode): boolean {
-  return /ORDER_CHAIN_DIVERGED|PEER_CHANNEL_FORKED/.test(problem)
+export function hasFoundFork({ problem }: ChannelNode): boolean {
+  return ['ORDER_CHAIN_DIVERGED', 'PEER_CHANNEL_FORKED'].some((code) => problem === haltedProblem(code))
 }

@@ -7,6 +7,7 @@ import {
   type OrderingConfig,
   type OrderingService,
   type Recovery,
+  type RecoveryStanding,
   type Submission,
   type Tip,
 } from '@heddle/api/ordering-service'
@@ -129,7 +130,7 @@ export class QuorumOrdering implements OrderingService {
     this.log = log
     this.records = records
     const { recovery } = this.host
-    if (recovery !== undefined) await this.recover(recovery, log)
+    if (recovery.isPending) await this.recover(recovery, log)
     else if (log.firstHeight > this.host.tip.number + 1)
       this.logger.warn(
         { height: log.firstHeight },
@@ -188,6 +189,13 @@ export class QuorumOrdering implements OrderingService {
     return reachable < quorum ? `only ${reachable} consenters are reachable, and a block needs ${quorum}` : undefined
   }
 
+  get standing(): RecoveryStanding {
+    return {
+      hasLostState: this.state === 'serving' && this.ownId !== undefined && this.replica?.core.latest === undefined,
+      needsReadmission: false,
+    }
+  }
+
   get waitLimit(): number {
     return this.timeouts.censorshipTimeout
   }
@@ -206,7 +214,6 @@ export class QuorumOrdering implements OrderingService {
       height: state?.number ?? host.tip.number + 1,
       round: state?.round ?? 0,
       quorum: host.config.quorum,
-      hasLostState: this.state === 'serving' && this.ownId !== undefined && state === undefined,
       steps: this.plugin.steps,
       ...(protocol && { protocol }),
       pending: this.pool.size,

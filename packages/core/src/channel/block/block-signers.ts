@@ -56,7 +56,7 @@ export function signerProblemOf(channel: ChannelConfig, orderer: Uint8Array): st
   const named = shape?.kind === 'signature' ? shape.envelope.identities : []
   const namesCertificates = named.some((each) => each.principalClassification === IDENTITY && mspIdOf(each) === mspId)
   return namesCertificates && !acceptsBlocksOf(channel, [signer])
-    ? 'the BlockValidation policy does not list the key of this orderer; run `heddle channel update --block-signers` through an orderer that has a listed key'
+    ? 'the BlockValidation policy does not list the key of this orderer; update the block signers through an orderer that has a listed key'
     : undefined
 }
 

@@ -5,7 +5,7 @@ export class PeerLedgerError extends errorFamily('PeerLedgerError', {
   PEER_LEDGER_STATE_AHEAD: {
     duty: 'tell-operator',
     meaning:
-      'The state or history database is ahead of the block store. If the peer was restored from a backup and its state is in a server, run `heddle node rebuild`. Otherwise blocks were lost, or files of two ledgers were mixed: restore the peer with `heddle restore`.',
+      'The state or history database is ahead of the block store. If the peer was restored from a backup and its state is in a server, rebuild its state. Otherwise blocks were lost, or files of two ledgers were mixed: restore the peer from a backup.',
   },
   PEER_LEDGER_STATE_FOREIGN: {
     duty: 'tell-operator',

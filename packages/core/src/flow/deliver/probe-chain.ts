@@ -6,7 +6,7 @@ import type { BlockStore } from '@heddle/api/block-store'
 import { BlockRefused } from '@heddle/api/dissemination'
 import { Block } from '@heddle/api/ledger'
 import { DecodeError, SeekBehavior, SeekContentType, SeekInfo } from '@heddle/api/model'
-import type { Tip } from '@heddle/api/ordering-service'
+import type { ChainComparison, Tip } from '@heddle/api/ordering-service'
 import type { Transport } from '@heddle/api/transport'
 import { checkBlockSignatures, checkData } from '../../channel/block/block-acceptance.ts'
 import { lastConfigOf } from '../../channel/block/block-metadata.ts'
@@ -17,7 +17,7 @@ import { tipBytes } from './limits.ts'
 
 /**
  * What a node has shown of its chain:
- * - `agrees`: it has no block that this node lacks.
+ * - `agrees`: it has no block that this node lacks. With `isIntact`, here and below, it does not doubt its own chain.
  * - `ahead`: it has proved `block`, which is beyond the tip. With `isPruned`, it no longer has the block after the tip.
  * - `contradicts`: it has proved that the orderers signed another block with the number `block`. With `mayPartEarlier`, one side has
  *   pruned the blocks that would show whether it is the first. Otherwise `first` is that block's signed header.
@@ -25,10 +25,16 @@ import { tipBytes } from './limits.ts'
  *   With `isPruned`, it says that its chain starts after the tip, at a snapshot, and has no block to prove that.
  */
 export type Finding =
-  | { readonly kind: 'agrees' }
+  | { readonly kind: 'agrees'; readonly isIntact: boolean }
   | { readonly kind: 'silent'; readonly isDisputed?: true; readonly isPruned?: true }
   | { readonly kind: 'ahead'; readonly block: number; readonly isPruned: boolean }
-  | { readonly kind: 'contradicts'; readonly block: number; readonly first?: Block; readonly mayPartEarlier?: true }
+  | {
+      readonly kind: 'contradicts'
+      readonly block: number
+      readonly isIntact: boolean
+      readonly first?: Block
+      readonly mayPartEarlier?: true
+    }
 
 export interface ChainProbeDeps {
   readonly channel: string
@@ -41,7 +47,6 @@ export interface ChainProbeDeps {
   readonly onProgress?: (bytes: number) => void
 }
 
-const AGREES: Finding = { kind: 'agrees' }
 const SILENT: Finding = { kind: 'silent' }
 const DISPUTED: Finding = { kind: 'silent', isDisputed: true }
 
@@ -55,6 +60,24 @@ class NoAnswer extends Error {}
  */
 export async function probeChain(deps: ChainProbeDeps, node: string, signal: AbortSignal): Promise<Finding> {
   return (await unlessSilent(new ChainProbe(deps, node, signal).run())) ?? SILENT
+}
+
+/** The end of another node's chain, with the header of the last block that it has proved beyond the tip. */
+export type ChainEnd = Omit<ChainComparison, 'node' | 'provenTip'> & { readonly provenTip: Block | undefined }
+
+/**
+ * Like `probeChain`, but also finds out where the node's chain ends. Returns undefined if the node does not answer.
+ *
+ * @throws if this node cannot read its own blocks
+ */
+export function probeChainEnd(deps: ChainProbeDeps, node: string, signal: AbortSignal): Promise<ChainEnd | undefined> {
+  return unlessSilent(new ChainProbe(deps, node, signal).end())
+}
+
+/** Returns what a node says of itself when it lacks a requested block, or undefined if the error means something else. */
+export function endOfChainIn(error: unknown): { readonly isIntact: boolean } | undefined {
+  const isEnd = error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND'
+  return isEnd ? { isIntact: error.data.isRecovering !== true } : undefined
 }
 
 /**
@@ -85,6 +108,11 @@ class ChainProbe {
   private readonly deps: ChainProbeDeps
   private readonly node: string
   private readonly signal: AbortSignal
+  /** What the node has said of itself when it last lacked a block. */
+  private isIntact = false
+  /** The last block that the node has shown, and the last that it has proved beyond the tip. */
+  private newest: Block | undefined
+  private proven: Block | undefined
 
   constructor(deps: ChainProbeDeps, node: string, signal: AbortSignal) {
     this.deps = deps
@@ -96,16 +124,31 @@ class ChainProbe {
     const { tip } = this.deps
     const next = await this.header(tip.number + 1)
     const last = typeof next === 'string' ? await this.header('newest') : next
+    const agrees: Finding = { kind: 'agrees', isIntact: this.isIntact }
     // A peer that has just joined by a snapshot has no block to compare.
-    if (typeof last === 'string') return next === 'missing' ? AGREES : { kind: 'silent', isPruned: true }
+    if (typeof last === 'string') return next === 'missing' ? agrees : { kind: 'silent', isPruned: true }
     if (last.number > tip.number + 1) {
       await this.verify(last)
       return { kind: 'ahead', block: last.number, isPruned: next === 'pruned' }
     }
     if (await this.differs(last)) return this.firstDifference(last)
-    if (last.number <= tip.number) return AGREES
+    if (last.number <= tip.number) return agrees
     await this.verify(last)
     return { kind: 'ahead', block: last.number, isPruned: false }
+  }
+
+  async end(): Promise<ChainEnd> {
+    const { tip } = this.deps
+    const finding = (await unlessSilent(this.run())) ?? SILENT
+    const newest = this.newest ?? (finding.kind === 'silent' && !finding.isDisputed ? 'missing' : await this.header('newest'))
+    // A node that has no block at all has answered too.
+    if (typeof newest === 'string' && finding.kind !== 'agrees') throw new NoAnswer()
+    const last = typeof newest === 'string' ? -1 : newest.number
+    if (last > (this.proven ?? tip).number) await unlessSilent(this.verify(newest as Block))
+    const agrees = finding.kind === 'agrees' || finding.kind === 'ahead'
+    if (!agrees && finding.kind === 'silent' && !finding.isDisputed && this.proven === undefined) throw new NoAnswer()
+    const compared = Math.min(last, tip.number, finding.kind === 'contradicts' ? finding.block : last)
+    return { last, compared, agrees, provenTip: this.proven }
   }
 
   async firstOtherCommit(last: number): Promise<number | undefined> {
@@ -136,15 +179,22 @@ class ChainProbe {
     // A node that has pruned its blocks may lack the config that the first one needs.
     for (const block of new Set([first, differing])) {
       const isFirst = await unlessSilent(this.verify(block).then(() => this.follows(block)))
-      if (isFirst === true) return { kind: 'contradicts', block: block.number, first: block }
-      if (isFirst === false) return { kind: 'contradicts', block: Math.min(first.number, block.number - 1), mayPartEarlier: true }
+      if (isFirst === undefined) continue
+      // A node says whether it doubts its chain only when it lacks a block.
+      await unlessSilent(this.header(Number.MAX_SAFE_INTEGER))
+      const found = { kind: 'contradicts', isIntact: this.isIntact } as const
+      if (isFirst) return { ...found, block: block.number, first: block }
+      return { ...found, block: Math.min(first.number, block.number - 1), mayPartEarlier: true }
     }
     return DISPUTED
   }
 
   private async differs(block: Block): Promise<boolean> {
-    if (block.number > this.deps.tip.number) return !(await this.follows(block))
-    return Buffer.compare(block.hash(), (await this.own(block.number)).hash()) !== 0
+    const { tip } = this.deps
+    if (block.number > tip.number) return !(await this.follows(block))
+    return (
+      Buffer.compare(block.hash(), block.number === tip.number ? tip.headerHash : (await this.own(block.number)).hash()) !== 0
+    )
   }
 
   private async follows({ number, header }: Block): Promise<boolean> {
@@ -158,12 +208,18 @@ class ChainProbe {
   private async verify(header: Block): Promise<void> {
     const { channel, provider, tip, config } = this.deps
     const before = header.number > tip.number ? undefined : await this.own(lastConfigOf(await this.own(header.number - 1)))
-    await checkBlockSignatures(header, before === undefined ? config : channelConfigFromBlock(before, provider), provider)
-    if (await this.follows(header)) return
-    // A header does not name its channel, so this one might be from another channel of the same orderers.
-    const whole = await this.fetch(header.number, SeekContentType.BLOCK)
-    if (typeof whole === 'string' || Buffer.compare(whole.hash(), header.hash()) !== 0) throw new NoAnswer()
-    checkData(whole, channel)
+    const signed = await checkBlockSignatures(
+      header,
+      before === undefined ? config : channelConfigFromBlock(before, provider),
+      provider,
+    )
+    // A header does not name its channel, so one that does not follow this chain might be from another channel of the same orderers.
+    if (!(await this.follows(header))) {
+      const whole = await this.fetch(header.number, SeekContentType.BLOCK)
+      if (typeof whole === 'string' || Buffer.compare(whole.hash(), header.hash()) !== 0) throw new NoAnswer()
+      checkData(whole, channel)
+    }
+    if (header.number > (this.proven ?? tip).number) this.proven = signed
   }
 
   private async own(number: number): Promise<Block> {
@@ -176,6 +232,7 @@ class ChainProbe {
   private async header(at: number | 'newest'): Promise<Block | 'missing' | 'pruned'> {
     const block = await this.fetch(at, SeekContentType.HEADER_WITH_SIG)
     if (typeof block !== 'string' && at !== 'newest' && block.number !== at) throw new NoAnswer()
+    if (typeof block !== 'string' && at === 'newest') this.newest = block
     return block
   }
 
@@ -194,9 +251,10 @@ class ChainProbe {
     try {
       for await (const bytes of transport.stream(route, seek, this.signal, undefined, onProgress)) return Block.decode(bytes)
     } catch (error) {
-      const code = error instanceof HeddleError ? error.code : undefined
-      if (code === 'ORDER_BLOCK_NOT_FOUND') return 'missing'
-      if (code === 'LEDGER_BLOCK_PRUNED') return 'pruned'
+      if (error instanceof HeddleError && error.code === 'LEDGER_BLOCK_PRUNED') return 'pruned'
+      const end = endOfChainIn(error)
+      this.isIntact = end?.isIntact === true
+      if (end !== undefined) return 'missing'
     }
     throw new NoAnswer()
   }

@@ -22,6 +22,7 @@ import { backoffDelay, messageOf, sleep } from '@heddle/api/utilities'
 import { acceptBlock, isConfigBlock } from '../../channel/block/block-acceptance.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { validateConfigTransaction } from '../../channel/update/config-transaction.ts'
+import { endOfChainIn } from '../deliver/probe-chain.ts'
 import type { OrderedChain } from './ordered-chain.ts'
 import { SourceDeadline, SourceRound } from './source-deadline.ts'
 
@@ -142,7 +143,7 @@ export class CatchUp {
   /** Only orderers are expected to respond, and any of them may be behind. Other failures are logged at debug level. */
   private logFailure(node: string, fields: { readonly err: unknown; readonly from: number; readonly to?: number }): void {
     const { members, environment } = this.deps
-    const level = members().includes(node) && !isNotFound(fields.err) ? 'warn' : 'debug'
+    const level = members().includes(node) && endOfChainIn(fields.err) === undefined ? 'warn' : 'debug'
     environment.logger[level]({ ...fields, node }, 'failed to fetch missing blocks from node')
   }
 
@@ -152,18 +153,19 @@ export class CatchUp {
     return [...all.filter((name) => !this.slow.has(name)), ...[...this.slow].filter((name) => all.includes(name))]
   }
 
-  /** Returns whether all of the node's blocks beyond the tip were fetched. */
-  async pullRest(member: string, round: SourceRound, signal: AbortSignal): Promise<boolean> {
-    if (!round.mayAsk(member)) return false
+  /** Fetches all of a node's blocks beyond the tip, and returns what it has then said of itself. Returns undefined if that fails. */
+  async pullRest(member: string, round: SourceRound, signal: AbortSignal): Promise<{ readonly isIntact: boolean } | undefined> {
+    if (!round.mayAsk(member)) return undefined
     const from = this.deps.chain.tip.number + 1
     try {
       await this.pullFrom(member, from, Number.MAX_SAFE_INTEGER, round, signal)
     } catch (error) {
       // This is the normal end of the stream, because the requested range exceeds any chain.
-      if (isNotFound(error)) return true
+      const end = endOfChainIn(error)
+      if (end !== undefined) return end
       this.logFailure(member, { err: error, from })
     }
-    return false
+    return undefined
   }
 
   private async pullFrom(member: string, from: number, to: number, round: SourceRound, signal: AbortSignal): Promise<void> {
@@ -232,10 +234,6 @@ export class CatchUp {
       this.rate.tooSlow(member, bytes, waitedMs, chain.isBft ? bftQuorum(members().length).faults : 0)
     throw new OrderError('ORDER_CATCH_UP_FAILED', `${member} did not send block ${number} in time`, { from: number, to })
   }
-}
-
-function isNotFound(error: unknown): boolean {
-  return error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND'
 }
 
 /**

@@ -20,6 +20,6 @@ it('refuses envelopes under a key whose blocks peers would refuse', async () => 
   const seed = { timestamp: 0, nonce: new Uint8Array(24) }
   const envelopes = [new EnvelopeView(await configEnvelope('trade', applied.configEnvelope, ordererAdmin, seed))]
   await consensus.host.decide({ batch: { envelopes, isConfig: true }, consenterMetadata: new Uint8Array(0) }).durable
-  const refusal = { code: 'ORDER_UNAVAILABLE', message: expect.stringContaining('--block-signers') }
+  const refusal = { code: 'ORDER_UNAVAILABLE', message: expect.stringContaining('block signers') }
   await expect(host.broadcast(update)).rejects.toMatchObject(refusal)
 })

@@ -17,7 +17,6 @@ import { consensusIdentity } from '../../channel/config/raft-consenters.ts'
 import { limitRefusal } from '../validate/reached-limits.ts'
 import { CatchUp } from './catch-up.ts'
 import { ConfigProcessor } from './config-processor.ts'
-import { FurthestPeerFinder } from './furthest-peer.ts'
 import { InFlightEnvelopes } from './in-flight-envelopes.ts'
 import { IngressFilters } from './ingress-filters.ts'
 import type { MigrationSupport } from './migration/epoch.ts'
@@ -116,7 +115,6 @@ export class ChainSupport {
       return identity && SerializedIdentity.decode(identity).mspid
     }
     const catchUp = new CatchUp({ ...deps, chain, members, mspIdOf, adopted: (...adopted) => this.listener?.adopted(...adopted) })
-    const furthestPeer = new FurthestPeerFinder({ ...deps, chain, peers: deps.peers ?? (() => []) })
     const nodes = (): readonly string[] => [
       ...members(),
       ...(deps.peers?.(chain.config) ?? []),
@@ -130,9 +128,6 @@ export class ChainSupport {
       members,
       identityOf,
       mspIdOf,
-      get identity() {
-        return identityOf(self)!
-      },
       runs: (consensusType) => deps.migration?.runs(consensusType) ?? true,
     })
     const support = this
@@ -160,7 +155,6 @@ export class ChainSupport {
       filters,
       configs,
       catchUp,
-      furthestPeer,
       recovery,
       members,
       identityOf,

@@ -9,7 +9,7 @@ import { submissionOf } from '@heddle/api/internal/ordering/submission'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import type { Block } from '@heddle/api/ledger'
 import { EnvelopeView } from '@heddle/api/ledger'
-import type { Ordered, Tip } from '@heddle/api/ordering-service'
+import type { Ordered, RecoveryStanding, Tip } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { RemoteNode } from '@heddle/api/transport'
 import type { Awaitable, Environment, Logger } from '@heddle/api/utilities'
@@ -25,7 +25,7 @@ import { checked } from './ingress-filters.ts'
 import type { Epoch, Handover } from './migration/epoch.ts'
 import type { OrderedChain } from './ordered-chain.ts'
 import { OrderingMetrics } from './ordering-metrics.ts'
-import type { RecoveryStatus } from './recovery/channel-recovery.ts'
+import { type ChainConflict, conflictIn, type RecoveryStatus } from './recovery/recovery-status.ts'
 
 /** The status of one channel on one orderer, for operators. */
 export interface OrderingStatus {
@@ -48,7 +48,10 @@ export interface OrderingStatus {
   readonly notReadyReason: string | undefined
   /** Set while the orderer makes sure that it has not lost blocks or votes. */
   readonly recovery?: RecoveryStatus | undefined
-  readonly consensus: Readonly<Record<string, unknown>>
+  /** Set if the orderer has halted because other nodes have another chain. */
+  readonly conflict?: ChainConflict | undefined
+  /** The plugin's own status, and its standing. */
+  readonly consensus: Readonly<Record<string, unknown>> & Partial<RecoveryStanding>
 }
 
 const asCopy = ({ blockNumber }: Ordered): Ordered => ({ blockNumber, isCopy: true })
@@ -241,6 +244,7 @@ export class OrderingHost {
   status(): OrderingStatus {
     const { config, tip } = this.chain
     const { halted } = this
+    const { standing } = this.service
     return {
       channel: this.channel,
       consensusType: config.ordering.consensusType,
@@ -254,7 +258,12 @@ export class OrderingHost {
       isMaintenance: config.ordering.maintenance,
       notReadyReason: halted === undefined ? (this.service.notReadyReason ?? this.support.signerProblem) : undefined,
       recovery: this.support.recovery.status,
-      consensus: this.service.status(),
+      conflict: conflictIn(halted),
+      consensus: {
+        ...this.service.status(),
+        hasLostState: standing?.hasLostState === true,
+        needsReadmission: standing?.needsReadmission === true,
+      },
     }
   }
 
@@ -467,7 +476,7 @@ export class OrderingHost {
     const { recovery } = this.support
     if (peerHeight <= this.height && !recovery.isProvenBehind) return
     recovery.recheck()
-    const message = `this orderer has ${this.height} blocks of ${this.channel}, but ${recovery.isProvenBehind ? 'a peer has more' : `the peer has ${peerHeight}`}; see \`heddle status --channel ${this.channel}\``
+    const message = `this orderer has ${this.height} blocks of ${this.channel}, but ${recovery.isProvenBehind ? 'a peer has more' : `the peer has ${peerHeight}`}; the status of the channel shows how to continue`
     throw new OrderError('ORDER_UNAVAILABLE', message, { channel: this.channel })
   }
 

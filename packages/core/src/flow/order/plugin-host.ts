@@ -11,14 +11,12 @@ import type {
   BlockCutter,
   BlockDraft,
   BlockSignature,
-  ChainComparison,
   ChannelHost,
   ConfigSubmission,
   ConsenterInfo,
   Decided,
   Decision,
   OrderingConfig,
-  PeerTip,
   Recovery,
   Submission,
   Tip,
@@ -26,16 +24,13 @@ import type {
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Environment } from '@heddle/api/utilities'
 import type { CatchUp } from './catch-up.ts'
-import { type CompareChainsDeps, compareChains } from './compare-chains.ts'
-import type { FurthestPeerFinder } from './furthest-peer.ts'
 import type { ChannelRecovery } from './recovery/channel-recovery.ts'
 import { type VerifyBatchDeps, verifyBatch } from './verify-batch.ts'
 
-export interface PluginHostDeps extends VerifyBatchDeps, CompareChainsDeps {
+export interface PluginHostDeps extends VerifyBatchDeps {
   readonly channel: string
   readonly load: OrderingLoad
   readonly catchUp: CatchUp
-  readonly furthestPeer: FurthestPeerFinder
   readonly recovery: ChannelRecovery
   readonly environment: Environment
   readonly members: () => readonly string[]
@@ -93,13 +88,8 @@ export class PluginHost implements ChannelHost {
     return this.deps.chain.epoch.config
   }
 
-  get recovery(): Recovery | undefined {
-    const { recovery } = this.deps
-    return recovery.isPending ? recovery : undefined
-  }
-
-  get wasEmpty(): boolean {
-    return this.deps.recovery.wasEmpty
+  get recovery(): Recovery {
+    return this.deps.recovery
   }
 
   identityOf(member: string): Uint8Array | undefined {
@@ -194,14 +184,6 @@ export class PluginHost implements ChannelHost {
     const before = this.tip.number
     await this.deps.catchUp.pullFromEach([node], signal)
     return this.tip.number > before
-  }
-
-  compareChains(signal: AbortSignal): Promise<readonly ChainComparison[]> {
-    return compareChains(this.deps, this.tip, this.members, signal)
-  }
-
-  furthestPeer(signal: AbortSignal, retryForMs?: number): Promise<PeerTip | undefined> {
-    return this.deps.furthestPeer.find(signal, retryForMs)
   }
 
   send(to: string, message: Uint8Array, urgent = false): void {

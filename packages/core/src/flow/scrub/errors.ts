@@ -16,7 +16,7 @@ export class ScrubError extends errorFamily('ScrubError', {
   SCRUB_VERDICT_CHANGED: {
     duty: 'tell-operator',
     meaning:
-      'The peer has validated a block while its state was damaged, and validating it again gives another result. Stop the peer, and run `heddle node correct`.',
+      'The peer has validated a block while its state was damaged, and validating it again gives another result. Stop the peer, and let it adopt the corrected ledger.',
   },
 }) {}
 

@@ -1,7 +1,6 @@
 import type { Identity } from '@heddle/api'
-import type { RecoveryStatus } from '../../flow/order/recovery/channel-recovery.ts'
+import type { ChainConflict, RecoveryStatus } from '../../flow/order/recovery/recovery-status.ts'
 import type { PeerState } from '../peer-state.ts'
-import type { RemedyStep } from './remedy-steps.ts'
 
 /** How the chain of a node relates to that of the observer. */
 export type ChainAgreement =
@@ -32,6 +31,8 @@ export interface NodeDetails {
   readonly scrubFindings?: string | undefined
   /** The recovery that an orderer has not completed. */
   readonly recovery?: RecoveryStatus | undefined
+  /** Where the chain of a halted orderer parts from that of other nodes. Nodes of 0.4 do not say. */
+  readonly conflict?: ChainConflict | undefined
   /** Whether an orderer knows that it has lost blocks or votes. */
   readonly hasLostState?: boolean | undefined
   /** Whether an orderer builds its blocks from a log in another system, such as Kafka. */
@@ -172,6 +173,17 @@ export type FindingKind =
   | 'cannot_endorse'
   | 'read_only'
   | 'other'
+
+/** One step of a remedy. */
+export type RemedyStep =
+  /** Stop these nodes. */
+  | { readonly stop: readonly string[] }
+  /** Start those of these nodes that are not running. */
+  | { readonly start: readonly string[] }
+  /** Run `heddle` with these arguments. With `at`, the command needs the data folder of that node. */
+  | { readonly run: readonly string[]; readonly at?: string | undefined }
+  /** Something that takes a person, such as a check, a decision or a wait. */
+  | { readonly note: string }
 
 /** What an operator should do about a finding. */
 export interface Advice {

@@ -4,7 +4,6 @@ import type { HeddleError } from '@heddle/api'
 import type { ScrubStatus } from '../../flow/scrub/scrubber.ts'
 import { MAX_REASON_CHARS, MAX_REPORTED_NAMES } from '../limits.ts'
 import type { NodeDetails } from './channel-status.ts'
-import { isPlainWord } from './remedy-steps.ts'
 
 /** How far a node is on a channel. */
 export interface NodeProgress {
@@ -44,7 +43,7 @@ export interface ChannelCondition {
   readonly damage: string | undefined
   readonly isMaintenance: boolean
   readonly notReadyReason?: string | undefined
-  readonly consensus?: Readonly<Record<string, unknown>>
+  readonly consensus?: { readonly needsReadmission?: boolean }
   readonly catchingUp?: object | undefined
   readonly busy?: string | undefined
 }
@@ -52,7 +51,7 @@ export interface ChannelCondition {
 /** Returns what a node tells other members about its worst problem. Error messages stay private, since they name paths and backends. */
 export function reportedProblem(channel: ChannelCondition, isBackendDown: boolean, isDiskFull = false): string {
   if (isDiskFull) return REPORTED_PROBLEMS.disk_full
-  if (channel.halted !== undefined) return `${REPORTED_PROBLEMS.halted} (${channel.halted.code})`
+  if (channel.halted !== undefined) return haltedProblem(channel.halted.code)
   if (isBackendDown) return REPORTED_PROBLEMS.backend_unavailable
   if (channel.consensus?.needsReadmission === true) return REPORTED_PROBLEMS.not_consenter
   if (channel.notReadyReason !== undefined) return REPORTED_PROBLEMS.cannot_order
@@ -61,6 +60,11 @@ export function reportedProblem(channel: ChannelCondition, isBackendDown: boolea
   if (channel.catchingUp !== undefined) return REPORTED_PROBLEMS.catching_up
   // A node works in spite of a damaged block, so that must not hide a problem that stops it.
   return channel.damage === undefined ? '' : REPORTED_PROBLEMS.block_damaged
+}
+
+/** Returns the words with which a node reports a halt. */
+export function haltedProblem(code: string): string {
+  return `${REPORTED_PROBLEMS.halted} (${code})`
 }
 
 /** Returns the explanation of that problem, which a node gives to its own organization. */
@@ -80,13 +84,13 @@ export function knownProblem(problem: string): string {
  * @param known the names of the channel's nodes, and `@MSPID` for each of its organizations
  */
 export function knownDetails(details: NodeDetails, isOwn: boolean, known: ReadonlySet<string>): NodeDetails {
-  const { reason, timeWindow, unreachable, missingPrivateData = [], recovery, hasLostState, hasExternalLog } = details
+  const { reason, timeWindow, unreachable, missingPrivateData = [], recovery, conflict, hasLostState, hasExternalLog } = details
   const nameOf = (name: string): string => (known.has(name) || (isOwn && isPlainWord(name)) ? name : 'an unknown node')
   const list = (names: readonly string[], shown = nameOf) => [...new Set(names.slice(0, MAX_REPORTED_NAMES).map(shown))]
   return {
-    reason: (isOwn && withoutCommand(reason)) || undefined,
+    reason: (isOwn && reason?.slice(0, MAX_REASON_CHARS)) || undefined,
     scrubbedAt: details.scrubbedAt || undefined,
-    scrubFindings: details.scrubFindings ? (isOwn && withoutCommand(details.scrubFindings)) || 'damage' : undefined,
+    scrubFindings: details.scrubFindings ? (isOwn && details.scrubFindings.slice(0, MAX_REASON_CHARS)) || 'damage' : undefined,
     timeWindow,
     unreachable: unreachable && list(unreachable),
     missingPrivateData: list(missingPrivateData, (name) => (isOwn ? name : 'a collection')),
@@ -96,6 +100,7 @@ export function knownDetails(details: NodeDetails, isOwn: boolean, known: Readon
       waitingFor: list(recovery.waitingFor),
       claim: recovery.claim && { node: nameOf(recovery.claim.node), height: recovery.claim.height },
     },
+    conflict: conflict && { block: conflict.block, nodes: list(conflict.nodes) },
     hasLostState,
     hasExternalLog,
     isSharedWithFabric: details.isSharedWithFabric,
@@ -103,9 +108,9 @@ export function knownDetails(details: NodeDetails, isOwn: boolean, known: Readon
   }
 }
 
-/** A message may end in a command. The remedy has the complete one, so the message is cut before that clause. */
-function withoutCommand(message: string | undefined): string | undefined {
-  return message?.slice(0, MAX_REASON_CHARS).replace(/([;.] (?:(?![;.] )[^`])*)?`.*/s, '')
+/** Whether a name may be part of a command. Organizations choose names, so it must mean nothing to a shell or an option parser. */
+export function isPlainWord(word: string): boolean {
+  return /^[\w@][\w@.:%-]{0,499}$/.test(word)
 }
 
 /** Returns what a node reports of its scrub. */

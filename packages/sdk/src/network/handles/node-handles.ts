@@ -20,6 +20,7 @@ import type { JoinBySnapshotOptions, LedgerSnapshot } from '@heddle/core/interna
 import type { MspChange } from '@heddle/core/internal/node/status/channel-status'
 import type { OrdererSupervisor } from '../../nodes/orderer-supervisor.ts'
 import type { PeerSupervisor } from '../../nodes/peer-supervisor.ts'
+import { withHaltRemedy } from '../../status/remedies.ts'
 import type { NetworkComponents } from '../components.ts'
 import { type PeerHostDeps, peerHost } from '../hosting/peer-host.ts'
 
@@ -229,7 +230,7 @@ export class Peer {
     const { name, mspId, organization, running } = this
     const { node } = this.peer
     const channels = (node?.channelNames ?? []).map((channel) => ({
-      ...node!.channel(channel)!.status(),
+      ...withHaltRemedy(name, node!.channel(channel)!.status()),
       dissemination: node!.disseminationStatus(channel),
     }))
     const services = running ? this.peer.services.map((service) => service.status()) : []
@@ -354,7 +355,7 @@ export class Orderer {
       mspId,
       running,
       ...readinessOf(this.orderer),
-      channels: (node?.channelNames ?? []).map((channel) => node!.channel(channel)!.status()),
+      channels: (node?.channelNames ?? []).map((channel) => withHaltRemedy(name, node!.channel(channel)!.status())),
     }
   }
 }

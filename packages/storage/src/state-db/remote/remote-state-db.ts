@@ -149,7 +149,7 @@ export abstract class RemoteStateDB implements StateDB {
   protected verified(entry: StateEntry, checksum: unknown): StateEntry {
     const { namespace, key, value, metadata, version } = entry
     if (valueChecksum(namespace, key, value, metadata, version) === checksum) return entry
-    const message = `${this.label}: a value in namespace ${JSON.stringify(namespace)} was changed outside the peer; run heddle node rebuild`
+    const message = `${this.label}: a value in namespace ${JSON.stringify(namespace)} was changed outside the peer; rebuild the peer's state`
     throw new StateError('STATE_DB_CORRUPT', message, { namespace })
   }
 

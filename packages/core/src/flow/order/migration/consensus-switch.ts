@@ -7,7 +7,15 @@ import {
   TAKEOVER_MAX_BACKOFF_MS,
 } from '@heddle/api/internal/ordering/limits'
 import type { Block } from '@heddle/api/ledger'
-import type { ChannelHost, ConfigSubmission, Consenter, Ordered, Submission, Tip } from '@heddle/api/ordering-service'
+import type {
+  ChannelHost,
+  ConfigSubmission,
+  Consenter,
+  Ordered,
+  RecoveryStanding,
+  Submission,
+  Tip,
+} from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Logger } from '@heddle/api/utilities'
 import { backoffDelay, messageOf, sleep } from '@heddle/api/utilities'
@@ -102,7 +110,7 @@ export class ConsensusSwitch implements OrderingService {
       await this.epochStored
     }
     if (stopped.signal.aborted || this.chain.halted !== undefined || migration?.runs(this.consensusType) === false) return
-    support.recovery.watch(stopped.signal)
+    support.recovery.resume(stopped.signal)
     // The chain of a node that is new or was retired may end in an earlier epoch of the same plugin. Ordering there would fork it.
     if (migration?.isNewcomer(this.consensusType) === true)
       this.confirmBy = this.base.environment.clock.monotonic() + EPOCH_CONFIRMATION_TIMEOUT_MS
@@ -157,6 +165,10 @@ export class ConsensusSwitch implements OrderingService {
     if (this.takeoverError !== undefined) return `${this.consensusType} failed to take over: ${this.takeoverError}`
     if (this.active !== undefined) return this.active.service.notReadyReason
     return this.migration?.runs(this.consensusType) === true ? `${this.consensusType} has not taken over yet` : this.followError
+  }
+
+  get standing(): RecoveryStanding | undefined {
+    return this.active?.service.standing
   }
 
   get waitLimit(): number | undefined {

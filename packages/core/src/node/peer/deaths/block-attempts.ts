@@ -76,7 +76,7 @@ export class BlockAttempts {
   refusal(block: number): NodeError | undefined {
     if (block !== this.fatalBlock) return undefined
     const { node, channel } = this.deps
-    const message = `channel ${channel} of ${node} halted before block ${block}: the process died ${this.record!.deaths} times in a row while committing that block. Give the peer more memory or upgrade it, run \`${retryCommand(node, channel)}\`, and restart it`
+    const message = `channel ${channel} of ${node} halted before block ${block}: the process died ${this.record!.deaths} times in a row while committing that block. Give the peer more memory or upgrade it`
     return new NodeError('PEER_BLOCK_FATAL', message, { channel, node, block })
   }
 
@@ -159,9 +159,4 @@ export class BlockAttempts {
   private write(record: DeathRecord | undefined): Promise<void> {
     return this.writes.run(() => writeDeaths(this.deps.environment.disk, this.deps.channel, record))
   }
-}
-
-/** Returns the command with which an operator lets a peer try a fatal block again. */
-function retryCommand(node: string, channel: string): string {
-  return `heddle node retry --node ${node} --channel ${channel}`
 }

@@ -20,7 +20,7 @@ export class PrivateDataError extends errorFamily('PrivateDataError', {
   PRIVATE_DATA_UNKNOWN_MSP_CHANGE: {
     duty: 'fix-input',
     meaning:
-      "The fingerprint to accept is not that of an MSP in the channel's latest config. The MSP may have changed again: run `heddle status`, and check the new change.",
+      "The fingerprint to accept is not that of an MSP in the channel's latest config. The MSP may have changed again: check the new change in the status of the channel.",
   },
   PRIVATE_DATA_PEER_BUSY: { duty: 'retry', meaning: 'Too many requests for private data are in flight between two peers.' },
   PRIVATE_DATA_TIMEOUT: {

@@ -109,7 +109,7 @@ export class TrustedMsps {
       const { record } = this
       const found = [...config.mspDefinitions].find(([, definition]) => sha256Hex(definition) === fingerprint)
       if (found === undefined || config.sequence !== record.sequence) {
-        const message = `no MSP in the latest config of channel ${config.channel} has this fingerprint; \`heddle status\` shows the changes that await acceptance`
+        const message = `no MSP in the latest config of channel ${config.channel} has this fingerprint; the status of the channel shows the changes that await acceptance`
         throw new PrivateDataError('PRIVATE_DATA_UNKNOWN_MSP_CHANGE', message, { channel: config.channel })
       }
       const [mspId, definition] = found
@@ -159,7 +159,7 @@ export class TrustedMsps {
     for (const change of this.under(config).changes)
       this.deps.logger.warn(
         { ...change },
-        'an MSP was changed without the signature of its administrators, and the change gives no access to private data; see `heddle status`',
+        'an MSP was changed without the signature of its administrators, and the change gives no access to private data; see the status of the channel',
       )
   }
 }

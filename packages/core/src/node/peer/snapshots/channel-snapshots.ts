@@ -61,10 +61,7 @@ export class ChannelSnapshots {
         continue
       }
       if (!(await this.disk.exists(this.folder('completed', block))))
-        this.logger.warn(
-          { block },
-          'the peer stopped while it wrote a requested snapshot; `heddle snapshot export` can recreate it',
-        )
+        this.logger.warn({ block }, 'the peer stopped while it wrote a requested snapshot; it can be exported from the blocks')
       await this.forget(block)
     }
     void this.pruneMutex.run(() => this.pruneHistory())
@@ -251,7 +248,7 @@ export class ChannelSnapshots {
       throw new SnapshotError('SNAPSHOT_BUSY', `${inFlight.size} snapshots wait to be written`)
     const chaincode = await chaincodeWithoutHistory(ledger.state)
     if (chaincode !== undefined) {
-      const message = `the state predates snapshots and lacks the collection history of ${chaincode}; run \`heddle node rebuild\` first`
+      const message = `the state predates snapshots and lacks the collection history of ${chaincode}; rebuild the state first`
       throw new SnapshotError('SNAPSHOT_UNSUPPORTED', message, { chaincode })
     }
     const view = await ledger.view()

@@ -1,20 +1,7 @@
 // Advice is data, from which its text is rendered. A person and a program therefore follow the same steps.
 
-/** One step of a remedy. */
-export type RemedyStep =
-  /** Stop these nodes. */
-  | { readonly stop: readonly string[] }
-  /** Start those of these nodes that are not running. */
-  | { readonly start: readonly string[] }
-  /** Run `heddle` with these arguments. With `at`, the command needs the data folder of that node. */
-  | { readonly run: readonly string[]; readonly at?: string | undefined }
-  /** Something that takes a person, such as a check, a decision or a wait. */
-  | { readonly note: string }
-
-/** Whether a name may be part of a command. Organizations choose names, so it must mean nothing to a shell or an option parser. */
-export function isPlainWord(word: string): boolean {
-  return /^[\w@][\w@.:%-]{0,499}$/.test(word)
-}
+import type { RemedyStep } from '@heddle/core/internal/node/status/channel-status'
+import { isPlainWord } from '@heddle/core/internal/node/status/node-progress'
 
 /**
  * Returns the step that runs a command, or a note in its place if a value is not a plain word.

@@ -102,7 +102,7 @@ async function start(
 }
 
 const recovering = { isRestored: false, lost: [] }
-const diverged = (block: number) => ({ code: 'ORDER_CHAIN_DIVERGED', message: expect.stringContaining(`--set-aside ${block}\``) })
+const diverged = (block: number) => ({ code: 'ORDER_CHAIN_DIVERGED', message: expect.stringContaining(`from block ${block} on`) })
 
 it('fetches the longest chain into an empty ledger', async () => {
   await using orderer = await start(common.slice(0, 1), { short: { blocks: common }, long: { blocks: long } })

@@ -1,0 +1,75 @@
+import type { IdentityProvider } from '@heddle/api'
+import type { BlockStore } from '@heddle/api/block-store'
+import { withTimeout } from '@heddle/api/internal/concurrency/with-timeout'
+import { MIN_SOURCE_BYTES_PER_MS } from '@heddle/api/internal/deliver/limits'
+import {
+  COMPARE_CHAINS_SILENCE_MS,
+  COMPARE_CHAINS_TIMEOUT_MS,
+  RECOVERY_PROBE_TIMEOUT_MS,
+  RECOVERY_RETRY_INTERVAL_MS,
+} from '@heddle/api/internal/ordering/limits'
+import type { ChainComparison } from '@heddle/api/ordering-service'
+import { type Environment, sleep } from '@heddle/api/utilities'
+import { type ChainProbeDeps, probeChainEnd } from '../../deliver/probe-chain.ts'
+import { tipOf } from '../block-assembly.ts'
+import type { OrderedChain } from '../ordered-chain.ts'
+import { SourceDeadline } from '../source-deadline.ts'
+
+export interface ProbeNodesDeps {
+  readonly channel: string
+  readonly environment: Environment
+  readonly provider: IdentityProvider
+  readonly store: BlockStore
+  readonly chain: OrderedChain
+}
+
+/** Probes nodes together, so that they share their time: `silenceMs` without a byte, and `timeoutMs` in all. */
+export function probeNodes<T>(
+  deps: ProbeNodesDeps,
+  nodes: readonly string[],
+  probe: (deps: ChainProbeDeps, node: string, signal: AbortSignal) => Promise<T>,
+  { signal, timeoutMs, silenceMs = RECOVERY_PROBE_TIMEOUT_MS, hold = false }: ProbeLimits,
+): Promise<T[]> {
+  const { tip, config } = deps.chain
+  const { clock, transport } = deps.environment
+  const ask = (node: string, bounded: AbortSignal): Promise<T> => {
+    const deadline = new SourceDeadline(clock, silenceMs, { bytesPerMs: MIN_SOURCE_BYTES_PER_MS })
+    deadline.startWaiting()
+    const probeDeps = { ...deps, transport, tip, config, onProgress: deadline.onProgress }
+    return probe(probeDeps, node, AbortSignal.any([bounded, deadline.signal])).finally(() => deadline.cancel())
+  }
+  const askAll = (bounded: AbortSignal) => Promise.all(nodes.map((node) => ask(node, bounded)))
+  return withTimeout(clock, Math.max(silenceMs, timeoutMs), askAll, { signal, hold })
+}
+
+interface ProbeLimits {
+  readonly signal: AbortSignal
+  readonly timeoutMs: number
+  readonly silenceMs?: number
+  readonly hold?: boolean
+}
+
+/**
+ * Implements `Recovery.compareChains`.
+ *
+ * @param awaited those of `nodes` that are asked again if they are silent. The others may never join the channel.
+ */
+export async function compareChains(
+  deps: ProbeNodesDeps,
+  { nodes, awaited }: { readonly nodes: readonly string[]; readonly awaited: readonly string[] },
+  signal: AbortSignal,
+  retryForMs: number,
+): Promise<ChainComparison[]> {
+  const { clock } = deps.environment
+  const limits = { signal, timeoutMs: COMPARE_CHAINS_TIMEOUT_MS, silenceMs: COMPARE_CHAINS_SILENCE_MS, hold: true }
+  const until = clock.manual === true ? 0 : clock.monotonic() + retryForMs
+  const found: ChainComparison[] = []
+  for (let pending = nodes; ; await sleep(clock, RECOVERY_RETRY_INTERVAL_MS, signal)) {
+    const ends = await probeNodes(deps, pending, probeChainEnd, limits)
+    for (const [i, end] of ends.entries())
+      if (end !== undefined) found.push({ ...end, node: pending[i]!, provenTip: end.provenTip && tipOf(end.provenTip) })
+    pending = pending.filter((node, i) => ends[i] === undefined && awaited.includes(node))
+    if (pending.length === 0 || found.some(({ provenTip }) => provenTip) || signal.aborted || clock.monotonic() >= until)
+      return found.sort((a, b) => (b.provenTip?.number ?? 0) - (a.provenTip?.number ?? 0))
+  }
+}

@@ -1,0 +1,242 @@
+import { readFileSync } from 'node:fs'
+import { stripTypeScriptTypes } from 'node:module'
+import { isDeepStrictEqual } from 'node:util'
+import { describe, expect, it } from 'vitest'
+import { EXCEPTIONS, play, type Rule, worlds } from '../../../../test/support/order/recovery-worlds.fixture.ts'
+import type { Evidence, OtherNode, Shown, Verdict } from './recovery-rule.ts'
+
+/** Guards against a change that leaves worlds out by mistake. */
+const WORLDS = 721_160
+const SOURCE = stripTypeScriptTypes(readFileSync(new URL('recovery-rule.ts', import.meta.url), 'utf8'))
+
+/** Loads the rule from its source, with one mistake planted if `find` is given. */
+function ruleWith(find = '', replace = ''): Rule {
+  if (find !== '') expect(SOURCE.split(find), `occurrences of ${find}`).toHaveLength(2)
+  return new Function(`${SOURCE.replace(find, replace).replaceAll(/^export /gm, '')}; return verdictOn`)() as Rule
+}
+
+/** Plays all worlds, and returns how often each outcome has occurred. */
+function playAll(rule: Rule): Map<string, number> {
+  const counts = new Map<string, number>()
+  for (const world of worlds()) {
+    try {
+      const outcome = play(world, rule)
+      counts.set(outcome, (counts.get(outcome) ?? 0) + 1)
+    } catch (cause) {
+      throw new Error(`${(cause as Error).message}: ${JSON.stringify(world)}`, { cause })
+    }
+  }
+  return counts
+}
+
+it('allows no fork but the known exceptions, and its advice ends in ordering or a halt, in every small world', {
+  timeout: 0,
+}, () => {
+  const counts = playAll(ruleWith())
+  expect([...counts.keys()].sort()).toEqual(['orders', 'halts', ...EXCEPTIONS].sort())
+  expect([...counts.values()].reduce((sum, count) => sum + count)).toBe(WORLDS)
+})
+
+const INTACT: Shown = { kind: 'agrees', isIntact: true }
+const SILENT: Shown = { kind: 'silent' }
+const OTHER: Shown = { kind: 'contradicts', block: 3, isIntact: true }
+const REPLACED: Shown = { ...OTHER, isReplacement: true }
+const BFT = { kind: 'byzantine', consenters: 4, quorum: 3, faults: 1, handover: 3 } as const
+const FOLLOWER = { ordering: { kind: 'follower' } } as const
+const ORDER: Verdict = { kind: 'order' }
+
+const node = (role: OtherNode['role'], shown: Shown, isOwn = false): OtherNode => ({
+  name: role,
+  role,
+  shown,
+  isOwn,
+  isGivenUp: false,
+})
+const wait = (...nodes: string[]): Verdict => ({ kind: 'wait', nodes })
+const halt = (name: string): Verdict => ({ kind: 'halt', nodes: [name], block: 3 })
+const witnesses = Array.from({ length: 3 }, () => node('consenter', INTACT))
+
+/** What the worlds lack: imports, migrations, earlier recoveries, false statements, and what may go on without an operator. */
+const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
+  [
+    "an import waits for Fabric's orderers",
+    { cause: undefined, imported: 'fabric-active' },
+    { kind: 'ask', nodes: [], need: 'stop-fabric' },
+  ],
+  [
+    "an import needs none of Fabric's peers",
+    { imported: 'fabric-stopped', peers: 'fabric', nodes: [node('peer', SILENT)] },
+    ORDER,
+  ],
+  ['orderers without peers need none', { peers: 'none' }, ORDER],
+  ['an ordinary restart waits for nobody', { cause: undefined, nodes: [node('peer', { kind: 'unasked' })] }, ORDER],
+  [
+    'a ledger without blocks is no ordinary restart',
+    { cause: undefined, height: 1, nodes: [node('peer', { kind: 'unasked' })] },
+    wait('peer'),
+  ],
+  [
+    'nor is that of a sole orderer',
+    { cause: undefined, ordering: { kind: 'sole' }, nodes: [node('peer', { kind: 'unasked' })] },
+    wait('peer'),
+  ],
+  [
+    'empty nodes begin a channel on its first day',
+    { cause: 'empty', height: 1, isFirstDay: true, nodes: [node('peer', INTACT)] },
+    ORDER,
+  ],
+  ['a new channel waits for nobody', { cause: 'empty', height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] }, ORDER],
+  ['a channel with blocks is not new', { cause: 'empty', isCalledNew: true, nodes: [node('peer', SILENT)] }, wait('peer')],
+  ['nor is one that was restored', { height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] }, wait('peer')],
+  ['an external log needs no node', { ordering: { kind: 'log' }, nodes: [node('peer', SILENT)] }, ORDER],
+  ['one intact consenter spares the peers', { nodes: [node('consenter', INTACT), node('peer', SILENT)] }, ORDER],
+  ['it also outweighs a claim', { hasClaim: true, nodes: [node('consenter', INTACT)] }, ORDER],
+  ['a claim is reported', { hasClaim: true, nodes: [node('peer', INTACT)] }, { kind: 'ask', nodes: [], need: 'claim' }],
+  ['but not while an orderer may answer', { hasClaim: true, nodes: [node('consenter', SILENT)] }, wait('consenter')],
+  ['an orderer that does not decide is no witness', { nodes: [node('orderer', INTACT), node('peer', SILENT)] }, wait('peer')],
+  [
+    'a sole orderer has no witness',
+    { ordering: { kind: 'sole' }, nodes: [node('consenter', INTACT), node('peer', SILENT)] },
+    wait('peer'),
+  ],
+  ['three of four consenters spare the peers', { ordering: BFT, nodes: [...witnesses, node('peer', SILENT)] }, ORDER],
+  [
+    'a request waits for all nodes',
+    { cause: 'requested', nodes: [node('consenter', INTACT), node('peer', SILENT)] },
+    wait('peer'),
+  ],
+  [
+    'witnesses do not replace a stated height',
+    { statedHeight: 9, nodes: witnesses },
+    { kind: 'ask', nodes: [], need: 'unreached-height' },
+  ],
+  ['a stated height spares the peers', { cause: 'requested', statedHeight: 5, nodes: [node('peer', SILENT)] }, ORDER],
+  [
+    'an empty follower needs any intact orderer',
+    { ...FOLLOWER, cause: 'empty', nodes: [node('orderer', INTACT), node('peer', SILENT)] },
+    ORDER,
+  ],
+  ['a restored follower needs all nodes', { ...FOLLOWER, nodes: [node('orderer', INTACT), node('peer', SILENT)] }, wait('peer')],
+  [
+    'a follower begins no channel',
+    { ...FOLLOWER, cause: 'empty', height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] },
+    wait('peer'),
+  ],
+  [
+    'a follower without orderers waits for the peers',
+    { ...FOLLOWER, cause: undefined, height: 1, nodes: [node('peer', SILENT)] },
+    wait('peer'),
+  ],
+  [
+    'a quorum outweighs a signature from before its handover',
+    { ordering: BFT, nodes: [...witnesses, node('peer', OTHER)] },
+    ORDER,
+  ],
+  ['but only once it has built on it', { ordering: BFT, height: 4, nodes: [...witnesses, node('peer', OTHER)] }, halt('peer')],
+  ['an orderer of a later recovery halts this one', { hasStarted: true, nodes: [node('orderer', REPLACED)] }, halt('orderer')],
+  ['so does a peer of its own', { hasStarted: true, nodes: [node('peer', REPLACED, true)] }, halt('peer')],
+  ["another organization's peer does not", { hasStarted: true, nodes: [node('peer', REPLACED)] }, ORDER],
+  [
+    'nor does an orderer that is recovering',
+    { hasStarted: true, nodes: [node('orderer', { ...REPLACED, isIntact: false })] },
+    ORDER,
+  ],
+  ['nor a chain of an earlier recovery', { hasStarted: true, nodes: [node('orderer', OTHER)] }, ORDER],
+  [
+    'a consenter that is ahead stops no other',
+    { hasStarted: true, nodes: [node('consenter', { kind: 'ahead', isPruned: false })] },
+    ORDER,
+  ],
+  [
+    'a peer that agrees outweighs a pruned one after the start',
+    { hasStarted: true, nodes: [node('peer', { kind: 'ahead', isPruned: true }), node('peer', INTACT)] },
+    ORDER,
+  ],
+]
+
+/** A restored orderer under Raft, without other nodes. */
+const DEFAULTS: Evidence = {
+  cause: 'restored',
+  height: 5,
+  ordering: { kind: 'crash' },
+  hasStarted: false,
+  nodes: [],
+  peers: 'heddle',
+  hasClaim: false,
+  statedHeight: undefined,
+  isCalledNew: false,
+  isFirstDay: false,
+  imported: undefined,
+}
+
+it.each(EXAMPLES)('%s', (_, evidence, verdict) => {
+  expect(ruleWith()({ ...DEFAULTS, ...evidence })).toEqual(verdict)
+})
+
+describe('a planted mistake is found', { timeout: 0 }, () => {
+  it.each([
+    ['if (evidence.hasStarted) return', 'if (false) return'],
+    ["evidence.imported === 'fabric-active'", 'false'],
+    ['if (!asksOthers(evidence))', 'if (false)'],
+    ['cause !== undefined || height === 1 ||', 'height === 1 ||'],
+    [' || height === 1 ||', ' ||'],
+    ["height === 1 || ordering.kind === 'sole'", 'height === 1'],
+    ["!isGivenUp && shown.kind !== 'agrees'", "shown.kind !== 'agrees'"],
+    ["shown.kind !== 'agrees')", "shown.kind !== 'agrees' && shown.kind !== 'silent')"],
+    ['evidence.cause && haltFor', 'haltFor'],
+    ['evidence.cause && haltFor', 'undefined && haltFor'],
+    ["shown.kind === 'unasked' || ", ''],
+    ["'unasked' || shown.kind === 'ahead'", "'unasked'"],
+    ["'isPruned' in shown && shown.isPruned", 'false'],
+    [' || !open.every(isPeer)', ''],
+    ["ordering.kind === 'follower' && open.length > 0", 'false'],
+    ["cause === 'empty' && height === 1 &&", 'height === 1 &&'],
+    ['height === 1 && evidence.isCalledNew', 'evidence.isCalledNew'],
+    [' && evidence.isCalledNew', ''],
+    ['evidence.isCalledNew', 'false'],
+    ["ordering.kind === 'log' && height > 1", "ordering.kind === 'log'"],
+    ["ordering.kind === 'log' && height > 1", 'false'],
+    ['height < (statedHeight ?? 0)', 'false'],
+    ['statedHeight !== undefined || evidence.imported', 'evidence.imported'],
+    [' || evidence.imported !== undefined', ''],
+    ['arePeersCovered && isPeer(node)', 'isPeer(node)'],
+    ['arePeersCovered && isPeer(node)', 'arePeersCovered'],
+    [' || hasWitnesses(evidence)', ''],
+    ["cause === 'requested' || ", ''],
+    ["cause === 'restored' && ordering.kind === 'follower'", 'false'],
+    [' && node.shown.isIntact', ''],
+    ["role === 'consenter'", 'true'],
+    // The rule of release 0.4 for an orderer that has lost its disk.
+    ['ordering.faults + ordering.consenters - ordering.quorum', 'ordering.faults'],
+    ['ordering.faults + ordering.consenters', 'ordering.consenters'],
+    ['ordering.consenters - ordering.quorum', 'ordering.consenters - ordering.quorum + 1'],
+    ['intact.length > 0', 'false'],
+    ["ordering.kind !== 'sole' && ", ''],
+    ['consenters > 0', 'true'],
+    ["height < statedHeight ? 'unreached-height' : undefined", 'undefined'],
+    ['evidence.hasClaim', 'false'],
+    ['if (evidence.imported !== undefined) return undefined', ''],
+    ["peers === 'fabric'", 'false'],
+    ["peers === 'none' || ", ''],
+    ["return 'no-peer'", 'return undefined'],
+    ["cause === 'empty' && evidence.isFirstDay", 'true'],
+    ["cause === 'empty' && evidence.isFirstDay", 'false'],
+    ["'contradicts' && shown.isIntact", "'contradicts'"],
+    [' && shown.isReplacement === true', ''],
+    ['node.isOwn || !isPeer(node)', 'true'],
+    ['node.isOwn || !isPeer(node)', '!isPeer(node)'],
+    ['node.isOwn || !isPeer(node)', 'node.isOwn'],
+    ['!node.isGivenUp && ', ''],
+    ["isPeer(node) || ordering.kind === 'sole'", 'true'],
+    ["shown.kind === 'ahead' && !shown.isPruned", 'false'],
+    ["shown.kind === 'ahead' && !shown.isPruned", 'true'],
+    ['return isOutweighed ?', 'return true ?'],
+    [' && height > ordering.handover + 1', ''],
+    ['shown.block <= ordering.handover', 'true'],
+    ['shown.block <= ordering.handover', 'false'],
+  ])('%s becomes %j', (find, replace) => {
+    const rule = ruleWith(find, replace)
+    if (EXAMPLES.some(([, evidence, verdict]) => !isDeepStrictEqual(rule({ ...DEFAULTS, ...evidence }), verdict))) return
+    expect(() => expect(playAll(rule).size).toBe(EXCEPTIONS.length + 2)).toThrow()
+  })
+})

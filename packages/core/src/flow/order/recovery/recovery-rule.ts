@@ -1,0 +1,202 @@
+// The rule that keeps an orderer from deciding a block number twice. It is a pure function of plain data, and imports nothing.
+
+/** What another node has shown of its chain. Only `ahead` and `contradicts` are proved, by the orderers' signatures. */
+export type Shown =
+  | { readonly kind: 'unasked' }
+  /** It does not answer, or proves nothing. With `isPruned`, it says that its chain starts after this orderer's ends. */
+  | { readonly kind: 'silent'; readonly isPruned?: boolean }
+  /** It says that it has no block that this orderer lacks. With `isIntact`, it has said in the same answer that it has lost nothing. */
+  | { readonly kind: 'agrees'; readonly isIntact: boolean }
+  /** It has a later block. With `isPruned`, it no longer has the next one, so nothing shows that the block belongs to this chain. */
+  | { readonly kind: 'ahead'; readonly isPruned: boolean }
+  /** It has another block with that number. With `isReplacement`, the plugin says that a later recovery has made that block. */
+  | { readonly kind: 'contradicts'; readonly block: number; readonly isIntact: boolean; readonly isReplacement?: boolean }
+
+/** Another node of the channel, according to the chain that this orderer has so far. */
+export interface OtherNode {
+  readonly name: string
+  /** A `consenter` decides blocks. Any other `orderer` follows the chain. */
+  readonly role: 'consenter' | 'orderer' | 'peer'
+  /** Whether it belongs to this orderer's organization. */
+  readonly isOwn: boolean
+  /** Whether the operator has said that it is gone for good, with any blocks that only it has. */
+  readonly isGivenUp: boolean
+  readonly shown: Shown
+}
+
+/** How blocks are decided at the end of this orderer's chain. */
+export type Ordering =
+  /**
+   * `sole`: by this orderer alone. `crash`: by a majority of consenters that do not lie. `log`: by an external log, such as Kafka's.
+   * `follower`: by a plugin that this orderer does not run.
+   */
+  | { readonly kind: 'sole' | 'crash' | 'log' | 'follower' }
+  /** By a `quorum` of the `consenters`, of which up to `faults` lie. Blocks before the last `handover` had a single signature. */
+  | {
+      readonly kind: 'byzantine'
+      readonly consenters: number
+      readonly quorum: number
+      readonly faults: number
+      readonly handover: number
+    }
+
+/** All that an orderer knows when it asks whether it may order. Heights count blocks, so a chain with only the genesis block has height 1. */
+export interface Evidence {
+  /**
+   * Why it may have lost blocks: it has started with an `empty` ledger, was `restored` from a backup, or an operator has `requested` a
+   * recovery. Undefined if it knows of no loss.
+   */
+  readonly cause: 'empty' | 'restored' | 'requested' | undefined
+  /** Its height, including the blocks that it has fetched by now. */
+  readonly height: number
+  readonly ordering: Ordering
+  /** Whether it has had the verdict `order` at this height, and its plugin has started. */
+  readonly hasStarted: boolean
+  readonly nodes: readonly OtherNode[]
+  /** Which peers may have blocks: Heddle's, also those of Fabric, which give no blocks to orderers, or none, as in a test of a plugin. */
+  readonly peers: 'heddle' | 'fabric' | 'none'
+  /** Whether a peer that is not given up has claimed a greater height, without proof. */
+  readonly hasClaim: boolean
+  /** The greatest height of any peer, if the operator has stated it. */
+  readonly statedHeight: number | undefined
+  /** Whether the operator has said that the channel is new, and whether its genesis block is less than a day old. */
+  readonly isCalledNew: boolean
+  readonly isFirstDay: boolean
+  /** Set while the chain is as it was imported from Fabric. It says whether Fabric's orderers run, or have ordered since the import. */
+  readonly imported: 'fabric-stopped' | 'fabric-active' | undefined
+}
+
+/**
+ * What only an operator can do. Besides stopping Fabric's orderers, and finding blocks that the nodes ahead have pruned, it is to state the
+ * peers' height. The reason is that the orderer cannot reach the height that was stated, that a peer claims more than it proves, that
+ * Fabric's peers cannot be asked, that no peer has answered, or that all nodes are empty.
+ */
+export type Need = 'stop-fabric' | 'pruned-blocks' | 'unreached-height' | 'claim' | 'fabric-peers' | 'no-peer' | 'all-empty'
+
+/** `nodes` are those that have yet to answer or to supply their blocks. For `halt`, they have another chain from `block` on. */
+export type Verdict =
+  | { readonly kind: 'order' }
+  | { readonly kind: 'wait'; readonly nodes: readonly string[] }
+  | { readonly kind: 'ask'; readonly nodes: readonly string[]; readonly need: Need }
+  | { readonly kind: 'halt'; readonly nodes: readonly string[]; readonly block: number }
+
+const ORDER: Verdict = { kind: 'order' }
+
+/**
+ * Says whether an orderer may order. The caller asks the nodes of the verdict, fetches what they prove, and calls this again.
+ *
+ * **The danger.** An orderer that has lost blocks would sign other blocks with the same numbers, and the channel would have two chains.
+ * A node that is silent may be the one that has those blocks, so neither silence nor time is ever a reason to go on.
+ *
+ * **The rule.** An orderer that knows of a loss first fetches every block that a node has proved, and halts if it meets two chains. It then
+ * needs one of four grounds to believe that no surviving correct node has a further block:
+ * 1. The channel is new, as the operator says. There is no further block.
+ * 2. An external log has all blocks. The plugin refuses a log that does not continue the chain, which it can tell after the genesis block.
+ * 3. Every node has answered, is given up, or is a peer whose height the operator has stated. See `needsHeight` for peers that it cannot ask.
+ * 4. Enough consenters that have lost nothing have no further block. See `hasWitnesses`.
+ *
+ * **What it assumes.** The operator's statements are true, and no more consenters lie than the fault model allows. Any peer may lie. A lie
+ * proves no block, so it can only delay the orderer until the liar is given up, or hide blocks that no correct node has.
+ *
+ * **What it cannot see.** An orderer whose folder was replaced by an old copy knows of no loss; `afterStart` catches only some of those.
+ * Ground 3 misses the peers of a member that no surviving chain names, and on a channel's first day it does so even if all nodes are empty.
+ */
+export function verdictOn(evidence: Evidence): Verdict {
+  if (evidence.hasStarted) return afterStart(evidence)
+  if (evidence.imported === 'fabric-active') return { kind: 'ask', nodes: [], need: 'stop-fabric' }
+  if (!asksOthers(evidence)) return ORDER
+  const open = evidence.nodes.filter(({ isGivenUp, shown }) => !isGivenUp && shown.kind !== 'agrees')
+  // An orderer that has lost nothing goes on, or a member could stop it with the key of a former orderer.
+  const halt = evidence.cause && haltFor(open.filter(({ shown }) => isConflict(shown, evidence)))
+  if (halt !== undefined) return halt
+  const isFetching = open.some(({ shown }) => shown.kind === 'unasked' || shown.kind === 'ahead')
+  if (!isFetching && hasGround(evidence, open)) return ORDER
+  const nodes = namesOf(open)
+  if (open.some(({ shown }) => 'isPruned' in shown && shown.isPruned)) return { kind: 'ask', nodes, need: 'pruned-blocks' }
+  const mayAnswer = isFetching || evidence.cause === undefined || !open.every(isPeer)
+  const need = mayAnswer ? undefined : needsHeight(evidence, open)
+  return need === undefined ? { kind: 'wait', nodes } : { kind: 'ask', nodes, need }
+}
+
+/** Whether an orderer asks anybody before it starts. A ledger without blocks may be a lost one, and no consenter corrects a sole orderer. */
+export function asksOthers({ cause, height, ordering }: Pick<Evidence, 'cause' | 'height' | 'ordering'>): boolean {
+  return cause !== undefined || height === 1 || ordering.kind === 'sole'
+}
+
+/** @param open the nodes that are not given up and have not agreed. None of them has proved a block. */
+function hasGround(evidence: Evidence, open: readonly OtherNode[]): boolean {
+  const { cause, height, ordering, nodes, statedHeight } = evidence
+  // A follower cannot begin a channel. If the orderers that it knows are gone, the peers may have a handover to a plugin that it runs.
+  const isStranded = ordering.kind === 'follower' && open.length > 0
+  if (cause === undefined) return !isStranded || nodes.some((node) => !isPeer(node) && node.shown.kind === 'agrees')
+  if (cause === 'empty' && height === 1 && evidence.isCalledNew && !isStranded) return true
+  if (ordering.kind === 'log' && height > 1) return true
+  if (height < (statedHeight ?? 0)) return false
+  // The blocks of Fabric's stopped orderers bound those of its peers, as a stated height does.
+  const arePeersCovered = statedHeight !== undefined || evidence.imported !== undefined
+  if (open.every((node) => arePeersCovered && isPeer(node)))
+    return needsHeight(evidence, open) === undefined || hasWitnesses(evidence)
+  // A request makes intact consenters forget their votes too, and a restored follower may get a vote at the next handover.
+  const needsEveryNode = cause === 'requested' || (cause === 'restored' && ordering.kind === 'follower')
+  return !needsEveryNode && hasWitnesses(evidence)
+}
+
+/**
+ * Whether consenters that have lost nothing vouch for this height. Under BFT, those that may lie and those that the last block did not need
+ * must not be all of them. Under crash faults one is enough even if it is behind. It keeps the plugin from taking the channel for new, and
+ * the plugin lets no consenter vote that has lost its votes before it has learned from the others what they have decided.
+ */
+function hasWitnesses({ ordering, nodes }: Evidence): boolean {
+  const intact = nodes.filter((node) => !isPeer(node) && node.shown.kind === 'agrees' && node.shown.isIntact)
+  const consenters = intact.filter(({ role }) => role === 'consenter').length
+  if (ordering.kind === 'byzantine') return consenters > ordering.faults + ordering.consenters - ordering.quorum
+  return ordering.kind === 'follower' ? intact.length > 0 : ordering.kind !== 'sole' && consenters > 0
+}
+
+/** Says why the answers of all known nodes would not show the peers' height. Undefined if they would. */
+function needsHeight(evidence: Evidence, open: readonly OtherNode[]): Need | undefined {
+  const { cause, height, statedHeight, peers, nodes } = evidence
+  if (statedHeight !== undefined) return height < statedHeight ? 'unreached-height' : undefined
+  if (evidence.hasClaim) return 'claim'
+  if (evidence.imported !== undefined) return undefined
+  if (peers === 'fabric' && (height > 1 || open.length > 0)) return 'fabric-peers'
+  if (peers === 'none' || open.length > 0) return undefined
+  if (!nodes.some((node) => isPeer(node) && node.shown.kind === 'agrees')) return 'no-peer'
+  // A member that was admitted later may have the chain, and cannot connect to an orderer that has only the genesis block.
+  return height > 1 || (cause === 'empty' && evidence.isFirstDay) ? undefined : 'all-empty'
+}
+
+/** Until its chain grows, an orderer that has started still yields to proofs. Afterward, a node that is ahead has merely been quicker. */
+function afterStart({ ordering, nodes }: Evidence): Verdict {
+  // A recovery has given up this orderer's last blocks. Another organization's peer shows nothing, since that may have been undone.
+  const isReplaced = ({ shown }: OtherNode): boolean =>
+    shown.kind === 'contradicts' && shown.isIntact && shown.isReplacement === true
+  const halt = haltFor(nodes.filter((node) => (node.isOwn || !isPeer(node)) && isReplaced(node)))
+  if (halt !== undefined) return halt
+  // What another consenter has, the plugin fetches by itself.
+  const heard = nodes.filter((node) => !node.isGivenUp && (isPeer(node) || ordering.kind === 'sole'))
+  const ahead = heard.filter(({ shown }) => shown.kind === 'ahead')
+  if (ahead.some(({ shown }) => shown.kind === 'ahead' && !shown.isPruned)) return { kind: 'wait', nodes: namesOf(ahead) }
+  // A pruned peer may have an abandoned chain, so any other that agrees outweighs it.
+  const isOutweighed = ahead.length === 0 || heard.some(({ shown }) => shown.kind === 'agrees')
+  return isOutweighed ? ORDER : { kind: 'ask', nodes: namesOf(ahead), need: 'pruned-blocks' }
+}
+
+/** A Byzantine quorum that has built on a block outweighs another signature from before the handover, which one member can make. */
+function isConflict(shown: Shown, { ordering, height }: Evidence): boolean {
+  const isSettled = ordering.kind === 'byzantine' && height > ordering.handover + 1
+  return shown.kind === 'contradicts' && !(isSettled && shown.block <= ordering.handover)
+}
+
+function haltFor(nodes: readonly OtherNode[]): Verdict | undefined {
+  const blocks = nodes.flatMap(({ shown }) => (shown.kind === 'contradicts' ? shown.block : []))
+  return nodes.length === 0 ? undefined : { kind: 'halt', nodes: namesOf(nodes), block: Math.min(...blocks) }
+}
+
+function isPeer({ role }: OtherNode): boolean {
+  return role === 'peer'
+}
+
+function namesOf(nodes: readonly OtherNode[]): string[] {
+  return nodes.map(({ name }) => name)
+}

@@ -1,0 +1,79 @@
+import { OrderError } from '@heddle/api/ordering-service'
+import type { ChainSurvey } from './chain-survey.ts'
+import type { Evidence, Need, Verdict } from './recovery-rule.ts'
+
+/** Why an orderer does not trust its own chain yet, and the verdict of the recovery rule. Nodes of 0.4 report the same fields. */
+export interface RecoveryStatus {
+  /** `requested`: an operator has run `heddle channel recover`. Otherwise the orderer was `restored`, or has started with an `empty` ledger. */
+  readonly cause: 'requested' | 'restored' | 'empty'
+  /** The nodes that the operator has given up. */
+  readonly lost: readonly string[]
+  /** The nodes that have yet to show their chains. It is empty once only the ordering plugin waits, for example for the other consenters. */
+  readonly waitingFor: readonly string[]
+  /** Whether the orderer has no node left to ask that could settle the matter, so that the operator must state the peers' height. */
+  readonly needsHeight: boolean
+  /** Whether a node is ahead, but has pruned the blocks that the orderer needs next. */
+  readonly needsPrunedBlocks?: boolean | undefined
+  /** The height that the operator has stated, if any. */
+  readonly statedHeight?: number | undefined
+  /** The greatest height beyond the orderer's own that a node has claimed without proof. */
+  readonly claim?: { readonly node: string; readonly height: number } | undefined
+}
+
+/** Where the chain of a halted orderer parts from that of other nodes. */
+export interface ChainConflict {
+  /** The first block that differs. */
+  readonly block: number
+  readonly nodes: readonly string[]
+}
+
+/** Returns the fields of a status that report a verdict. */
+export function reportOf(verdict: Verdict): Pick<RecoveryStatus, 'waitingFor' | 'needsHeight' | 'needsPrunedBlocks'> {
+  const need = verdict.kind === 'ask' ? verdict.need : undefined
+  return {
+    waitingFor: verdict.kind === 'wait' || verdict.kind === 'ask' ? verdict.nodes : [],
+    needsHeight: need !== undefined && need !== 'pruned-blocks' && need !== 'stop-fabric',
+    needsPrunedBlocks: need === 'pruned-blocks',
+  }
+}
+
+/** Says what an orderer waits for. Only a view of all nodes can tell a loss from a partition, so the commands are left to the status. */
+export function describeWait(
+  verdict: Extract<Verdict, { kind: 'wait' | 'ask' }>,
+  { height, statedHeight }: Evidence,
+  { findings }: ChainSurvey,
+  { claim, importProblem }: Pick<RecoveryStatus, 'claim'> & { readonly importProblem: string | undefined },
+): string {
+  const need = verdict.kind === 'ask' ? verdict.need : undefined
+  if (need === 'stop-fabric') return `this orderer does not order yet: ${importProblem}`
+  const waits = verdict.nodes.map((node) => {
+    const finding = findings.get(node)
+    if (finding === undefined) return `${node}, which is being asked`
+    if (finding.kind === 'ahead')
+      return `${node}, which has block ${finding.block}${finding.isPruned ? ' but has pruned those that this orderer needs first' : ''}`
+    if (finding.kind !== 'silent' || finding.isDisputed) return `${node}, which claims another chain`
+    return `${node}, which ${finding.isPruned ? 'starts at a snapshot of a later block' : 'does not answer'}`
+  })
+  const waiting = `this orderer is recovering at block ${height - 1}, and waits for ${waits.join('; ') || 'other nodes'}`
+  if (need === 'pruned-blocks') return `${waiting}; start a node that has the pruned blocks, or restore a newer backup`
+  const reasons: Record<Exclude<Need, 'stop-fabric' | 'pruned-blocks'>, string> = {
+    'unreached-height': `it was told that a peer has ${statedHeight} blocks`,
+    claim: `${claim?.node} claims to have ${claim?.height} blocks, but has not proved it`,
+    'fabric-peers': "it cannot ask Fabric's peers for blocks",
+    'no-peer': 'it has heard from no peer',
+    'all-empty': 'the nodes that it knows are as empty as it is',
+  }
+  const task = need === undefined ? 'start them' : `${reasons[need]}, so an operator must state the greatest height of any peer`
+  return `${waiting}; ${task}; the status of the channel shows how to continue`
+}
+
+export function diverged(channel: string, { block, nodes }: ChainConflict): OrderError {
+  const message = `the chain of ${nodes.join(', ')} contradicts that of this orderer from block ${block} on, and both are signed`
+  return new OrderError('ORDER_CHAIN_DIVERGED', message, { channel, block, nodes })
+}
+
+/** Returns the conflict that an error reports, if it says where the chains part. */
+export function conflictIn(error: Error | undefined): ChainConflict | undefined {
+  const { block, nodes } = error instanceof OrderError && error.code === 'ORDER_CHAIN_DIVERGED' ? error.data : ({} as never)
+  return typeof block === 'number' && Array.isArray(nodes) ? { block, nodes } : undefined
+}
