@@ -30,6 +30,12 @@ describe('every rule has one home', () => {
     expect(matching(base, /new X509Certificate\(/)).toEqual(['api/model/pem.ts'])
   })
 
+  it('no message of api, core or storage quotes a command, because remedies are data', () => {
+    const command =
+      /^(?!\s*(\/?\*|\/\/)).*heddle (backup|restore|status|verify|import|dev|node|channel|chaincode|snapshot|private-data)\b/m
+    expect(shippedBelow('api', 'core', 'storage').flatMap(({ path, text }) => (command.test(text) ? path : []))).toEqual([])
+  })
+
   it('one client calls the chaincode lifecycle', () => {
     const encodes = /\b(?:ApproveChaincode\w+|CommitChaincode\w+|CheckCommitReadiness|QueryChaincode\w+)Args\.encode\(/
     expect(matching(shipped, encodes)).toEqual(['sdk/admin/chaincode/lifecycle-client.ts'])

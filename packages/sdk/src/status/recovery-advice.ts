@@ -16,7 +16,7 @@ import { isPlainWord, REPORTED_PROBLEMS } from '@heddle/core/internal/node/statu
 import { commandStep, whileStopped } from './remedy-steps.ts'
 
 const LATER_MEMBER =
-  'if a member was admitted in a block that these nodes lack, they cannot hear its peers; see "How an orderer finds the longest chain" in the guide "Back up and recover"'
+  'if a member was admitted in a block that these nodes lack, they cannot hear its peers; see "State the height of the peers" in the guide "Back up and recover"'
 const PRUNED =
   'the nodes that are ahead have pruned the blocks that it lacks; start a node that still has them, or restore a newer backup'
 const GUIDE = 'see "Recover from a lost majority" in the guide "Back up and recover"'

@@ -97,6 +97,7 @@ const ORDER: Verdict = { kind: 'order' }
  *
  * **What it assumes.** The operator's statements are true, and no more consenters lie than the fault model allows. Any peer may lie. A lie
  * proves no block, so it can only delay the orderer until the liar is given up, or hide blocks that no correct node has.
+ * The rule guards blocks, and the plugin must make up for forgotten votes.
  *
  * **What it cannot see.** An orderer whose folder was replaced by an old copy knows of no loss; `afterStart` catches only some of those.
  * Ground 3 misses the peers of a member that no surviving chain names, and on a channel's first day it does so even if all nodes are empty.
