@@ -112,12 +112,12 @@ export class ProtocolStore {
     const { environment, recovery, node } = this.host
     const { disk } = environment
     await claimEpochFolder(CONSENSUS_FOLDER, this.host)
-    const found = recovery === undefined && (await disk.exists(this.path)) ? await this.read() : undefined
+    const found = !recovery.isPending && (await disk.exists(this.path)) ? await this.read() : undefined
     if (found !== undefined && found.isExcluded !== true) this.stored = found
     else {
       // The recovered chain may have another history than the state.
-      if ((recovery ?? found) !== undefined) await disk.remove(this.folder)
-      const excluded = members.filter((name) => name !== node && recovery?.lost?.includes(name))
+      if (recovery.isPending || found !== undefined) await disk.remove(this.folder)
+      const excluded = members.filter((name) => name !== node && recovery.lost?.includes(name))
       this.stored = { incarnation: { id: uniqueNumber(environment), excluded } }
       await this.write(this.stored)
     }

@@ -107,7 +107,8 @@ function quorumOf(model: World['model'], count: number): { readonly faults: numb
   return model === 'byzantine' ? bftQuorum(count) : { faults: 0, quorum: Math.floor(count / 2) + 1 }
 }
 
-interface Node extends Pick<State, 'lie'> {
+interface Node {
+  readonly lie: State['lie']
   readonly name: string
   readonly state: string
   readonly role: OtherNode['role']
@@ -120,6 +121,8 @@ interface Node extends Pick<State, 'lie'> {
   hasForgotten: boolean
   verdict: Verdict | undefined
 }
+
+const hasStarted = ({ verdict }: Node): boolean => verdict?.kind === 'order'
 
 const UNASKED: Shown = { kind: 'unasked' }
 const SILENT: Shown = { kind: 'silent' }
@@ -180,9 +183,9 @@ class Play {
       for (let hasChanged = true; hasChanged; ) {
         hasChanged = false
         for (const orderer of this.orderers) {
-          if (orderer.reach !== undefined || orderer.verdict?.kind === 'order') continue
+          if (orderer.reach !== undefined || hasStarted(orderer)) continue
           hasChanged = this.search(orderer) || hasChanged
-          const exception = orderer.verdict!.kind === 'order' ? this.checkSafety() : undefined
+          const exception = hasStarted(orderer) ? this.checkSafety() : undefined
           if (exception !== undefined) return exception
         }
       }
@@ -268,7 +271,7 @@ class Play {
   private checkSafety(): Outcome | undefined {
     // That world has two chains already.
     if (this.world.peers.includes('forked') || !this.canDecideBelow(this.heightOf(this.nodes))) return undefined
-    const started = this.orderers.filter(({ verdict }) => verdict?.kind === 'order')
+    const started = this.orderers.filter(hasStarted)
     const isEmpty = started.some(({ height }) => height === GENESIS)
     const known = this.nodes.filter(({ state }) => state !== 'admitted later' && !(isEmpty && state === 'Fabric'))
     const copy = started.find(({ state, hasForgotten }) => state === 'old copy' && !hasForgotten)
