@@ -34,7 +34,7 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'recovery: an emptied orderer takes silence for agreement',
     file: recovery,
-    find: 'height === 1 && evidence.isCalledNew && !isStranded',
+    find: 'height === 1 && evidence.isCalledNew && !needsPeers',
     replace: 'true',
     isExposedBy: (plan) => plan.orderers === 1 && startsWith(['loseOrderers'], { isRecovered: false, arePeersDown: true })(plan),
   },

@@ -229,7 +229,9 @@ function conflictSteps(observation: ChannelObservation, orderers: readonly Chann
 }
 
 function agreementStep({ nodes }: ChainConflict): RemedyStep {
-  return { note: `go on only if the organizations agree to continue the chain of ${nodes.join(', ')}; ${GUIDE}` }
+  return {
+    note: `go on only if the organizations agree to continue the chain of ${nodes.join(', ')}; otherwise replace their chain, or give them up; ${GUIDE}`,
+  }
 }
 
 function provedFork({ chain }: ChannelNode): number | undefined {

@@ -18,7 +18,7 @@ import { tipBytes } from './limits.ts'
 /**
  * What a node has shown of its chain:
  * - `agrees`: it has no block that this node lacks. With `isIntact`, here and below, it does not doubt its own chain.
- * - `ahead`: it has proved `block`, which is beyond the tip. With `isPruned`, it no longer has the block after the tip.
+ * - `ahead`: it has proved `block`, which is beyond the tip. With `isPruned`, it has not shown the block after the tip, whatever reason it gives.
  * - `contradicts`: it has proved that the orderers signed another block with the number `block`. With `mayPartEarlier`, one side has
  *   pruned the blocks that would show whether it is the first. Otherwise `first` is that block's signed header.
  * - `silent`: it does not answer, or its answer proves nothing. With `isDisputed`, it has shown another block, but no valid signature.
@@ -63,14 +63,14 @@ export async function probeChain(deps: ChainProbeDeps, node: string, signal: Abo
 }
 
 /** The end of another node's chain, with the header of the last block that it has proved beyond the tip. */
-export type ChainEnd = Omit<ChainComparison, 'node' | 'provenTip'> & { readonly provenTip: Block | undefined }
+export type ProbedEnd = Omit<ChainComparison, 'node' | 'provenTip'> & { readonly provenTip: Block | undefined }
 
 /**
  * Like `probeChain`, but also finds out where the node's chain ends. Returns undefined if the node does not answer.
  *
  * @throws if this node cannot read its own blocks
  */
-export function probeChainEnd(deps: ChainProbeDeps, node: string, signal: AbortSignal): Promise<ChainEnd | undefined> {
+export function probeChainEnd(deps: ChainProbeDeps, node: string, signal: AbortSignal): Promise<ProbedEnd | undefined> {
   return unlessSilent(new ChainProbe(deps, node, signal).end())
 }
 
@@ -129,7 +129,7 @@ class ChainProbe {
     if (typeof last === 'string') return next === 'missing' ? agrees : { kind: 'silent', isPruned: true }
     if (last.number > tip.number + 1) {
       await this.verify(last)
-      return { kind: 'ahead', block: last.number, isPruned: next === 'pruned' }
+      return { kind: 'ahead', block: last.number, isPruned: true }
     }
     if (await this.differs(last)) return this.firstDifference(last)
     if (last.number <= tip.number) return agrees
@@ -137,7 +137,7 @@ class ChainProbe {
     return { kind: 'ahead', block: last.number, isPruned: false }
   }
 
-  async end(): Promise<ChainEnd> {
+  async end(): Promise<ProbedEnd> {
     const { tip } = this.deps
     const finding = (await unlessSilent(this.run())) ?? SILENT
     const newest = this.newest ?? (finding.kind === 'silent' && !finding.isDisputed ? 'missing' : await this.header('newest'))

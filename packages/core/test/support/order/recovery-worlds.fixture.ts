@@ -171,7 +171,7 @@ class Play {
     this.nodes = [...all, ...this.peers]
     this.orderers = all.filter(({ lie, reach }) => lie === undefined && reach !== 'gone')
     const consenters = orderers.length
-    this.ordering = model === 'byzantine' ? { kind: model, consenters, ...bftQuorum(consenters), handover: 0 } : { kind: model }
+    this.ordering = model === 'byzantine' ? { kind: model, consenters, ...bftQuorum(consenters) } : { kind: model }
   }
 
   run(): Outcome {
@@ -229,6 +229,7 @@ class Play {
       cause: self.cause,
       height: self.height,
       ordering: this.ordering,
+      quorumAfter: this.ordering.kind === 'byzantine' ? 0 : undefined,
       hasStarted,
       nodes: this.knownTo(self).map((node) => ({
         name: node.name,

@@ -53,6 +53,10 @@ interface Peer {
   /** It proves its blocks, and fails when it is asked for their transactions. */
   readonly withholds?: true
   readonly isRecovering?: true
+  /** It says that it lacks the blocks before `first`, instead of saying that it has pruned them. */
+  readonly deniesPruning?: true
+  /** It begins no answer. */
+  readonly hangs?: true
   /** Is called for each request, which fails if it returns false. */
   readonly answers?: () => boolean
   /** If set, it proves its blocks, and calls this instead of answering when it is asked for their transactions. */
@@ -69,14 +73,16 @@ async function start(
   const hub = new InProcessHub()
   for (const [name, peer] of Object.entries(peers)) {
     if (peer === undefined) continue
-    const { blocks, first = 0, withholds, onStall, answers, isRecovering } = peer
     const transport = hub.connect({ name, identity: Buffer.from(name) })
     await transport.start()
     transport.onStream('deliver', 'trade', async function* (_from, request, signal) {
+      const { blocks, first = 0, withholds, onStall, answers, isRecovering, deniesPruning, hangs } = peers[name]!
+      if (hangs) await once(signal, 'abort')
       if (answers?.() === false) throw new OrderError('ORDER_UNAVAILABLE', 'not yet')
       const { start, stop, contentType } = SeekInfo.decode(request)
       const [from, to] = [start, stop].map((each) => Number(each!.specified?.number ?? blocks.length - 1)) as [number, number]
-      if (from < first) throw PrunedError.of(`block ${from}`, first)
+      if (from < first)
+        throw deniesPruning ? new OrderError('ORDER_BLOCK_NOT_FOUND', 'no') : PrunedError.of(`block ${from}`, first)
       if (withholds && contentType === SeekContentType.BLOCK && from < blocks.length)
         throw new OrderError('ORDER_UNAVAILABLE', 'no')
       if (onStall && contentType === SeekContentType.BLOCK && from < blocks.length) {
@@ -231,4 +237,46 @@ describe('an orderer that starts beside another chain', () => {
 it('waits for a pruned peer that is ahead of a sole orderer, since a peer that agrees may have been rolled back with it', async () => {
   await using orderer = await start(common, { pruned: { blocks: long, first: 8 }, peer: { blocks: common } })
   expect(orderer.host.status().notReadyReason).toContain('has pruned')
+})
+
+describe('an orderer among others that knows of no loss', () => {
+  const BEHIND = 'a peer has blocks that this orderer lacks'
+  const options = { generationOf: () => undefined }
+  const pruned = (): Peer => ({ blocks: long, first: 8 })
+  const down = (): Peer => ({ blocks: common, answers: () => false })
+
+  it('takes a later block for that of a pruned peer, whatever that peer says', async () => {
+    const peers = { liar: { ...pruned(), deniesPruning: true } as Peer, honest: down() }
+    await using orderer = await start(common, peers, undefined, options)
+    await expect.poll(() => orderer.host.status().notReadyReason).toBe(BEHIND)
+    peers.honest = { blocks: common }
+    await expect.poll(() => orderer.host.status().notReadyReason).toBeUndefined()
+  })
+
+  it('goes on once the pruned peer itself agrees', async () => {
+    const peers = { peer: pruned() }
+    await using orderer = await start(common, peers, undefined, options)
+    await expect.poll(() => orderer.host.status().notReadyReason).toBe(BEHIND)
+    peers.peer = { blocks: common }
+    await expect.poll(() => orderer.host.status().notReadyReason).toBeUndefined()
+  })
+
+  it('does not let an earlier answer of a silent peer outweigh a pruned one', async () => {
+    let asked = 0
+    const peers = { lagging: { blocks: common, answers: () => ++asked <= 2 }, late: down() }
+    await using orderer = await start(common, peers, undefined, options)
+    await expect.poll(() => asked).toBe(2)
+    peers.late = pruned()
+    const reasonAfterClaim = () => {
+      void orderer.host.deliver(common.length)
+      return orderer.host.status().notReadyReason
+    }
+    await expect.poll(reasonAfterClaim).toBe(BEHIND)
+  })
+
+  it('yields to a proof while another peer has yet to answer', async () => {
+    const peers = { slow: { blocks: common, hangs: true }, honest: { blocks: long } } as const
+    await using orderer = await start(common, peers, undefined, { ...options, clock: new ManualClock() })
+    await expect.poll(() => orderer.host.status().notReadyReason).toBe(BEHIND)
+  })
 })

@@ -35,11 +35,11 @@ export class ChainSurvey {
     for (const [i, node] of nodes.entries()) {
       const [known, found] = [this.findings.get(node), findings[i]!]
       if (found.kind === 'ahead') proofs.push({ node, block: found.block })
-      // A proof stands even if its node then fails or denies it, and so does an answer if its node falls silent.
+      // The latest answer counts, except that a proof outlasts silence, and a proof that was linked to this chain also a denial.
       const isProved = known?.kind === 'ahead' && known.block > this.deps.chain.tip.number
+      const stands = isProved && (found.kind === 'silent' || (!known.isPruned && (found.kind !== 'ahead' || found.isPruned)))
       if (found.kind === 'contradicts') this.findings.set(node, { ...found, isReplacement: await this.replaces(found.first) })
-      else if (found.kind === 'ahead' || !(isProved || (known?.kind === 'agrees' && found.kind === 'silent')))
-        this.findings.set(node, found)
+      else if (!stands) this.findings.set(node, found)
     }
     return proofs
   }

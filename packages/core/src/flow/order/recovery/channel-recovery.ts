@@ -264,6 +264,7 @@ export class ChannelRecovery implements Recovery {
       cause: this.cause,
       height: this.height,
       ordering: orderingOf(deps),
+      quorumAfter: deps.chain.isBft ? deps.chain.epoch.number : undefined,
       hasStarted: false,
       nodes: otherNodes(deps, survey, this.lost ?? []),
       peers: deps.isSharedWithFabric === true ? 'fabric' : deps.peers === undefined ? 'none' : 'heddle',

@@ -31,7 +31,7 @@ export function orderingOf(deps: EvidenceDeps): Ordering {
     return { kind: 'sole' }
   if (!chain.isBft) return { kind: 'crash' }
   const { faults } = bftQuorum(consenters.length)
-  return { kind: 'byzantine', consenters: consenters.length, quorum, faults, handover: chain.epoch.number }
+  return { kind: 'byzantine', consenters: consenters.length, quorum, faults }
 }
 
 /**

@@ -41,7 +41,7 @@ const INTACT: Shown = { kind: 'agrees', isIntact: true }
 const SILENT: Shown = { kind: 'silent' }
 const OTHER: Shown = { kind: 'contradicts', block: 3, isIntact: true }
 const REPLACED: Shown = { ...OTHER, isReplacement: true }
-const BFT = { kind: 'byzantine', consenters: 4, quorum: 3, faults: 1, handover: 3 } as const
+const BFT = { kind: 'byzantine', consenters: 4, quorum: 3, faults: 1 } as const
 const FOLLOWER = { ordering: { kind: 'follower' } } as const
 const ORDER: Verdict = { kind: 'order' }
 
@@ -58,6 +58,7 @@ const witnesses = Array.from({ length: 3 }, () => node('consenter', INTACT))
 
 /** What the worlds lack: imports, migrations, earlier recoveries, false statements, and what may go on without an operator. */
 const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
+  ['another genesis block is no conflict', { nodes: [...witnesses, node('peer', { ...OTHER, block: 0 })] }, ORDER],
   [
     "an import waits for Fabric's orderers",
     { cause: undefined, imported: 'fabric-active' },
@@ -129,10 +130,14 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   ],
   [
     'a quorum outweighs a signature from before its handover',
-    { ordering: BFT, nodes: [...witnesses, node('peer', OTHER)] },
+    { ordering: BFT, quorumAfter: 3, nodes: [...witnesses, node('peer', OTHER)] },
     ORDER,
   ],
-  ['but only once it has built on it', { ordering: BFT, height: 4, nodes: [...witnesses, node('peer', OTHER)] }, halt('peer')],
+  [
+    'but only once it has built on it',
+    { ordering: BFT, quorumAfter: 3, height: 4, nodes: [...witnesses, node('peer', OTHER)] },
+    halt('peer'),
+  ],
   ['an orderer of a later recovery halts this one', { hasStarted: true, nodes: [node('orderer', REPLACED)] }, halt('orderer')],
   ['so does a peer of its own', { hasStarted: true, nodes: [node('peer', REPLACED, true)] }, halt('peer')],
   ["another organization's peer does not", { hasStarted: true, nodes: [node('peer', REPLACED)] }, ORDER],
@@ -159,6 +164,7 @@ const DEFAULTS: Evidence = {
   cause: 'restored',
   height: 5,
   ordering: { kind: 'crash' },
+  quorumAfter: undefined,
   hasStarted: false,
   nodes: [],
   peers: 'heddle',
@@ -231,9 +237,9 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
     ["shown.kind === 'ahead' && !shown.isPruned", 'false'],
     ["shown.kind === 'ahead' && !shown.isPruned", 'true'],
     ['return isOutweighed ?', 'return true ?'],
-    [' && height > ordering.handover + 1', ''],
-    ['shown.block <= ordering.handover', 'true'],
-    ['shown.block <= ordering.handover', 'false'],
+    ['height > quorumAfter + 1', 'true'],
+    ['height > quorumAfter + 1', 'false'],
+    ['shown.block > (', 'shown.block >= ('],
   ])('%s becomes %j', (find, replace) => {
     const rule = ruleWith(find, replace)
     if (EXAMPLES.some(([, evidence, verdict]) => !isDeepStrictEqual(rule({ ...DEFAULTS, ...evidence }), verdict))) return

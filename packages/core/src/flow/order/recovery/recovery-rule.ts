@@ -1,15 +1,15 @@
 // The rule that keeps an orderer from deciding a block number twice. It is a pure function of plain data, and imports nothing.
 
-/** What another node has shown of its chain. Only `ahead` and `contradicts` are proved, by the orderers' signatures. */
+/** What another node has shown of its chain when it was last asked. Only `ahead` and `contradicts` are proved, by the orderers' signatures. */
 export type Shown =
   | { readonly kind: 'unasked' }
   /** It does not answer, or proves nothing. With `isPruned`, it says that its chain starts after this orderer's ends. */
   | { readonly kind: 'silent'; readonly isPruned?: boolean }
-  /** It says that it has no block that this orderer lacks. With `isIntact`, it has said in the same answer that it has lost nothing. */
+  /** It says that it has no block that this orderer lacks. With `isIntact`, it has said in the same answer that it knows of no loss of its own. */
   | { readonly kind: 'agrees'; readonly isIntact: boolean }
-  /** It has a later block. With `isPruned`, it no longer has the next one, so nothing shows that the block belongs to this chain. */
+  /** It has a later block. With `isPruned`, it has not shown the next one, so nothing shows that the block belongs to this chain. */
   | { readonly kind: 'ahead'; readonly isPruned: boolean }
-  /** It has another block with that number. With `isReplacement`, the plugin says that a later recovery has made that block. */
+  /** It has another block with that number. With `isReplacement`, the block's metadata shows a recovery that this chain lacks. */
   | { readonly kind: 'contradicts'; readonly block: number; readonly isIntact: boolean; readonly isReplacement?: boolean }
 
 /** Another node of the channel, according to the chain that this orderer has so far. */
@@ -19,7 +19,7 @@ export interface OtherNode {
   readonly role: 'consenter' | 'orderer' | 'peer'
   /** Whether it belongs to this orderer's organization. */
   readonly isOwn: boolean
-  /** Whether the operator has said that it is gone for good, with any blocks that only it has. */
+  /** Whether the operator has said that it is gone for good, so that nothing waits for it. What it shows anyway still counts. */
   readonly isGivenUp: boolean
   readonly shown: Shown
 }
@@ -31,14 +31,8 @@ export type Ordering =
    * `follower`: by a plugin that this orderer does not run.
    */
   | { readonly kind: 'sole' | 'crash' | 'log' | 'follower' }
-  /** By a `quorum` of the `consenters`, of which up to `faults` lie. Blocks before the last `handover` had a single signature. */
-  | {
-      readonly kind: 'byzantine'
-      readonly consenters: number
-      readonly quorum: number
-      readonly faults: number
-      readonly handover: number
-    }
+  /** By a `quorum` of the `consenters`, of which up to `faults` lie. */
+  | { readonly kind: 'byzantine'; readonly consenters: number; readonly quorum: number; readonly faults: number }
 
 /** All that an orderer knows when it asks whether it may order. Heights count blocks, so a chain with only the genesis block has height 1. */
 export interface Evidence {
@@ -50,12 +44,14 @@ export interface Evidence {
   /** Its height, including the blocks that it has fetched by now. */
   readonly height: number
   readonly ordering: Ordering
+  /** If blocks need a quorum of signatures, the number of the block after which they do. That is 0 unless the channel has migrated. */
+  readonly quorumAfter: number | undefined
   /** Whether it has had the verdict `order` at this height, and its plugin has started. */
   readonly hasStarted: boolean
   readonly nodes: readonly OtherNode[]
   /** Which peers may have blocks: Heddle's, also those of Fabric, which give no blocks to orderers, or none, as in a test of a plugin. */
   readonly peers: 'heddle' | 'fabric' | 'none'
-  /** Whether a peer that is not given up has claimed a greater height, without proof. */
+  /** Whether a peer that is not given up has claimed a greater height, without proof. That spoils ground 3 below, but not ground 4. */
   readonly hasClaim: boolean
   /** The greatest height of any peer, if the operator has stated it. */
   readonly statedHeight: number | undefined
@@ -128,9 +124,9 @@ export function asksOthers({ cause, height, ordering }: Pick<Evidence, 'cause' |
 function hasGround(evidence: Evidence, open: readonly OtherNode[]): boolean {
   const { cause, height, ordering, nodes, statedHeight } = evidence
   // A follower cannot begin a channel. If the orderers that it knows are gone, the peers may have a handover to a plugin that it runs.
-  const isStranded = ordering.kind === 'follower' && open.length > 0
-  if (cause === undefined) return !isStranded || nodes.some((node) => !isPeer(node) && node.shown.kind === 'agrees')
-  if (cause === 'empty' && height === 1 && evidence.isCalledNew && !isStranded) return true
+  const needsPeers = ordering.kind === 'follower' && open.length > 0
+  if (cause === undefined) return !needsPeers || nodes.some((node) => !isPeer(node) && node.shown.kind === 'agrees')
+  if (cause === 'empty' && height === 1 && evidence.isCalledNew && !needsPeers) return true
   if (ordering.kind === 'log' && height > 1) return true
   if (height < (statedHeight ?? 0)) return false
   // The blocks of Fabric's stopped orderers bound those of its peers, as a stated height does.
@@ -183,10 +179,12 @@ function afterStart({ ordering, nodes }: Evidence): Verdict {
   return isOutweighed ? ORDER : { kind: 'ask', nodes: namesOf(ahead), need: 'pruned-blocks' }
 }
 
-/** A Byzantine quorum that has built on a block outweighs another signature from before the handover, which one member can make. */
-function isConflict(shown: Shown, { ordering, height }: Evidence): boolean {
-  const isSettled = ordering.kind === 'byzantine' && height > ordering.handover + 1
-  return shown.kind === 'contradicts' && !(isSettled && shown.block <= ordering.handover)
+/**
+ * A quorum that has built on a block outweighs another signature from before its time, which one member can make. A chain with another genesis
+ * block is that of another channel.
+ */
+function isConflict(shown: Shown, { quorumAfter = 0, height }: Evidence): boolean {
+  return shown.kind === 'contradicts' && shown.block > (height > quorumAfter + 1 ? quorumAfter : 0)
 }
 
 function haltFor(nodes: readonly OtherNode[]): Verdict | undefined {

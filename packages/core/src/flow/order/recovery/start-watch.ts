@@ -1,7 +1,7 @@
 import { RECOVERY_RETRY_INTERVAL_MS, RECOVERY_WARNING_INTERVAL_MS } from '@heddle/api/internal/ordering/limits'
 import { backoffDelay, sleep } from '@heddle/api/utilities'
 import { ChainSurvey, type ChainSurveyDeps } from './chain-survey.ts'
-import { type Evidence, type OtherNode, type Verdict, verdictOn } from './recovery-rule.ts'
+import { type Evidence, type Verdict, verdictOn } from './recovery-rule.ts'
 import { diverged } from './recovery-status.ts'
 
 export interface StartWatchDeps extends ChainSurveyDeps {
@@ -17,7 +17,9 @@ export class StartWatch {
   verdict: Verdict = { kind: 'order' }
   private readonly survey: ChainSurvey
   private readonly tip: number
-  private isAskingPeers = false
+  private readonly askedPeers = new Set<string>()
+  /** When `askPeers` last did so. A member could otherwise keep this orderer probing. */
+  private askedAt = -Infinity
 
   constructor(private readonly deps: StartWatchDeps) {
     this.survey = new ChainSurvey(deps)
@@ -31,39 +33,44 @@ export class StartWatch {
 
   /** @param isUnchecked whether the orderer has started without asking anybody */
   begin(isUnchecked: boolean): void {
-    const { chain, consenter } = this.deps
+    const { chain, consenter, evidence } = this.deps
     if (isUnchecked) this.askPeers()
     if (consenter.generationOf?.(chain.config.ordering, chain.tip) === undefined) return
     // Each node that could show that a recovery has replaced this orderer's blocks is asked until it answers.
-    const isOpen = ({ role, isOwn, shown }: OtherNode): boolean =>
-      (isOwn || role !== 'peer') && (shown.kind === 'contradicts' ? !shown.isIntact : ['unasked', 'silent'].includes(shown.kind))
-    void this.askWhile(({ nodes }) => nodes.filter(isOpen), RECOVERY_WARNING_INTERVAL_MS)
+    for (const { name, role, isOwn } of evidence(this.survey).nodes) {
+      const isOpen = (): boolean => {
+        const finding = this.survey.findings.get(name)!
+        return finding.kind === 'silent' || (finding.kind === 'contradicts' && !finding.isIntact)
+      }
+      if (isOwn || role !== 'peer') void this.askWhile(name, isOpen, RECOVERY_WARNING_INTERVAL_MS)
+    }
   }
 
   /** Asks for later blocks, and goes on for as long as another answer could outweigh a pruned peer. */
   askPeers(): void {
-    if (this.isAskingPeers || !this.isActive || this.verdict.kind === 'wait') return
-    this.isAskingPeers = true
-    const select = ({ nodes, ordering }: Evidence, round: number): OtherNode[] =>
-      round > 0 && this.verdict.kind !== 'ask'
-        ? []
-        : nodes.filter(({ role, isGivenUp }) => !isGivenUp && (role === 'peer' || ordering.kind === 'sole'))
-    void this.askWhile(select, RECOVERY_RETRY_INTERVAL_MS).then(() => {
-      this.isAskingPeers = false
-    })
+    const { clock } = this.deps.environment
+    if (!this.isActive || this.verdict.kind === 'wait' || this.askedAt + RECOVERY_RETRY_INTERVAL_MS > clock.monotonic()) return
+    this.askedAt = clock.monotonic()
+    const { nodes, ordering } = this.deps.evidence(this.survey)
+    for (const { name, role, isGivenUp } of nodes) {
+      if (isGivenUp || (role !== 'peer' && ordering.kind !== 'sole') || this.askedPeers.has(name)) continue
+      this.askedPeers.add(name)
+      void this.askWhile(name, () => this.verdict.kind === 'ask', RECOVERY_RETRY_INTERVAL_MS).then(() =>
+        this.askedPeers.delete(name),
+      )
+    }
   }
 
-  /** Asks the nodes that `select` returns, until it returns none. The pause after each round keeps a member from making this orderer probe. */
-  private async askWhile(select: (evidence: Evidence, round: number) => readonly OtherNode[], maxPauseMs: number): Promise<void> {
-    const { channel, environment, evidence, signal } = this.deps
+  /** Each node is asked on its own, so that one that trickles delays no other. Nothing waits for this, so a slow link may take its time. */
+  private async askWhile(node: string, isOpen: () => boolean, maxPauseMs: number): Promise<void> {
+    const { channel, environment, signal } = this.deps
+    const shown = (): string => JSON.stringify({ ...this.survey.findings.get(node), first: undefined })
     try {
-      for (let round = 0; this.isActive; round++) {
-        const nodes = select(evidence(this.survey), round).map(({ name }) => name)
-        if (nodes.length === 0) return
-        // Nothing waits for this, so a node on a slow link may take its time.
-        await this.survey.probe(nodes, signal, RECOVERY_WARNING_INTERVAL_MS)
-        if (this.isActive) await this.judge()
-        await sleep(environment.clock, backoffDelay(round, RECOVERY_RETRY_INTERVAL_MS, maxPauseMs), signal)
+      for (let round = 0; this.isActive && (round === 0 || isOpen()); round++) {
+        const before = shown()
+        await this.survey.probe([node], signal, RECOVERY_WARNING_INTERVAL_MS)
+        if (this.isActive && shown() !== before) await this.judge()
+        if (isOpen()) await sleep(environment.clock, backoffDelay(round, RECOVERY_RETRY_INTERVAL_MS, maxPauseMs), signal)
       }
     } catch (err) {
       environment.logger.warn({ err, channel }, 'failed to compare chains')
@@ -75,7 +82,11 @@ export class StartWatch {
     const evidence = this.deps.evidence(this.survey)
     this.verdict = verdictOn(evidence)
     if (this.verdict.kind === 'halt') chain.halt(diverged(channel, this.verdict))
-    else if (this.verdict.kind === 'ask') this.askPeers()
     else if (this.verdict.kind === 'wait' && evidence.ordering.kind === 'sole') await onLoss()
+    else if (this.verdict.kind === 'ask') {
+      // The other peers may have answered just before.
+      this.askedAt = -Infinity
+      this.askPeers()
+    }
   }
 }
