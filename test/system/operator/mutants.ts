@@ -57,9 +57,9 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'recovery: the search needs the plugin of the genesis block',
     file: `${core}/flow/order/recovery/channel-recovery.ts`,
-    find: 'if (this.settledEpoch !== undefined)',
+    find: 'if (this.settledEpoch === this.deps.chain.epoch.number)',
     replace:
-      'if (this.deps.chain.epoch.number > 0 || !this.deps.runs(this.deps.chain.config.ordering.consensusType)) return false; if (this.settledEpoch !== undefined)',
+      'if (this.deps.chain.epoch.number > 0 || !this.deps.runs(this.deps.chain.config.ordering.consensusType)) return false; if (this.settledEpoch === 0)',
     isExposedBy: startsWith(['migrate', 'loseOrderers'], { isRecovered: true }),
   },
   {

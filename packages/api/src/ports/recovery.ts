@@ -57,9 +57,9 @@ export interface ChainComparison {
   readonly node: string
   /** The number of its last block, or -1 if it has none. */
   readonly last: number
-  /** Whether the chains are equal as far as both go. */
+  /** False if it has shown that block with another hash. */
   readonly agrees: boolean
-  /** The number of the last block that both have. If the chains differ, it is the first block that is known to. */
+  /** The number of the last block that both have. */
   readonly compared: number
   /** Its latest block beyond this orderer's tip that the channel's orderers have signed, if any. It may be of another chain. */
   readonly provenTip: Tip | undefined

@@ -96,5 +96,7 @@ export async function haltIfDiverged(host: ChannelHost, survivor: string, signal
   const other = (await host.recovery.compareChains('orderers', signal)).find(({ node }) => node === survivor)
   if (other === undefined || (other.agrees && other.compared >= number)) return
   const message = `channel ${host.channel} was recovered without this orderer, whose block ${number} is not in the chain of ${survivor}`
-  host.halt(new OrderError('ORDER_CHAIN_DIVERGED', message, { block: number }))
+  // Only if the survivor's chain is a part of this one is it known where they part.
+  const data = other.agrees ? { block: other.compared + 1, nodes: [survivor] } : { block: number }
+  host.halt(new OrderError('ORDER_CHAIN_DIVERGED', message, data))
 }

@@ -188,11 +188,11 @@ describe('whether a channel can commit', () => {
     [{ problem: 'must be added again' }, 'not_consenter', '--remove orderer0.a'],
     [{ problem: 'must be added again', isConsenter: undefined }, 'not_consenter', 'migrating'],
     [{ problem: 'halted (ORDER_CHAIN_DIVERGED)' }, 'halted', 'repair the orderers that have that'],
-    [{ problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: undefined }, 'halted', 'its log names the first block'],
+    [{ problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: undefined }, 'halted', 'their status names the first block'],
     [
       { problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: { ...FORK, isProved: false } },
       'diverged',
-      'its log names the first block',
+      'their status names the first block',
     ],
     [{ problem: 'a problem of a later release' }, 'other', 'log'],
     [{ expiresAt: 999 }, 'certificate_expired', 'node prepare'],
@@ -505,6 +505,15 @@ describe('the word of a node that may lie', () => {
       expect(advice(status)).not.toContain('set-aside')
       expect(status.ownFindings).toEqual([])
     }
+  })
+
+  it('is only offered a choice if an orderer has halted at it, with the request that the orderer has', () => {
+    const conflict = { block: 6, nodes: ['peer0.a'] }
+    const recovery = { cause: 'requested', lost: ['peer0.b'], waitingFor: [], needsHeight: false, statedHeight: 8 } as const
+    const [finding] = assess({
+      'orderer0.own': { problem: 'halted (ORDER_CHAIN_DIVERGED)', chain: undefined, conflict, recovery },
+    }).findings
+    expect(finding!.remedy).toMatch(/^go on only if .* the chain of peer0\.a;.* --set-aside 6 --lost peer0\.b --peer-height 8`/)
   })
 
   it("counts for the peers' chain if a second organization has it, and no peer may have another", () => {

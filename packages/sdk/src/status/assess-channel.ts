@@ -336,7 +336,7 @@ function grouped(faults: readonly Fault[], observation: ChannelObservation, canO
     const { role, chain, height, mspId, recovery, conflict, hasLostState } = node
     const variant: Partial<Record<FindingKind, unknown>> = {
       diverged: kind === 'diverged' && adviceFor(kind, [node], observation, canOrder),
-      halted: [role, chain === undefined, height, conflict],
+      halted: [role, chain === undefined, height, conflict, recovery],
       recovering: recovery,
       cannot_order: hasLostState,
       not_consenter: node.isConsenter,

@@ -85,11 +85,11 @@ export function lossSteps(observation: ChannelObservation): RemedyStep[] {
 export function recoverSteps(
   observation: ChannelObservation,
   orderers: readonly string[],
-  options: { readonly lost?: readonly string[]; readonly 'set-aside'?: number } = {},
+  options: { readonly lost?: readonly string[]; readonly 'set-aside'?: number; readonly 'peer-height'?: number | undefined } = {},
   needsHeight = observation.isSharedWithFabric === true,
 ): RemedyStep[] {
   const { channel } = observation
-  const height = needsHeight ? peerHeight(observation) : undefined
+  const height = needsHeight ? peerHeight(observation) : options['peer-height']
   if (needsHeight && height === undefined) {
     const task = `find out the greatest height that any peer of any organization has, which the recovery of ${orderers.join(', ')} needs`
     return [

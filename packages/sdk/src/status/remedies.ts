@@ -23,8 +23,8 @@ import { commandStep, describeAdvice, whileStopped } from './remedy-steps.ts'
 
 const GUIDE = 'see "Repair a diverged orderer" in the guide "Back up and recover"'
 const WRONG_SNAPSHOT = 'a peer that joined by a snapshot of an abandoned chain must join again by another'
-/** For an orderer of release 0.4, which does not report its conflict. */
-const SET_ASIDE_BY_LOG = `its log names the first block that differs, the nodes that have another, and the command that continues their chain; run that only if those are the peers; ${GUIDE}`
+/** For an orderer that does not report where the chains part, such as one of release 0.4. */
+const ASK_OTHER_CHAIN = `its log names the nodes that have another chain; their status names the first block that differs; ${GUIDE}`
 
 /** The kinds of findings that concern nodes. Those about endorsement come with their own advice. */
 export type NodeFindingKind = Exclude<FindingKind, 'cannot_endorse'>
@@ -36,9 +36,9 @@ export function maintenanceRemedy(channel: string): string {
 
 /** Returns a node's own status of a channel, with the command that ends its halt in the message, if there is one. */
 export function withHaltRemedy<T extends HaltedChannel>(node: string, status: T): T {
-  const { channel, halted, conflict } = status
+  const { channel, halted, conflict, recovery } = status
   if (halted === undefined) return status
-  const setAside = conflict && commandStep('channel recover', { channel, node, 'set-aside': conflict.block })
+  const setAside = conflict && commandStep('channel recover', { channel, node, ...setAsideOptions(conflict.block, recovery) })
   const steps = {
     PEER_BLOCK_FATAL: [retryStep(channel, node), ...whileStopped([node])],
     SCRUB_VERDICT_CHANGED: whileStopped([node], correctStep(channel, node)),
@@ -47,7 +47,7 @@ export function withHaltRemedy<T extends HaltedChannel>(node: string, status: T)
   return steps ? { ...status, halted: { ...halted, message: `${halted.message}; ${describeAdvice({ steps })}` } } : status
 }
 
-type HaltedChannel = Pick<OrderingStatus, 'channel' | 'halted' | 'conflict'>
+type HaltedChannel = Pick<OrderingStatus, 'channel' | 'halted' | 'conflict' | 'recovery'>
 
 const retryStep = (channel: string, node: string): RemedyStep => commandStep('node retry', { node, channel }, node)
 const correctStep = (channel: string, node: string): RemedyStep => commandStep('node correct', { node, channel }, node)
@@ -218,14 +218,26 @@ function divergenceSteps(observation: ChannelObservation, node: ChannelNode): st
   const orderers = nodes.filter(
     (each) => each.role === 'orderer' && (node.role === 'orderer' ? provedFork(each) === block : hasObserversChain(each)),
   )
-  return [{ note: "continue the peers' chain" }, ...recoverSteps(observation, namesOf(orderers).sort(), { 'set-aside': block })]
+  return [
+    { note: "continue the peers' chain" },
+    ...recoverSteps(
+      observation,
+      namesOf(orderers).sort(),
+      setAsideOptions(block, orderers.find(({ mspId }) => mspId === observation.mspId)?.recovery),
+    ),
+  ]
 }
 
 /** Returns how orderers that have halted at the same conflict continue with the other chain. Only they have seen it. */
 function conflictSteps(observation: ChannelObservation, orderers: readonly ChannelNode[]): string | RemedyStep[] {
-  const { conflict } = orderers[0]!
-  if (conflict === undefined) return SET_ASIDE_BY_LOG
-  return [agreementStep(conflict), ...recoverSteps(observation, namesOf(orderers), { 'set-aside': conflict.block })]
+  const { conflict, recovery } = orderers[0]!
+  if (conflict === undefined) return ASK_OTHER_CHAIN
+  return [agreementStep(conflict), ...recoverSteps(observation, namesOf(orderers), setAsideOptions(conflict.block, recovery))]
+}
+
+/** The command replaces an earlier request, so it must repeat what that has stated. */
+function setAsideOptions(block: number, recovery: ChannelNode['recovery']) {
+  return { 'set-aside': block, lost: recovery?.lost ?? [], 'peer-height': recovery?.statedHeight }
 }
 
 function agreementStep({ nodes }: ChainConflict): RemedyStep {

@@ -66,7 +66,7 @@ export async function probeChain(deps: ChainProbeDeps, node: string, signal: Abo
 export type ProbedEnd = Omit<ChainComparison, 'node' | 'provenTip'> & { readonly provenTip: Block | undefined }
 
 /**
- * Like `probeChain`, but also finds out where the node's chain ends. Returns undefined if the node does not answer.
+ * Like `probeChain`, but finds out where the node's chain ends instead of where the chains part. Returns undefined if the node does not answer.
  *
  * @throws if this node cannot read its own blocks
  */
@@ -110,9 +110,6 @@ class ChainProbe {
   private readonly signal: AbortSignal
   /** What the node has said of itself when it last lacked a block. */
   private isIntact = false
-  /** The last block that the node has shown, and the last that it has proved beyond the tip. */
-  private newest: Block | undefined
-  private proven: Block | undefined
 
   constructor(deps: ChainProbeDeps, node: string, signal: AbortSignal) {
     this.deps = deps
@@ -137,18 +134,19 @@ class ChainProbe {
     return { kind: 'ahead', block: last.number, isPruned: false }
   }
 
+  /** It does not look for the first block that differs, so that it is done in three requests. */
   async end(): Promise<ProbedEnd> {
     const { tip } = this.deps
-    const finding = (await unlessSilent(this.run())) ?? SILENT
-    const newest = this.newest ?? (finding.kind === 'silent' && !finding.isDisputed ? 'missing' : await this.header('newest'))
-    // A node that has no block at all has answered too.
-    if (typeof newest === 'string' && finding.kind !== 'agrees') throw new NoAnswer()
-    const last = typeof newest === 'string' ? -1 : newest.number
-    if (last > (this.proven ?? tip).number) await unlessSilent(this.verify(newest as Block))
-    const agrees = finding.kind === 'agrees' || finding.kind === 'ahead'
-    if (!agrees && finding.kind === 'silent' && !finding.isDisputed && this.proven === undefined) throw new NoAnswer()
-    const compared = Math.min(last, tip.number, finding.kind === 'contradicts' ? finding.block : last)
-    return { last, compared, agrees, provenTip: this.proven }
+    const newest = await this.header('newest')
+    if (typeof newest === 'string') return { last: -1, compared: -1, agrees: true, provenTip: undefined }
+    const last = newest.number
+    const near = last > tip.number + 1 ? await this.header(tip.number + 1) : newest
+    const agrees = typeof near === 'string' || !(await this.differs(near))
+    let provenTip: Block | undefined
+    // The last block may be signed under a config that this node does not have yet.
+    for (const block of new Set([newest, near]))
+      if (typeof block !== 'string' && block.number > tip.number) provenTip ??= await unlessSilent(this.verify(block))
+    return { last, compared: Math.min(last, tip.number), agrees, provenTip }
   }
 
   async firstOtherCommit(last: number): Promise<number | undefined> {
@@ -204,8 +202,8 @@ class ChainProbe {
     return Buffer.compare(header.previousHash, previous) === 0
   }
 
-  /** Checks that the channel's orderers have signed a block. */
-  private async verify(header: Block): Promise<void> {
+  /** Checks that the channel's orderers have signed a block, and returns it with only the metadata that they have signed. */
+  private async verify(header: Block): Promise<Block> {
     const { channel, provider, tip, config } = this.deps
     const before = header.number > tip.number ? undefined : await this.own(lastConfigOf(await this.own(header.number - 1)))
     const signed = await checkBlockSignatures(
@@ -219,7 +217,7 @@ class ChainProbe {
       if (typeof whole === 'string' || Buffer.compare(whole.hash(), header.hash()) !== 0) throw new NoAnswer()
       checkData(whole, channel)
     }
-    if (header.number > (this.proven ?? tip).number) this.proven = signed
+    return signed
   }
 
   private async own(number: number): Promise<Block> {
@@ -232,7 +230,6 @@ class ChainProbe {
   private async header(at: number | 'newest'): Promise<Block | 'missing' | 'pruned'> {
     const block = await this.fetch(at, SeekContentType.HEADER_WITH_SIG)
     if (typeof block !== 'string' && at !== 'newest' && block.number !== at) throw new NoAnswer()
-    if (typeof block !== 'string' && at === 'newest') this.newest = block
     return block
   }
 

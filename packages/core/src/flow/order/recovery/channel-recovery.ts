@@ -95,9 +95,9 @@ export class ChannelRecovery implements Recovery {
     return this.record?.lost && expandLost(this.deps, this.record.lost)
   }
 
-  /** Whether `fetch` must run before a plugin starts. After a handover, other nodes may have to be heard. */
+  /** Whether `fetch` must run before a plugin starts. The rule is applied again for each plugin that takes over. */
   get isDue(): boolean {
-    if (this.settledEpoch !== undefined) return this.isPending && this.settledEpoch !== this.deps.chain.epoch.number
+    if (this.settledEpoch === this.deps.chain.epoch.number) return false
     return this.isImported || asksOthers({ cause: this.cause, height: this.height, ordering: orderingOf(this.deps) })
   }
 
@@ -146,7 +146,7 @@ export class ChannelRecovery implements Recovery {
       return { ...this.evidence(survey), nodes, hasStarted: true }
     }
     this.watch = new StartWatch({ ...deps, signal, evidence, onLoss: () => this.restart() })
-    if (deps.peers !== undefined) this.watch.begin(this.settledEpoch === undefined)
+    if (deps.peers !== undefined) this.watch.begin(this.settledEpoch !== deps.chain.epoch.number)
   }
 
   /**

@@ -5,7 +5,7 @@ import { SeekInfo } from '@heddle/api/model'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Transport } from '@heddle/api/transport'
 import { systemClock } from '@heddle/api/utilities'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { plainSigner } from '../../../../test/support/channel/plain-identity.fixture.ts'
 import {
   envelope,
@@ -20,11 +20,11 @@ import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 const { identity } = plainSigner('OrdererMSP', 'orderer', 'orderer0')
 
 /** Returns a channel's genesis block and `count` more blocks, all from one orderer. */
-async function blocksOf(channel: string, count: number): Promise<readonly Block[]> {
+async function blocksOf(channel: string, count: number, prefix = ''): Promise<readonly Block[]> {
   const store = new HeldStore([testGenesis({ channel })])
   await using orderer = await testOrderer({ name: 'ahead', store, options: { channel } })
   for (let i = 1; i <= count; i++) {
-    const ordered = orderer.host.broadcast(await envelope(`${i}`, { channel }))
+    const ordered = orderer.host.broadcast(await envelope(`${prefix}${i}`, { channel }))
     await settled()
     orderer.consensus.decideAll({ consenterMetadata: Buffer.from(`${i}`) })
     await ordered
@@ -75,9 +75,27 @@ it('counts the last block of a peer as proved only if it has valid signatures an
     ['first', 1, true, 1],
     ['boaster', 900, true, 1],
     ['behind', 0, true, undefined],
+    ['liar', 900, true, undefined],
+    ['another', 5, true, undefined],
     ['empty', -1, true, undefined],
   ])
   expect(Buffer.from(found[0]!.provenTip!.consenterMetadata).toString()).toBe('3')
+})
+
+it('reports another chain after a few requests, however long the chains are', async () => {
+  const [own, other] = [await blocksOf('trade', 20), await blocksOf('trade', 24, 'other ')]
+  const hub = new InProcessHub()
+  const [peer, transport] = [hub.connect({ name: 'peer', identity }), hub.connect({ name: 'orderer0', identity })]
+  await Promise.all([peer.start(), transport.start()])
+  const peers: string[] = []
+  const options = { environment: testEnvironment(transport), peers: () => peers }
+  await using orderer = await testOrderer({ store: new HeldStore([...own]), options })
+  serve(peer, other)
+  peers.push('peer')
+  using stream = vi.spyOn(transport, 'stream')
+  const found = await orderer.consensus.host.recovery.compareChains('peers', new AbortController().signal)
+  expect(found).toMatchObject([{ agrees: false, compared: 20, last: 24, provenTip: { number: 24 } }])
+  expect(stream).toHaveBeenCalledTimes(3)
 })
 
 it('retries a member peer that has not opened the channel yet, but not a non-member', async () => {

@@ -52,7 +52,7 @@ interface ProbeLimits {
 /**
  * Implements `Recovery.compareChains`.
  *
- * @param awaited those of `nodes` that are asked again if they are silent. The others may never join the channel.
+ * @param awaited those of `nodes` that are asked again. The others may never join the channel.
  */
 export async function compareChains(
   deps: ProbeNodesDeps,
@@ -63,13 +63,15 @@ export async function compareChains(
   const { clock } = deps.environment
   const limits = { signal, timeoutMs: COMPARE_CHAINS_TIMEOUT_MS, silenceMs: COMPARE_CHAINS_SILENCE_MS, hold: true }
   const until = clock.manual === true ? 0 : clock.monotonic() + retryForMs
-  const found: ChainComparison[] = []
+  const found = new Map<string, ChainComparison>()
   for (let pending = nodes; ; await sleep(clock, RECOVERY_RETRY_INTERVAL_MS, signal)) {
     const ends = await probeNodes(deps, pending, probeChainEnd, limits)
     for (const [i, end] of ends.entries())
-      if (end !== undefined) found.push({ ...end, node: pending[i]!, provenTip: end.provenTip && tipOf(end.provenTip) })
-    pending = pending.filter((node, i) => ends[i] === undefined && awaited.includes(node))
-    if (pending.length === 0 || found.some(({ provenTip }) => provenTip) || signal.aborted || clock.monotonic() >= until)
-      return found.sort((a, b) => (b.provenTip?.number ?? 0) - (a.provenTip?.number ?? 0))
+      if (end !== undefined)
+        found.set(pending[i]!, { ...end, node: pending[i]!, provenTip: end.provenTip && tipOf(end.provenTip) })
+    // A node that says that it is ahead may yet deliver the proof.
+    pending = pending.filter((node, i) => awaited.includes(node) && (ends[i] === undefined || ends[i].last > ends[i].compared))
+    const all = [...found.values()].sort((a, b) => (b.provenTip?.number ?? 0) - (a.provenTip?.number ?? 0))
+    if (pending.length === 0 || all[0]?.provenTip !== undefined || signal.aborted || clock.monotonic() >= until) return all
   }
 }
