@@ -41,8 +41,8 @@ export const MUTANTS: readonly ScenarioMutant<Plan>[] = [
   {
     name: 'recovery: an orderer does not wait for peers that are down',
     file: recovery,
-    find: 'if (height < (statedHeight ?? 0)) return false',
-    replace: 'if (open.every(isPeer)) return true',
+    find: 'if (height < (statedHeight ?? 0)) return undefined',
+    replace: 'if (open.every(isPeer)) return ORDER',
     isExposedBy: (plan) =>
       plan.ordering !== 'raft' && startsWith(['loseOrderers'], { isRecovered: true, arePeersDown: true })(plan),
   },

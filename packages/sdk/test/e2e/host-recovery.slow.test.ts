@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { HeaderType, SeekInfo } from '@heddle/api/model'
 import { removeConsenter } from '@heddle/consensus-raft'
 import { createNetwork, type Network } from '@heddle/sdk'
-import { recoverChannel } from '@heddle/sdk/admin'
+import { backUpNode, recoverChannel, restoreNode } from '@heddle/sdk/admin'
 import { signedEnvelope } from '@heddle/sdk/host'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { asset } from '../support/network/asset.fixture.ts'
@@ -357,6 +357,71 @@ it('finishes a migration that was interrupted after its handover, once the empti
   await channel.migrate()
   expect(channel.config.ordering).toMatchObject({ consensusType: 'etcdraft', maintenance: false })
   await expectToContinue()
+})
+
+describe('an orderer whose plugin finds a handover among the blocks that it has lost', () => {
+  /** The second channel keeps the earlier plugin loaded. */
+  async function startTwoChannels(ordering: string, orderers: number): Promise<void> {
+    const [organizations, channels] = [[{ name: 'Org1', peers: 2 }], { main: {}, other: {} }]
+    network = await createNetwork({ organizations, channels, ordering, orderers, storage: { folder }, log: { level: 'silent' } })
+    await network.channel('main').setBatchTimeout(50)
+  }
+
+  /** Checks that the orderer waits at the handover, also after a restart, and then continues the chain of the peers. */
+  async function expectToWaitForPeers(height: number): Promise<void> {
+    await expectToWait({ waitingFor: expect.arrayContaining([PEER]) })
+    await network.orderer(FIRST).stop()
+    await network.orderer(FIRST).start()
+    await expectToWait({ waitingFor: expect.arrayContaining([PEER]) })
+    await startPeers()
+    await startOrderers()
+    await expect.poll(() => statusOf()).toMatchObject({ height, recovery: undefined, notReadyReason: undefined })
+  }
+
+  it('does not take its external log for the whole chain', async () => {
+    await startTwoChannels('kafka', 1)
+    await backUpNode(network.config, FIRST, join(folder, 'backup.tar'))
+    await network.channel('main').migrate({ ordering: 'raft', orderers: 1 })
+    await network.channel('main').synchronize()
+    const { height } = network.channel('main')
+    await stopPeers()
+    await loseDisks()
+    await restoreNode(network.config, join(folder, 'backup.tar'))
+    await startOrderers()
+    await expectToWaitForPeers(height)
+  })
+
+  it('does not rely on a witness of the earlier plugin, also if it restarts before it finds the handover', async () => {
+    await startTwoChannels('raft', 3)
+    const [first, current, stale] = network.orderers
+    await expect.poll(() => statusOf(stale!.name)).toMatchObject({ height: 2, recovery: undefined })
+    const onProgress = async (step: string) => (step === 'enter-maintenance' ? stale!.stop() : undefined)
+    await network.channel('main').migrate({ ordering: 'solo', orderers: 1, onProgress, allowWeakerFaultModel: true })
+    await network.channel('main').synchronize()
+    const { height } = network.channel('main')
+    await expect.poll(() => statusOf(current!.name).height).toBe(height)
+    await Promise.all([stopPeers(), stopOrderers()])
+    await rm(nodeFolder(FIRST), { recursive: true })
+    await Promise.all([stale!.start(), first!.start()])
+    await expect.poll(() => statusOf()).toMatchObject({ height: statusOf(stale!.name).height, recovery: undefined })
+    await first!.stop()
+    await first!.start()
+    await current!.start()
+    await expectToWaitForPeers(height)
+  })
+
+  it('needs no peer for a migration that begins after its recovery', async () => {
+    await start('raft', 3)
+    await network.peers[1]!.stop()
+    await network.orderer(FIRST).stop()
+    await backUpNode(network.config, FIRST, join(folder, 'backup.tar'))
+    await rm(nodeFolder(FIRST), { recursive: true })
+    await restoreNode(network.config, join(folder, 'backup.tar'))
+    await network.orderer(FIRST).start()
+    await expect.poll(() => statusOf()).toMatchObject({ recovery: undefined, notReadyReason: undefined })
+    await network.channel('main').migrate({ ordering: 'solo', orderers: 1, allowWeakerFaultModel: true })
+    await put('migrated')
+  })
 })
 
 it('makes a sole orderer wait for every peer once it knows that an old copy of its folder was put back', async () => {

@@ -11,7 +11,7 @@ const IMPORT_FOLDER = 'imported'
 const VERSION = 1
 
 /** What the file of a recovery says. */
-type StoredRecovery = Omit<RecoveryRecord, 'clear' | 'isFounded'>
+type StoredRecovery = Omit<RecoveryRecord, 'clear' | 'isFounded' | 'suspend'>
 
 /**
  * Returns the pending recovery of a channel on an orderer, if there is one.
@@ -19,9 +19,14 @@ type StoredRecovery = Omit<RecoveryRecord, 'clear' | 'isFounded'>
  * @throws NetworkError NETWORK_DATA_CORRUPT
  */
 export async function readRecovery(disk: Disk, channel: string): Promise<RecoveryRecord | undefined> {
+  const record = await readRecord(disk, channel)
+  return record?.suspendedIn === undefined ? record : undefined
+}
+
+async function readRecord(disk: Disk, channel: string): Promise<RecoveryRecord | undefined> {
   const path = `${FOLDER}/${channel}`
   if (!(await disk.exists(path))) return undefined
-  const { version, isRestored, lost, peerHeight = 0, wasEmpty } = parse((await readFile(disk, path)).toString())
+  const { version, isRestored, lost, peerHeight = 0, wasEmpty, suspendedIn } = parse((await readFile(disk, path)).toString())
   if (
     version !== VERSION ||
     typeof isRestored !== 'boolean' ||
@@ -29,6 +34,7 @@ export async function readRecovery(disk: Disk, channel: string): Promise<Recover
     !(lost === undefined || Array.isArray(lost))
   )
     throw damaged(disk, path)
+  if (typeof suspendedIn === 'number') return recordOf(disk, channel, { isRestored, lost, suspendedIn })
   // Release 0.3 marks an empty ledger by a record that says nothing else.
   return recordOf(disk, channel, { isRestored, lost, peerHeight, wasEmpty: wasEmpty === true || (!isRestored && !lost) })
 }
@@ -43,7 +49,7 @@ export async function openRecovery(disk: Disk, channel: string, isEmpty: boolean
   const record = await readRecovery(disk, channel)
   if (isEmpty) return writeRecovery(disk, channel, { isRestored: false, lost: undefined, ...record, wasEmpty: true })
   if (record === undefined) await unmarkFounded(disk, channel)
-  return record
+  return record ?? readRecord(disk, channel)
 }
 
 /** Durably records what a channel must recover from. */
@@ -70,7 +76,16 @@ export function unmarkFounded(disk: Disk, channel: string): Promise<void> {
 }
 
 function recordOf(disk: Disk, channel: string, stored: StoredRecovery): RecoveryRecord {
-  return { ...stored, isFounded: () => disk.exists(`${FOUNDED_FOLDER}/${channel}`), clear: () => clearRecovery(disk, channel) }
+  const suspend = async (suspendedIn: number): Promise<void> => {
+    await unmarkFounded(disk, channel)
+    await writeRecovery(disk, channel, { isRestored: false, lost: undefined, suspendedIn })
+  }
+  return {
+    ...stored,
+    suspend,
+    isFounded: () => disk.exists(`${FOUNDED_FOLDER}/${channel}`),
+    clear: () => clearRecovery(disk, channel),
+  }
 }
 
 async function remove(disk: Disk, folder: string, channel: string): Promise<void> {

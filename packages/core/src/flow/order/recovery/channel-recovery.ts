@@ -22,6 +22,10 @@ export interface RecoveryRecord extends Pick<Recovery, 'isRestored' | 'lost'> {
   readonly peerHeight?: number | undefined
   /** Returns whether the operator has said that the channel is new. That may happen while the orderer waits. */
   isFounded?(): Promise<boolean>
+  /** Set if the recovery has ended on a provisional verdict. It is the epoch of that verdict, and the record counts only in a later one. */
+  readonly suspendedIn?: number | undefined
+  /** Durably replaces the record by one with `suspendedIn`. Default: `clear`, so that only this process remembers the doubt. */
+  suspend?(epoch: number): Promise<void>
   /** Removes the record durably. */
   clear(): Promise<void>
 }
@@ -70,13 +74,16 @@ export class ChannelRecovery implements Recovery {
   private waiting: { readonly verdict: Verdict; readonly reason: string } | undefined
   /** The epoch in which the rule last said `order`. */
   private settledEpoch: number | undefined
+  private isProvisional = false
+  private suspended: RecoveryRecord | undefined
   private completing: Promise<void> | undefined
   private watch: StartWatch | undefined
   /** By MSP ID, the greatest height that one of its peers has claimed. */
   private readonly claims = new Map<string, Claim>()
 
   constructor(private readonly deps: ChannelRecoveryDeps) {
-    this.record = deps.recovery
+    if (deps.recovery?.suspendedIn === undefined) this.record = deps.recovery
+    else this.suspended = deps.recovery
   }
 
   get isPending(): boolean {
@@ -98,7 +105,9 @@ export class ChannelRecovery implements Recovery {
   /** Whether `fetch` must run before a plugin starts. The rule is applied again for each plugin that takes over. */
   get isDue(): boolean {
     if (this.settledEpoch === this.deps.chain.epoch.number) return false
-    return this.isImported || asksOthers({ cause: this.cause, height: this.height, ordering: orderingOf(this.deps) })
+    return (
+      this.isRevived || this.isImported || asksOthers({ cause: this.cause, height: this.height, ordering: orderingOf(this.deps) })
+    )
   }
 
   /** Undefined unless the orderer may have lost blocks or votes. */
@@ -157,6 +166,7 @@ export class ChannelRecovery implements Recovery {
   async fetch(signal: AbortSignal, onDelay: () => void = () => {}): Promise<void> {
     const { chain, environment, imported } = this.deps
     const start = this.height
+    if (this.isRevived) await this.begin(false)
     await this.settle(signal, onDelay)
     if (signal.aborted || chain.halted !== undefined) return
     this.settledEpoch = chain.epoch.number
@@ -182,11 +192,23 @@ export class ChannelRecovery implements Recovery {
   }
 
   complete(): Promise<void> {
-    this.completing ??= Promise.resolve(this.record?.clear()).then(() => {
+    const { record } = this
+    if (record === undefined) return Promise.resolve()
+    const epoch = this.isProvisional ? this.settledEpoch : undefined
+    this.completing ??= ((epoch === undefined ? undefined : record.suspend?.(epoch)) ?? record.clear()).then(() => {
+      this.suspended = epoch === undefined ? undefined : { ...record, suspendedIn: epoch }
       this.record = undefined
       this.completing = undefined
     })
     return this.completing
+  }
+
+  /** Call it when a migration asks this orderer to take over. The next handover is then a new one, and not part of what it has lost. */
+  async expectHandover(): Promise<void> {
+    const { suspended } = this
+    if (suspended === undefined || this.isRevived) return
+    this.suspended = undefined
+    await suspended.clear()
   }
 
   /** Resolves when the verdict is `order`, the channel has halted, or `signal` aborts. The fetched blocks are then durable. */
@@ -213,7 +235,10 @@ export class ChannelRecovery implements Recovery {
       const { evidence, verdict } = await this.judge(survey, known)
       if (verdict.kind === 'halt') throw diverged(channel, verdict)
       const nodes = this.toAsk(evidence, verdict, survey)
-      if (verdict.kind === 'order' && nodes.length === 0) return this.reportOtherChains(evidence)
+      if (verdict.kind === 'order' && nodes.length === 0) {
+        this.isProvisional = verdict.isProvisional === true
+        return this.reportOtherChains(evidence)
+      }
       // Nodes are asked again at once if another has supplied blocks meanwhile.
       if (evidence.height === askedAt && nodes.every((node) => survey.findings.has(node))) {
         onDelay()
@@ -314,12 +339,18 @@ export class ChannelRecovery implements Recovery {
   }
 
   private async begin(isRestored: boolean): Promise<void> {
+    this.suspended = undefined
     this.record = (await this.deps.recordRecovery?.(isRestored)) ?? { isRestored, lost: undefined, clear: async () => {} }
   }
 
   private get cause(): Evidence['cause'] {
     if (this.record === undefined) return undefined
     return this.record.lost !== undefined ? 'requested' : this.isRestored ? 'restored' : 'empty'
+  }
+
+  /** Whether the chain has passed a handover since a provisional verdict. */
+  private get isRevived(): boolean {
+    return this.suspended !== undefined && this.suspended.suspendedIn !== this.deps.chain.epoch.number
   }
 
   private get height(): number {

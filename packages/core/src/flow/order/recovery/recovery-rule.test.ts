@@ -44,6 +44,7 @@ const REPLACED: Shown = { ...OTHER, isReplacement: true }
 const BFT = { kind: 'byzantine', consenters: 4, quorum: 3, faults: 1 } as const
 const FOLLOWER = { ordering: { kind: 'follower' } } as const
 const ORDER: Verdict = { kind: 'order' }
+const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
 
 const node = (role: OtherNode['role'], shown: Shown, isOwn = false): OtherNode => ({
   name: role,
@@ -58,7 +59,7 @@ const witnesses = Array.from({ length: 3 }, () => node('consenter', INTACT))
 
 /** What the worlds lack: imports, migrations, earlier recoveries, false statements, and what may go on without an operator. */
 const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
-  ['another genesis block is no conflict', { nodes: [...witnesses, node('peer', { ...OTHER, block: 0 })] }, ORDER],
+  ['another genesis block is no conflict', { nodes: [...witnesses, node('peer', { ...OTHER, block: 0 })] }, PROVISIONAL],
   [
     "an import waits for Fabric's orderers",
     { cause: undefined, imported: 'fabric-active' },
@@ -89,9 +90,9 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   ['a new channel waits for nobody', { cause: 'empty', height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] }, ORDER],
   ['a channel with blocks is not new', { cause: 'empty', isCalledNew: true, nodes: [node('peer', SILENT)] }, wait('peer')],
   ['nor is one that was restored', { height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] }, wait('peer')],
-  ['an external log needs no node', { ordering: { kind: 'log' }, nodes: [node('peer', SILENT)] }, ORDER],
-  ['one intact consenter spares the peers', { nodes: [node('consenter', INTACT), node('peer', SILENT)] }, ORDER],
-  ['it also outweighs a claim', { hasClaim: true, nodes: [node('consenter', INTACT)] }, ORDER],
+  ['an external log needs no node', { ordering: { kind: 'log' }, nodes: [node('peer', SILENT)] }, PROVISIONAL],
+  ['one intact consenter spares the peers', { nodes: [node('consenter', INTACT), node('peer', SILENT)] }, PROVISIONAL],
+  ['it also outweighs a claim', { hasClaim: true, nodes: [node('consenter', INTACT)] }, PROVISIONAL],
   ['a claim is reported', { hasClaim: true, nodes: [node('peer', INTACT)] }, { kind: 'ask', nodes: [], need: 'claim' }],
   ['but not while an orderer may answer', { hasClaim: true, nodes: [node('consenter', SILENT)] }, wait('consenter')],
   ['an orderer that does not decide is no witness', { nodes: [node('orderer', INTACT), node('peer', SILENT)] }, wait('peer')],
@@ -106,6 +107,7 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
     { cause: 'requested', nodes: [node('consenter', INTACT), node('peer', SILENT)] },
     wait('peer'),
   ],
+  ['a request needs no peer if none is left', { cause: 'requested', nodes: witnesses }, PROVISIONAL],
   [
     'witnesses do not replace a stated height',
     { statedHeight: 9, nodes: witnesses },
@@ -115,7 +117,7 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   [
     'an empty follower needs any intact orderer',
     { ...FOLLOWER, cause: 'empty', nodes: [node('orderer', INTACT), node('peer', SILENT)] },
-    ORDER,
+    PROVISIONAL,
   ],
   ['a restored follower needs all nodes', { ...FOLLOWER, nodes: [node('orderer', INTACT), node('peer', SILENT)] }, wait('peer')],
   [
@@ -207,7 +209,10 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
     [' || evidence.imported !== undefined', ''],
     ['arePeersCovered && isPeer(node)', 'isPeer(node)'],
     ['arePeersCovered && isPeer(node)', 'arePeersCovered'],
-    [' || hasWitnesses(evidence)', ''],
+    [' && !hasHeardAll', ''],
+    [' || !hasWitnesses(evidence)', ''],
+    ['height > 1) return PROVISIONAL', 'height > 1) return ORDER'],
+    ['? ORDER : PROVISIONAL', '? ORDER : ORDER'],
     ["cause === 'requested' || ", ''],
     ["cause === 'restored' && ordering.kind === 'follower'", 'false'],
     [' && node.shown.isIntact', ''],

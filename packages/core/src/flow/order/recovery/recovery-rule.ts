@@ -69,14 +69,18 @@ export interface Evidence {
  */
 export type Need = 'stop-fabric' | 'pruned-blocks' | 'unreached-height' | 'claim' | 'fabric-peers' | 'no-peer' | 'all-empty'
 
-/** `nodes` are those that have yet to answer or to supply their blocks. For `halt`, they have another chain from `block` on. */
+/**
+ * `nodes` are those that have yet to answer or to supply their blocks. For `halt`, they have another chain from `block` on. If `order`
+ * `isProvisional`, it holds only for the current plugin: after the next handover, the rule applies again with the cause `empty`.
+ */
 export type Verdict =
-  | { readonly kind: 'order' }
+  | { readonly kind: 'order'; readonly isProvisional?: true }
   | { readonly kind: 'wait'; readonly nodes: readonly string[] }
   | { readonly kind: 'ask'; readonly nodes: readonly string[]; readonly need: Need }
   | { readonly kind: 'halt'; readonly nodes: readonly string[]; readonly block: number }
 
 const ORDER: Verdict = { kind: 'order' }
+const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
 
 /**
  * Says whether an orderer may order. The caller asks the nodes of the verdict, fetches what they prove, and calls this again.
@@ -90,6 +94,9 @@ const ORDER: Verdict = { kind: 'order' }
  * 2. An external log has all blocks. The plugin refuses a log that does not continue the chain, which it can tell after the genesis block.
  * 3. Every node has answered, is given up, or is a peer whose height the operator has stated. See `needsHeight` for peers that it cannot ask.
  * 4. Enough consenters that have lost nothing have no further block. See `hasWitnesses`.
+ *
+ * Ground 2, and ground 4 without BFT, leave it to the plugin to find further blocks. Those may end in a handover to another plugin, under
+ * which this orderer has ordered before its loss, so these verdicts are provisional.
  *
  * **What it assumes.** The operator's statements are true, and no more consenters lie than the fault model allows. Any peer may lie. A lie
  * proves no block, so it can only delay the orderer until the liar is given up, or hide blocks that no correct node has.
@@ -107,7 +114,8 @@ export function verdictOn(evidence: Evidence): Verdict {
   const halt = evidence.cause && haltFor(open.filter(({ shown }) => isConflict(shown, evidence)))
   if (halt !== undefined) return halt
   const isFetching = open.some(({ shown }) => shown.kind === 'unasked' || shown.kind === 'ahead')
-  if (!isFetching && hasGround(evidence, open)) return ORDER
+  const order = isFetching ? undefined : orderOnGrounds(evidence, open)
+  if (order !== undefined) return order
   const nodes = namesOf(open)
   if (open.some(({ shown }) => 'isPruned' in shown && shown.isPruned)) return { kind: 'ask', nodes, need: 'pruned-blocks' }
   const mayAnswer = isFetching || evidence.cause === undefined || !open.every(isPeer)
@@ -121,21 +129,23 @@ export function asksOthers({ cause, height, ordering }: Pick<Evidence, 'cause' |
 }
 
 /** @param open the nodes that are not given up and have not agreed. None of them has proved a block. */
-function hasGround(evidence: Evidence, open: readonly OtherNode[]): boolean {
+function orderOnGrounds(evidence: Evidence, open: readonly OtherNode[]): Verdict | undefined {
   const { cause, height, ordering, nodes, statedHeight } = evidence
   // A follower cannot begin a channel. If the orderers that it knows are gone, the peers may have a handover to a plugin that it runs.
   const needsPeers = ordering.kind === 'follower' && open.length > 0
-  if (cause === undefined) return !needsPeers || nodes.some((node) => !isPeer(node) && node.shown.kind === 'agrees')
-  if (cause === 'empty' && height === 1 && evidence.isCalledNew && !needsPeers) return true
-  if (ordering.kind === 'log' && height > 1) return true
-  if (height < (statedHeight ?? 0)) return false
+  if (cause === undefined)
+    return !needsPeers || nodes.some((node) => !isPeer(node) && node.shown.kind === 'agrees') ? ORDER : undefined
+  if (cause === 'empty' && height === 1 && evidence.isCalledNew && !needsPeers) return ORDER
+  if (ordering.kind === 'log' && height > 1) return PROVISIONAL
+  if (height < (statedHeight ?? 0)) return undefined
   // The blocks of Fabric's stopped orderers bound those of its peers, as a stated height does.
   const arePeersCovered = statedHeight !== undefined || evidence.imported !== undefined
-  if (open.every((node) => arePeersCovered && isPeer(node)))
-    return needsHeight(evidence, open) === undefined || hasWitnesses(evidence)
+  const hasHeardAll = open.every((node) => arePeersCovered && isPeer(node))
+  if (hasHeardAll && needsHeight(evidence, open) === undefined) return ORDER
   // A request makes intact consenters forget their votes too, and a restored follower may get a vote at the next handover.
-  const needsEveryNode = cause === 'requested' || (cause === 'restored' && ordering.kind === 'follower')
-  return !needsEveryNode && hasWitnesses(evidence)
+  const needsAll = cause === 'requested' || (cause === 'restored' && ordering.kind === 'follower')
+  if ((needsAll && !hasHeardAll) || !hasWitnesses(evidence)) return undefined
+  return ordering.kind === 'byzantine' ? ORDER : PROVISIONAL
 }
 
 /**
