@@ -30,8 +30,9 @@ export const ORDERER_CHANNEL_PROVIDERS: readonly Provider[] = [
     {
       async create(channel, node, genesis, store, consenter, provider, signer, environment, options) {
         const recovery = options.recovery ?? (await options.openRecovery?.(store.height === 0))
+        const doubt = await options.doubts?.read()
         await openChain(store, genesis, node, channel)
-        return ChainSupport.open({ ...options, recovery, channel, store, consenter, provider, signer, environment })
+        return ChainSupport.open({ ...options, recovery, doubt, channel, store, consenter, provider, signer, environment })
       },
     },
   ),

@@ -18,7 +18,7 @@ import type { RecoveryOptions } from '@heddle/core/internal/flow/order/recovery/
 import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
 import { DiskWatchToken } from '@heddle/core/internal/node/disk-watch'
 import { OrdererNodeToken } from '@heddle/core/internal/node/orderer/orderer-node'
-import { openRecovery, readImport, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
+import { doubtsOf, openRecovery, readImport, writeRecovery } from '@heddle/core/internal/node/orderer/recovery-file'
 import { LocalTakeover } from '@heddle/core/internal/node/orderer/takeover'
 import { reportedProblem, reportedReason, scrubDetails } from '@heddle/core/internal/node/status/node-progress'
 import { ordererNames } from '../compose/plugins/ordering-setup.ts'
@@ -136,6 +136,7 @@ export const ORDERER_CHANNEL_INPUTS: readonly Provider[] = [
           // Without a data folder, the genesis block is as new as the ledger.
           openRecovery: (isEmpty) => openRecovery(disk, channel, isEmpty && folder !== undefined),
           recordRecovery: (isRestored) => writeRecovery(disk, channel, { isRestored, lost: undefined }),
+          doubts: doubtsOf(disk, channel),
           capabilitiesOf: (consensusType) => consenters.capabilitiesOf(consensusType),
           peers(config) {
             // Another node may have proved a newer config than this orderer's chain has.

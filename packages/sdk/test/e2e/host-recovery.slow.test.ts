@@ -368,30 +368,46 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
   }
 
   /** Checks that the orderer waits at the handover, also after a restart, and then continues the chain of the peers. */
-  async function expectToWaitForPeers(height: number): Promise<void> {
+  async function expectToWaitForPeers(height: number, needsRequest = false): Promise<void> {
     await expectToWait({ waitingFor: expect.arrayContaining([PEER]) })
     await network.orderer(FIRST).stop()
     await network.orderer(FIRST).start()
     await expectToWait({ waitingFor: expect.arrayContaining([PEER]) })
     await startPeers()
     await startOrderers()
-    await expect.poll(() => statusOf()).toMatchObject({ height, recovery: undefined, notReadyReason: undefined })
+    const settled = needsRequest ? { recovery: { waitingFor: [] } } : { recovery: undefined, notReadyReason: undefined }
+    await expect.poll(() => statusOf()).toMatchObject({ height, ...settled })
   }
 
-  it('does not take its external log for the whole chain', async () => {
-    await startTwoChannels('kafka', 1)
-    await backUpNode(network.config, FIRST, join(folder, 'backup.tar'))
-    await network.channel('main').migrate({ ordering: 'raft', orderers: 1 })
-    await network.channel('main').synchronize()
-    const { height } = network.channel('main')
-    await stopPeers()
-    await loseDisks()
-    await restoreNode(network.config, join(folder, 'backup.tar'))
-    await startOrderers()
-    await expectToWaitForPeers(height)
-  })
+  /** A handover's time is in whole seconds. */
+  async function leaveSecondOfHandover(): Promise<void> {
+    const next = (Math.floor(Date.now() / 1000) + 1) * 1000
+    await expect.poll(Date.now).toBeGreaterThan(next)
+  }
 
-  it('does not rely on a witness of the earlier plugin, also if it restarts before it finds the handover', async () => {
+  it.each([1, 3])(
+    'does not take its external log for the whole chain, nor the word of others that do (%i orderers)',
+    async (count) => {
+      await startTwoChannels('kafka', count)
+      const names = network.orderers.map(({ name }) => name)
+      for (const name of names) {
+        await expect.poll(() => statusOf(name).height).toBe(2)
+        await backUpNode(network.config, name, join(folder, `${name}.tar`))
+      }
+      await network.channel('main').migrate({ ordering: 'raft', orderers: count })
+      await network.channel('main').synchronize()
+      const { height } = network.channel('main')
+      await stopPeers()
+      await loseDisks()
+      await leaveSecondOfHandover()
+      for (const name of names) await restoreNode(network.config, join(folder, `${name}.tar`))
+      await startOrderers()
+      // Raft itself goes on only at an operator's request once all of its consenters have lost their votes.
+      await expectToWaitForPeers(height, count > 1)
+    },
+  )
+
+  it('does not rely on a witness of the earlier plugin, even after a repeated migration and a canceled recovery', async () => {
     await startTwoChannels('raft', 3)
     const [first, current, stale] = network.orderers
     await expect.poll(() => statusOf(stale!.name)).toMatchObject({ height: 2, recovery: undefined })
@@ -402,9 +418,14 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
     await expect.poll(() => statusOf(current!.name).height).toBe(height)
     await Promise.all([stopPeers(), stopOrderers()])
     await rm(nodeFolder(FIRST), { recursive: true })
+    await leaveSecondOfHandover()
     await Promise.all([stale!.start(), first!.start()])
     await expect.poll(() => statusOf()).toMatchObject({ height: statusOf(stale!.name).height, recovery: undefined })
+    const again = network.channel('main').migrate({ ordering: 'solo', orderers: 1, allowWeakerFaultModel: true, timeout: 1500 })
+    await expect(again).rejects.toThrow()
     await first!.stop()
+    await recoverChannel(network.config, 'main', { orderers: [FIRST], lost: [] })
+    await recoverChannel(network.config, 'main', { orderers: [FIRST], cancel: true })
     await first!.start()
     await current!.start()
     await expectToWaitForPeers(height)
@@ -421,6 +442,23 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
     await expect.poll(() => statusOf()).toMatchObject({ recovery: undefined, notReadyReason: undefined })
     await network.channel('main').migrate({ ordering: 'solo', orderers: 1, allowWeakerFaultModel: true })
     await put('migrated')
+  })
+
+  it('needs none for a later migration either, after it has only followed the first', async () => {
+    await startTwoChannels('raft', 4)
+    await network.peers[1]!.stop()
+    for (const orderer of network.orderers.slice(2)) {
+      const backup = join(folder, `${orderer.name}.tar`)
+      await orderer.stop()
+      await backUpNode(network.config, orderer.name, backup)
+      await rm(nodeFolder(orderer.name), { recursive: true })
+      await restoreNode(network.config, backup)
+      await orderer.start()
+      await expect.poll(() => statusOf(orderer.name)).toMatchObject({ recovery: undefined, notReadyReason: undefined })
+    }
+    await network.channel('main').migrate({ ordering: 'solo', orderers: 1, allowWeakerFaultModel: true })
+    await network.channel('main').migrate({ ordering: 'bft', orderers: 4 })
+    expect(statusOf()).toMatchObject({ consensusType: 'BFT', isMaintenance: false })
   })
 })
 

@@ -17,7 +17,7 @@ import { tipBytes } from './limits.ts'
 
 /**
  * What a node has shown of its chain:
- * - `agrees`: it has no block that this node lacks. With `isIntact`, here and below, it does not doubt its own chain.
+ * - `agrees`: it has no block that this node lacks, and says that its chain ends with `last`. With `isIntact`, here and below, it does not doubt its own chain.
  * - `ahead`: it has proved `block`, which is beyond the tip. With `isPruned`, it has not shown the block after the tip, whatever reason it gives.
  * - `contradicts`: it has proved that the orderers signed another block with the number `block`. With `mayPartEarlier`, one side has
  *   pruned the blocks that would show whether it is the first. Otherwise `first` is that block's signed header.
@@ -25,7 +25,7 @@ import { tipBytes } from './limits.ts'
  *   With `isPruned`, it says that its chain starts after the tip, at a snapshot, and has no block to prove that.
  */
 export type Finding =
-  | { readonly kind: 'agrees'; readonly isIntact: boolean }
+  | { readonly kind: 'agrees'; readonly isIntact: boolean; readonly last: number }
   | { readonly kind: 'silent'; readonly isDisputed?: true; readonly isPruned?: true }
   | { readonly kind: 'ahead'; readonly block: number; readonly isPruned: boolean }
   | {
@@ -121,7 +121,7 @@ class ChainProbe {
     const { tip } = this.deps
     const next = await this.header(tip.number + 1)
     const last = typeof next === 'string' ? await this.header('newest') : next
-    const agrees: Finding = { kind: 'agrees', isIntact: this.isIntact }
+    const agrees: Finding = { kind: 'agrees', isIntact: this.isIntact, last: typeof last === 'string' ? 0 : last.number }
     // A peer that has just joined by a snapshot has no block to compare.
     if (typeof last === 'string') return next === 'missing' ? agrees : { kind: 'silent', isPruned: true }
     if (last.number > tip.number + 1) {

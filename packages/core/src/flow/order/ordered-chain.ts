@@ -20,7 +20,7 @@ import { ChainTail } from '../deliver/chain-tail.ts'
 import { nextBlock, ordererMetadata, sealBlock, signedBytes, tipOf } from './block-assembly.ts'
 import { BlockWriter } from './block-writer.ts'
 import { ConsenterSignatures } from './consenter-signatures.ts'
-import { type Epoch, findEpoch, type Handover } from './migration/epoch.ts'
+import { type Epoch, epochAfter, findEpoch, type Handover } from './migration/epoch.ts'
 import { OrderedEnvelopes } from './ordered-envelopes.ts'
 
 const NONCE_BYTES = 24
@@ -258,7 +258,7 @@ export class OrderedChain {
     const previous = this.current.ordering
     this.current = next
     if (next.ordering.consensusType !== previous.consensusType) {
-      this.currentEpoch = { number: block.number, hash: tip.headerHash, config: next.ordering }
+      this.currentEpoch = epochAfter(block, next.ordering)
       for (const listener of this.handoverListeners) listener({ block, durable, previous })
     }
     this.events.configured(next)

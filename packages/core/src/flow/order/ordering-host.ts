@@ -139,11 +139,6 @@ export class OrderingHost {
     return this.support.members()
   }
 
-  /** See `ChannelRecovery.expectHandover`. */
-  expectHandover(): Promise<void> {
-    return this.support.recovery.expectHandover()
-  }
-
   async start(): Promise<void> {
     this.environment.transport.onMessage('order', this.channel, (from, message) => {
       if (this.support.acceptsMessagesFrom(from.name)) this.service.receive(from.name, message, this.support.senderIdentity(from))

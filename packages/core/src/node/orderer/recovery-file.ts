@@ -4,14 +4,14 @@ import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Disk } from '@heddle/api/utilities'
 import { displayPath } from '@heddle/api/utilities'
-import type { ImportRecord, RecoveryRecord } from '../../flow/order/recovery/channel-recovery.ts'
+import type { ImportRecord, RecoveryOptions, RecoveryRecord } from '../../flow/order/recovery/channel-recovery.ts'
 
 const FOLDER = 'recovery'
 const IMPORT_FOLDER = 'imported'
 const VERSION = 1
 
 /** What the file of a recovery says. */
-type StoredRecovery = Omit<RecoveryRecord, 'clear' | 'isFounded' | 'suspend'>
+type StoredRecovery = Omit<RecoveryRecord, 'clear' | 'isFounded'>
 
 /**
  * Returns the pending recovery of a channel on an orderer, if there is one.
@@ -19,14 +19,9 @@ type StoredRecovery = Omit<RecoveryRecord, 'clear' | 'isFounded' | 'suspend'>
  * @throws NetworkError NETWORK_DATA_CORRUPT
  */
 export async function readRecovery(disk: Disk, channel: string): Promise<RecoveryRecord | undefined> {
-  const record = await readRecord(disk, channel)
-  return record?.suspendedIn === undefined ? record : undefined
-}
-
-async function readRecord(disk: Disk, channel: string): Promise<RecoveryRecord | undefined> {
   const path = `${FOLDER}/${channel}`
   if (!(await disk.exists(path))) return undefined
-  const { version, isRestored, lost, peerHeight = 0, wasEmpty, suspendedIn } = parse((await readFile(disk, path)).toString())
+  const { version, isRestored, lost, peerHeight = 0, wasEmpty } = parse((await readFile(disk, path)).toString())
   if (
     version !== VERSION ||
     typeof isRestored !== 'boolean' ||
@@ -34,7 +29,6 @@ async function readRecord(disk: Disk, channel: string): Promise<RecoveryRecord |
     !(lost === undefined || Array.isArray(lost))
   )
     throw damaged(disk, path)
-  if (typeof suspendedIn === 'number') return recordOf(disk, channel, { isRestored, lost, suspendedIn })
   // Release 0.3 marks an empty ledger by a record that says nothing else.
   return recordOf(disk, channel, { isRestored, lost, peerHeight, wasEmpty: wasEmpty === true || (!isRestored && !lost) })
 }
@@ -49,7 +43,7 @@ export async function openRecovery(disk: Disk, channel: string, isEmpty: boolean
   const record = await readRecovery(disk, channel)
   if (isEmpty) return writeRecovery(disk, channel, { isRestored: false, lost: undefined, ...record, wasEmpty: true })
   if (record === undefined) await unmarkFounded(disk, channel)
-  return record ?? readRecord(disk, channel)
+  return record
 }
 
 /** Durably records what a channel must recover from. */
@@ -61,6 +55,28 @@ export async function writeRecovery(disk: Disk, channel: string, stored: StoredR
 export async function clearRecovery(disk: Disk, channel: string): Promise<void> {
   await unmarkFounded(disk, channel)
   await remove(disk, FOLDER, channel)
+}
+
+/**
+ * Returns the store for the doubt of a provisional verdict. It is a file of its own, which neither a request for a recovery nor release 0.4
+ * touches. Its `read` throws NetworkError NETWORK_DATA_CORRUPT.
+ */
+export function doubtsOf(disk: Disk, channel: string): NonNullable<RecoveryOptions['doubts']> {
+  // No channel has an underscore in its name.
+  const name = `${channel}_doubt`
+  const path = `${FOLDER}/${name}`
+  return {
+    async read() {
+      if (!(await disk.exists(path))) return undefined
+      const { version, epoch, lostBefore, isRestored } = parse((await readFile(disk, path)).toString())
+      if (version !== VERSION || typeof epoch !== 'number' || typeof lostBefore !== 'number') throw damaged(disk, path)
+      return { epoch, lostBefore, isRestored: isRestored === true }
+    },
+    write: (doubt) =>
+      doubt === undefined
+        ? remove(disk, FOLDER, name)
+        : writeAtomic(disk, path, Buffer.from(`${JSON.stringify({ version: VERSION, ...doubt })}\n`)),
+  }
 }
 
 /**
@@ -76,16 +92,7 @@ export function unmarkFounded(disk: Disk, channel: string): Promise<void> {
 }
 
 function recordOf(disk: Disk, channel: string, stored: StoredRecovery): RecoveryRecord {
-  const suspend = async (suspendedIn: number): Promise<void> => {
-    await unmarkFounded(disk, channel)
-    await writeRecovery(disk, channel, { isRestored: false, lost: undefined, suspendedIn })
-  }
-  return {
-    ...stored,
-    suspend,
-    isFounded: () => disk.exists(`${FOUNDED_FOLDER}/${channel}`),
-    clear: () => clearRecovery(disk, channel),
-  }
+  return { ...stored, isFounded: () => disk.exists(`${FOUNDED_FOLDER}/${channel}`), clear: () => clearRecovery(disk, channel) }
 }
 
 async function remove(disk: Disk, folder: string, channel: string): Promise<void> {

@@ -67,7 +67,6 @@ export class LocalTakeover implements TakeoverEndpoint {
     if (isByzantine !== ordering.quorum > 0)
       throw refused(`the configuration must ${isByzantine ? '' : 'not '}have a consenter mapping and its quorum policy`)
     if (!isByzantine) this.authorize(next, identity, BLOCK_VALIDATION)
-    await host.expectHandover()
     // No preflight precedes a handover that was written by hand.
     if (!preflight && this.tried !== undefined && Buffer.compare(this.tried, encoded) === 0) return
     this.tried = undefined

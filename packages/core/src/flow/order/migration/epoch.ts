@@ -15,7 +15,15 @@ import { tipOf } from '../block-assembly.ts'
 export interface Epoch {
   readonly number: number
   readonly hash: Uint8Array
+  /** The time that the block's author gave to it, in seconds since 1970. */
+  readonly time: number
   readonly config: OrderingConfig
+}
+
+/** Returns the epoch that follows a genesis or handover block. */
+export function epochAfter(block: Block, config: OrderingConfig): Epoch {
+  const time = Number(block.envelope(0).channelHeader.timestamp?.seconds ?? 0)
+  return { number: block.number, hash: block.hash(), time, config }
 }
 
 /** A handover block that has just been added to the chain. */
@@ -65,8 +73,7 @@ export async function findEpoch(
     if (consensusTypeOf(earlier) !== config.consensusType) break
     first = earlier
   }
-  const { number } = first
-  return { number, hash: first.hash(), config: first === configBlock ? config : channelConfigFromBlock(first, provider).ordering }
+  return epochAfter(first, first === configBlock ? config : channelConfigFromBlock(first, provider).ordering)
 }
 
 /** Reads the type without loading the configuration, which would parse every certificate in it. */

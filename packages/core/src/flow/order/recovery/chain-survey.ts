@@ -58,7 +58,8 @@ export class ChainSurvey {
       const before = chain.tip.number
       const end = await catchUp.pullRest(node, round, signal)
       // If the node supplied no block, it has yet to be compared with the blocks that others supplied since its probe.
-      if (end && chain.tip.number > before && chain.tip.number >= block) this.findings.set(node, { kind: 'agrees', ...end })
+      if (end && chain.tip.number > before && chain.tip.number >= block)
+        this.findings.set(node, { kind: 'agrees', ...end, last: chain.tip.number })
       else if (end === undefined || this.countEmptyPull(node) >= RECOVERY_MAX_EMPTY_PULLS) withheld.push(proof)
     }
     this.fruitlessPulls = chain.tip.number > start ? 0 : this.fruitlessPulls + 1

@@ -10,7 +10,7 @@ import { sleep } from '@heddle/api/utilities'
 import { ChainSurvey } from './chain-survey.ts'
 import { compareChains } from './probe-nodes.ts'
 import { type EvidenceDeps, expandLost, orderingOf, otherNodes } from './recovery-evidence.ts'
-import { asksOthers, type Evidence, type Verdict, verdictOn } from './recovery-rule.ts'
+import { asksOthers, type Doubt, type Evidence, isLossRenewed, type Verdict, verdictOn } from './recovery-rule.ts'
 import { describeWait, diverged, type RecoveryStatus, reportOf } from './recovery-status.ts'
 import { StartWatch } from './start-watch.ts'
 
@@ -22,10 +22,6 @@ export interface RecoveryRecord extends Pick<Recovery, 'isRestored' | 'lost'> {
   readonly peerHeight?: number | undefined
   /** Returns whether the operator has said that the channel is new. That may happen while the orderer waits. */
   isFounded?(): Promise<boolean>
-  /** Set if the recovery has ended on a provisional verdict. It is the epoch of that verdict, and the record counts only in a later one. */
-  readonly suspendedIn?: number | undefined
-  /** Durably replaces the record by one with `suspendedIn`. Default: `clear`, so that only this process remembers the doubt. */
-  suspend?(epoch: number): Promise<void>
   /** Removes the record durably. */
   clear(): Promise<void>
 }
@@ -47,6 +43,10 @@ export interface RecoveryOptions extends Pick<EvidenceDeps, 'capabilitiesOf'> {
   readonly openRecovery?: (isEmpty: boolean) => Promise<RecoveryRecord | undefined>
   /** Durably records that the orderer has found itself without blocks. Default: the record is kept in memory. */
   readonly recordRecovery?: (isRestored: boolean) => Promise<RecoveryRecord>
+  /** Keeps the doubt of a provisional verdict durably, or removes it. Default: only this process remembers it. */
+  readonly doubts?: { read(): Promise<Doubt | undefined>; write(doubt: Doubt | undefined): Promise<void> }
+  /** What `doubts` had at the start. */
+  readonly doubt?: Doubt | undefined
   readonly imported?: ImportRecord | undefined
   /** Returns the peers that are known only by their addresses, under the names that `peerAt` gives them. Default: none. */
   readonly unlistedPeers?: () => readonly string[]
@@ -75,15 +75,18 @@ export class ChannelRecovery implements Recovery {
   /** The epoch in which the rule last said `order`. */
   private settledEpoch: number | undefined
   private isProvisional = false
-  private suspended: RecoveryRecord | undefined
+  private doubt: Doubt | undefined
+  /** In seconds. Any loss that this process knows of is older. */
+  private readonly startedAt: number
   private completing: Promise<void> | undefined
   private watch: StartWatch | undefined
   /** By MSP ID, the greatest height that one of its peers has claimed. */
   private readonly claims = new Map<string, Claim>()
 
   constructor(private readonly deps: ChannelRecoveryDeps) {
-    if (deps.recovery?.suspendedIn === undefined) this.record = deps.recovery
-    else this.suspended = deps.recovery
+    this.record = deps.recovery
+    this.doubt = deps.doubt
+    this.startedAt = Math.floor(deps.environment.clock.now() / 1000)
   }
 
   get isPending(): boolean {
@@ -91,7 +94,7 @@ export class ChannelRecovery implements Recovery {
   }
 
   get isRestored(): boolean {
-    return this.record?.isRestored === true
+    return (this.record ?? this.renewedDoubt)?.isRestored === true
   }
 
   get wasEmpty(): boolean {
@@ -105,9 +108,7 @@ export class ChannelRecovery implements Recovery {
   /** Whether `fetch` must run before a plugin starts. The rule is applied again for each plugin that takes over. */
   get isDue(): boolean {
     if (this.settledEpoch === this.deps.chain.epoch.number) return false
-    return (
-      this.isRevived || this.isImported || asksOthers({ cause: this.cause, height: this.height, ordering: orderingOf(this.deps) })
-    )
+    return this.isImported || asksOthers({ cause: this.cause, height: this.height, ordering: orderingOf(this.deps) })
   }
 
   /** Undefined unless the orderer may have lost blocks or votes. */
@@ -115,7 +116,7 @@ export class ChannelRecovery implements Recovery {
     const { cause, record, waiting } = this
     const report = reportOf(waiting?.verdict ?? { kind: 'order' })
     const statedHeight = record?.peerHeight || undefined
-    return cause && { cause, lost: record!.lost ?? [], ...report, statedHeight, claim: waiting && this.claim }
+    return cause && { cause, lost: record?.lost ?? [], ...report, statedHeight, claim: waiting && this.claim }
   }
 
   get notReadyReason(): string | undefined {
@@ -166,7 +167,7 @@ export class ChannelRecovery implements Recovery {
   async fetch(signal: AbortSignal, onDelay: () => void = () => {}): Promise<void> {
     const { chain, environment, imported } = this.deps
     const start = this.height
-    if (this.isRevived) await this.begin(false)
+    if (this.record === undefined && this.cause !== undefined) await this.begin(this.isRestored)
     await this.settle(signal, onDelay)
     if (signal.aborted || chain.halted !== undefined) return
     this.settledEpoch = chain.epoch.number
@@ -193,22 +194,18 @@ export class ChannelRecovery implements Recovery {
 
   complete(): Promise<void> {
     const { record } = this
-    if (record === undefined) return Promise.resolve()
-    const epoch = this.isProvisional ? this.settledEpoch : undefined
-    this.completing ??= ((epoch === undefined ? undefined : record.suspend?.(epoch)) ?? record.clear()).then(() => {
-      this.suspended = epoch === undefined ? undefined : { ...record, suspendedIn: epoch }
+    const { number: epoch } = this.deps.chain.epoch
+    // A plugin that has been replaced does not speak for the next one.
+    if (record === undefined || this.settledEpoch !== epoch) return Promise.resolve()
+    const doubt = this.isProvisional ? { epoch, lostBefore: this.startedAt, isRestored: record.isRestored } : undefined
+    this.completing ??= (async () => {
+      await this.deps.doubts?.write(doubt)
+      await record.clear()
+      this.doubt = doubt
       this.record = undefined
       this.completing = undefined
-    })
+    })()
     return this.completing
-  }
-
-  /** Call it when a migration asks this orderer to take over. The next handover is then a new one, and not part of what it has lost. */
-  async expectHandover(): Promise<void> {
-    const { suspended } = this
-    if (suspended === undefined || this.isRevived) return
-    this.suspended = undefined
-    await suspended.clear()
   }
 
   /** Resolves when the verdict is `order`, the channel has halted, or `signal` aborts. The fetched blocks are then durable. */
@@ -261,11 +258,9 @@ export class ChannelRecovery implements Recovery {
 
   /** Reads the evidence that takes I/O, applies the rule, and publishes the verdict. */
   private async judge(survey: ChainSurvey, known: Partial<Evidence>): Promise<{ evidence: Evidence; verdict: Verdict }> {
-    const { store, environment, imported, importProblem: problemOf } = this.deps
+    const { chain, environment, imported, importProblem: problemOf } = this.deps
     if (this.hasFetchedOwnBlocks(survey)) await this.begin(true)
-    const genesis = this.height === 1 ? await store.get(0) : undefined
-    const foundedAt = Number(genesis?.envelope(0).channelHeader.timestamp?.seconds ?? 0) * 1000
-    const isFirstDay = environment.clock.now() - foundedAt < NEW_CHANNEL_MAX_AGE_MS
+    const isFirstDay = this.height === 1 && environment.clock.now() - chain.epoch.time * 1000 < NEW_CHANNEL_MAX_AGE_MS
     const isCalledNew = (await this.record?.isFounded?.()) === true
     const importProblem = this.isImported ? await problemOf?.(imported!.source, this.height) : undefined
     const fabric = importProblem === undefined ? 'fabric-stopped' : 'fabric-active'
@@ -339,18 +334,16 @@ export class ChannelRecovery implements Recovery {
   }
 
   private async begin(isRestored: boolean): Promise<void> {
-    this.suspended = undefined
     this.record = (await this.deps.recordRecovery?.(isRestored)) ?? { isRestored, lost: undefined, clear: async () => {} }
   }
 
   private get cause(): Evidence['cause'] {
-    if (this.record === undefined) return undefined
-    return this.record.lost !== undefined ? 'requested' : this.isRestored ? 'restored' : 'empty'
+    if ((this.record ?? this.renewedDoubt) === undefined) return undefined
+    return this.record?.lost !== undefined ? 'requested' : this.isRestored ? 'restored' : 'empty'
   }
 
-  /** Whether the chain has passed a handover since a provisional verdict. */
-  private get isRevived(): boolean {
-    return this.suspended !== undefined && this.suspended.suspendedIn !== this.deps.chain.epoch.number
+  private get renewedDoubt(): Doubt | undefined {
+    return isLossRenewed(this.doubt, this.deps.chain.epoch) ? this.doubt : undefined
   }
 
   private get height(): number {

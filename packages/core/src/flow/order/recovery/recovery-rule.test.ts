@@ -3,7 +3,7 @@ import { stripTypeScriptTypes } from 'node:module'
 import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, it } from 'vitest'
 import { EXCEPTIONS, play, type Rule, worlds } from '../../../../test/support/order/recovery-worlds.fixture.ts'
-import type { Evidence, OtherNode, Shown, Verdict } from './recovery-rule.ts'
+import { type Evidence, isLossRenewed, type OtherNode, type Shown, type Verdict } from './recovery-rule.ts'
 
 /** Guards against a change that leaves worlds out by mistake. */
 const WORLDS = 721_160
@@ -179,6 +179,15 @@ const DEFAULTS: Evidence = {
 
 it.each(EXAMPLES)('%s', (_, evidence, verdict) => {
   expect(ruleWith()({ ...DEFAULTS, ...evidence })).toEqual(verdict)
+})
+
+it.each([
+  ['the handover of its verdict', { number: 5, time: 99 }, false],
+  ['a further one from before its loss', { number: 8, time: 99 }, true],
+  ['a migration since', { number: 8, time: 100 }, false],
+])('a provisional verdict is reconsidered or not at %s', (_, handover, expected) => {
+  expect(isLossRenewed({ epoch: 5, lostBefore: 100, isRestored: false }, handover)).toBe(expected)
+  expect(isLossRenewed(undefined, handover)).toBe(false)
 })
 
 describe('a planted mistake is found', { timeout: 0 }, () => {

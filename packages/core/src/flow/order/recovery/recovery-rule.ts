@@ -5,7 +5,10 @@ export type Shown =
   | { readonly kind: 'unasked' }
   /** It does not answer, or proves nothing. With `isPruned`, it says that its chain starts after this orderer's ends. */
   | { readonly kind: 'silent'; readonly isPruned?: boolean }
-  /** It says that it has no block that this orderer lacks. With `isIntact`, it has said in the same answer that it knows of no loss of its own. */
+  /**
+   * It says that it has no block that this orderer lacks. With `isIntact`, it has said in the same answer that it knows of no loss of its
+   * own, and it has the last handover of this orderer's chain, if there is one. A handover is a block that gives the channel to another plugin.
+   */
   | { readonly kind: 'agrees'; readonly isIntact: boolean }
   /** It has a later block. With `isPruned`, it has not shown the next one, so nothing shows that the block belongs to this chain. */
   | { readonly kind: 'ahead'; readonly isPruned: boolean }
@@ -71,13 +74,22 @@ export type Need = 'stop-fabric' | 'pruned-blocks' | 'unreached-height' | 'claim
 
 /**
  * `nodes` are those that have yet to answer or to supply their blocks. For `halt`, they have another chain from `block` on. If `order`
- * `isProvisional`, it holds only for the current plugin: after the next handover, the rule applies again with the cause `empty`.
+ * `isProvisional`, it holds only for the current plugin, and leaves a `Doubt`.
  */
 export type Verdict =
   | { readonly kind: 'order'; readonly isProvisional?: true }
   | { readonly kind: 'wait'; readonly nodes: readonly string[] }
   | { readonly kind: 'ask'; readonly nodes: readonly string[]; readonly need: Need }
   | { readonly kind: 'halt'; readonly nodes: readonly string[]; readonly block: number }
+
+/** What remains of a loss after a provisional verdict, until a later verdict is not provisional. */
+export interface Doubt {
+  /** The number of the last handover at that verdict, or 0. */
+  readonly epoch: number
+  /** A time after the loss, in seconds since 1970. */
+  readonly lostBefore: number
+  readonly isRestored: boolean
+}
 
 const ORDER: Verdict = { kind: 'order' }
 const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
@@ -96,7 +108,8 @@ const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
  * 4. Enough consenters that have lost nothing have no further block. See `hasWitnesses`.
  *
  * Ground 2, and ground 4 without BFT, leave it to the plugin to find further blocks. Those may end in a handover to another plugin, under
- * which this orderer has ordered before its loss, so these verdicts are provisional.
+ * which this orderer has ordered before its loss, so these verdicts are provisional; see `isLossRenewed`. Under BFT, the witnesses
+ * themselves show that no further block was decided.
  *
  * **What it assumes.** The operator's statements are true, and no more consenters lie than the fault model allows. Any peer may lie. A lie
  * proves no block, so it can only delay the orderer until the liar is given up, or hide blocks that no correct node has.
@@ -121,6 +134,17 @@ export function verdictOn(evidence: Evidence): Verdict {
   const mayAnswer = isFetching || evidence.cause === undefined || !open.every(isPeer)
   const need = mayAnswer ? undefined : needsHeight(evidence, open)
   return need === undefined ? { kind: 'wait', nodes } : { kind: 'ask', nodes, need }
+}
+
+/**
+ * Whether an orderer knows of its loss again, because its chain has reached a handover that is older than the loss. It cannot have ordered
+ * after a newer one. That takes the clock of the orderer that made the handover to be ahead by less than the time from then until this
+ * orderer started again. What the operator had stated or given up must be said anew.
+ *
+ * @param handover the last one of the chain, with its time in seconds
+ */
+export function isLossRenewed(doubt: Doubt | undefined, handover: { readonly number: number; readonly time: number }): boolean {
+  return doubt !== undefined && handover.number > doubt.epoch && handover.time < doubt.lostBefore
 }
 
 /** Whether an orderer asks anybody before it starts. A ledger without blocks may be a lost one, and no consenter corrects a sole orderer. */
