@@ -121,6 +121,8 @@ it('prints only complete commands, which a shell and the parser accept', async (
     'channel recover channel node lost peerHeight',
     'channel recover channel node peerHeight',
     'channel recover channel node setAside',
+    'channel recover channel node setAside lost',
+    'channel recover channel node setAside lost peerHeight',
     'channel recover channel node setAside peerHeight',
     'channel update channel add',
     'channel update channel addresses',

@@ -133,11 +133,13 @@ describe('a running network', () => {
       status: 1,
       err: expect.stringMatching(/COMMAND_REFUSED.*EVALUATE_REFUSED.*there is no nothing/s),
     })
-    // The wait for a block times out.
-    expect(await heddle(...to('submit', 'store', 'put', 'a', '1', '--timeout', '0'))).toMatchObject({
-      status: 4,
-      err: expect.stringContaining('COMMAND_OUTCOME_UNKNOWN'),
-    })
+    // The wait for a block times out, unless the block is quicker than the shortest timer.
+    await expect
+      .poll(() => heddle(...to('submit', 'store', 'put', 'a', '1', '--timeout', '0')))
+      .toMatchObject({
+        status: 4,
+        err: expect.stringContaining('COMMAND_OUTCOME_UNKNOWN'),
+      })
     const asJson = await heddle(...to('submit', 'store', 'get', 'nothing', '--json'))
     expect(json(asJson)).toMatchObject({
       error: { code: 'COMMAND_REFUSED', data: { reason: 'ENDORSE_REFUSED', details: [{ mspId: 'Org1MSP' }] } },

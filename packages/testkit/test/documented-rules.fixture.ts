@@ -166,7 +166,6 @@ export const CONSTANT_INPUTS: Readonly<Record<string, readonly string[]>> = {
     'OrderingConfig.quorum',
   ],
   'a peer passes only one value': ['Invocation.decorations'],
-  'only a lost disk changes it, which is left to the simulator': ['Recovery.wasEmpty'],
   'the keys of one provider have the same value': ['PublicKey.provider'],
   'it is a port, and the rule varies the calls to it': ['SignatureFormat.signer(ordinary)', 'SignatureFormat.verifier(ordinary)'],
   'the rules for stores, which run on a disk, vary it': ['Disk.makeFolder(path)', 'Disk.realPath(path)', 'Disk.syncFolder(path)'],
