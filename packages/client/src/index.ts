@@ -10,15 +10,17 @@ export type { Credentials, Pem } from './connect/credentials.ts'
 export type { PeerEndpoint } from './connect/endpoint.ts'
 export type { ConnectOptions, GatewaySource } from './connect/options.ts'
 export { fileCheckpointer } from './file-checkpointer.ts'
+export type { ChaincodeWrite } from './gateway/block-writes.ts'
 export {
   type BlockAndPrivateData,
   ChannelClient,
   type ClientOf,
   type ContractBinding,
   type ContractHost,
+  type Positioned,
   type PrivateDataWrite,
 } from './gateway/channel-client.ts'
-export { type Checkpoint, type Checkpointer, inMemoryCheckpointer } from './gateway/checkpointer.ts'
+export { type Checkpointer, inMemoryCheckpointer } from './gateway/checkpointer.ts'
 export { Commit, type CommitStatus } from './gateway/commit.ts'
 export type { ChaincodeEvent, Conflict } from './gateway/connection.ts'
 export { Contract, SubmittedTransaction } from './gateway/contract.ts'

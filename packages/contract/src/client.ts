@@ -1,13 +1,14 @@
+import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
+import type { Model } from './context.ts'
 import { type BuiltInErrors, type ContractError, decodeReason } from './errors.ts'
-import { unpackEvents } from './events.ts'
 import { explain } from './explain.ts'
+import { type BlockChanges, type ContractEvent, changesOf, eventsOf, type FeedHost, type UnreadableOption } from './feeds.ts'
 import { canonicalJson, NotJsonError, parseJson, textOf } from './json.ts'
 import { type MaintenanceOptions, maintenanceClient } from './maintenance-client.ts'
-import type { Input, Member, Output, Plain } from './schema.ts'
-import { accepts, type Schemas } from './schema.ts'
+import { accepts, type Input, type Member, type Output, type Plain, type Received } from './schema.ts'
 
 /** What a gateway gives to a typed client. `ContractHost` of `@heddle/sdk/types` implements it, and supplies the exact types. */
-export interface Host {
+export interface Host extends FeedHost {
   readonly raw: {
     evaluate(name: string, options: object): Promise<Uint8Array>
     submit(name: string, options: object): Promise<Uint8Array>
@@ -17,7 +18,6 @@ export interface Host {
     ): Promise<{ getTransactionId(): string; getResult(): Uint8Array; getStatus(): unknown }>
     newProposal(name: string, options: object): unknown
   }
-  events(options?: object): AsyncIterable<{ blockNumber: number; transactionId: string; eventName: string; payload: Uint8Array }>
   /** Returns the message of the chaincode's response, if that is why a call failed. */
   refusalOf(error: unknown): { readonly message: string; readonly mspId: string; readonly isOwn: boolean } | undefined
   error(code: 'GATEWAY_BAD_ARGUMENT' | 'GATEWAY_BAD_RESULT', message: string): Error
@@ -52,23 +52,13 @@ export type CallParameters<S, Options> =
       ]
     : [args: Input<Member<S, 'args'>>, options: Options & { readonly transient: TransientValues<Member<S, 'transient'>> }]
 
-/** The data of an event or error with the schema `S`. JSON has no `undefined`, so that arrives as `null`. */
-export type Received<S> = undefined extends Output<S> ? Exclude<Output<S>, void> | null : Output<S>
-
-/** An event with one of the schemas `E`. Its `name` narrows its `payload`. */
-export type ContractEvent<E> = { [N in keyof E]: { readonly name: N; readonly payload: Received<E[N]> } }[keyof E] & {
-  readonly blockNumber: number
-  readonly transactionId: string
-  /** Whether more events of the same transaction follow. A checkpoint does not move past a transaction before its last event. */
-  readonly hasMore: boolean
-}
-
 /** The typed client of a contract. Its calls throw the errors of the gateway's own `Contract`. */
 export interface ContractClient<
   Types,
   H extends Host,
   F = Member<Types, 'functions'>,
   Options = Omit<NonNullable<H['callOptions']>, 'arguments' | 'transient'>,
+  FeedOptions = NonNullable<Parameters<H['writes']>[0]> & UnreadableOption,
   Errors = BuiltInErrors & { [N in keyof Member<Types, 'errors'>]: Received<Member<Types, 'errors'>[N]> },
 > {
   /** Runs a read-only function on one peer. */
@@ -96,16 +86,27 @@ export interface ContractClient<
     readonly [N in keyof F]: (...call: CallParameters<F[N], Options>) => ReturnType<H['raw']['newProposal']>
   }
   /**
-   * Adds the records that are older than an index to it, in as many transactions as that takes, and resolves with their number. Call it
-   * after a deployment that changes indexes or upgrades. After a failure, the next call continues where this one stopped.
+   * Adds the records that are older than an index to it, in as many transactions as that takes, and resolves with their number. It also
+   * records the key fields of new tables on the ledger. Call it after each deployment. After a failure, the next call continues.
    */
   fillIndexes(options?: MaintenanceOptions): Promise<number>
   /** Moves the additions of all counters into their totals, which keeps reads fast, and resolves with their number. No sum changes. */
   foldCounters(options?: MaintenanceOptions): Promise<number>
   /** The untyped contract. */
   readonly raw: H['raw']
-  /** Streams the events of valid transactions in ledger order. */
-  events(...options: Parameters<H['events']>): AsyncIterableIterator<ContractEvent<Member<Types, 'events'>>>
+  /**
+   * Streams the events of valid transactions in ledger order, each in its current version.
+   *
+   * @throws EventsError EVENTS_UNREADABLE for one that does not fit its schema, and the errors of the gateway's streams
+   */
+  events(options?: FeedOptions): AsyncIterableIterator<ContractEvent<Member<Types, 'events'>>>
+  /**
+   * Streams what each block did to the tables, with records in their current version. It reads blocks, so it does not call the contract. A
+   * client from `contractReference` cannot do that, since it lacks the schemas.
+   *
+   * @throws EventsError EVENTS_UNREADABLE for a record that does not fit its table, and the errors of the gateway's streams
+   */
+  changes(options?: FeedOptions): AsyncIterableIterator<BlockChanges<Types>>
   /**
    * Tests whether a call failed with a declared or built-in error, or with the named one, which `error.reason` then holds.
    * `error.refusedBy` is the MSP ID of the peer that says so.
@@ -119,9 +120,15 @@ export interface ContractClient<
   }
 }
 
+/** The types of a contract for a client that cannot apply upgrades. The payload of an event that has some may be of an older version. */
+export type ReferencedTypes<Types, E = Member<Types, 'events'>> = Omit<Types, 'events'> & {
+  readonly events: { [N in keyof E]: E[N] extends { readonly upgrades: unknown } ? Schema<unknown> : E[N] }
+}
+
 /**
  * Refers to a contract by its type, so that a client loads neither its code nor its schemas. Use it too if the chaincode was deployed under
- * another name, which is then the second type argument.
+ * another name, which is then the second type argument. Without the schemas, the client has no `changes`, checks no payload of an event, and
+ * reports each event that has a version above 1 as unreadable.
  *
  * ```ts
  * import type marbles from './contract.ts'
@@ -131,13 +138,14 @@ export interface ContractClient<
 export function contractReference<
   C extends { readonly types?: unknown },
   Name extends string = C extends { readonly name: infer N extends string } ? N : string,
->(chaincode: Name): ContractReference<Name, NonNullable<C['types']>> {
+>(chaincode: Name): ContractReference<Name, ReferencedTypes<NonNullable<C['types']>>> {
   return { name: chaincode, createClient: (host) => createClient(host) as never }
 }
 
-/** @param errors the schemas of the declared errors, if the client has the definition */
-export function createClient(host: Host, errors: Schemas = {}): object {
+/** @param model undefined for a reference */
+export function createClient(host: Host, model?: Model): object {
   const { raw } = host
+  const errors = model?.errors ?? {}
   const isError = (error: unknown, name?: string): error is Error & Pick<ContractError, 'reason'> => {
     const refusal = host.refusalOf(error)
     const reason = decodeReason(refusal?.message ?? '')
@@ -178,7 +186,11 @@ export function createClient(host: Host, errors: Schemas = {}): object {
       }
     }),
     newProposal: methods((name, args, options) => raw.newProposal(name, encodeCall(host, args, options))),
-    events: (options?: object) => unpacked(host.events(options)),
+    events: (options?: object) => eventsOf(host, model, options),
+    changes(options?: object) {
+      if (model !== undefined) return changesOf(host, model, options)
+      throw host.error('GATEWAY_BAD_ARGUMENT', 'changes() needs the schemas; pass the contract itself instead of a reference')
+    },
   }
 }
 
@@ -204,19 +216,4 @@ function encodeCall(host: Host, args: unknown, { transient, ...options }: { tran
     arguments: args === undefined ? [] : [json(args)],
     ...(transient && { transient: Object.fromEntries(given.map(([key, value]) => [key, json(value, key)])) }),
   }
-}
-
-function unpacked(stream: ReturnType<Host['events']>): AsyncIterableIterator<object> {
-  const source = stream[Symbol.asyncIterator]()
-  const events = (async function* () {
-    for (let next = await source.next(); !next.done; next = await source.next()) {
-      const { blockNumber, transactionId, eventName, payload } = next.value
-      const all = unpackEvents({ name: eventName, json: textOf(payload) })
-      for (const [i, { name, payload }] of all.entries())
-        yield { name, payload, blockNumber, transactionId, hasMore: i < all.length - 1 }
-    }
-  })()
-  // A generator that is waiting would end only after the next event.
-  const end = events.return.bind(events)
-  return Object.assign(events, { return: async () => Promise.resolve(source.return?.()).then(() => end()) })
 }

@@ -1,18 +1,20 @@
 import type { Caller } from './caller.ts'
 import { type Counter, LedgerCounter, type ReadCounter } from './counter.ts'
 import { ContractError } from './errors.ts'
+import { type Events, type PayloadSchema, versionedEvent } from './events.ts'
 import { LedgerTable } from './ledger-table.ts'
-import { encode, type Input, type Member, type Schemas } from './schema.ts'
+import type { Input, Member, Schemas } from './schema.ts'
 import { dateOf, type Stub } from './stub.ts'
 import type { TableDefinition, TableOf } from './table.ts'
 import type { Transaction } from './transaction.ts'
+import { encodeVersioned } from './versions.ts'
 
 /** What the functions of a contract share. */
 export interface Model {
   readonly tables?: Readonly<Record<string, TableDefinition>>
   /** The names of the counters. */
   readonly counters?: readonly string[]
-  readonly events?: Schemas
+  readonly events?: Events
   readonly errors?: Schemas
 }
 
@@ -39,7 +41,7 @@ export interface Context<M> extends Omit<ReadContext<M>, 'tables' | 'counters'> 
   readonly counters: { readonly [N in keyof ReadContext<M>['counters']]: Counter }
   readonly tables: { readonly [N in keyof Member<M, 'tables'>]: TableOf<Member<M, 'tables'>[N], false> }
   /** Adds an event. Clients receive all events of a valid transaction, in order. */
-  readonly emit: { readonly [N in keyof Member<M, 'events'>]: (payload: Input<Member<M, 'events'>[N]>) => void }
+  readonly emit: { readonly [N in keyof Member<M, 'events'>]: (payload: Input<PayloadSchema<Member<M, 'events'>[N]>>) => void }
 }
 
 const TRANSACTION = Symbol('transaction')
@@ -73,10 +75,10 @@ export function createContext(
     errors: mapValues(errors, (_, name) => (data: unknown) => transaction.refuse(new ContractError(name, data))),
     dismiss: (error: unknown) => void transaction.refusals.delete(error),
     counters: Object.fromEntries(counters.map((name) => [name, transaction.guard(new LedgerCounter(transaction, name))])),
-    emit: mapValues(events, (schema, name) => (payload: unknown) => {
+    emit: mapValues(events, (event, name) => (payload: unknown) => {
       void transaction.write(
-        () => encode(schema, payload, `event ${name}`),
-        (json) => transaction.events.push({ name, json: json || 'null' }),
+        () => encodeVersioned(versionedEvent(event), payload, `event ${name}`),
+        ({ json }) => transaction.events.push({ name, json }),
       )
     }),
   }

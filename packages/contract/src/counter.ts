@@ -2,7 +2,7 @@
 // additions never conflict. Folding moves additions into the total by point reads, which new additions do not disturb.
 
 import { parseJson } from './json.ts'
-import { KEY_PART } from './records.ts'
+import { KEY_PART, splitKey } from './keys.ts'
 import { collect } from './stub.ts'
 import type { Transaction } from './transaction.ts'
 
@@ -79,7 +79,7 @@ export class LedgerCounter {
 /** Returns the first additions of all counters that have not been folded. */
 export async function listAdditions({ stub }: Transaction, limit: number): Promise<Addition[]> {
   const entries = await collect(stub.getStateByPartialCompositeKey(ADDITION, []), limit)
-  return entries.map(([key]) => key.split('\0').slice(2, -1) as unknown as Addition)
+  return entries.map(([key]) => splitKey(key) as unknown as Addition)
 }
 
 /**
@@ -93,12 +93,23 @@ export async function fold(transaction: Transaction, additions: readonly Additio
   const sums = new Map<string, bigint>()
   for (const [i, key] of keys.entries()) {
     if (stored[i] === '') continue
-    const total = stub.createCompositeKey(TOTAL, key.split('\0').slice(2, 4))
+    const total = stub.createCompositeKey(TOTAL, splitKey(key).slice(0, 2))
     sums.set(total, (sums.get(total) ?? 0n) + amountIn(stored[i]))
     await transaction.store(key, '')
   }
   for (const [key, sum] of sums) await transaction.store(key, jsonOf(amountIn(await transaction.load(key)) + sum))
   return stored.filter(Boolean).length
+}
+
+export function isCounterKey(key: string): boolean {
+  return key.startsWith(`\0${TOTAL}\0`) || key.startsWith(`\0${ADDITION}\0`)
+}
+
+/** Returns the addition that a counter's key holds, or undefined for a total. The amount is NaN if the JSON is malformed. */
+export function additionAt(key: string, json: string): { counter: string; id: string; amount: number } | undefined {
+  if (!key.startsWith(`\0${ADDITION}\0`)) return undefined
+  const [counter = '', id = ''] = splitKey(key)
+  return { counter, id: id.slice(1), amount: Number(/^{"heddleAmount":"(-?\d+)"}$/.exec(json)?.[1]) }
 }
 
 /** An amount is stored as text, so that no sum overflows and keeps a counter from being folded. */

@@ -34,7 +34,7 @@ export function defineContract<
   const Name extends string,
   const Functions,
   const Tables extends NonNullable<Model['tables']> = Record<never, never>,
-  Events extends Schemas = Record<never, never>,
+  Events extends NonNullable<Model['events']> = Record<never, never>,
   Errors extends Schemas = Record<never, never>,
   const Counters extends readonly string[] = [],
 >(
@@ -51,12 +51,15 @@ export function defineContract<
         NoInfer<Implementation<{ tables: Tables; counters: Counters; events: Events; errors: Errors }, Functions[N]>>
     }
   },
-): TypedContract<Name, { functions: { [N in keyof Functions]: Omit<Functions[N], 'run'> }; events: Events; errors: Errors }> {
+): TypedContract<
+  Name,
+  { functions: { [N in keyof Functions]: Omit<Functions[N], 'run'> }; tables: Tables; events: Events; errors: Errors }
+> {
   const untyped = definition as unknown as Definition
   checkDefinition(untyped)
   const contract: TypedContract<Name, never> = {
     name: definition.name,
-    createClient: (host) => createClient(host, untyped.errors) as never,
+    createClient: (host) => createClient(host, untyped) as never,
     invoke: (stub) => dispatch(untyped, stub),
     Init: (stub) => contract.Invoke(stub),
     Invoke: (stub) =>

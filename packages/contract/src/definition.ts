@@ -3,6 +3,7 @@ import type { Context, Model, ReadContext } from './context.ts'
 import { BUILT_IN_ERRORS } from './errors.ts'
 import type { Input, Member, Output, Schemas } from './schema.ts'
 import type { IndexDefinition } from './table.ts'
+import type { Versioned } from './versions.ts'
 
 /** What a client needs to know of a function. */
 export interface Signature {
@@ -66,18 +67,16 @@ export function checkDefinition(definition: Definition): void {
     'name must be a chaincode name, such as my-contract',
   )
   check(typeof functions === 'object', 'functions is missing')
-  for (const [path, schema] of [...members('events', events), ...members('errors', errors)]) checkSchema(path, schema)
+  for (const [path, schema] of members('errors', errors)) checkSchema(path, schema)
+  for (const [path, event] of members('events', events)) {
+    if ('value' in Object(event) && !('~standard' in event)) checkVersioned(path, event, 'value upgrades')
+    else checkSchema(path, event as Schema)
+  }
   for (const each of BUILT_IN_ERRORS) check(errors?.[each] === undefined, `errors.${each} is built in; choose another name`)
   for (const [path, table] of members('tables', tables)) {
-    checkKeys(path, table, 'key value collection indexes upgrades')
-    checkSchema(`${path}.value`, table.value)
+    checkVersioned(path, table, 'key value collection indexes upgrades')
     check(Array.isArray(table.key), `${path}.key must be a list of field names`)
     check(!('collection' in table) || Boolean(table.collection), `${path}.collection must be the name of a collection`)
-    const { upgrades = [] } = table
-    check(
-      Array.isArray(upgrades) && upgrades.every((each) => typeof each === 'function'),
-      `${path}.upgrades must be a list of functions`,
-    )
     check(
       !(table.collection && table.indexes),
       `${path} is private and cannot have indexes, because anyone could test guesses against the hashes of their keys`,
@@ -96,6 +95,14 @@ export function checkDefinition(definition: Definition): void {
     )
     for (const [key, schema] of Object.entries(each.transient ?? {})) checkSchema(`${path}.transient.${key}`, schema)
   }
+}
+
+function checkVersioned(path: string, kind: Versioned, known: string): void {
+  const { value, upgrades = [] } = kind
+  checkKeys(path, kind, known)
+  checkSchema(`${path}.value`, value)
+  const areFunctions = Array.isArray(upgrades) && upgrades.every((each) => typeof each === 'function')
+  check(areFunctions, `${path}.upgrades must be a list of functions`)
 }
 
 function checkIndex(path: string, index: IndexDefinition): void {

@@ -5,6 +5,7 @@ import { builtInError, ContractError, encodeReason, type Issue } from './errors.
 import { textOf } from './json.ts'
 import { MAINTENANCE } from './maintenance.ts'
 import { GET_METADATA, metadataOf } from './metadata.ts'
+import { checkRecordedKeys } from './recorded-keys.ts'
 import { decodeInput, encode, MAX_NAME_CHARS } from './schema.ts'
 import type { Stub } from './stub.ts'
 import { Transaction } from './transaction.ts'
@@ -69,12 +70,14 @@ async function call(definition: Definition, stub: Stub): Promise<Response> {
     result = await called.run(createContext(definition, transaction, transient), args)
   } catch (error) {
     await transaction.settle()
+    await checkRecordedKeys(definition, transaction)
     // An access check without `await` explains the failure better than what the call ran into without it.
     const isDeclared = (each: unknown) =>
       each instanceof ContractError && Object.hasOwn(definition.errors ?? {}, each.reason.name)
     throw [error, ...transaction.refusals].find(isDeclared) ?? error
   }
   await transaction.settle()
+  await checkRecordedKeys(definition, transaction)
   transaction.finish()
   const of = `the result of ${name}`
   const message = isGuarded && called.readOnly ? EVALUATE_ONLY : ''

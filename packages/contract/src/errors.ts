@@ -22,7 +22,9 @@ export interface BuiltInErrors {
   InvalidTransient: { readonly issues: readonly Issue[] }
   /** A part of a key is neither a non-negative integer nor a non-empty string without U+0000 and U+10FFFF, or no index can hold a value. */
   InvalidKey: { readonly table: string; readonly field: string }
-  /** A stored record does not match its schema. */
+  /** The table's key is not the one with which its records were stored. */
+  KeyChanged: { readonly table: string }
+  /** A stored record does not match its schema, has a field that the schema lacks, or belongs under another key. */
   InvalidRecord: KeyDescription & { readonly issues: readonly Issue[] }
   /** The contract produced a result, record, event or error that does not match its schema. */
   InvalidOutput: { readonly of: string; readonly issues: readonly Issue[] }
@@ -43,6 +45,7 @@ export const BUILT_IN_ERRORS: readonly string[] = [
   'InvalidArguments',
   'InvalidTransient',
   'InvalidKey',
+  'KeyChanged',
   'InvalidRecord',
   'InvalidOutput',
   'NotFound',

@@ -1,7 +1,19 @@
+import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import { parseJson } from './json.ts'
+import type { Versioned } from './versions.ts'
 
 /** The name of the event that carries several, because a transaction has only one. No declared name has a dot. */
 const BATCH_EVENT = 'heddle.events'
+
+/** The events of a contract by name: the schema of the payload, or once that has changed, `{ value, upgrades }` as for a table. */
+export type Events = Readonly<Record<string, Schema | Versioned>>
+
+/** The schema of the payload of a declared event. */
+export type PayloadSchema<E> = E extends Schema ? E : E extends Versioned ? E['value'] : never
+
+export function versionedEvent(event: Schema | Versioned): Versioned {
+  return '~standard' in event ? { value: event } : event
+}
 
 export interface EncodedEvent {
   readonly name: string
@@ -14,9 +26,9 @@ export function packEvents(events: readonly EncodedEvent[]): EncodedEvent {
   return { name: BATCH_EVENT, json: `[${events.map(({ name, json }) => `{"name":"${name}","payload":${json}}`)}]` }
 }
 
-/** The inverse of `packEvents`. An event in another format, as from the raw stub, gives none. */
+/** The inverse of `packEvents`. The payload of an event in another format, as from the raw stub, is undefined. */
 export function unpackEvents({ name, json }: EncodedEvent): { name: string; payload: unknown }[] {
   const payload = parseJson(json)
-  if (name !== BATCH_EVENT) return payload === undefined ? [] : [{ name, payload }]
-  return Array.isArray(payload) ? payload.filter((each) => typeof each?.name === 'string') : []
+  const isBatch = name === BATCH_EVENT && Array.isArray(payload) && payload.every((each) => typeof each?.name === 'string')
+  return isBatch ? payload : [{ name, payload }]
 }

@@ -1,21 +1,25 @@
 import type { BuiltInErrors, ContractError, Issue, KeyDescription } from './errors.ts'
+import { MISPLACED } from './keys.ts'
 
-const list = (issues: readonly Issue[]): string =>
+const KEY_REMEDY = 'deploy the old key again, and copy the records into a new table'
+
+export const listIssues = (issues: readonly Issue[]): string =>
   issues.map(({ path, message }) => (path.length === 0 ? message : `${path.join('.')}: ${message}`)).join('; ')
 const record = ({ table, key }: KeyDescription): string => `record ${JSON.stringify(key)} of table ${table}`
 
 const SENTENCES: { readonly [N in keyof BuiltInErrors]: (data: BuiltInErrors[N], call: string) => string } = {
   UnknownFunction: ({ functions }, call) =>
     `the deployed contract has no function '${call}'; call one of ${functions.join(', ')}, or deploy the version that has it`,
-  InvalidArguments: ({ issues }, call) => `the argument of '${call}' is invalid (${list(issues)})`,
+  InvalidArguments: ({ issues }, call) => `the argument of '${call}' is invalid (${listIssues(issues)})`,
   InvalidTransient: ({ issues }, call) =>
-    `the transient data of '${call}' is invalid (${list(issues)}); pass it after the argument, as { transient: { ... } }`,
+    `the transient data of '${call}' is invalid (${listIssues(issues)}); pass it after the argument, as { transient: { ... } }`,
   InvalidKey: ({ table, field }) =>
     `the value of '${field}' cannot be part of a key or an index of table ${table}; use a non-empty string or a non-negative integer`,
+  KeyChanged: ({ table }) => `the records of table ${table} were stored with another key; ${KEY_REMEDY}`,
   InvalidRecord: (data) =>
-    `the stored ${record(data)} is invalid (${list(data.issues)}); if the schema has changed, add an upgrade to the table`,
+    `the stored ${record(data)} is invalid (${listIssues(data.issues)}); ${data.issues[0]?.message === MISPLACED.message ? KEY_REMEDY : 'if the schema has changed, add an upgrade to the table'}`,
   InvalidOutput: ({ of, issues }) =>
-    `the contract produced an invalid value for ${of} (${list(issues)}); fix its code or the schema`,
+    `the contract produced an invalid value for ${of} (${listIssues(issues)}); fix its code or the schema`,
   NotFound: (data) => `${record(data)} does not exist; check the key, or create the record first`,
   AlreadyExists: (data) => `${record(data)} already exists; choose another key`,
   NotUnique: (data) =>

@@ -1,6 +1,7 @@
 import { canonicalJson, parseJson } from './json.ts'
 import type { IndexDefinition, TableDefinition } from './table.ts'
 import type { Transaction } from './transaction.ts'
+import { versionOf } from './versions.ts'
 
 /** What the ledger knows of a table's indexes. */
 export interface Catalog {
@@ -37,7 +38,7 @@ export class IndexCatalog {
     this.transaction = transaction
     this.table = table
     this.definition = definition
-    this.version = (definition.upgrades?.length ?? 0) + 1
+    this.version = versionOf(definition)
   }
 
   /** Returns an index for a query, or undefined if no write has listed it yet. */

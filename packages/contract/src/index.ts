@@ -2,11 +2,10 @@ export type { Caller } from './caller.ts'
 export {
   type CallParameters,
   type ContractClient,
-  type ContractEvent,
   type ContractReference,
   contractReference,
   type Host,
-  type Received,
+  type ReferencedTypes,
   type TransientValues,
 } from './client.ts'
 export type { Context, Model, ReadContext } from './context.ts'
@@ -14,11 +13,13 @@ export type { Counter, ReadCounter } from './counter.ts'
 export { defineContract, type TypedContract } from './define-contract.ts'
 export type { ContractOptions, Implementation, Signature } from './definition.ts'
 export { type BuiltInErrors, ContractError, type Issue, type KeyDescription } from './errors.ts'
+export type { Events, PayloadSchema } from './events.ts'
+export type { BlockChanges, ContractChange, ContractEvent, FeedHost, Positioned, UnreadableOption, Write } from './feeds.ts'
 export type { IndexValue } from './index-keys.ts'
 export { indexedKey, indexRange } from './index-reader.ts'
 export { canonicalJson } from './json.ts'
 export type { MaintenanceOptions } from './maintenance-client.ts'
-export type { Input, Member, Output, Plain, Schemas } from './schema.ts'
+export type { Input, Member, Output, Plain, Received, Schemas } from './schema.ts'
 export type { Stub } from './stub.ts'
 export type {
   Change,
@@ -32,3 +33,4 @@ export type {
   TableOf,
   Where,
 } from './table.ts'
+export type { Versioned } from './versions.ts'

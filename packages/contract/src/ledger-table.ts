@@ -1,10 +1,11 @@
 import { endorsementPolicy } from './endorsement-policy.ts'
-import { textOf } from './json.ts'
-import { checkPageSize, type Fields, Records, sha256 } from './records.ts'
+import { canonicalJson, textOf } from './json.ts'
+import { checkPageSize, Records, sha256 } from './records.ts'
 import { collect, dateOf, type Entry, type Stub } from './stub.ts'
 import type { Change, TableDefinition } from './table.ts'
 import { TableIndexes } from './table-indexes.ts'
 import type { Transaction } from './transaction.ts'
+import { type Fields, jsonOf, versionOf } from './versions.ts'
 
 /** The start of the name of an organization's implicit collection, before its MSP ID. */
 const IMPLICIT = '_implicit_org_'
@@ -59,15 +60,19 @@ export class LedgerTable {
   }
 
   matches(value: unknown): Promise<boolean> {
-    const { records } = this
-    this.transaction.hasSecrets ||= this.collection !== undefined
+    const { records, transaction } = this
+    transaction.hasSecrets ||= this.collection !== undefined
     // The contract may change its object before the operations ahead of this one have ended.
     const encoded = (async () => records.encode(value))()
     encoded.catch(() => {})
-    return this.transaction.read(async () => {
-      const { key, record } = await encoded
+    return transaction.read(async () => {
+      const { key, json, record } = await encoded
       const hash = await this.loadHash(key)
-      return records.formsOf(record).some((json) => sha256(json) === hash)
+      if (hash === undefined || hash === sha256(json)) return hash !== undefined
+      const stored = await this.olderForm(key, hash, record)
+      return (
+        stored !== undefined && canonicalJson(await records.decode(key, stored, transaction.hasSecrets)) === jsonOf(record, 1)
+      )
     })
   }
 
@@ -170,6 +175,21 @@ export class LedgerTable {
       if (record === undefined && isRequired) throw transaction.error('NotFound', records.describe(key, hasSecrets))
       return record
     })
+  }
+
+  /**
+   * Returns the stored JSON of a record whose hash is not that of the expected one, if a read may still turn it into that. An upgrade cannot
+   * be inverted, so a peer that cannot read a private record knows its JSON only if no more than the version differs.
+   */
+  private async olderForm(key: string, hash: string, expected: Fields): Promise<string | undefined> {
+    const { records, transaction, collection } = this
+    if (collection === undefined) return transaction.load(key)
+    const older = Array.from({ length: versionOf(records.definition) - 1 }, (_, i) => jsonOf(expected, i + 1))
+    if (older.length === 0) return undefined
+    const json = older.find((each) => sha256(each) === hash) ?? (await transaction.load(key, collection).catch(() => ''))
+    if (json !== '') return json
+    const message = 'differs or has an older version, which its hash cannot show; have a member read it and write it again'
+    throw records.invalidRecord(key, true, [{ path: [], message }])
   }
 
   /** An implicit collection has no `memberOnlyRead`, so the table does that check itself. */

@@ -1,4 +1,5 @@
 export const FILL_INDEXES = 'heddle:fillIndexes'
+export const RECORD_KEYS = 'heddle:recordKeys'
 export const LIST_ADDITIONS = 'heddle:listAdditions'
 export const FOLD_ADDITIONS = 'heddle:foldAdditions'
 
@@ -52,8 +53,20 @@ export function maintenanceClient(evaluate: Send, submit: Send) {
         if (done.isDone) return total
       }
     }
+  const fill = repeat((size, options) => submit(FILL_INDEXES, size, options) as never)
   return {
-    fillIndexes: repeat((size, options) => submit(FILL_INDEXES, size, options) as never),
+    async fillIndexes(options: MaintenanceOptions = {}): Promise<number> {
+      const call = options.signal ? { signal: options.signal } : {}
+      try {
+        // Evaluating it first saves a transaction when nothing has changed.
+        if (await evaluate(RECORD_KEYS, undefined, call))
+          await submit(RECORD_KEYS, undefined, { ...call, retryConflicts: RETRY_CONFLICTS })
+      } catch (error) {
+        // A contract that was built with release 0.4 lacks the function.
+        if ((error as { reason?: { name: string } }).reason?.name !== 'UnknownFunction') throw error
+      }
+      return fill(options)
+    },
     foldCounters: repeat(async (size, options) => {
       const additions = (await evaluate(LIST_ADDITIONS, size, options)) as unknown[]
       const count = additions.length === 0 ? 0 : ((await submit(FOLD_ADDITIONS, additions, options)) as number)

@@ -1,12 +1,14 @@
-// The functions that every contract has for the upkeep of its indexes and counters. Any client may call them, because no choice of arguments
+// The functions that every contract has for the upkeep of its keys, indexes and counters. Any client may call them, because no choice of arguments
 // changes what the contract reads. Their names have a colon, so they cannot collide with a declared function.
 
 import type { Model } from './context.ts'
 import { type Addition, fold, listAdditions } from './counter.ts'
 import { builtInError } from './errors.ts'
 import { parseJson } from './json.ts'
-import { FILL_INDEXES, FOLD_ADDITIONS, LIST_ADDITIONS, MAX_BATCH_SIZE, type Step } from './maintenance-client.ts'
-import { KEY_PART, Records } from './records.ts'
+import { KEY_PART } from './keys.ts'
+import { FILL_INDEXES, FOLD_ADDITIONS, LIST_ADDITIONS, MAX_BATCH_SIZE, RECORD_KEYS, type Step } from './maintenance-client.ts'
+import { recordKeys } from './recorded-keys.ts'
+import { Records } from './records.ts'
 import { TableIndexes } from './table-indexes.ts'
 import type { Transaction } from './transaction.ts'
 
@@ -28,6 +30,8 @@ export const MAINTENANCE: Readonly<Record<string, (model: Model, transaction: Tr
         }
       return { count: 0, isDone: true }
     },
+
+    [RECORD_KEYS]: (model, transaction) => recordKeys(model, transaction),
 
     [LIST_ADDITIONS]: (_, transaction, text) => listAdditions(transaction, sizeIn(text)),
 

@@ -1,6 +1,9 @@
 import type { StandardSchemaV1 as Schema, StandardJSONSchemaV1 } from '@standard-schema/spec'
 import type { Definition } from './definition.ts'
-import type { Schemas } from './schema.ts'
+import { versionedEvent } from './events.ts'
+import { fieldOutput, lookupFields } from './keys.ts'
+import type { TableDefinition } from './table.ts'
+import { versionOf } from './versions.ts'
 
 /** The function through which Fabric's contract APIs publish their metadata. */
 export const GET_METADATA = 'org.hyperledger.fabric:GetMetadata'
@@ -29,8 +32,6 @@ export async function metadataOf(definition: Definition): Promise<object> {
     schema: convert(schema, 'input'),
     required: !(await acceptsNothing(schema)),
   })
-  const outputs = (group: Schemas = {}) =>
-    Object.entries(group).map(([name, each]) => ({ name, schema: convert(each, 'output') }))
   const transactions: object[] = []
   for (const [name, { description, readOnly, args, transient, returns }] of Object.entries(functions)) {
     const tags = readOnly ? ['EVALUATE'] : ['SUBMIT']
@@ -46,22 +47,38 @@ export async function metadataOf(definition: Definition): Promise<object> {
     })
   }
   const info = { title: name, version, description }
-  const tables = Object.entries(definition.tables ?? {}).map(([name, { key, value, collection, indexes, upgrades = [] }]) => ({
+  const tables = Object.entries(definition.tables ?? {}).map(([name, table]) => ({
     name,
-    key,
-    schema: convert(value, 'output'),
-    version: upgrades.length + 1,
-    collection,
-    indexes,
+    key: table.key,
+    schema: convert(table.value, 'output'),
+    version: versionOf(table),
+    collection: table.collection,
+    indexes: table.indexes,
+    samples: samplesOf(table),
+  }))
+  const events = Object.entries(definition.events ?? {}).map(([name, event]) => ({
+    name,
+    schema: convert(versionedEvent(event).value, 'output'),
+    version: versionOf(versionedEvent(event)),
   }))
   const extensions = {
     'x-encoding': 'json',
     'x-tables': tables,
     'x-counters': definition.counters ?? [],
-    'x-events': outputs(definition.events),
-    'x-errors': outputs(definition.errors),
+    'x-events': events,
+    'x-errors': Object.entries(definition.errors ?? {}).map(([name, each]) => ({ name, schema: convert(each, 'output') })),
   }
   return { info, contracts: { [name]: { name, info, default: true, transactions, ...extensions } }, components: { schemas } }
+}
+
+/** JSON Schema does not show that a field is trimmed or lowercased. A deployment sees such a change in what becomes of these values. */
+const SAMPLES = ['Ab', ' Ab ', '0xAb', 'Ab@example.com', 'e\u0301', 'Abcdefab-0000-4000-8000-000000000000']
+
+function samplesOf(table: TableDefinition): object {
+  // A sample that the field refuses says nothing.
+  const storedFor = (field: string, sample: string) =>
+    [fieldOutput(table, field, sample)].find((each) => typeof each === 'string') ?? null
+  return Object.fromEntries(lookupFields(table).map((field) => [field, SAMPLES.map((sample) => storedFor(field, sample))]))
 }
 
 /** Returns whether a value may be left out. A custom check may throw for that. */

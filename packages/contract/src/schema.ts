@@ -8,6 +8,8 @@ export type Schemas = Readonly<Record<string, Schema>>
 export type Input<S> = S extends Schema ? Schema.InferInput<S> : undefined
 /** The type that a schema produces, or `undefined` without a schema. */
 export type Output<S> = S extends Schema ? Schema.InferOutput<S> : undefined
+/** The data of an event or error with the schema `S`. JSON has no `undefined`, so that arrives as `null`. */
+export type Received<S> = undefined extends Output<S> ? Exclude<Output<S>, void> | null : Output<S>
 /** The type of an optional member of a definition, or `unknown` if the definition omits it. */
 export type Member<T, K extends string> = K extends keyof T ? T[K] : unknown
 

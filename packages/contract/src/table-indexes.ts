@@ -2,11 +2,13 @@ import { type BuiltInErrors, ContractError } from './errors.ts'
 import { IndexCatalog, type LiveIndex } from './index-catalog.ts'
 import { AFTER, encodeValue, type KeyRange, rangeWithin } from './index-keys.ts'
 import { canonicalJson, parseJson } from './json.ts'
-import { checkPageSize, type Fields, type Records, sha256 } from './records.ts'
+import { normalized, splitKey } from './keys.ts'
+import { checkPageSize, type Records, sha256 } from './records.ts'
 import type { Awaitable } from './schema.ts'
 import { collect, compositeRange, type Entry } from './stub.ts'
 import type { IndexDefinition } from './table.ts'
 import type { Transaction } from './transaction.ts'
+import type { Fields } from './versions.ts'
 
 interface IndexEntry {
   readonly key: string
@@ -110,7 +112,7 @@ export class TableIndexes {
       }
     }
     const next = rows[count]
-    await transaction.store(cursorKey, next ? canonicalJson({ prefixes, next: records.split(next[0]) }) : '')
+    await transaction.store(cursorKey, next ? canonicalJson({ prefixes, next: splitKey(next[0]) }) : '')
     if (next === undefined) await catalog.markComplete()
     return count
   }
@@ -161,7 +163,8 @@ export class TableIndexes {
 
   /** Values must be given for the first fields of the index, and the last of them may be a range. Anything else would have to scan. */
   private rangeOf(name: string, where: Fields): KeyRange {
-    const index = this.records.definition.indexes![name]!
+    const { definition } = this.records
+    const index = definition.indexes![name]!
     const given = Object.keys(where)
     const fields = index.fields.slice(0, given.length)
     const unserved = given.find((field) => !fields.includes(field))
@@ -173,10 +176,11 @@ export class TableIndexes {
       // A field that is present but undefined is an error. Ignoring it would list the records of everyone.
       if (value === undefined) throw this.records.invalidKey(field)
       if (typeof value !== 'object' || value === null || field !== fields.at(-1)) {
-        prefix += this.encode(index, field, value)
+        prefix += this.encode(index, field, normalized(definition, field, value))
         continue
       }
-      const range = rangeWithin(prefix, value, index.order?.[field] === 'desc')
+      const bounds = Object.entries(value).map(([operator, bound]) => [operator, normalized(definition, field, bound)])
+      const range = rangeWithin(prefix, Object.fromEntries(bounds), index.order?.[field] === 'desc')
       if (range === undefined) throw this.records.invalidKey(field)
       return range
     }
@@ -197,7 +201,7 @@ export class TableIndexes {
     }
     // The entry may take the place of another record's, whose key policy would otherwise stay on the key.
     const mayHavePolicy = holder !== undefined || transaction.written().has(entry.key)
-    await transaction.store(entry.key, canonicalJson({ heddleRecord: records.split(key) }))
+    await transaction.store(entry.key, canonicalJson({ heddleRecord: splitKey(key) }))
     const policy = this.policies.get(key) ?? (await transaction.stub.getStateValidationParameter(key)) ?? Buffer.alloc(0)
     if (policy.length > 0 || mayHavePolicy) await transaction.stub.setStateValidationParameter(entry.key, policy)
   }
@@ -206,7 +210,7 @@ export class TableIndexes {
   private entryOf(index: LiveIndex, key: string, record: Fields): IndexEntry {
     const values = index.prefix + index.fields.map((field) => this.encode(index, field, record[field])).join('')
     const isUnique = index.unique === true && index.fields.every((field) => (record[field] ?? null) !== null)
-    const parts = isUnique ? [] : this.records.split(key).map((part) => encodeValue(part, false))
+    const parts = isUnique ? [] : splitKey(key).map((part) => encodeValue(part, false))
     const entry = `${values}/${parts.join('')}`
     if (entry.length > MAX_ENTRY_CHARS) throw this.records.invalidKey(index.fields.join(', '))
     return { key: entry, isUnique }

@@ -1,23 +1,15 @@
-import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { IndexValue } from './index-keys.ts'
 import type { Input, Output, Plain } from './schema.ts'
+import type { Versioned } from './versions.ts'
 
 /** A set of records that have one schema. Each is stored as JSON under a composite key, whose object type is the name of the table. */
-export interface TableDefinition {
-  /** The fields of a record that form its key, most significant first. Each is a string or a non-negative integer. */
+export interface TableDefinition extends Versioned {
+  /** The fields of a record that form its key, most significant first. Each is a string or a non-negative integer. It can never change. */
   readonly key: readonly string[]
-  /** It validates each record that is written or read, so it must leave its own output unchanged. */
-  readonly value: Schema
   /** The private data collection that holds the records. Default: the public state. */
   readonly collection?: string
   /** The indexes by name. A private table cannot have any. */
   readonly indexes?: { readonly [name: string]: IndexDefinition }
-  /**
-   * Converts older records when they are read: the first function from version 1 to 2, the second from 2 to 3, and so on. Append one
-   * whenever `value` changes, and never change or remove one. Each must be deterministic and keep the key.
-   */
-  // biome-ignore lint/suspicious/noExplicitAny: each function declares the type of its own old version.
-  readonly upgrades?: readonly ((older: any) => object)[]
 }
 
 /** A sorted list of a table's records, which serves queries by its first fields. Records with equal values are in key order. */
@@ -117,7 +109,11 @@ export interface ReadTable<D extends TableDefinition> {
   has(key: KeyOf<D>): Promise<boolean>
   /** Returns the SHA-256 of a record's stored JSON, in hex. Every peer has that of a private record. */
   hash(key: KeyOf<D>): Promise<string | undefined>
-  /** Returns whether exactly this record is stored. It compares hashes, so it can check a private record that a client reveals. */
+  /**
+   * Returns whether a read would return exactly this record. It compares hashes, so it can check a private record that a client reveals.
+   *
+   * @throws ContractError InvalidRecord if the table has upgrades, the hashes differ, and the peer cannot read the record to find out why
+   */
   matches(value: Input<D['value']>): Promise<boolean>
   /** Returns the records whose keys start with a prefix, in key order. A transaction that lists a private table cannot write. */
   list<Given>(prefix?: Where<KeyOf<D>, D['key'], Given, 'key'>): Promise<Output<D['value']>[]>

@@ -15,6 +15,8 @@ export class Transaction {
   readonly events: EncodedEvent[] = []
   /** The errors that fail the call although it has not thrown them, oldest first. */
   readonly refusals = new Set<unknown>()
+  /** For each table that the call has used, whether it has read a stored record that fits the table's key. */
+  readonly hasFoundRecord = new Map<string, boolean>()
   /** Whether the contract may have seen private data, from which any key may then derive. */
   hasSecrets: boolean
   private parsedCaller: Caller | undefined

@@ -38,7 +38,7 @@ describe.each([
     expect(await farm.evaluate.history({ farm: 'a', number: 10 })).toEqual([null, 2])
   })
 
-  it('delivers all events of a transaction, also after a checkpoint in the middle of them', async () => {
+  it('delivers the remaining events of a transaction after a checkpoint in the middle of them', async () => {
     const checkpoint = inMemoryCheckpointer()
     const live = farm.events()
     await farm.submit.register({ farm: 'b', kilos: [1, 2] })
@@ -49,8 +49,8 @@ describe.each([
     await farm.submit.register({ farm: 'b', kilos: [3] })
     const kilos: number[] = []
     for await (const event of farm.events({ checkpoint }))
-      if (event.name === 'registered' && kilos.push(event.payload.kilos) === 3) break
-    expect(kilos).toEqual([1, 2, 3])
+      if (event.name === 'registered' && kilos.push(event.payload.kilos) === 2) break
+    expect(kilos).toEqual([2, 3])
   })
 
   it('keeps private records, sets endorsers, and reports declared errors with a trace', async () => {

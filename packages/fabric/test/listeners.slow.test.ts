@@ -150,7 +150,7 @@ it('fixes its start and names its ledger although the first peer lacks the chann
   peers.first.disconnect()
   await peers.local.submit('put', 'a')
   expect(await next()).toBe(start)
-  expect(checkpoint.read().ledger).toBeDefined()
+  expect(checkpoint.read().position).toMatch(/^\d+:::[0-9a-f]{64}/)
 })
 
 it('follows the calls of its gateway to the next peer', async () => {

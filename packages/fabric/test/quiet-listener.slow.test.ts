@@ -41,11 +41,11 @@ it('leaves a peer that gets no more blocks for a trusted one, and only reports t
   const wary = await peers.open({ onPeerBehind: reported.resolve }, [own, spare])
   const trusting = () => peers.open({ trustedPeers: [trusted.address] }, [own, spare, trusted])
 
-  // Each of these gives the spare a way to claim a block: as a listener's start, as a status, and as the block of a checkpoint.
+  // Each of these gives the spare a way to claim a block: as a listener's start, as a status, and as the block of a position.
   const live = wary.channel.blockEvents()[Symbol.asyncIterator]().next()
   const status = wary.gateway.newCommit(commit.getBytes()).getStatus()
-  const checkpoint = { read: () => ({ blockNumber: startBlock, transactionId: commit.getTransactionId() }) }
-  const resumed = wary.channel.blockEvents({ checkpoint })[Symbol.asyncIterator]().next()
+  const after = `${startBlock}:${commit.getTransactionId()}`
+  const resumed = wary.channel.blockEvents({ after })[Symbol.asyncIterator]().next()
   const first = Promise.race([live, status, resumed, reported.promise])
 
   const blocks = (await trusting()).channel.blockEvents({ startBlock })[Symbol.asyncIterator]().next()

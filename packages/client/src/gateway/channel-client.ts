@@ -1,14 +1,16 @@
 import { KVRWSet } from '@heddle/api/internal/model/messages/kv-rwset'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block } from '@heddle/api/ledger'
+import { type ChaincodeWrite, writesByTransaction } from './block-writes.ts'
 import type { ChaincodeEvent } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { Contract } from './contract.ts'
-import { GatewayError, refusalOf } from './errors.ts'
+import { EventsError, GatewayError, refusalOf } from './errors.ts'
 import { EventStream } from './event-stream.ts'
 import type { KnownName, NetworkNames } from './names.ts'
 import type { CallOptions } from './options.ts'
-import { type EventOptions, type EventSource, positionAfter, Subscription } from './subscription.ts'
+import { positionAfter } from './position.ts'
+import { type EventOptions, type EventSource, Subscription } from './subscription.ts'
 
 /** A key that a transaction wrote or deleted in a private data collection. */
 export interface PrivateDataWrite {
@@ -28,10 +30,28 @@ export interface BlockAndPrivateData {
   readonly privateData: readonly PrivateDataWrite[]
 }
 
+/** Something that a stream can resume after. */
+export interface Positioned {
+  readonly blockNumber: number
+  readonly transactionId: string
+  /** Unique, and opaque. Store it, and pass it as `after` to get what follows. */
+  readonly position: string
+}
+
 /** What a library for typed contracts builds its client on. */
 export interface ContractHost {
   readonly raw: Contract
-  events(options?: EventOptions): AsyncIterable<ChaincodeEvent>
+  /** Streams the parts into which `split` divides each chaincode event. */
+  events<T extends object>(
+    options: EventOptions | undefined,
+    split: (event: ChaincodeEvent) => T[],
+  ): AsyncIterable<T & Positioned>
+  /** Streams the writes of each block's valid transactions to the chaincode. */
+  writes(
+    options?: EventOptions,
+  ): AsyncIterable<{ blockNumber: number; position: string; writes: (ChaincodeWrite & Positioned)[] }>
+  /** Creates the error EVENTS_UNREADABLE. */
+  unreadable(message: string, at: Positioned): EventsError
   /** Returns the message of the chaincode's response, if that is why a call failed, and the organization that reported it. */
   refusalOf(error: unknown): { readonly message: string; readonly mspId: string; readonly isOwn: boolean } | undefined
   error(code: GatewayError['code'], message: string): GatewayError
@@ -72,7 +92,9 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
     if (typeof chaincode === 'object' && typeof chaincode?.createClient === 'function') {
       return chaincode.createClient({
         raw: this.contract(chaincode.name),
-        events: (options) => this.chaincodeEvents(chaincode.name, options),
+        events: (options, split) => this.eventParts(chaincode.name, options, split),
+        writes: (options) => this.writes(chaincode.name, options),
+        unreadable: (message, at) => new EventsError('EVENTS_UNREADABLE', message, { ...at, channel: this.name }),
         refusalOf: (error) => refusalOf(error, this.context.identity.mspId),
         error: (code, message) => new GatewayError(code, message),
       })
@@ -96,13 +118,9 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
   chaincodeEvents<Name extends string>(
     chaincode: KnownName<Name, N['chaincode']>,
     options: EventOptions = {},
-  ): AsyncIterable<ChaincodeEvent> {
+  ): AsyncIterable<ChaincodeEvent & Positioned> {
     checkChaincode(chaincode)
-    const { connection } = this.context
-    return this.listen(options, {
-      open: (call, signal) => connection.chaincodeEvents({ ...call, chaincode }, signal),
-      after: ({ blockNumber, transactionId }) => ({ startBlock: blockNumber, afterTransactionId: transactionId }),
-    })
+    return this.eventParts(chaincode, options, (event) => [event])
   }
 
   /** Streams blocks in order, with their validation flags. */
@@ -111,6 +129,7 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
     return this.listen(options, {
       open: (call, signal) => connection.blocks(call, signal),
       after: positionAfter,
+      expand: (block) => [block],
     })
   }
 
@@ -120,16 +139,39 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
    */
   blockAndPrivateDataEvents(options: EventOptions = {}): AsyncIterable<BlockAndPrivateData> {
     const { connection } = this.context
-    return this.listen<BlockAndPrivateData>(options, {
+    return this.listen<BlockAndPrivateData, BlockAndPrivateData>(options, {
       async *open(call, signal) {
         for await (const { block, writeSets } of connection.blocksWithWriteSets(call, signal))
           yield { block, privateData: writeSets.flatMap(writesOf) }
       },
       after: ({ block }) => positionAfter(block),
+      expand: (item) => [item],
     })
   }
 
-  private listen<T>(options: EventOptions, source: EventSource<T>): AsyncIterable<T> {
+  private eventParts<T extends object>(chaincode: string, options: EventOptions = {}, split: (event: ChaincodeEvent) => T[]) {
+    return this.listen<ChaincodeEvent, T & Positioned>(options, {
+      open: (call, signal) => this.context.connection.chaincodeEvents({ ...call, chaincode }, signal),
+      after: ({ blockNumber, transactionId }) => ({ startBlock: blockNumber, afterTransactionId: transactionId }),
+      expand(event, place) {
+        const { blockNumber, transactionId } = event
+        return place.parts(split(event).map((part) => ({ ...part, blockNumber, transactionId })))
+      },
+    })
+  }
+
+  private writes(chaincode: string, options: EventOptions = {}): ReturnType<ContractHost['writes']> {
+    return this.listen(options, {
+      open: (call, signal) => this.context.connection.blocks(call, signal),
+      after: positionAfter,
+      expand(block, place) {
+        const writes = [...writesByTransaction(block, chaincode)].flatMap(place.parts)
+        return [{ blockNumber: block.number, position: place.end(), writes }]
+      },
+    })
+  }
+
+  private listen<T, Out>(options: EventOptions, source: EventSource<T, Out>): AsyncIterable<Out> {
     const subscription = new Subscription(this.context, this.name, options, source)
     this.context.checkOpen()
     const { endSignals } = this.context

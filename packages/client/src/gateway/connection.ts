@@ -117,8 +117,8 @@ export interface EventsCall extends EventPosition {
   readonly identity: Uint8Array
   /** Signs the request, for a connection that does not authenticate the caller in another way. */
   readonly sign?: (request: Uint8Array) => Promise<Uint8Array>
-  /** A stream of chaincode events may call this when it has yielded all events before a block. */
-  readonly onProgress?: (nextBlock: number, previousHash: Uint8Array) => void
+  /** A stream of chaincode events may call this when it has yielded all events before a block, and any stream when it has chosen its start. */
+  readonly onProgress?: (nextBlock: number, previousHash?: Uint8Array) => void
 }
 
 /** A block, with the private write sets that the peer has for it and that the caller may read. */

@@ -200,7 +200,7 @@ export class CommitError extends errorFamily('CommitError', {
 
 /** An event stream or its checkpoint failed. */
 export class EventsError extends errorFamily('EventsError', {
-  EVENTS_UNAVAILABLE: { duty: 'retry', meaning: 'No peer can serve events now; resume from the checkpoint.' },
+  EVENTS_UNAVAILABLE: { duty: 'retry', meaning: 'No peer can serve events now; resume from the last position.' },
   EVENTS_REFUSED: {
     duty: 'fix-input',
     meaning:
@@ -209,7 +209,12 @@ export class EventsError extends errorFamily('EventsError', {
   EVENTS_WRONG_LEDGER: {
     duty: 'fix-input',
     meaning:
-      'The checkpoint, or the position of a listener that resumes, comes from another ledger or from a history that the ledger no longer has. Connect to the right network, or remove the checkpoint to start again.',
+      'The position of a listener comes from another ledger, or from a history that the ledger no longer has. Connect to the right network, or start again without the position.',
+  },
+  EVENTS_UNREADABLE: {
+    duty: 'fix-input',
+    meaning:
+      'An event or a record does not fit the typed contract of the listener. Add an upgrade to the contract, or skip the item with `onUnreadable` or by resuming after `data.position`.',
   },
   CHECKPOINT_FAILED: {
     duty: 'tell-operator',

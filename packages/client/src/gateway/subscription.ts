@@ -9,6 +9,8 @@ import type { EventPosition, EventsCall } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { EventsError, GatewayError } from './errors.ts'
 import { checkNames } from './options.ts'
+import { formatPosition, type Position, parsePosition, positionAfter } from './position.ts'
+import { PositionReporter } from './position-reporter.ts'
 
 /** The pause before a listener resumes. It doubles with each failure in a row. */
 const INITIAL_RESUME_BACKOFF_MS = 100
@@ -16,13 +18,21 @@ const MAX_RESUME_BACKOFF_MS = 2_000
 
 /** Options that control where an event stream starts and when it ends. */
 export interface EventOptions {
-  /**
-   * The first block. Ignored if the checkpoint has a position. Default: the next block committed after the stream is
-   * created.
-   */
+  /** The first block. Ignored if there is a position. Default: the next block committed after the stream is created. */
   readonly startBlock?: number
-  /** Resumes after this checkpoint. The application must advance the checkpoint after it processes each event. */
-  readonly checkpoint?: Pick<Checkpointer, 'read'> & Partial<Pick<Checkpointer, 'setLedger'>>
+  /** Resumes after a position that an earlier stream of the same kind has given. Undefined if the application has none yet. */
+  readonly after?: string | undefined
+  /**
+   * Called with the positions that no item carries: where the stream starts, and how far it has come while it is quiet or has yielded plain
+   * blocks. The application has asked for the next item by then, so in a plain loop it has handled all earlier ones. The stream waits for
+   * the callback, and ends with its error.
+   */
+  readonly onPosition?: (position: string) => void | Promise<void>
+  /**
+   * Takes the place of `after` and `onPosition`. The application saves each event in it. As long as it does, the stream saves the positions
+   * in between.
+   */
+  readonly checkpoint?: Checkpointer
   /**
    * Called when a stream over gRPC has failed and will be opened again. `attempt` counts the failures in a row from 1. Throw to end the
    * stream with that error. Default: a process warning at the second failure in a row.
@@ -33,19 +43,33 @@ export interface EventOptions {
   readonly signal?: AbortSignal
 }
 
-/** One kind of event stream of a connection. */
-export interface EventSource<T> {
+/** One kind of event stream of a connection, with the items `T`, of which the application gets `Out`. */
+export interface EventSource<T, Out> {
   open(call: EventsCall, signal: AbortSignal): AsyncIterable<T>
   /** Returns the position at which a stream continues after an item. */
   after(item: T): EventPosition
+  expand(item: T, place: Placement): readonly Out[]
+}
+
+/** Gives positions to what a source makes of an item. */
+export interface Placement {
+  /** Returns the position after the item. */
+  end(): string
+  /** Returns those events or writes of one transaction that follow the stream's start. Call it for each transaction, in order. */
+  parts<P extends { readonly blockNumber: number; readonly transactionId: string }>(
+    parts: readonly P[],
+  ): (P & { readonly position: string })[]
 }
 
 /**
  * Follows a stream and keeps its position, so that it can resume without a gap or a repeat. A position means something only in the ledger
  * that it comes from, so the listener checks the ledger whenever it starts from a checkpoint or resumes.
  */
-export class Subscription<T> {
+export class Subscription<T, Out> {
   private position: EventPosition
+  /** The position within a transaction at which the application resumes, until the stream has reached it. */
+  private resumed: Position | undefined
+  private readonly reporter: PositionReporter
   /** The hash of the ledger's first block, once it is known. */
   private ledger: string | undefined
   /** The number of failures in a row. */
@@ -56,14 +80,15 @@ export class Subscription<T> {
     private readonly context: GatewayContext,
     private readonly channel: string,
     private readonly options: EventOptions,
-    private readonly source: EventSource<T>,
+    private readonly source: EventSource<T, Out>,
   ) {
     checkOptions(options)
-    const reached = options.checkpoint?.read()
-    this.position = { startBlock: options.startBlock }
-    if (reached?.blockNumber === undefined) return
-    this.position = { startBlock: reached.blockNumber, afterTransactionId: reached.transactionId }
-    this.ledger = reached.ledger
+    const after = options.checkpoint?.read().position ?? options.after
+    const start: Position = after === undefined ? { startBlock: options.startBlock } : parsePosition(after)
+    this.position = start
+    this.ledger = start.ledger
+    this.resumed = start.handled === undefined ? undefined : start
+    this.reporter = new PositionReporter(options)
   }
 
   /** Whether the stream starts at the next block to be committed. */
@@ -72,7 +97,8 @@ export class Subscription<T> {
   }
 
   /** @throws EventsError */
-  async *events(signal: AbortSignal): AsyncGenerator<T, void, undefined> {
+  async *events(ended: AbortSignal): AsyncGenerator<Out, void, undefined> {
+    const signal = AbortSignal.any([ended, this.reporter.signal])
     const canResume = this.context.connection.readBlock !== undefined
     if (canResume && this.isLive) {
       const newest = await this.readBlock(undefined, signal)
@@ -80,7 +106,8 @@ export class Subscription<T> {
     }
     while (!signal.aborted) {
       try {
-        return yield* this.follow(canResume || this.options.checkpoint !== undefined, signal)
+        yield* this.follow(signal)
+        break
       } catch (error) {
         // Without a position, a new stream would silently skip the blocks in between.
         if (!canResume || this.isLive || !(error instanceof HeddleError) || error.duty !== 'retry') throw error
@@ -91,27 +118,72 @@ export class Subscription<T> {
         await sleep(systemClock, withJitter(delay, this.context.random), signal, true)
       }
     }
+    await this.reporter.settle()
   }
 
-  private async *follow(needsLedger: boolean, signal: AbortSignal): AsyncGenerator<T, void, undefined> {
+  private async *follow(signal: AbortSignal): AsyncGenerator<Out, void, undefined> {
+    let checking: Promise<void> | undefined
+    const check = (): Promise<void> => (checking ??= this.checkLedger(signal))
+    const report = (position = this.position) => this.reporter.report(() => check().then(() => this.format(position)))
     // A stream without a position must open at once, or it would miss the next block.
-    let isCheckDue = needsLedger && this.isLive
-    if (needsLedger && !isCheckDue) await this.checkLedger(signal)
+    if (!this.isLive) await check()
     if (signal.aborted) return
+    if (!this.isLive) report()
     if (this.failures > 0) this.options.onReconnected?.()
+    const onProgress = (startBlock: number, previousHash?: Uint8Array): void => {
+      if (startBlock <= (this.position.startBlock ?? 0)) return
+      this.position = { startBlock, previousHash }
+      report()
+    }
+    // A peer can only leave out whole transactions, so the listener reads the block from its start.
+    const from = this.resumed === undefined ? this.position : { startBlock: this.position.startBlock }
     const openedAt = systemClock.monotonic()
     try {
-      for await (const item of this.source.open(this.call(this.position), signal)) {
-        if (isCheckDue) await this.checkLedger(signal)
-        isCheckDue = false
-        this.position = this.source.after(item)
+      for await (const item of this.source.open({ ...this.call(from), onProgress }, signal)) {
+        await check()
+        await this.reporter.settle()
+        const after = this.source.after(item)
+        const outputs = this.source.expand(item, this.placement(after))
+        // An item before the start of the stream does not move it back.
+        if (this.resumed === undefined || after.startBlock! > this.resumed.startBlock!) this.position = after
         this.failures = 0
-        yield item
+        for (const output of outputs) {
+          const { position } = output as { position?: string }
+          if (position !== undefined) this.reporter.gave(position)
+          yield output
+          if (position === undefined) report()
+        }
       }
     } finally {
       // A quiet stream that a load balancer ends from time to time is not in trouble.
       if (systemClock.monotonic() - openedAt > MAX_RESUME_BACKOFF_MS) this.failures = 0
     }
+  }
+
+  private placement(end: EventPosition): Placement {
+    return {
+      end: () => this.format(end),
+      parts: (parts) =>
+        parts
+          .map((part, i) => {
+            const at = { startBlock: part.blockNumber, afterTransactionId: part.transactionId, handled: i + 1 }
+            return { ...part, position: this.format(at) }
+          })
+          .slice(parts[0] && this.handledOf(parts[0])),
+    }
+  }
+
+  /** Returns how many parts of a transaction lie before the start of the stream. */
+  private handledOf({ blockNumber, transactionId }: { blockNumber: number; transactionId: string }): number {
+    const { resumed } = this
+    if (resumed === undefined || blockNumber !== resumed.startBlock) return 0
+    if (transactionId !== resumed.afterTransactionId) return Number.POSITIVE_INFINITY
+    this.resumed = undefined
+    return resumed.handled!
+  }
+
+  private format(position: Position): string {
+    return formatPosition({ ...position, ledger: this.ledger })
   }
 
   /**
@@ -124,7 +196,7 @@ export class Subscription<T> {
     const { channel, position } = this
     const { startBlock, afterTransactionId, previousHash } = position
     const wrong = (why: string) => {
-      const message = `cannot resume the events of ${channel} at block ${startBlock}: ${why}; connect to the right network, or remove the checkpoint`
+      const message = `cannot resume the events of ${channel} at block ${startBlock}: ${why}; connect to the right network, or start again without the position`
       return new EventsError('EVENTS_WRONG_LEDGER', message, { channel, startBlock })
     }
     const first = await this.readBlock(0, signal)
@@ -137,9 +209,7 @@ export class Subscription<T> {
     const previous = previousHash === undefined ? undefined : await this.readBlock(startBlock! - 1, signal)
     if (previous !== undefined && Buffer.compare(previous.hash(), previousHash!) !== 0)
       throw wrong('the block before it has changed, so the ledger was restored or replaced')
-    if (ledger === undefined || signal.aborted) return
-    this.ledger = ledger
-    this.options.checkpoint?.setLedger?.(ledger)
+    this.ledger ??= ledger
   }
 
   /** Resolves with undefined if the block is pruned or the client may not read blocks. The stream itself may be available nevertheless. */
@@ -155,22 +225,16 @@ export class Subscription<T> {
     return undefined
   }
 
-  private call(position: EventPosition): EventsCall {
+  private call({ startBlock, afterTransactionId }: EventPosition): EventsCall {
     const { context, channel } = this
     return {
-      ...position,
+      startBlock,
+      afterTransactionId,
       channel,
       identity: context.identity.identity,
       sign: (request) => context.signRequest(request),
-      onProgress: (startBlock, previousHash) => {
-        if (startBlock > (this.position.startBlock ?? 0)) this.position = { startBlock, previousHash }
-      },
     }
   }
-}
-
-export function positionAfter(block: Block): EventPosition {
-  return { startBlock: block.number + 1, previousHash: block.hash() }
 }
 
 /** A single failure is routine, as when a peer restarts or a load balancer ends a quiet stream. */
@@ -182,7 +246,7 @@ function warn({ code, message }: HeddleError, attempt: number): void {
 
 /** @throws GatewayError GATEWAY_BAD_ARGUMENT */
 function checkOptions(options: EventOptions): void {
-  checkNames('event', options, ['startBlock', 'checkpoint', 'onReconnecting', 'onReconnected', 'signal'])
+  checkNames('event', options, ['startBlock', 'after', 'onPosition', 'checkpoint', 'onReconnecting', 'onReconnected', 'signal'])
   const { startBlock, checkpoint } = options
   const bad = (message: string) => new GatewayError('GATEWAY_BAD_ARGUMENT', message)
   // Fabric's client takes a bigint, which would print like a valid number.
@@ -190,8 +254,11 @@ function checkOptions(options: EventOptions): void {
     throw bad(`startBlock must be of type number, not ${typeof startBlock}`)
   if (startBlock !== undefined && (!Number.isSafeInteger(startBlock) || startBlock < 0))
     throw bad(`startBlock must be a block number, not ${startBlock}`)
-  if (checkpoint !== undefined && typeof checkpoint.read !== 'function')
+  if (
+    checkpoint !== undefined &&
+    (typeof checkpoint.read !== 'function' || typeof checkpoint.checkpointChaincodeEvent !== 'function')
+  )
     throw bad('checkpoint must be created by fileCheckpointer or inMemoryCheckpointer')
-  for (const name of ['onReconnecting', 'onReconnected'] as const)
+  for (const name of ['onPosition', 'onReconnecting', 'onReconnected'] as const)
     if (options[name] !== undefined && typeof options[name] !== 'function') throw bad(`${name} must be a function`)
 }

@@ -24,6 +24,8 @@ const PrivateBlock = message('protos.BlockAndPrivateData', { block: bytes(1), en
 /** It leaves the block as bytes, which `Block` decodes lazily. */
 const Delivered = message('protos.DeliverResponse', { status: enumeration(1), block: bytes(2), private: embed(4, PrivateBlock) })
 
+const HASH_BYTES = 32
+
 type DeliverMethod = 'Deliver' | 'DeliverWithPrivateData'
 
 /** Streams the events of a chaincode from one peer's gateway.Gateway. */
@@ -40,7 +42,10 @@ export async function* chaincodeEventsAt(
     link.heard()
     const { blockNumber, events } = ChaincodeEventsResponse.decode(response)
     // Only Heddle's peers send a response without events.
-    if (events.length === 0) call.onProgress?.(Number(blockNumber), EventsProgress.decode(response).previousHash)
+    if (events.length === 0) {
+      const { previousHash } = EventsProgress.decode(response)
+      call.onProgress?.(Number(blockNumber), previousHash.length === HASH_BYTES ? previousHash : undefined)
+    }
     for (const { txId: transactionId, chaincodeId: chaincodeName, eventName, payload } of events)
       yield { blockNumber: Number(blockNumber), transactionId, chaincodeName, eventName, payload }
   }

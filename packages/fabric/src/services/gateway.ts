@@ -196,7 +196,7 @@ class GatewayHandler {
     const sendProgress = () => call.send(EventsProgress.encode(progress))
     using _ = call.wantsExactError ? setInterval(sendProgress, HEARTBEAT_INTERVAL_MS).unref() : undefined
     const position = {
-      onProgress: (nextBlock: number, previousHash: Uint8Array) => {
+      onProgress: (nextBlock: number, previousHash: Uint8Array = new Uint8Array(0)) => {
         progress = { nextBlock, previousHash }
       },
       channel,

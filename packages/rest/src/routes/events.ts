@@ -64,11 +64,9 @@ export function eventRoutes(app: FastifyInstance, callerOf: CallerOf, report: (e
       const { channel, chaincode } = request.params
       const { height } = caller.inspect(channel, 'gateway/ChaincodeEvents').ledger
       const start = request.headers['last-event-id'] ?? `${request.query.startBlock ?? height}`
-      const [block, after] = start.split(':')
-      const checkpoint = { read: () => ({ blockNumber: Number(block), transactionId: after }) }
       const client = caller.gateway().channel(channel)
       return streams.open(caller, reply, start, async function* (signal) {
-        for await (const { payload, ...event } of client.chaincodeEvents(chaincode, { checkpoint, signal }))
+        for await (const { payload, position: _, ...event } of client.chaincodeEvents(chaincode, { after: start, signal }))
           yield [`${event.blockNumber}:${event.transactionId}`, () => ({ ...event, payload: resultView(payload) })]
       })
     },

@@ -21,13 +21,14 @@ export type {
   StateQueryIterator,
 } from '@heddle/chaincode-node/internal/shim/query-iterator'
 export type { WorkerRuntimeOptions } from '@heddle/chaincode-node/worker'
+export type { ChaincodeWrite } from '@heddle/client/internal/gateway/block-writes'
 export type {
   BlockAndPrivateData,
   ContractBinding,
   ContractHost,
+  Positioned,
   PrivateDataWrite,
 } from '@heddle/client/internal/gateway/channel-client'
-export type { Checkpoint } from '@heddle/client/internal/gateway/checkpointer'
 export type {
   BlockWithWriteSets,
   CommitOutcome,

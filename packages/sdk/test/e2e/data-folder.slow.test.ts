@@ -183,7 +183,6 @@ describe("reopening a network's data folder", () => {
       const seen: number[] = []
       for await (const { number } of network.gateway('Org1').channel('main').blockEvents({ startBlock: 0, checkpoint })) {
         seen.push(number)
-        await checkpoint.checkpointBlock(number)
         if (seen.length === count) break
       }
       return seen
@@ -194,7 +193,8 @@ describe("reopening a network's data folder", () => {
     expect(await take(first, 2)).toEqual([0, 1])
     await first.stop()
     await using second = await open()
-    expect(await take(second, 2)).toEqual([2, 3])
+    // The loop has left block 1 without asking for the next.
+    expect(await take(second, 3)).toEqual([1, 2, 3])
   })
 
   it('reports the status of a transaction from before the restart', async () => {

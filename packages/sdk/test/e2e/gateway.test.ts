@@ -343,11 +343,10 @@ describe('events', () => {
         const flags = [...block.metadata[2]!]
         codes = flags.filter((_, i) => block.envelope(i).txId === poor.getTransactionId()).join()
         if (codes !== '10,0') continue
-        const checkpoint = inMemoryCheckpointer()
-        await checkpoint.checkpointTransaction(block.number, poor.getTransactionId())
+        const after = `${block.number}:${poor.getTransactionId()}`
         await contract().submit('put', 'last', '1')
         const seen: string[] = []
-        for await (const { payload } of channel.chaincodeEvents('asset', { checkpoint })) {
+        for await (const { payload } of channel.chaincodeEvents('asset', { after })) {
           seen.push(text(payload))
           if (seen.at(-1) === 'last') break
         }
@@ -418,15 +417,16 @@ describe('events', () => {
     try {
       const path = join(folder, 'checkpoint.json')
       const checkpoint = await fileCheckpointer(path)
-      await Promise.all(Array.from({ length: 500 }, (_, i) => checkpoint.checkpointBlock(i)))
-      expect((await fileCheckpointer(path)).read()).toEqual({ blockNumber: 500, transactionId: undefined })
-      await checkpoint.checkpointTransaction(7, 'tx')
-      expect((await fileCheckpointer(path)).read()).toEqual({ blockNumber: 7, transactionId: 'tx' })
+      await Promise.all(Array.from({ length: 500 }, (_, i) => checkpoint.checkpointChaincodeEvent({ position: `${i}` })))
+      expect((await fileCheckpointer(path)).read()).toEqual({ position: '499' })
       await writeFile(path, '{"version":1,"blockNumber":-1}')
       await expect(fileCheckpointer(path)).rejects.toMatchObject({ code: 'CHECKPOINT_CORRUPT' })
       await expect(fileCheckpointer(folder)).rejects.toMatchObject({ code: 'CHECKPOINT_FAILED', cause: { code: 'EISDIR' } })
       const lost = await fileCheckpointer(join(folder, 'not-there', 'checkpoint'))
-      await expect(lost.checkpointBlock(1)).rejects.toMatchObject({ code: 'CHECKPOINT_FAILED', cause: { code: 'ENOENT' } })
+      await expect(lost.checkpointChaincodeEvent({ position: '1' })).rejects.toMatchObject({
+        code: 'CHECKPOINT_FAILED',
+        cause: { code: 'ENOENT' },
+      })
     } finally {
       await rm(folder, { recursive: true })
     }
@@ -459,15 +459,12 @@ describe('a checkpoint', () => {
     const checkpoint = await fileCheckpointer(path)
     const live = first.channel.blockEvents({ checkpoint })
     await first.channel.contract('asset').submit('put', 'a', '1')
-    await checkpoint.checkpointBlock((await next(live)).number)
+    await next(live)
     const loaded = await fileCheckpointer(path)
-    expect(loaded.read().ledger).toBe(
-      Buffer.from((await next(first.channel.blockEvents({ startBlock: 0 }))).hash()).toString('hex'),
-    )
     await expect(next(second.channel.blockEvents({ checkpoint: loaded }))).rejects.toMatchObject({ code: 'EVENTS_WRONG_LEDGER' })
   })
 
-  it('of release 0.3 resumes in its own ledger, gets its name, and is refused by another', async () => {
+  it('of release 0.4 resumes in its own ledger, gets its name, and is refused by another', async () => {
     await using first = await ledgerWith(2)
     await using second = await ledgerWith(3)
     const { blockNumber, transactionId } = await next(first.channel.chaincodeEvents('asset', { startBlock: 0 }))
@@ -479,9 +476,9 @@ describe('a checkpoint', () => {
     await expect(next(second.channel.chaincodeEvents('asset', { checkpoint }))).rejects.toMatchObject({
       code: 'EVENTS_WRONG_LEDGER',
     })
-    expect(checkpoint.read().ledger).toBeUndefined()
+    expect(checkpoint.read().position).toBe(`${blockNumber}:${transactionId}`)
     expect((await next(first.channel.chaincodeEvents('asset', { checkpoint }))).blockNumber).toBe(blockNumber + 1)
-    expect(checkpoint.read().ledger).toMatch(/^[0-9a-f]{64}$/)
+    expect(checkpoint.read().position).toMatch(/::[0-9a-f]{64}/)
   })
 })
 

@@ -245,7 +245,10 @@ export class GatewayService implements GatewayConnection {
         })
       this.admit(resource, peer, identity, refused)
       // Start at the next block to be ordered, and skip blocks that the peer is still catching up on.
-      next ??= peer.catchUpTarget ?? peer.committed
+      if (next === undefined) {
+        next = peer.catchUpTarget ?? peer.committed
+        call.onProgress?.(next)
+      }
       try {
         for await (const block of peer.ledger.blocks(next, signal, peer.config.membership.identity(identity))) {
           // Check again for each block, because a config update can revoke access.

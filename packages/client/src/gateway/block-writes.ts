@@ -1,0 +1,48 @@
+import { BlockMetadataIndex, HeaderType } from '@heddle/api/internal/model/messages/common'
+import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
+import { TxValidationCode } from '@heddle/api/internal/model/validation-code'
+import type { Block } from '@heddle/api/ledger'
+
+/** A write or deletion by a valid transaction. Of a private one, a block has only hashes. */
+export type ChaincodeWrite = {
+  readonly blockNumber: number
+  readonly transactionId: string
+  /** The time that the client gave to the transaction. */
+  readonly time: Date
+  /** The client, with its certificate as PEM. */
+  readonly creator: { readonly mspId: string; readonly certificate: Uint8Array }
+} & (
+  | { readonly collection?: undefined; readonly key: string; readonly value: Uint8Array | undefined }
+  | { readonly collection: string; readonly keyHash: string; readonly isDelete: boolean }
+)
+
+/** Yields the writes of each valid transaction of a block to a chaincode's keys, including those of a call from another chaincode. */
+export function* writesByTransaction(block: Block, chaincode: string): Generator<ChaincodeWrite[]> {
+  const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
+  for (let i = 0; i < block.data.length; i++) {
+    const view = flags[i] === TxValidationCode.VALID ? block.envelope(i) : undefined
+    if (view?.type !== HeaderType.ENDORSER_TRANSACTION) continue
+    const own = view.transaction.actions[0]?.rwset().namespaces.find(({ namespace }) => namespace === chaincode)
+    if (own === undefined) continue
+    const { seconds = 0, nanos = 0 } = view.channelHeader.timestamp ?? {}
+    const { mspid: mspId, idBytes: certificate } = SerializedIdentity.decode(view.creator)
+    const time = new Date(Number(seconds) * 1000 + Math.floor(nanos / 1e6))
+    const at = { blockNumber: block.number, transactionId: view.txId, time, creator: { mspId, certificate } }
+    yield [
+      // The ledger takes an empty value for a deletion. The value is a copy, because a peer in this process may still use the block.
+      ...own.kv.writes.map(({ key, isDelete, value }) => ({
+        ...at,
+        key,
+        value: isDelete || value.length === 0 ? undefined : new Uint8Array(value),
+      })),
+      ...own.collections.flatMap(({ name: collection, hashed }) =>
+        hashed.hashedWrites.map(({ keyHash, isDelete }) => ({
+          ...at,
+          collection,
+          keyHash: Buffer.from(keyHash).toString('hex'),
+          isDelete,
+        })),
+      ),
+    ]
+  }
+}

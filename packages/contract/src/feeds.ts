@@ -1,0 +1,194 @@
+// What a typed client reads from the ledger without calling the contract: its events, and the changes of its tables.
+
+import { type Caller, callerOf } from './caller.ts'
+import type { Model } from './context.ts'
+import { additionAt, isCounterKey } from './counter.ts'
+import type { Issue } from './errors.ts'
+import { type PayloadSchema, unpackEvents, versionedEvent } from './events.ts'
+import { listIssues } from './explain.ts'
+import { parseJson, textOf } from './json.ts'
+import { hasKey, keyFields, MISPLACED, splitKey } from './keys.ts'
+import { accepts, type Member, type Output, type Plain, type Received } from './schema.ts'
+import type { KeyOf, TableDefinition } from './table.ts'
+import { decodeVersioned, type Fields, type Versioned } from './versions.ts'
+
+/** Where something is in the ledger. */
+export interface Positioned {
+  readonly blockNumber: number
+  readonly transactionId: string
+  /** Unique, and opaque. Store it, and pass it as `after` to get what follows. */
+  readonly position: string
+}
+
+/** An event with one of the schemas `E`. Its `name` narrows its `payload`. */
+export type ContractEvent<E> = {
+  [N in keyof E]: { readonly name: N; readonly payload: Received<PayloadSchema<E[N]>> }
+}[keyof E] &
+  Positioned
+
+/** One write of a valid transaction to a contract with the model `M`. Its `table` narrows it to a record of that table. */
+export type ContractChange<M, Tables = Member<M, 'tables'>> = Positioned & {
+  /** The time that the client gave to the transaction. */
+  readonly time: Date
+  readonly caller: Caller
+} & (
+    | {
+        [N in keyof Tables]: Tables[N] extends { readonly collection: string }
+          ? never
+          : Tables[N] extends TableDefinition
+            ? {
+                readonly kind: 'record'
+                readonly table: N
+                readonly key: KeyOf<Tables[N]>
+                /** In the current version. Undefined if the record was deleted. */
+                readonly value: Output<Tables[N]['value']> | undefined
+              }
+            : never
+      }[keyof Tables]
+    | Plain<
+        { readonly table?: undefined } & (
+          | { readonly kind: 'counter'; readonly counter: string; readonly id: string; readonly amount: number }
+          /** A block has only the hash of a private key, in hex, which does not show its table. */
+          | { readonly kind: 'private'; readonly collection: string; readonly keyHash: string; readonly isDelete: boolean }
+          /** A key of no declared table, as written through the stub. */
+          | { readonly kind: 'raw'; readonly key: string; readonly value: Uint8Array | undefined }
+        )
+      >
+  )
+
+/** What one block did to a contract. */
+export interface BlockChanges<M> {
+  readonly blockNumber: number
+  /** The end of the block. */
+  readonly position: string
+  /** In the order of the transactions, and within each in the order of the keys. It may be empty. */
+  readonly changes: readonly ContractChange<M>[]
+}
+
+/** The option that a typed stream adds to those of the gateway. */
+export interface UnreadableOption {
+  /**
+   * Called with the error EVENTS_UNREADABLE for an event or record that does not fit the contract. Return to skip it, or throw to end the
+   * stream. Default: the stream ends with that error. Its `data` has the `position`, so `after` can skip it too.
+   */
+  readonly onUnreadable?: (error: Error & { readonly data: Positioned }) => void | Promise<void>
+}
+
+/** A write of a valid transaction, as a gateway gives it to a typed client. */
+export type Write = Positioned & {
+  readonly time: Date
+  readonly creator: { readonly mspId: string; readonly certificate: Uint8Array }
+} & (
+    | { readonly collection?: undefined; readonly key: string; readonly value: Uint8Array | undefined }
+    | { readonly collection: string; readonly keyHash: string; readonly isDelete: boolean }
+  )
+
+/** The streams that a gateway gives to a typed client. */
+export interface FeedHost {
+  /** Streams the parts into which `split` divides each chaincode event. */
+  events<T extends object>(
+    options: object | undefined,
+    split: (event: { eventName: string; payload: Uint8Array }) => T[],
+  ): AsyncIterable<T & Positioned>
+  /** Streams the writes of each block's valid transactions to the chaincode. */
+  writes(options?: object): AsyncIterable<{ blockNumber: number; position: string; writes: readonly Write[] }>
+  /** Creates the error EVENTS_UNREADABLE. */
+  unreadable(message: string, at: Positioned): Error
+}
+
+/** Says why an event or a record does not fit the contract. */
+class Misfit extends Error {}
+
+/** @param model undefined for a reference, which takes every event of version 1 on trust */
+export function eventsOf(host: FeedHost, model: Model | undefined, { onUnreadable, ...options }: UnreadableOption = {}) {
+  const stream = host.events(options, ({ eventName, payload }) => unpackEvents({ name: eventName, json: textOf(payload) }))
+  return flatMapped(stream, ({ name, payload, blockNumber, transactionId, position }) => {
+    const at = { blockNumber, transactionId, position }
+    return unlessMisfit(host, onUnreadable, `event ${JSON.stringify(name)}`, at, async () => {
+      const { events = {} } = model ?? {}
+      if (model !== undefined && !Object.hasOwn(events, name)) throw new Misfit('the contract does not declare it')
+      const kind = model === undefined ? ANY : versionedEvent(events[name]!)
+      // JSON has no `undefined`.
+      const isAbsent = payload === null && kind.upgrades === undefined && accepts(kind.value, null)
+      return [{ name, payload: isAbsent ? null : await decode(kind, payload), ...at }]
+    })
+  })
+}
+
+export function changesOf(host: FeedHost, model: Model, { onUnreadable, ...options }: UnreadableOption = {}) {
+  return flatMapped(host.writes(options), async ({ blockNumber, position, writes }) => {
+    const changes: object[] = []
+    for (const { creator, time, transactionId, position, ...write } of writes) {
+      const at = { blockNumber, transactionId, position }
+      const subject = write.collection === undefined ? `key ${JSON.stringify(write.key.split('\0').filter(Boolean))}` : ''
+      const caller = callerOf({ mspid: creator.mspId, idBytes: creator.certificate }, (error) => error)
+      for (const change of await unlessMisfit(host, onUnreadable, subject, at, () => changeOf(model, write)))
+        changes.push({ ...change, ...at, time, caller })
+    }
+    return [{ blockNumber, position, changes }]
+  })
+}
+
+type Written = Write extends infer W ? (W extends unknown ? Omit<W, keyof Positioned | 'time' | 'creator'> : never) : never
+
+/** Returns nothing for the keys of indexes and of maintenance, and for the folding of a counter, which changes no sum. */
+async function changeOf({ tables = {} }: Model, write: Written): Promise<object[]> {
+  if (write.collection !== undefined) return [{ ...write, kind: 'private' }]
+  const { key, value } = write
+  if (key.startsWith('heddle/')) return []
+  if (isCounterKey(key)) {
+    const addition = value && additionAt(key, textOf(value))
+    if (addition === undefined) return []
+    if (!Number.isSafeInteger(addition.amount)) throw new Misfit('its amount is not a safe integer')
+    return [{ kind: 'counter', ...addition }]
+  }
+  const table = key.startsWith('\0') ? key.split('\0')[1]! : ''
+  const definition = Object.hasOwn(tables, table) ? tables[table] : undefined
+  if (definition === undefined || definition.collection !== undefined) return [{ kind: 'raw', key, value }]
+  const parts = splitKey(key)
+  const record = value && ((await decode(definition, parseJson(textOf(value)))) as Fields)
+  const fields = value === undefined ? keyFields(definition, parts) : record
+  if (fields === undefined || !hasKey(definition, fields, parts)) throw new Misfit(`it ${MISPLACED.message}`)
+  const own = Object.fromEntries(definition.key.map((field) => [field, fields[field]]))
+  return [{ kind: 'record', table, key: own, value: record }]
+}
+
+const ANY: Versioned = { value: { '~standard': { version: 1, vendor: 'heddle', validate: (value) => ({ value }) } } }
+
+function decode(kind: Versioned, stored: unknown): unknown {
+  return decodeVersioned(kind, stored, {
+    isSecret: false,
+    invalid: (issues: readonly Issue[]) => new Misfit(listIssues(issues)),
+    newer: (version) => new Misfit(`it has version ${version}; give the client that version of the contract`),
+  })
+}
+
+async function unlessMisfit(
+  host: FeedHost,
+  onUnreadable: UnreadableOption['onUnreadable'],
+  subject: string,
+  at: Positioned,
+  read: () => Promise<object[]>,
+): Promise<object[]> {
+  try {
+    return await read()
+  } catch (cause) {
+    if (!(cause instanceof Misfit)) throw cause
+    const problem = `${subject.slice(0, 200)} in block ${at.blockNumber} does not fit the contract (${cause.message})`
+    const error = host.unreadable(`${problem.replace(/\p{Cc}/gu, ' ')}; add an upgrade, or skip it with onUnreadable`, at)
+    if (onUnreadable === undefined) throw error
+    await onUnreadable(error as never)
+    return []
+  }
+}
+
+/** Reads no item ahead, because the gateway takes a request for the next item as a sign that the last one has been handled. */
+function flatMapped<T>(stream: AsyncIterable<T>, map: (item: T) => Promise<object[]>): AsyncIterableIterator<object> {
+  const source = stream[Symbol.asyncIterator]()
+  const items = (async function* () {
+    for await (const item of { [Symbol.asyncIterator]: () => source }) yield* await map(item)
+  })()
+  // A generator that is waiting would end only after the next item.
+  const end = items.return.bind(items)
+  return Object.assign(items, { return: async () => Promise.resolve(source.return?.()).then(() => end()) })
+}
