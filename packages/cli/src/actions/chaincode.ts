@@ -1,6 +1,7 @@
 import { basename, resolve } from 'node:path'
 import type { Approval, DefinitionParameters, LifecycleClient } from '@heddle/sdk/host'
 import {
+  checkUpgrade,
   configuredPackageId,
   readCollectionsFile,
   settingChange,
@@ -10,6 +11,7 @@ import {
 } from '@heddle/sdk/host'
 import type { SettingChange } from '@heddle/sdk/types'
 import { stringify } from 'yaml'
+import { contractMetadataFile } from '../chaincode/contract-metadata.ts'
 import { printChanges, readable, readableCollections } from '../chaincode/definition.ts'
 import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.ts'
 import { typeOfProject } from '../chaincode/project.ts'
@@ -30,6 +32,7 @@ export interface PackageOptions {
   readonly tlsRoot?: string
   readonly output?: string
   readonly vendor?: true
+  readonly contract?: string
   readonly force?: true
   readonly json?: true
 }
@@ -41,6 +44,7 @@ export interface DefinitionOptions extends ClientOptions {
   readonly collectionsConfig?: string
   readonly initRequired?: boolean
   readonly packageId?: string
+  readonly acceptDataLoss?: true
   readonly json?: true
 }
 
@@ -56,10 +60,11 @@ export async function packageChaincode(folder: string | undefined, options: Pack
   const label = options.label ?? (folder === undefined ? undefined : await labelOf(folder))
   if (label === undefined) throw new CommandError('COMMAND_BAD_ARGUMENT', '--label is required')
   const rootCertificate = tlsRoot === undefined ? undefined : (await readInput(tlsRoot)).toString()
+  const metadata = options.contract === undefined ? [] : [await contractMetadataFile(options.contract)]
   const bytes =
     server === undefined
-      ? await packageFolder(resolve(folder!), label, options.vendor)
-      : packageServer({ address: server, rootCertificate }, label)
+      ? await packageFolder(resolve(folder!), label, options.vendor, metadata)
+      : packageServer({ address: server, rootCertificate }, label, metadata)
   const file = resolve(options.output ?? `${label}.tar.gz`)
   await writeOutput(file, bytes, options.force)
   const packageId = packageIdOf(label, bytes)
@@ -111,6 +116,17 @@ export function approve(name: string, options: DefinitionOptions, output: Output
     const packageChanges =
       running === undefined || packageId === undefined ? [] : settingChange('package', running, packageId, false)
     const definition = { ...proposed, changes: [...proposed.changes, ...packageChanges] }
+    if (current !== undefined && !isCurrent) {
+      const described = (id: string | undefined, version: string) =>
+        lifecycle.contractMetadata(id ?? configuredPackageId(name, version))
+      const warnings = await checkUpgrade({
+        chaincode: name,
+        deployed: () => described(keptPackage(own, { ...definition, ...current }), current.version),
+        proposed: () => described(packageId, definition.version),
+        acceptDataLoss: options.acceptDataLoss === true,
+      })
+      for (const warning of warnings) output.log(warning)
+    }
     await withProgress(lifecycle.approve(definition, packageId))
     printDefinition(output, options, 'approved', definition, client)
   })

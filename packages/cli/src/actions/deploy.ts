@@ -9,6 +9,7 @@ import { progressLine } from '../progress.ts'
 
 export interface DeployOptions {
   readonly config: string
+  readonly acceptDataLoss?: true
   readonly json?: true
 }
 
@@ -18,8 +19,11 @@ export interface DeployOptions {
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT; any error of the network's `deploy`
  */
-export async function deploy({ config: file, json }: DeployOptions, output: Output): Promise<void> {
-  const config = await loadNetwork(file)
+export async function deploy({ config: file, acceptDataLoss, json }: DeployOptions, output: Output): Promise<void> {
+  const loaded = await loadNetwork(file)
+  const config = acceptDataLoss
+    ? { ...loaded, chaincodes: loaded.chaincodes.map((each) => ({ ...each, acceptDataLoss })) }
+    : loaded
   if (config.chaincodes.length === 0) throw new CommandError('COMMAND_BAD_ARGUMENT', `${file} has no chaincodes`, { file })
   if (config.nodes.length === 0)
     throw new CommandError(

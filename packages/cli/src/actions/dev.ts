@@ -34,6 +34,7 @@ export interface DevOptions {
   readonly advertise?: string
   readonly chaincode: boolean
   readonly endorsement?: string
+  readonly acceptDataLoss?: true
   readonly collectionsConfig?: string
   readonly chaincodeServer?: readonly string[]
   readonly inspect?: string | true
@@ -89,6 +90,7 @@ export async function dev(given: readonly string[], options: DevOptions, output:
       channels,
       name,
       endorsement,
+      acceptDataLoss: options.acceptDataLoss,
       collectionsConfig,
       inspect: i === 0 ? debugged : undefined,
     })

@@ -28,9 +28,15 @@ export interface ServerConnection {
  * on every machine.
  *
  * @param vendor whether to include the installed production dependencies, so that the peer needs no registry
+ * @param added further files, which replace those of the project
  * @throws CommandError COMMAND_NO_CHAINCODE, COMMAND_BAD_ARGUMENT
  */
-export async function packageFolder(folder: string, label: string, vendor = false): Promise<Uint8Array> {
+export async function packageFolder(
+  folder: string,
+  label: string,
+  vendor = false,
+  added: readonly TarEntry[] = [],
+): Promise<Uint8Array> {
   const type = await typeOfProject(folder)
   if (vendor && (type !== 'node' || !existsSync(join(folder, 'node_modules')))) {
     const remedy = {
@@ -74,7 +80,10 @@ export async function packageFolder(folder: string, label: string, vendor = fals
     const message = `${secrets.join('\n')}\nEvery organization can read a package, so ${remedy} the secrets out of the project`
     throw new CommandError('COMMAND_BAD_ARGUMENT', message, { folder })
   }
-  return packed(label, type, { path: mainPackage }, entries)
+  return packed(label, type, { path: mainPackage }, [
+    ...entries.filter(({ name }) => !added.some((each) => each.name === name)),
+    ...added,
+  ])
 }
 
 /** Whether a generated Compose project keeps its passwords at this path. Sources can have a folder of the same name. */
@@ -109,7 +118,11 @@ function slashed(path: string): string {
  *
  * @throws CommandError COMMAND_BAD_ARGUMENT
  */
-export function packageServer({ address, rootCertificate }: ServerConnection, label: string): Uint8Array {
+export function packageServer(
+  { address, rootCertificate }: ServerConnection,
+  label: string,
+  added: readonly TarEntry[] = [],
+): Uint8Array {
   const connection = {
     address,
     dial_timeout: '10s',
@@ -118,6 +131,7 @@ export function packageServer({ address, rootCertificate }: ServerConnection, la
   }
   return packed(label, 'ccaas', {}, [
     { name: 'connection.json', content: Buffer.from(`${JSON.stringify(connection, undefined, 2)}\n`) },
+    ...added,
   ])
 }
 

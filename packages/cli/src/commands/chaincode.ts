@@ -3,7 +3,7 @@ import type { DefinitionOptions, PackageOptions } from '../actions/chaincode.ts'
 import type { DeployOptions } from '../actions/deploy.ts'
 import type { ClientOptions } from '../network/client.ts'
 import type { Output } from '../output.ts'
-import { CONFIG, example, withClient } from './options.ts'
+import { ACCEPT_DATA_LOSS, CONFIG, example, withClient } from './options.ts'
 
 type Json = { readonly json?: true }
 
@@ -18,6 +18,10 @@ export function chaincodeCommand(program: Command, output: Output): void {
     .argument('[folder]', 'Node.js, Go or Java chaincode folder (omit with --server)')
     .option('--label <label>', 'package label (default: name_version from package.json, or FOLDER_1.0)')
     .option('--vendor', 'include the installed production dependencies, for peers that cannot reach a registry')
+    .option(
+      '--contract <module>',
+      "import this typed contract and add its schemas, so that an approval on Fabric's peers can check an upgrade",
+    )
     .option('--server <host:port>', 'package a chaincode server address (type ccaas) instead of a folder')
     .option('--tls-root <file>', 'TLS root certificate of the chaincode server (PEM); without it, TLS is off')
     .option('-o, --output <file>', 'file to write (default: LABEL.tar.gz)')
@@ -37,6 +41,7 @@ export function chaincodeCommand(program: Command, output: Output): void {
     .command('deploy')
     .description('deploy the chaincodes in network.yaml to nodes that run in separate processes')
     .option(...CONFIG)
+    .option(...ACCEPT_DATA_LOSS)
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle chaincode deploy'))
     .action(async (options: DeployOptions) => (await import('../actions/deploy.ts')).deploy(options, output))
@@ -51,6 +56,7 @@ export function chaincodeCommand(program: Command, output: Output): void {
   withDefinition(withClient(chaincode.command('approve')))
     .description('approve a definition for an organization: the committed one if it is not yet approved, otherwise the next')
     .option('--package-id <id>', 'installed package for the organization to run (default: the current one, or none)')
+    .option(...ACCEPT_DATA_LOSS)
     .addHelpText('after', example('heddle chaincode approve orders --package-id orders_1:9f... --organization Org2'))
     .action(async (name: string, options: DefinitionOptions) =>
       (await import('../actions/chaincode.ts')).approve(name, options, output),

@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander'
 import type { DevOptions } from '../actions/dev.ts'
 import { DEV_FOLDER } from '../dev/client-config.ts'
 import type { Output } from '../output.ts'
-import { collect, example } from './options.ts'
+import { ACCEPT_DATA_LOSS, collect, example } from './options.ts'
 
 /** `heddle dev [FOLDER]` */
 export function devCommand(program: Command, output: Output): void {
@@ -21,6 +21,7 @@ export function devCommand(program: Command, output: Output): void {
       'MSP ID; repeat once per organization (default: those in the collections and the policy, or Org1MSP, ...)',
       collect,
     )
+    .option(...ACCEPT_DATA_LOSS)
     .option(
       '--endorsement <policy>',
       "endorsement policy, such as OR('Org1MSP.peer','Org2MSP.peer') (default: a majority of the organizations)",

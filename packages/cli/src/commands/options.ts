@@ -39,3 +39,8 @@ export function withChain(command: Command, defaultUser?: string): Command {
 export function collect(value: string, before: readonly string[] | undefined): readonly string[] {
   return [...(before ?? []), value]
 }
+
+export const ACCEPT_DATA_LOSS = [
+  '--accept-data-loss',
+  'go on even if a typed contract no longer fits the data of its deployed version',
+] as const

@@ -15,6 +15,7 @@ export interface DeploymentOptions {
   readonly endorsement: string | undefined
   /** The path of a collections_config.json, or undefined for the one in the project's folder, if any. */
   readonly collectionsConfig?: string | undefined
+  readonly acceptDataLoss?: boolean | undefined
   readonly inspect: InspectSetup | undefined
 }
 
@@ -38,7 +39,7 @@ export class Deployment {
 
   /** Returns the definition of the next build. */
   nextDefinition() {
-    const { endorsement, collectionsConfig } = this.options
+    const { endorsement, collectionsConfig, acceptDataLoss } = this.options
     const collections = collectionsFile(this.project, collectionsConfig)
     return {
       project: this.project.folder,
@@ -46,6 +47,7 @@ export class Deployment {
       version: `dev-${Date.now().toString(36)}-${++this.builds}`,
       ...(endorsement === undefined ? {} : { endorsement }),
       ...(collections === undefined ? {} : { collections }),
+      ...(acceptDataLoss === true && { acceptDataLoss }),
     }
   }
 

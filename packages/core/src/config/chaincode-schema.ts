@@ -117,6 +117,10 @@ export const CHAINCODE_SCHEMA: Schema = {
       description: "Signature policy such as AND('Org1MSP.peer','Org2MSP.peer'), or the path of a channel policy.",
     }),
     initRequired: withDefault('chaincodes.initRequired', { type: 'boolean', description: 'Whether Init must be called first.' }),
+    acceptDataLoss: {
+      type: 'boolean',
+      description: 'Deploys a typed contract even if it no longer fits the data of the deployed version. Default: false.',
+    },
     collections: {
       anyOf: [{ type: 'string', minLength: 1 }, COLLECTIONS_SCHEMA],
       description: "Private data collections: a list, or the path of Fabric's collections_config.json relative to this file.",

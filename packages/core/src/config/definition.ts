@@ -110,6 +110,8 @@ export interface ChaincodeDefinition {
   /** Signature policy (`AND('Org1MSP.peer', ...)`) or the path of a channel policy. */
   readonly endorsement?: string
   readonly initRequired?: boolean
+  /** Deploys a typed contract even if it no longer fits the data of the deployed version. Default: false. */
+  readonly acceptDataLoss?: boolean
   /** Private data collections, or the path of Fabric's collections_config.json relative to the config file. */
   readonly collections?: string | readonly CollectionDefinition[]
   /** Default: all channels. */
@@ -348,6 +350,7 @@ export interface ChaincodeConfig {
   readonly sequence: number | undefined
   readonly endorsement: string
   readonly initRequired: boolean
+  readonly acceptDataLoss?: boolean
   readonly collections: readonly CollectionDefinition[]
   readonly channels: readonly string[]
   /** In a consortium, where `channels` has only joined channels: those on which it runs once they are joined. */

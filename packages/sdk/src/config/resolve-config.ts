@@ -250,6 +250,7 @@ function chaincode(
     sequence: given.sequence,
     endorsement: given.endorsement ?? DEFAULTS['chaincodes.endorsement'].value,
     initRequired: given.initRequired ?? DEFAULTS['chaincodes.initRequired'].value,
+    ...(given.acceptDataLoss === true && { acceptDataLoss: true }),
     collections:
       typeof given.collections === 'string'
         ? readCollectionsFile(absolute(given.collections, origin))

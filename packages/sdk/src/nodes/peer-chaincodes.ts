@@ -42,6 +42,13 @@ export class PeerChaincodes {
     await this.loadWhenSettled(chaincode, isNew, true)
   }
 
+  /** Undoes `install`. The code stays if the peer has had that version before. */
+  async uninstall(chaincode: ChaincodeConfig): Promise<void> {
+    if (!this.list.includes(chaincode)) return
+    this.list.splice(this.list.indexOf(chaincode), 1)
+    if (this.find(chaincode.name, chaincode.version) === undefined) await this.deps.loader()?.unload(chaincode)
+  }
+
   /** See {@link ChaincodeLoader.instantiate}. The peer must be running. */
   instantiate(chaincode: ChaincodeConfig): Promise<ChaincodeInstance> {
     return this.deps.loader()!.instantiate(chaincode, true)

@@ -16,7 +16,7 @@ import { StateChaincode } from '../../flow/lifecycle/system-chaincode/state-chai
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import type { ChannelStatus, StatusCaller } from '../status/channel-status.ts'
 import type { ChaincodeRegistry } from './chaincode/chaincode-registry.ts'
-import { isTypedContract } from './chaincode/is-typed-contract.ts'
+import { ContractDescriber } from './chaincode/describe-contract.ts'
 import { checkStaysInSandbox } from './chaincode/recorded-settings.ts'
 import type { JoinBySnapshotOptions, SnapshotProgress } from './snapshots/ledger-snapshot.ts'
 
@@ -50,6 +50,7 @@ export function endorserOptions(
   const { readWriteSetBytes, valueBytes, responseBytes, readBytes } = config.limits
   const channel = (name: string) => channels.get(name)
   const all = () => [...channels.values()]
+  const describer = new ContractDescriber(registry, { disk, clock })
   return {
     channel,
     systemChaincodes: [
@@ -58,7 +59,7 @@ export function endorserOptions(
         registry.packages,
         () => packageReferences(all(), mspId),
         (approval) => checkStaysInSandbox(disk, registry, approval),
-        ({ packageId, label }, { proposal }) => isTypedContract(registry.ofPackage(packageId)!, label, proposal, clock),
+        (packageId, { proposal }) => describer.describe(packageId, proposal),
       ),
       new LegacyChaincode(),
       new LedgerChaincode(channel, (name, caller) => administration.status(name, caller)),

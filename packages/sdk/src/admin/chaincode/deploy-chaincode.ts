@@ -14,20 +14,10 @@ import {
   differences,
   parametersOf,
 } from './definition-parameters.ts'
+import { type CodePeers, compareCode, installedPackage, isTypedContract, proposedPackage } from './deployed-code.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'
 import { withReadDefault } from './member-only-read.ts'
 import { describeChange, type SettingChange, settingChanges } from './upgrade.ts'
-
-/** One transaction of a deployment: an approval or the commit. */
-interface DeploymentStep {
-  /** Describes a failure of the step, for errors and the log. */
-  readonly failure: string
-  run(): Promise<void>
-  /** Returns whether the ledger shows the step's effect. An earlier attempt or another process may have caused it. */
-  isDone(): Promise<boolean>
-  /** Returns whether the definition is already committed, so that the deployment succeeds without this step. */
-  isOptional(): boolean
-}
 
 /** The approvals of a definition that is not committed yet, by MSP ID. */
 export interface Readiness {
@@ -47,19 +37,13 @@ export interface DeploymentResult {
 }
 
 /** How a deployment reaches the peers of a channel and waits for them. */
-export interface DeploymentPeers {
+export interface DeploymentPeers extends CodePeers {
   /** The channel config, if this process has it. */
   readonly config?: ChannelConfig | undefined
-  /** Returns the organizations that can approve now. */
-  approvers(): readonly LifecycleClient[]
-  /** Returns whether to check that an organization's peers have the code before it approves. */
-  mustHaveCode?(approver: LifecycleClient): boolean
   /** Returns the chaincode's committed definition; undefined if there is none. */
   definition(): Promise<Definition | undefined>
   /** Returns the committed definition once the peers have caught up after a failure. Absent if `complete` retries instead. */
   definitionAfterFailure?(): Promise<Definition | undefined>
-  /** Resolves when a step is done, running it if necessary. */
-  complete(step: DeploymentStep): Promise<void>
   /** Waits until the commit should be attempted, and returns the organization that submits it. */
   waitForApprovals(approvals: readonly Promise<LifecycleClient>[]): Promise<LifecycleClient>
   /** Present if other organizations approve in their own time. The deployment then ends early if it lacks their approvals. */
@@ -127,11 +111,7 @@ export async function deployChaincode(
           const remedy = `restart them with a configuration that names it, or install ${name} as a package, which needs no restart: heddle chaincode install, approve, commit`
           throw notDeployed(channel, name, `the peers of ${approver.mspId} do not have version ${version}; ${remedy}`, undefined)
         }
-        const keepsCode = previous !== undefined && chaincode.unnamed?.includes('code') === true
-        await approver.approve(
-          parameters,
-          (keepsCode ? await installedPackage(approver, name, previous) : undefined) ?? configured,
-        )
+        await approver.approve(parameters, await proposedPackage(approver, chaincode, previous))
       },
     })
     return approver
@@ -168,6 +148,9 @@ export async function deployChaincode(
 
   if (isNew) {
     if (peers.config !== undefined) checkEndorsement(chaincode, peers.config)
+    await compareCode(chaincode, previous, peers).catch((cause: Error) => {
+      throw isDeploymentError(cause) ? cause : notDeployed(channel, name, cause.message, cause)
+    })
     if (needsIntermediate(parameters, previous)) {
       const earlier = await deployChaincode(channel, chaincode, peers, logger, parameters.sequence - 1)
       if (earlier.awaiting !== undefined) return earlier
@@ -215,42 +198,6 @@ export async function isRepetition(
     !(await approver.ownApprovals()).some((each) => each.name === name && each.sequence > committed.sequence) &&
     (unnamed.includes('code') || (await installedPackage(approver, name, committed)) === undefined)
   return (await Promise.all(approvers.map((approver) => isSettled(approver).catch(() => false)))).every(Boolean)
-}
-
-/**
- * Returns whether the code to deploy is a typed contract, or undefined if no peer can tell.
- *
- * @param decides whether to insist on an answer while all peers are unavailable
- */
-async function isTypedContract(
-  { name, version, unnamed = [] }: ChaincodeConfig,
-  previous: Definition | undefined,
-  peers: DeploymentPeers,
-  decides: boolean,
-): Promise<boolean | undefined> {
-  const askPeerOf = async (approver: LifecycleClient): Promise<boolean> => {
-    const kept = previous !== undefined && unnamed.includes('code') ? await installedPackage(approver, name, previous) : undefined
-    return approver.isTypedContract(kept ?? configuredPackageId(name, version))
-  }
-  let answer: boolean | undefined
-  const run = async (): Promise<void> => {
-    const runners = peers.approvers().filter((each) => peers.mustHaveCode?.(each) !== false)
-    answer = await Promise.any(runners.map(askPeerOf)).catch(({ errors }: AggregateError) => {
-      const areUnavailable = errors.length > 0 && errors.every((error) => error instanceof HeddleError && error.duty === 'retry')
-      return decides && areUnavailable ? Promise.reject(errors[0]) : undefined
-    })
-  }
-  if (decides)
-    await peers.complete({ failure: 'no peer described its code', isDone: async () => false, isOptional: () => false, run })
-  else await run()
-  return answer
-}
-
-/** Returns the package in an organization's approval of the committed definition, unless that is configured code. */
-async function installedPackage(approver: LifecycleClient, name: string, committed: Definition): Promise<string | undefined> {
-  if ((await approver.definition(name))?.approvals.get(approver.mspId) !== true) return undefined
-  const approval = (await approver.ownApprovals()).find((each) => each.name === name && each.sequence === committed.sequence)
-  return approval?.packageId === configuredPackageId(name, committed.version) ? undefined : approval?.packageId
 }
 
 /** Logs the changes of an upgrade, as a warning if one weakens a protection. */

@@ -4,6 +4,8 @@ import {
   CheckCommitReadinessArgs,
   CheckCommitReadinessResult,
   CommitChaincodeDefinitionArgs,
+  GetInstalledChaincodePackageArgs,
+  GetInstalledChaincodePackageResult,
   InstallChaincodeArgs,
   InstallChaincodeResult,
   QueryApprovedChaincodeDefinitionsArgs,
@@ -18,11 +20,15 @@ import {
   sha256Hex,
 } from '@heddle/api/model'
 import { collectionPackage } from '@heddle/core/internal/config/collections'
+import { codeFiles, parseChaincodePackage } from '@heddle/core/internal/flow/lifecycle/packages/chaincode-package'
 import type { ChannelConnection, LifecycleCalls } from '../connection.ts'
 import { LOST_RESPONSE_TIMEOUT_MS } from '../limits.ts'
 import { poll } from '../poll.ts'
 import type { Definition, DefinitionParameters } from './definition-parameters.ts'
 import { differences } from './definition-parameters.ts'
+
+/** Where a package may carry the metadata of its typed contract. Fabric's peers restrict the files in `META-INF`. */
+export const CONTRACT_METADATA_FILE = 'src/contract-metadata/metadata.json'
 
 /** A committed definition, with the approvals by MSP ID. */
 export type CommittedDefinition = Definition & { readonly approvals: ReadonlyMap<string, boolean> }
@@ -110,6 +116,29 @@ export class LifecycleClient {
   async isTypedContract(packageId: string): Promise<boolean> {
     const result = await this.calls.callPeer('IsTypedContract', QueryInstalledChaincodeArgs.encode({ packageId }))
     return Buffer.from(result).toString() === 'true'
+  }
+
+  /**
+   * Returns the JSON of the metadata of a typed contract on one of the organization's peers, an empty text for other code, and undefined
+   * if that is not known. The peer asks the code. If it cannot, as Fabric's cannot, the package may carry the metadata as a file.
+   *
+   * @throws HeddleError only if no peer is available
+   */
+  async contractMetadata(packageId: string): Promise<string | undefined> {
+    const args = QueryInstalledChaincodeArgs.encode({ packageId })
+    const unlessUnavailable = (error: unknown): undefined => {
+      if (error instanceof HeddleError && error.duty === 'retry') throw error
+    }
+    const fromFile = async () => {
+      const { chaincodeInstallPackage } = GetInstalledChaincodePackageResult.decode(
+        await this.calls.callPeer('GetInstalledChaincodePackage', GetInstalledChaincodePackageArgs.encode({ packageId })),
+      )
+      return (await codeFiles(await parseChaincodePackage(chaincodeInstallPackage))).get(CONTRACT_METADATA_FILE)
+    }
+    const bytes =
+      (await this.calls.callPeer('DescribeContract', args).catch(unlessUnavailable)) ??
+      (await fromFile().catch(unlessUnavailable))
+    return bytes && Buffer.from(bytes).toString()
   }
 
   /** Installs a package in Fabric's format on one of the organization's peers. */

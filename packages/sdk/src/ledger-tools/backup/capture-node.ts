@@ -25,7 +25,7 @@ import { pluginFolders } from './node-plugins.ts'
 
 /** The entries of a node's folder that core writes: a backup contains them, or a restored node does without. */
 const KNOWN_ENTRY =
-  /^(joined|ledgers|chaincodes|chaincode-settings\.json|services|state-owner|owner|ordering-options\.json|lost\+found|msp|tls|renewed|snapshots|private|recovery|founded|running|space-probe|imported|set-aside|log-starts|consensus|LOCK\..*)$/
+  /^(joined|ledgers|chaincodes|chaincode-settings\.json|contract-metadata\.json|services|state-owner|owner|ordering-options\.json|lost\+found|msp|tls|renewed|snapshots|private|recovery|founded|running|space-probe|imported|set-aside|log-starts|consensus|LOCK\..*)$/
 
 /** A consistent view of a node's data. */
 export interface NodeCapture {

@@ -14,6 +14,7 @@ export function localPeers(
   { name }: Pick<ChaincodeConfig, 'name'>,
   peers: () => readonly PeerChannel[],
   approvers: () => readonly LifecycleClient[],
+  isInMemory: boolean,
 ): DeploymentPeers {
   const noPeers = () => new NetworkError('NETWORK_DEPLOY_UNAVAILABLE', `no peer of channel ${channel} is running`, { channel })
   const synchronize = async (): Promise<void> => {
@@ -24,6 +25,7 @@ export function localPeers(
       return mostAdvancedPeer(peers())?.config
     },
     approvers,
+    isInMemory,
     async definition() {
       if (peers().length === 0) throw noPeers()
       return committedDefinition(peers, name)

@@ -4,6 +4,7 @@ import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Environment } from '@heddle/api/utilities'
 import { KeyedMutex, Mutex } from '@heddle/api/utilities'
 import type { ChaincodeConfig, ChaincodeDefinition, NetworkConfig } from '@heddle/core/internal/config/definition'
+import { isDataLoss } from '../../admin/chaincode/check-upgrade.ts'
 import { checkSame, type Definition, parametersOf } from '../../admin/chaincode/definition-parameters.ts'
 import type { DeploymentPeers } from '../../admin/chaincode/deploy-chaincode.ts'
 import { type DeploymentResult, deployChaincode, isRepetition, logChanges } from '../../admin/chaincode/deploy-chaincode.ts'
@@ -188,7 +189,10 @@ export class NetworkChaincodes {
         const installed = this.installed.get(channel)
         if (replaced === undefined) installed?.delete(name)
         else installed?.set(name, replaced)
-        if (isInstalled) this.retained = [...this.retained, chaincode]
+        // Refused code was never approved, and its author will want to use the version again.
+        if (isDataLoss(error))
+          await awaitAll([...this.deps.nodes.peers.values()].map((peer) => peer.chaincodes.uninstall(chaincode)))
+        else if (isInstalled) this.retained = [...this.retained, chaincode]
       } else await this.recordSettings()
       throw error
     }
@@ -271,7 +275,8 @@ export class NetworkChaincodes {
       const canApprove = ({ mspId }: { readonly mspId: string }): boolean =>
         peers().some((peer) => peer.mspId === mspId) &&
         mostAdvancedPeer(peers())!.config.organizations.application.some((each) => each.mspId === mspId)
-      return localPeers(channel, chaincode, peers, () => [...organizations.byName.values()].filter(canApprove).map(clientOf))
+      const approvers = () => [...organizations.byName.values()].filter(canApprove).map(clientOf)
+      return localPeers(channel, chaincode, peers, approvers, this.deps.config.folder === undefined)
     }
     const names = channels.members.find(({ name }) => name === channel)!.organizations
     const hasPeers = (mspId: string): boolean => channels.directory.peers(channel).some((peer) => peer.mspId === mspId)

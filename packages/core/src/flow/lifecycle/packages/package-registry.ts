@@ -69,6 +69,12 @@ export class PackageRegistry {
     this.register({ packageId, label, type: undefined }, indexes)
   }
 
+  /** Undoes `add`. */
+  remove(packageId: string): void {
+    this.packages.delete(packageId)
+    this.indexes.delete(packageId)
+  }
+
   /** Calls the listener after each package that is added or installed, until the returned function is called. */
   onAdd(listener: () => void): () => void {
     this.listeners.add(listener)

@@ -35,8 +35,8 @@ const NONE = new Uint8Array(0)
 /** Rejects with a LifecycleRefusal if the peer must not run a package as a chaincode. */
 type PackageCheck = (approval: { name: string; version: string; packageId: string }) => Promise<void>
 
-/** Returns whether a package is the result of `defineContract`. Rejects with a LifecycleRefusal if it cannot tell. */
-type ContractCheck = (installed: InstalledPackage, invocation: SystemInvocation) => Promise<boolean>
+/** Returns the metadata of a typed contract, and an empty text for other code. Rejects with a LifecycleRefusal if it cannot tell. */
+type DescribeContract = (packageId: string, invocation: SystemInvocation) => Promise<string>
 
 type LifecycleFunction = (args: Uint8Array, invocation: SystemInvocation) => Promise<Uint8Array> | Uint8Array
 
@@ -63,12 +63,14 @@ export class LifecycleChaincode implements SystemChaincode {
     packages: PackageRegistry,
     references: () => Promise<ReadonlyMap<string, PackageReferences>> = async () => new Map(),
     checkPackage: PackageCheck = async () => {},
-    isTyped: ContractCheck = async () => false,
+    describe: DescribeContract = async () => '',
   ) {
     this.mspId = mspId
     this.packages = packages
     this.references = references
     this.checkPackage = checkPackage
+    const described: (...call: Parameters<LifecycleFunction>) => Promise<string> = (args, invocation) =>
+      describe(QueryInstalledChaincodeArgs.decode(args).packageId, invocation)
     this.functions = new Map<string, LifecycleFunction>([
       ['InstallChaincode', (args) => this.install(args)],
       ['QueryInstalledChaincode', (args) => this.installed(args)],
@@ -81,12 +83,9 @@ export class LifecycleChaincode implements SystemChaincode {
       ['QueryApprovedChaincodeDefinitions', (_args, invocation) => this.allApproved(invocation)],
       ['QueryChaincodeDefinition', (args, invocation) => this.defined(args, invocation)],
       ['QueryChaincodeDefinitions', (_args, invocation) => this.allDefined(invocation)],
-      // Fabric lacks this function. It answers in JSON.
-      [
-        'IsTypedContract',
-        async (args, invocation) =>
-          Buffer.from(String(await isTyped(this.find(QueryInstalledChaincodeArgs.decode(args).packageId), invocation))),
-      ],
+      // Fabric lacks these two functions, and release 0.4 the first.
+      ['DescribeContract', async (...call) => Buffer.from(await described(...call))],
+      ['IsTypedContract', async (...call) => Buffer.from(String((await described(...call)) !== ''))],
     ])
   }
 

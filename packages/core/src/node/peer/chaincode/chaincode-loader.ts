@@ -56,6 +56,11 @@ export class ChaincodeLoader {
     this.keep(name, chaincode)
   }
 
+  /** Forgets a version that no organization has approved, so that other code can have that version. */
+  unload({ name, version }: ChaincodeConfig): Promise<void> {
+    return this.deps.registry.remove(name, version)
+  }
+
   /**
    * Closes a version that no channel uses any more, once invocations in flight have had time to finish. If the version is invoked
    * later, for example by its package ID, it is loaded again.

@@ -33,6 +33,16 @@ export class ChaincodeRegistry {
     this.packages.add(packageId, packageLabel(name, version), indexes)
   }
 
+  /** Undoes `add`, and closes the instance. */
+  async remove(name: string, version: string): Promise<void> {
+    const packageId = configuredPackageId(name, version)
+    const instance = this.byPackage.get(packageId)
+    this.loaded.delete(`${name}\u0000${version}`)
+    this.byPackage.delete(packageId)
+    this.packages.remove(packageId)
+    await instance?.close()
+  }
+
   /** Replaces the instance of a version. Returns the previous instance, which the caller must close. */
   replace(name: string, version: string, instance: ChaincodeInstance): ChaincodeInstance {
     const key = `${name}\u0000${version}`

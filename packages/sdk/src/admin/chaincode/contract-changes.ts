@@ -1,0 +1,145 @@
+// Finds the changes of a typed contract that would hide or lose the data of the deployed version. It reads only the two contracts' metadata.
+
+import { isDeepStrictEqual } from 'node:util'
+import { fieldSchemas, type JsonSchema, type Misfit, misfits, type Resolve, typeOf } from './schema-fit.ts'
+
+/** The result of a comparison. Each entry is one line. */
+export interface ContractChanges {
+  /** What would hide or lose data, each with its remedy. */
+  readonly losses: readonly string[]
+  /** What could not be compared. */
+  readonly unknown: readonly string[]
+}
+
+/** A table or an event in the metadata that `@heddle/contract` writes. Release 0.4 gives events no version, and tables no samples. */
+interface Stored {
+  readonly name: string
+  readonly schema: JsonSchema
+  readonly version?: number
+  readonly key: readonly string[]
+  readonly collection?: string
+  readonly indexes?: Readonly<Record<string, { readonly fields: readonly string[] }>>
+  /** What becomes of some strings in each field by which records are looked up. */
+  readonly samples?: Readonly<Record<string, readonly (string | null)[]>>
+}
+
+interface Contract {
+  readonly tables: readonly Stored[]
+  readonly events: readonly Stored[]
+  readonly counters: readonly string[]
+  readonly resolve: Resolve
+}
+
+const MAX_LINES = 20
+const MAX_LINE_CHARS = 400
+const COPY = 'keep the table as it is, and copy its records into a new one'
+
+/**
+ * Compares the metadata of two typed contracts. Malformed metadata counts as unknown.
+ *
+ * @param deployed the JSON of the metadata of the deployed version
+ */
+export function contractChanges(deployed: string, proposed: string): ContractChanges {
+  const [losses, unknown]: [string[], string[]] = [[], []]
+  try {
+    const [before, after] = [parse(deployed), parse(proposed)]
+    for (const group of ['tables', 'events'] as const)
+      for (const old of before[group]) {
+        const subject = `${group.slice(0, -1)} ${old.name}`
+        const next = after[group].find(({ name }) => name === old.name)
+        const found = next
+          ? compare(group, { ...old, ...before }, { ...next, ...after })
+          : { losses: ['it is removed; keep declaring it'] }
+        losses.push(...found.losses.map((line) => `${subject}: ${line}`))
+        unknown.push(...(found.unknown ?? []).map((field) => (field === '' ? subject : `field ${field} of ${subject}`)))
+      }
+    for (const name of before.counters)
+      if (!after.counters.includes(name)) losses.push(`counter ${name}: it is removed; keep declaring it`)
+  } catch {
+    unknown.push('the metadata')
+  }
+  return { losses: printable(losses), unknown: printable(unknown) }
+}
+
+type Side = Stored & Pick<Contract, 'resolve'>
+
+function compare(group: 'tables' | 'events', old: Side, next: Side): { losses: string[]; unknown?: string[] } {
+  const [from, to] = [old.version ?? 1, next.version ?? 1]
+  if (to < from) return { losses: [`it has ${to - 1} upgrades instead of ${from - 1}; put the missing ones back`] }
+  const moved = group === 'tables' ? movedRecords(old, next) : undefined
+  if (moved !== undefined) return { losses: [`${moved}; ${COPY}`] }
+  // What an upgrade returns is checked when a value is read.
+  if (to > from) return { losses: [] }
+  if ([old, next].some(({ schema }) => Object.keys(schema).length === 0)) return { losses: [], unknown: [''] }
+  const found = misfits(old.schema, next.schema, old.resolve, next.resolve)
+  const upgrade = group === 'tables' ? 'append to its upgrades' : 'declare it as { value, upgrades }, and append to the upgrades'
+  return {
+    losses: [
+      ...found.filter(({ kind }) => kind !== 'unknown').map((each) => describeMisfit(each, upgrade)),
+      ...(group === 'tables' ? rereadFields(old, next) : []).map((change) => `${change}; ${upgrade}: (old) => old`),
+    ],
+    unknown: found.flatMap(({ kind, field }) => (kind === 'unknown' ? field : [])),
+  }
+}
+
+/** Says why a lookup would no longer find the stored records, which no upgrade can change. */
+function movedRecords(old: Side, next: Side): string | undefined {
+  if (!isDeepStrictEqual(old.key, next.key)) return `its key changes from (${old.key.join(', ')}) to (${next.key.join(', ')})`
+  const placeOf = ({ collection }: Side) => (collection === undefined ? 'the public state' : `collection ${collection}`)
+  if (old.collection !== next.collection) return `it moves from ${placeOf(old)} to ${placeOf(next)}`
+  for (const field of old.key) {
+    const [was, is] = [old, next].map(({ schema, resolve }) => fieldSchemas(schema, field, resolve).map(typeOf))
+    const isText = (types: (string | undefined)[]) => (types[0] === undefined ? undefined : types[0] === 'string')
+    if (isText(was!) === !isText(is!) && isText(is!) !== undefined)
+      return `its key field ${field} changes from ${was![0]} to ${is![0]}`
+    if (isNormalizedOtherwise(old, next, field)) return `the schema changes its key field ${field} in another way than before`
+  }
+  return undefined
+}
+
+/** Lists the fields that old records would show with another value than the one in an index, or in the hash of a private record. */
+function rereadFields(old: Side, next: Side): string[] {
+  const kept = Object.values(old.indexes ?? {}).filter(({ fields }) =>
+    Object.values(next.indexes ?? {}).some((each) => isDeepStrictEqual(each.fields, fields)),
+  )
+  const isPrivate = next.collection !== undefined
+  const fields = isPrivate ? Object.keys(next.schema.properties ?? {}) : kept.flatMap(({ fields }) => fields)
+  return [...new Set(fields)].flatMap((field) => {
+    const subject = `the ${isPrivate ? 'private' : 'indexed'} field ${field}`
+    if (isNormalizedOtherwise(old, next, field)) return `the schema changes ${subject} in another way than before`
+    const [was, is] = [old, next].map(({ schema, resolve }) => fieldSchemas(schema, field, resolve)[0])
+    const mayBeAbsent = was?.default !== undefined || old.schema.required?.includes(field) !== true
+    return mayBeAbsent && !isDeepStrictEqual(was?.default, is?.default) ? `${subject} has another default` : []
+  })
+}
+
+function isNormalizedOtherwise(old: Side, next: Side, field: string): boolean {
+  const [was, is] = [old.samples?.[field], next.samples?.[field]]
+  return was !== undefined && is !== undefined && was.some((sample, i) => sample !== null && (is[i] ?? sample) !== sample)
+}
+
+function describeMisfit({ field, kind, detail }: Misfit, upgrade: string): string {
+  const isPlain = /^[A-Za-z_]\w*$/.test(field)
+  const example = (code: string, action: string) => `${upgrade}${isPlain ? `: ${code}` : ` a function that ${action}`}`
+  if (kind === 'removed') return `field ${field} is removed; ${example(`({ ${field}, ...rest }) => rest`, 'removes or moves it')}`
+  const converted = example(`(old) => ({ ...old, ${field}: ... })`, 'gives it a valid value')
+  if (kind === 'required') return `field ${field} is required, but old values may lack it; make it optional, or ${converted}`
+  return `${field === '' ? 'its type' : `field ${field}`} is narrower (${detail}); ${converted}`
+}
+
+function parse(json: string): Contract {
+  const document = JSON.parse(json)
+  const [contract] = Object.values<Record<string, never>>(document.contracts)
+  const resolve: Resolve = (reference) =>
+    reference
+      .split('/')
+      .slice(1)
+      .reduce((parent, name) => parent?.[name.replaceAll('~1', '/').replaceAll('~0', '~')], document)
+  return { tables: contract!['x-tables']!, events: contract!['x-events']!, counters: contract!['x-counters'] ?? [], resolve }
+}
+
+/** The names come from code that another organization may have written, and end up on a terminal. */
+function printable(lines: readonly string[]): string[] {
+  const shown = lines.slice(0, MAX_LINES).map((line) => line.slice(0, MAX_LINE_CHARS).replace(/\p{C}/gu, ' '))
+  return lines.length > MAX_LINES ? [...shown, `and ${lines.length - MAX_LINES} more`] : shown
+}

@@ -1,0 +1,72 @@
+import { expect, it } from 'vitest'
+import { contractChanges } from './contract-changes.ts'
+import { type JsonSchema, misfits } from './schema-fit.ts'
+
+const [TEXT, INTEGER] = [{ type: 'string' }, { type: 'integer' }]
+const object = (properties: Record<string, JsonSchema>, more: JsonSchema = {}): JsonSchema => ({
+  type: 'object',
+  properties,
+  required: Object.keys(properties),
+  ...more,
+})
+const tagged = (tag: string, fields: Record<string, JsonSchema>) => object({ tag: { const: tag }, ...fields })
+const tree = (value: JsonSchema) => object({ value, children: { type: 'array', items: { $ref: '#' } } })
+
+it.each<[string, JsonSchema, JsonSchema, string]>([
+  ['a wider enumeration', { enum: ['a'] }, { enum: ['a', 'b'] }, ''],
+  ['a smaller one', { enum: ['a', 'b'] }, { enum: ['a'] }, ' narrower'],
+  ['an enumeration that becomes text', { enum: ['a', 'bc'] }, { ...TEXT, maxLength: 2 }, ''],
+  ['the same bound of an integer', { ...INTEGER, exclusiveMinimum: 0 }, { ...INTEGER, minimum: 1 }, ''],
+  ['a bound that becomes exclusive', { type: 'number', maximum: 1 }, { type: 'number', exclusiveMaximum: 1 }, ' narrower'],
+  ['a new format', TEXT, { ...TEXT, format: 'email' }, ' narrower'],
+  ['a new pattern', TEXT, { ...TEXT, pattern: 'a' }, ' narrower'],
+  ['another pattern', { ...TEXT, pattern: 'a' }, { ...TEXT, pattern: 'b' }, ' unknown'],
+  ['a smaller divisor', { ...INTEGER, multipleOf: 4 }, { ...INTEGER, multipleOf: 2 }, ''],
+  ['a new branch', { oneOf: [tagged('a', {})] }, { oneOf: [tagged('b', { n: TEXT }), tagged('a', {})] }, ''],
+  [
+    'a field of one branch',
+    tagged('a', { m: TEXT, n: TEXT }),
+    { oneOf: [tagged('b', { m: TEXT, n: TEXT }), tagged('a', { m: TEXT })] },
+    'n removed',
+  ],
+  ['an object that keeps other fields', object({ n: TEXT }), object({}, { additionalProperties: {} }), ''],
+  ['one that stops doing so', object({}, { additionalProperties: {} }), object({}), '* removed'],
+  ['a default that is taken away', object({ n: { ...TEXT, default: '' } }), object({ n: TEXT }), 'n required'],
+  ['a tuple', { type: 'array', items: [TEXT, TEXT] }, { type: 'array', items: [TEXT, INTEGER] }, '[1] narrower'],
+  ['a recursive schema', tree(INTEGER), tree({ type: 'number' }), ''],
+  ['a narrower one', tree({ type: 'number' }), tree(INTEGER), 'value narrower'],
+  ['an intersection', { allOf: [TEXT, TEXT] }, { allOf: [TEXT, INTEGER] }, ' unknown'],
+])('compares %s', (_, before, after, expected) => {
+  const found = misfits(
+    before,
+    after,
+    () => before,
+    () => after,
+  )
+  expect(found.map(({ field, kind }) => `${field} ${kind}`).join()).toBe(expected)
+})
+
+const metadata = (schema: unknown, schemas = {}, name = 'rows') =>
+  JSON.stringify({ contracts: { c: { 'x-tables': [{ name, key: [], schema }], 'x-events': [] } }, schemas })
+
+it.each([
+  ['no JSON', '{'],
+  ['no contract', '{}'],
+  ['a reference to itself', metadata({ $ref: '#/schemas/a' }, { a: { $ref: '#/schemas/a' } })],
+  ['a malformed union', metadata({ anyOf: 5 })],
+  [
+    'unions that double at each of 60 levels',
+    metadata(
+      { $ref: '#/schemas/60' },
+      Array.from({ length: 61 }, (_, i) => (i === 0 ? TEXT : { anyOf: Array(2).fill({ $ref: `#/schemas/${i - 1}` }) })),
+    ),
+  ],
+])('cannot compare hostile metadata with %s', (_, hostile) => {
+  expect(contractChanges(metadata(TEXT), hostile)).toEqual({ losses: [], unknown: ['the metadata'] })
+})
+
+it('keeps the names of a contract from controlling a terminal', () => {
+  expect(contractChanges(metadata(TEXT, {}, 'a\n\u001b[2J'), metadata(TEXT)).losses).toEqual([
+    'table a  [2J: it is removed; keep declaring it',
+  ])
+})

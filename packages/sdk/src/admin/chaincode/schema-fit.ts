@@ -1,0 +1,205 @@
+// Compares two JSON Schemas (draft 7) of stored data. Another organization may have written either, so the work is bounded.
+
+import { isDeepStrictEqual } from 'node:util'
+
+/** The keywords that this comparison knows. A hostile schema may give them any type, which then throws or compares as different. */
+export interface JsonSchema {
+  readonly $ref?: string
+  readonly type?: string | readonly string[]
+  readonly const?: unknown
+  readonly enum?: readonly unknown[]
+  readonly anyOf?: readonly JsonSchema[]
+  readonly oneOf?: readonly JsonSchema[]
+  readonly properties?: Readonly<Record<string, JsonSchema>>
+  readonly required?: readonly string[]
+  readonly additionalProperties?: JsonSchema | boolean
+  readonly items?: JsonSchema | readonly JsonSchema[]
+  readonly [keyword: string]: unknown
+}
+
+/** One way in which a new schema may not read what an old one wrote. */
+export interface Misfit {
+  /** Such as `lines[].kilos`. Empty for the whole value. */
+  readonly field: string
+  /** `removed`: a read would drop it. `required`: old values may lack it. `unknown`: the schemas cannot be compared there. */
+  readonly kind: 'removed' | 'required' | 'narrower' | 'unknown'
+  readonly detail?: string
+}
+
+/** Finds the schema to which a `$ref` points. */
+export type Resolve = (reference: string) => JsonSchema | undefined
+
+/** Unions of unions multiply the pairs. This many take about a second. */
+const MAX_PAIRS = 200_000
+
+const LOWER_BOUNDS = ['minLength', 'minItems', 'minProperties']
+const UPPER_BOUNDS = ['maxLength', 'maxItems', 'maxProperties']
+/** Keywords whose meaning this comparison does not follow. They must stay as they are. */
+const OPAQUE = [
+  'allOf',
+  'not',
+  'if',
+  'then',
+  'else',
+  'contains',
+  'propertyNames',
+  'patternProperties',
+  'additionalItems',
+  'uniqueItems',
+]
+
+/**
+ * Lists the ways in which `after` would refuse a value that `before` has produced, or drop a part of it.
+ *
+ * @throws Error if a schema is malformed, or the two are too large
+ */
+export function misfits(before: JsonSchema, after: JsonSchema, resolveBefore: Resolve, resolveAfter: Resolve): Misfit[] {
+  let pairs = 0
+  /** The pairs that are being compared. A recursive schema fits where it meets one of them again. */
+  const open: (readonly [JsonSchema, JsonSchema])[] = []
+
+  function compare(given: JsonSchema, wanted: JsonSchema, field: string): Misfit[] {
+    if (++pairs > MAX_PAIRS) throw new RangeError('the schemas are too large')
+    const [old, next] = [resolved(given, resolveBefore), resolved(wanted, resolveAfter)]
+    if (open.some(([a, b]) => a === old && b === next)) return []
+    open.push([old, next])
+    const found = compareBranches(old, next, field)
+    open.pop()
+    return found
+  }
+
+  function compareBranches(old: JsonSchema, next: JsonSchema, field: string): Misfit[] {
+    const [olds, nexts] = [branchesOf(old), branchesOf(next)]
+    if (olds !== undefined) return olds.flatMap((each) => compare(each, next, field))
+    if (nexts === undefined) return compareOne(old, next, field)
+    // The branch that comes closest says best what has changed.
+    const distance = (found: Misfit[]) => found.reduce((sum, each) => sum + weightOf(each, field), 0)
+    const [best] = nexts.map((each) => compare(old, each, field)).sort((a, b) => distance(a) - distance(b))
+    return best ?? [{ field, kind: 'narrower', detail: 'it takes no value' }]
+  }
+
+  function compareOne(old: JsonSchema, next: JsonSchema, field: string): Misfit[] {
+    const type = typeOf(old)
+    const changed = OPAQUE.find((keyword) => keyword in next && !isDeepStrictEqual(old[keyword], next[keyword]))
+    if (changed !== undefined || 'allOf' in old) return isDeepStrictEqual(old, next) ? [] : [{ field, kind: 'unknown' }]
+    const detail = narrowing(old, next)
+    if (detail !== undefined) return [{ field, kind: 'narrower', detail }]
+    if (typeOf(next) === undefined) return []
+    if (type === 'object') return compareFields(old, next, field)
+    if (type === 'array') return compareItems(old, next, field)
+    // Nobody can tell whether one pattern includes another, and a library may change its pattern for a format.
+    return 'const' in old || next.pattern === undefined || next.pattern === old.pattern ? [] : [{ field, kind: 'unknown' }]
+  }
+
+  function compareFields(old: JsonSchema, next: JsonSchema, parent: string): Misfit[] {
+    const [oldFields, nextFields] = [old, next].map(({ properties = {} }) => new Map(Object.entries(properties)))
+    const [oldRest, nextRest] = [restOf(old), restOf(next)]
+    const at = (name: string) => (parent === '' ? name : `${parent}.${name}`)
+    const fit = (name: string, from: JsonSchema | undefined, to: JsonSchema | undefined): Misfit[] => {
+      if (from === undefined) return []
+      return to === undefined ? [{ field: at(name), kind: 'removed' }] : compare(from, to, at(name))
+    }
+    // A default fills a field when it is read, so the values from before the default lack it.
+    const isAlwaysStored = ({ required = [] }: JsonSchema, fields: Map<string, JsonSchema>, name: string) =>
+      required.includes(name) && fields.get(name)?.default === undefined
+    return [
+      ...[...new Set([...oldFields!.keys(), ...nextFields!.keys()])].flatMap((name): Misfit[] =>
+        isAlwaysStored(next, nextFields!, name) && !isAlwaysStored(old, oldFields!, name)
+          ? [{ field: at(name), kind: 'required' }]
+          : fit(name, oldFields!.get(name) ?? oldRest, nextFields!.get(name) ?? nextRest),
+      ),
+      ...fit('*', oldRest, nextRest),
+    ]
+  }
+
+  function compareItems({ items: old = {} }: JsonSchema, { items: next = {} }: JsonSchema, field: string): Misfit[] {
+    const olds: readonly JsonSchema[] = Array.isArray(old) ? old : [old]
+    if (!Array.isArray(next)) return olds.flatMap((each) => compare(each, next as JsonSchema, `${field}[]`))
+    if (!Array.isArray(old) || old.length !== next.length) return [{ field, kind: 'narrower', detail: 'it is another tuple' }]
+    return olds.flatMap((each, i) => compare(each, next[i], `${field}[${i}]`))
+  }
+
+  return [...new Map(compare(before, after, '').map((each) => [JSON.stringify(each), each])).values()]
+}
+
+/** Returns the schemas of a field, in all branches of a record's schema. */
+export function fieldSchemas(schema: JsonSchema, field: string, resolve: Resolve): JsonSchema[] {
+  const record = resolved(schema, resolve)
+  const branches = (record.anyOf ?? record.oneOf ?? [record]).map((each) => resolved(each, resolve))
+  return branches.flatMap(({ properties = {} }): JsonSchema[] =>
+    Object.hasOwn(properties, field) ? [resolved(properties[field]!, resolve)] : [],
+  )
+}
+
+/** Returns the one type of a schema that is not a union, if it names one. */
+export function typeOf(schema: JsonSchema): string | undefined {
+  if (!('const' in schema)) return typeof schema.type === 'string' ? schema.type : undefined
+  const value = schema.const
+  return value === null ? 'null' : Number.isInteger(value) ? 'integer' : typeof value
+}
+
+/** Says how a schema that is not a union refuses values of another, apart from their fields and items. */
+function narrowing(old: JsonSchema, next: JsonSchema): string | undefined {
+  const [from, to] = [typeOf(old), typeOf(next)]
+  const described = 'const' in old ? JSON.stringify(old.const) : `any ${from ?? 'value'}`
+  const isOtherType = to !== undefined && to !== from && !(to === 'number' && from === 'integer')
+  if (isOtherType || ('const' in next && !isDeepStrictEqual(old.const, next.const))) return `it no longer takes ${described}`
+  if ('const' in next) return undefined
+  const value = old.const
+  const length = typeof value === 'string' ? value.length : undefined
+  const bound = (schema: JsonSchema, keyword: string, none: number) => Number(schema[keyword] ?? none)
+  const stricter =
+    LOWER_BOUNDS.find((keyword) => bound(next, keyword, 0) > (length ?? bound(old, keyword, 0))) ??
+    UPPER_BOUNDS.find((keyword) => bound(next, keyword, Infinity) < (length ?? bound(old, keyword, Infinity)))
+  if (stricter !== undefined) return `it has a stricter ${stricter}`
+  if (isTighter(old, next, 'minimum', 'exclusiveMinimum', 1)) return 'it has a higher minimum'
+  if (isTighter(old, next, 'maximum', 'exclusiveMaximum', -1)) return 'it has a lower maximum'
+  if (next.multipleOf !== undefined && !Number.isInteger(Number(value ?? old.multipleOf) / Number(next.multipleOf)))
+    return `it takes only multiples of ${next.multipleOf}`
+  if (next.format !== undefined && next.format !== old.format) return `it takes only the format ${next.format}`
+  // A pattern is never run, since it may take exponential time.
+  return next.pattern !== undefined && old.pattern === undefined && next.format === undefined ? 'it has a new pattern' : undefined
+}
+
+/** @param sign 1 for the lower end of a range of numbers, and -1 for the upper end */
+function isTighter(old: JsonSchema, next: JsonSchema, inclusive: string, exclusive: string, sign: number): boolean {
+  const endOf = (schema: JsonSchema): readonly [number, boolean] => {
+    const [closed, open] = [schema.const ?? schema[inclusive], schema[exclusive]].map((each) =>
+      typeof each === 'number' ? sign * each : -Infinity,
+    ) as [number, number]
+    if (closed > open || open === -Infinity) return [closed, false]
+    return typeOf(schema) === 'integer' ? [Math.floor(open) + 1, false] : [open, true]
+  }
+  const [[from, wasOpen], [to, isOpen]] = [endOf(old), endOf(next)]
+  return to > from || (to === from && isOpen && !wasOpen)
+}
+
+/** Returns the alternatives of a union, an enumeration or a list of types. */
+function branchesOf(schema: JsonSchema): readonly JsonSchema[] | undefined {
+  if (schema.enum !== undefined) return schema.enum.map((value) => ({ const: value }))
+  if (Array.isArray(schema.type)) return schema.type.map((type) => ({ ...schema, type }))
+  if (schema.type === 'boolean' && !('const' in schema)) return [{ const: true }, { const: false }]
+  return schema.anyOf ?? schema.oneOf
+}
+
+/** Returns the schema of the fields that an object keeps without naming them. Libraries drop those unless the schema says otherwise. */
+function restOf({ properties, additionalProperties: rest }: JsonSchema): JsonSchema | undefined {
+  if (rest === true || (rest === undefined && properties === undefined)) return {}
+  return rest || undefined
+}
+
+/** A branch with another type or another constant, as for the tag of a union, is not the one that the author meant. */
+function weightOf({ field, kind, detail = '' }: Misfit, parent: string): number {
+  if (kind === 'unknown') return 1e-6
+  return detail.startsWith('it no longer takes') ? (field === parent ? 1e6 : 1e3) : 1
+}
+
+function resolved(schema: JsonSchema, resolve: Resolve, depth = 0): JsonSchema {
+  // Draft 7 allows nothing beside a reference, so libraries wrap one that has a default or a description.
+  const [wrapped, ...more] = Array.isArray(schema.allOf) ? (schema.allOf as JsonSchema[]) : []
+  const reference = schema.$ref ?? (more.length === 0 ? wrapped?.$ref : undefined)
+  if (reference === undefined) return schema
+  const target = resolve(reference)
+  if (target === undefined || depth > 20) throw new Error(`the reference ${reference} leads nowhere`)
+  return resolved(target, resolve, depth + 1)
+}
