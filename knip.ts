@@ -95,6 +95,7 @@ export default {
     'examples/contract-api': { entry: ['chaincode/index.js', 'test/forms/*.mjs'], ignoreDependencies: ['fabric-shim'] },
     'examples/fabric-client': { entry: ['chaincode/index.js'], ignoreDependencies: ['fabric-shim'] },
     'examples/in-your-tests': { ignoreDependencies: ['fabric-shim'] },
+    'examples/sql-mirror': { entry: ['test/follower.fixture.ts'] },
     // Heddle loads @heddle/fabric for a chaincode that runs as a server.
     'examples/external-chaincode': { entry: ['chaincode/index.js'], ignoreDependencies: ['@heddle/fabric'] },
     'examples/letter-of-credit': {
