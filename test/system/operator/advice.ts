@@ -46,7 +46,7 @@ const NOTES: readonly (readonly [RegExp, (reading: Reading) => Outcome | Promise
   [/^find out the greatest height .* recovery of (.*) needs(?: to set the blocks from (\d+) on aside)?/, recoverWithHeight],
   [
     /^go on only if the organizations agree to continue the chain of (.*?);/,
-    ({ named }) => (named.some(({ role }) => role === 'peer') ? undefined : 'stop'),
+    ({ named, match }) => (named.some(({ role }) => role === 'peer') || match[1]!.includes('a peer of') ? undefined : 'stop'),
   ],
   [/joined by a snapshot of an abandoned chain must join again/, retireIfAbandoned],
   [/^agree with the other organizations on the chain/, ({ world }) => chooseChain(world)],

@@ -335,6 +335,8 @@ describe('the reason of a node', () => {
     const shown = knownDetails({ reason: 'EVIL', unreachable: names, missingPrivateData: names, recovery }, false, known)
     expect(JSON.stringify(shown)).not.toContain('EVIL')
     expect(shown.recovery).toMatchObject({ lost: ['@a', 'an unknown node'], waitingFor: ['peer0.a', 'an unknown node'] })
+    const conflict = { block: 7, nodes: ['EVIL:1@a', 'h:1@EVIL', 'EVIL:99999999@a', 'peer0.a'] }
+    expect(knownDetails({ conflict }, false, known).conflict?.nodes).toEqual(['a peer of a', 'an unknown node', 'peer0.a'])
   })
 })
 

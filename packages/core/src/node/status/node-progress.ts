@@ -1,6 +1,7 @@
 // What a peer or orderer tells the other members of a channel about itself. None of it is proved.
 
 import type { HeddleError } from '@heddle/api'
+import { parsePeerAt } from '@heddle/api/internal/model/address'
 import type { ScrubStatus } from '../../flow/scrub/scrubber.ts'
 import { MAX_REASON_CHARS, MAX_REPORTED_NAMES } from '../limits.ts'
 import type { NodeDetails } from './channel-status.ts'
@@ -86,6 +87,11 @@ export function knownProblem(problem: string): string {
 export function knownDetails(details: NodeDetails, isOwn: boolean, known: ReadonlySet<string>): NodeDetails {
   const { reason, timeWindow, unreachable, missingPrivateData = [], recovery, conflict, hasLostState, hasExternalLog } = details
   const nameOf = (name: string): string => (known.has(name) || (isOwn && isPlainWord(name)) ? name : 'an unknown node')
+  // An orderer knows some peers only by an anchor's address. To choose a chain, their organization is enough.
+  const holderOf = (name: string): string => {
+    const mspId = parsePeerAt(name)?.mspId
+    return nameOf(name) !== name && known.has(`@${mspId}`) ? `a peer of ${mspId}` : nameOf(name)
+  }
   const list = (names: readonly string[], shown = nameOf) => [...new Set(names.slice(0, MAX_REPORTED_NAMES).map(shown))]
   return {
     reason: (isOwn && reason?.slice(0, MAX_REASON_CHARS)) || undefined,
@@ -100,7 +106,7 @@ export function knownDetails(details: NodeDetails, isOwn: boolean, known: Readon
       waitingFor: list(recovery.waitingFor),
       claim: recovery.claim && { node: nameOf(recovery.claim.node), height: recovery.claim.height },
     },
-    conflict: conflict && { block: conflict.block, nodes: list(conflict.nodes) },
+    conflict: conflict && { block: conflict.block, nodes: list(conflict.nodes, holderOf) },
     hasLostState,
     hasExternalLog,
     isSharedWithFabric: details.isSharedWithFabric,

@@ -60,9 +60,9 @@ export class Topology {
     return this.only?.includes(name) ?? true
   }
 
-  /** Returns whether a node that has an address is in this process. */
+  /** Returns whether a node is in this process. Without addresses, all are. */
   isLocal(node: string): boolean {
-    return this.only?.includes(node) ?? addressOf(this.config, node) !== undefined
+    return this.only?.includes(node) ?? (!this.isDistributed || addressOf(this.config, node) !== undefined)
   }
 
   /** A process of single nodes uses the operations port of one of them, because all on a machine would compete for the network's. */
