@@ -375,6 +375,32 @@ describe('a running network', () => {
     expect((await heddle(...to('chaincode', 'query', 'collections', 'deals'))).out).toContain('memberOnlyRead: true')
   })
 
+  it('refuses to approve a typed contract that drops a table, unless the loss is accepted', async () => {
+    const install = async (version: string, tables: string) => {
+      const [source, file] = [join(folder, `lots-${version}`), join(folder, `lots-${version}.tar.gz`)]
+      await cp(join(root, 'packages/contract/dist'), join(source, 'contract'), { recursive: true })
+      await writeFile(join(source, 'package.json'), JSON.stringify({ name: 'lots', version, type: 'module' }))
+      await writeFile(
+        join(source, 'index.js'),
+        `import { defineContract } from './contract/index.js'
+        const jsonSchema = { input: () => ({ type: 'object' }), output: () => ({ type: 'object' }) }
+        const value = { '~standard': { version: 1, vendor: 'test', validate: (value) => ({ value }), jsonSchema } }
+        export default defineContract({ name: 'lots', tables: ${tables}, functions: {} })`,
+      )
+      await heddle('chaincode', 'package', source, '--output', file)
+      const { packageId } = json(await heddle(...to('chaincode', 'install', file, '--json')))
+      return (...options: string[]) =>
+        heddle(...to('chaincode', 'approve', 'lots', '--package-id', String(packageId), ...options))
+    }
+    await (await install('1.0.0', "{ lots: { key: ['id'], value } }"))()
+    await heddle(...to('chaincode', 'approve', 'lots', '--organization', 'Org2'))
+    expect(await heddle(...to('chaincode', 'commit', 'lots'))).toMatchObject({ status: 0 })
+
+    const approve = await install('2.0.0', '{}')
+    expect(await approve()).toMatchObject({ status: 1, err: expect.stringMatching(/table lots.*--accept-data-loss/s) })
+    expect(await approve('--accept-data-loss')).toMatchObject({ status: 0, err: expect.stringContaining('table lots') })
+  })
+
   it('upgrades only the settings that its options name, and reports them', async () => {
     const upgrade = async (...options: string[]) => {
       for (const organization of ['Org1', 'Org2'])
