@@ -139,7 +139,7 @@ export function verdictOn(evidence: Evidence): Verdict {
 /**
  * Whether an orderer knows of its loss again, because its chain has reached a handover that is older than the loss. It cannot have ordered
  * after a newer one. That takes the clock of the orderer that made the handover to be ahead by less than the time from then until this
- * orderer started again. What the operator had stated or given up must be said anew.
+ * orderer started again. What the operator had stated or given up must be said again.
  *
  * @param handover the last one of the chain, with its time in seconds
  */
