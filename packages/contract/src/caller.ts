@@ -38,20 +38,22 @@ const EXTENSIONS_TAG = 0xa3
 /**
  * Returns the caller for a stub's creator. The certificate is parsed on first use.
  *
- * @param refuse gets the error for a certificate that cannot be parsed, and returns what to throw
+ * @param refuse gets the error for a certificate that cannot be parsed, and returns what to throw. Without it, such a caller has an empty
+ * subject and issuer.
  */
 export function callerOf(
   { mspid: mspId, idBytes }: { mspid: string; idBytes: Uint8Array },
-  refuse: (error: unknown) => unknown,
+  refuse?: (error: unknown) => unknown,
 ): Caller {
   const certificate = textOf(idBytes)
   let parsed: ReturnType<typeof parse> | undefined
-  const fields = () => {
+  const fields = (): ReturnType<typeof parse> => {
     try {
       parsed ??= parse(certificate)
       return parsed
     } catch (error) {
-      throw refuse(error)
+      if (refuse !== undefined) throw refuse(error)
+      return { subject: [], issuer: [], attributes: {} }
     }
   }
   return {

@@ -7,8 +7,8 @@ import type { Issue } from './errors.ts'
 import { type PayloadSchema, unpackEvents, versionedEvent } from './events.ts'
 import { listIssues } from './explain.ts'
 import { parseJson, textOf } from './json.ts'
-import { hasKey, keyFields, MISPLACED, splitKey } from './keys.ts'
-import { accepts, type Member, type Output, type Plain, type Received } from './schema.ts'
+import { hasKey, keysWith, MISPLACED, splitKey } from './keys.ts'
+import { type Member, type Output, type Plain, type Received, validate } from './schema.ts'
 import type { KeyOf, TableDefinition } from './table.ts'
 import { decodeVersioned, type Fields, type Versioned } from './versions.ts'
 
@@ -50,7 +50,7 @@ export type ContractChange<M, Tables = Member<M, 'tables'>> = Positioned & {
           | { readonly kind: 'counter'; readonly counter: string; readonly id: string; readonly amount: number }
           /** A block has only the hash of a private key, in hex, which does not show its table. */
           | { readonly kind: 'private'; readonly collection: string; readonly keyHash: string; readonly isDelete: boolean }
-          /** A key of no declared table, as written through the stub. */
+          /** A key that no record of a declared table can have, as written through the stub. */
           | { readonly kind: 'raw'; readonly key: string; readonly value: Uint8Array | undefined }
         )
       >
@@ -59,7 +59,7 @@ export type ContractChange<M, Tables = Member<M, 'tables'>> = Positioned & {
 /** What one block did to a contract. */
 export interface BlockChanges<M> {
   readonly blockNumber: number
-  /** The end of the block. */
+  /** The end of the block, or of its last change if the stream is about to end at a record that does not fit. */
   readonly position: string
   /** In the order of the transactions, and within each in the order of the keys. It may be empty. */
   readonly changes: readonly ContractChange<M>[]
@@ -69,7 +69,7 @@ export interface BlockChanges<M> {
 export interface UnreadableOption {
   /**
    * Called with the error EVENTS_UNREADABLE for an event or record that does not fit the contract. Return to skip it, or throw to end the
-   * stream. Default: the stream ends with that error. Its `data` has the `position`, so `after` can skip it too.
+   * stream. Default: the stream ends with that error. Its `data` has the `position`, so `after` can skip it too, and a checkpointer can save it.
    */
   readonly onUnreadable?: (error: Error & { readonly data: Positioned }) => void | Promise<void>
 }
@@ -102,30 +102,39 @@ class Misfit extends Error {}
 /** @param model undefined for a reference, which takes every event of version 1 on trust */
 export function eventsOf(host: FeedHost, model: Model | undefined, { onUnreadable, ...options }: UnreadableOption = {}) {
   const stream = host.events(options, ({ eventName, payload }) => unpackEvents({ name: eventName, json: textOf(payload) }))
-  return flatMapped(stream, ({ name, payload, blockNumber, transactionId, position }) => {
+  return flatMapped(stream, async function* ({ name, payload, blockNumber, transactionId, position }) {
     const at = { blockNumber, transactionId, position }
-    return unlessMisfit(host, onUnreadable, `event ${JSON.stringify(name)}`, at, async () => {
+    yield* await unlessMisfit(host, onUnreadable, `event ${JSON.stringify(name)}`, at, async () => {
       const { events = {} } = model ?? {}
       if (model !== undefined && !Object.hasOwn(events, name)) throw new Misfit('the contract does not declare it')
       const kind = model === undefined ? ANY : versionedEvent(events[name]!)
-      // JSON has no `undefined`.
-      const isAbsent = payload === null && kind.upgrades === undefined && accepts(kind.value, null)
-      return [{ name, payload: isAbsent ? null : await decode(kind, payload), ...at }]
+      // JSON has no `undefined`, so that is stored as null.
+      const orAbsent = async (error: unknown) => {
+        if (payload !== null || kind.upgrades !== undefined) throw error
+        return (await validate(kind.value, undefined, false, () => error as Error)) ?? null
+      }
+      return [{ name, payload: await decode(kind, payload).catch(orAbsent), ...at }]
     })
   })
 }
 
 export function changesOf(host: FeedHost, model: Model, { onUnreadable, ...options }: UnreadableOption = {}) {
-  return flatMapped(host.writes(options), async ({ blockNumber, position, writes }) => {
-    const changes: object[] = []
-    for (const { creator, time, transactionId, position, ...write } of writes) {
-      const at = { blockNumber, transactionId, position }
-      const subject = write.collection === undefined ? `key ${JSON.stringify(write.key.split('\0').filter(Boolean))}` : ''
-      const caller = callerOf({ mspid: creator.mspId, idBytes: creator.certificate }, (error) => error)
-      for (const change of await unlessMisfit(host, onUnreadable, subject, at, () => changeOf(model, write)))
-        changes.push({ ...change, ...at, time, caller })
+  return flatMapped(host.writes(options), async function* ({ blockNumber, position, writes }) {
+    const changes: Positioned[] = []
+    try {
+      for (const { creator, time, transactionId, position, ...write } of writes) {
+        const at = { blockNumber, transactionId, position }
+        const subject = write.collection === undefined ? `key ${JSON.stringify(write.key.split('\0').filter(Boolean))}` : ''
+        const by = { ...at, time, caller: callerOf({ mspid: creator.mspId, idBytes: creator.certificate }) }
+        for (const change of await unlessMisfit(host, onUnreadable, subject, at, () => changeOf(model, write)))
+          changes.push({ ...change, ...by })
+      }
+    } catch (error) {
+      // Whoever resumes after the error's position must have had everything before it.
+      if (changes.length > 0) yield { blockNumber, position: changes.at(-1)!.position, changes }
+      throw error
     }
-    return [{ blockNumber, position, changes }]
+    yield { blockNumber, position, changes }
   })
 }
 
@@ -142,20 +151,26 @@ async function changeOf({ tables = {} }: Model, write: Written): Promise<object[
     if (!Number.isSafeInteger(addition.amount)) throw new Misfit('its amount is not a safe integer')
     return [{ kind: 'counter', ...addition }]
   }
-  const table = key.startsWith('\0') ? key.split('\0')[1]! : ''
+  const raw = [{ kind: 'raw', key, value }]
+  const table = key.startsWith('\0') && key.endsWith('\0') ? key.split('\0')[1]! : ''
   const definition = Object.hasOwn(tables, table) ? tables[table] : undefined
-  if (definition === undefined || definition.collection !== undefined) return [{ kind: 'raw', key, value }]
+  if (definition === undefined || definition.collection !== undefined) return raw
   const parts = splitKey(key)
-  const record = value && ((await decode(definition, parseJson(textOf(value)))) as Fields)
-  const fields = value === undefined ? keyFields(definition, parts) : record
-  if (fields === undefined || !hasKey(definition, fields, parts)) throw new Misfit(`it ${MISPLACED.message}`)
-  const own = Object.fromEntries(definition.key.map((field) => [field, fields[field]]))
+  if (value === undefined) {
+    const keys = await keysWith(definition, parts)
+    if (keys === undefined) throw new Misfit('its schema does not tell whether the key is a number')
+    // Any client can have a record deleted that does not exist, which must not end the stream.
+    return keys.length === 0 ? raw : keys.map((fields) => ({ kind: 'record', table, key: fields, value }))
+  }
+  const record = (await decode(definition, parseJson(textOf(value)))) as Fields
+  if (!hasKey(definition, record, parts)) throw new Misfit(`it ${MISPLACED.message}`)
+  const own = Object.fromEntries(definition.key.map((field) => [field, record[field]]))
   return [{ kind: 'record', table, key: own, value: record }]
 }
 
 const ANY: Versioned = { value: { '~standard': { version: 1, vendor: 'heddle', validate: (value) => ({ value }) } } }
 
-function decode(kind: Versioned, stored: unknown): unknown {
+async function decode(kind: Versioned, stored: unknown): Promise<unknown> {
   return decodeVersioned(kind, stored, {
     isSecret: false,
     invalid: (issues: readonly Issue[]) => new Misfit(listIssues(issues)),
@@ -183,10 +198,10 @@ async function unlessMisfit(
 }
 
 /** Reads no item ahead, because the gateway takes a request for the next item as a sign that the last one has been handled. */
-function flatMapped<T>(stream: AsyncIterable<T>, map: (item: T) => Promise<object[]>): AsyncIterableIterator<object> {
+function flatMapped<T>(stream: AsyncIterable<T>, map: (item: T) => AsyncIterable<object>): AsyncIterableIterator<object> {
   const source = stream[Symbol.asyncIterator]()
   const items = (async function* () {
-    for await (const item of { [Symbol.asyncIterator]: () => source }) yield* await map(item)
+    for await (const item of { [Symbol.asyncIterator]: () => source }) yield* map(item)
   })()
   // A generator that is waiting would end only after the next item.
   const end = items.return.bind(items)

@@ -17,23 +17,36 @@ export const MISPLACED: Issue = { path: [], message: 'belongs under another key'
 interface InnerSchemas {
   readonly shape?: Readonly<Record<string, Schema>>
   readonly entries?: Readonly<Record<string, Schema>>
-  /** The first step of a pipe. */
-  readonly in?: InnerSchemas
+  readonly def?: { readonly type: string; readonly innerType?: Schema }
   /** The branches of a union. */
-  readonly options?: readonly InnerSchemas[]
+  readonly options?: readonly Schema[]
 }
 
 /**
  * Returns what a write would store for the value of a field, so that a lookup agrees with it. That is the value itself if the field has no
- * synchronous schema of its own, or if that refuses it, as it may refuse the bound of a range. An absent value stays absent.
+ * synchronous schema of its own, or if that refuses it. An absent value stays absent.
  */
 export function normalized(table: TableDefinition, field: string, value: unknown): unknown {
   return value === undefined || value === null ? value : (fieldOutput(table, field, value) ?? value)
 }
 
-/** Returns undefined if the field has no synchronous schema of its own, or if that refuses the value. */
+/** Gives the bound of a range the case of the stored values. A bound is not a value, so to trim or round it would move the range. */
+export function normalizedBound(table: TableDefinition, field: string, bound: unknown): unknown {
+  const stored = fieldOutput(table, field, bound)
+  if (typeof bound !== 'string' || typeof stored !== 'string') return bound
+  return [bound.toLowerCase(), bound.toUpperCase()].find((each) => each.trim() === stored.trim()) ?? bound
+}
+
+/** Returns undefined if the field has no synchronous schema of its own, if that refuses the value, or if the branches of a union disagree. */
 export function fieldOutput({ value: schema }: TableDefinition, field: string, value: unknown): unknown {
-  return outputOf(ownSchema(schema as InnerSchemas, field), value)
+  const outputs = fieldsOf(schema).map((fields) => outputOf(fields[field], value))
+  const [output, ...others] = outputs.filter((each) => each !== undefined)
+  return others.every((each) => each === output) ? output : undefined
+}
+
+/** Returns the schemas of a record's fields, for each branch of a union. */
+export function fieldsOf(schema: Schema): Readonly<Record<string, Schema>>[] {
+  return (branchesOf(schema) as InnerSchemas[]).map(({ shape, entries }) => shape ?? entries ?? {})
 }
 
 /** Returns the fields by which records are looked up. */
@@ -57,24 +70,35 @@ export function hasKey({ key }: TableDefinition, record: unknown, parts: readonl
   return parts.length === key.length && key.every((field, i) => keyPart((record as Fields | null)?.[field]) === parts[i])
 }
 
-/** Returns the key fields of a record that is gone. Undefined if they do not fit, or if no schema tells whether digits are a number. */
-export function keyFields(table: TableDefinition, parts: readonly string[]): Fields | undefined {
-  const read = (field: string, part = ''): unknown => {
-    if (keyPart(Number(part)) !== part) return part
-    const schema = nestedSchema(table.value as InnerSchemas, field)
-    return outputOf(schema, part) ?? outputOf(schema, Number(part))
+/**
+ * Returns the key fields that a record with these parts can have had: none if the schema refuses them, and several if a field may be both
+ * a text and a number. Undefined if the schema does not tell whether digits are a number.
+ */
+export async function keysWith(table: TableDefinition, parts: readonly string[]): Promise<Fields[] | undefined> {
+  let keys: Fields[] = parts.length === table.key.length ? [{}] : []
+  for (const [i, field] of table.key.entries()) {
+    const forms: unknown[] = []
+    for (const form of new Set([parts[i], Number(parts[i])].map((each) => normalized(table, field, each))))
+      if (keyPart(form) === parts[i] && (await allows(table.value, field, form))) forms.push(form)
+    if (forms.length > 1 && (await allows(table.value, field, []))) return undefined
+    keys = keys.flatMap((key) => forms.map((form) => ({ ...key, [field]: form })))
   }
-  const fields = Object.fromEntries(table.key.map((field, i) => [field, read(field, parts[i])]))
-  return hasKey(table, fields, parts) ? fields : undefined
+  return keys
 }
 
-function ownSchema({ shape, entries }: InnerSchemas, field: string): Schema | undefined {
-  return (shape ?? entries)?.[field]
+/** Whether a record with only this field gets no complaint about that field. A union would complain about the whole record. */
+async function allows(schema: Schema, field: string, value: unknown): Promise<boolean> {
+  for (const branch of branchesOf(schema)) {
+    const { issues = [] } = await (async () => branch['~standard'].validate({ [field]: value }))().catch(() => ({ issues: [] }))
+    if (!issues.some(({ path: [first] = [] }) => (typeof first === 'object' ? first.key : first) === field)) return true
+  }
+  return false
 }
 
-/** A schema further inside shows the type of a field, but not all that happens to its value. */
-function nestedSchema(parts: InnerSchemas | undefined, field: string): Schema | undefined {
-  return parts && (ownSchema(parts, field) ?? nestedSchema(parts.in ?? parts.options?.[0], field))
+/** Returns the schemas of the objects that a record can be, without what wraps them. */
+function branchesOf(schema: Schema): Schema[] {
+  const { options, def } = schema as InnerSchemas
+  return options?.flatMap(branchesOf) ?? (def?.type === 'readonly' ? branchesOf(def.innerType!) : [schema])
 }
 
 function outputOf(schema: Schema | undefined, value: unknown): unknown {

@@ -1,4 +1,6 @@
+import { connect } from '@heddle/client'
 import { contractReference, defineContract } from '@heddle/contract'
+import { serveFabric } from '@heddle/fabric'
 import { createNetwork, inMemoryCheckpointer, type Network } from '@heddle/sdk'
 import { expect, expectTypeOf, it, vi } from 'vitest'
 import * as z from 'zod'
@@ -152,6 +154,72 @@ it('reports what does not fit with its position, and lets the application skip i
   expect(await untilEnd(network, client.changes({ startBlock: 0, onUnreadable }))).toMatchObject(expected)
   expect(onUnreadable).toHaveBeenCalledExactlyOnceWith(expect.objectContaining({ data: error.data }))
   expect(await untilEnd(network, client.changes({ after: error.data.position }))).toMatchObject(expected)
+})
+
+it('gives the changes before a record that does not fit, so that skipping it loses nothing', async () => {
+  await using network = await start()
+  await network.channel('main').setBatchTimeout(200)
+  const client = network.gateway('Farm').contract(first)
+  const endorsed = await Promise.all([client.newProposal.make(lots(1)).endorse(), client.newProposal.scribble().endorse()])
+  for (const commit of await Promise.all(endorsed.map((each) => each.submit()))) await commit.getStatus()
+  const seen: unknown[] = []
+  const follow = async () => {
+    for await (const { changes } of client.changes({ startBlock: 0 })) seen.push(...changes)
+  }
+  await expect(follow()).rejects.toMatchObject({ code: 'EVENTS_UNREADABLE' })
+  expect(seen).toMatchObject([{ key: { n: 1 } }])
+})
+
+const Row = z.object({ n: z.int().positive(), note: z.string() })
+it.each<[string, z.ZodType, string | number, unknown[]]>([
+  ['a read-only schema', Row.readonly(), 5, [{ n: 5 }]],
+  ['a lazy one', z.lazy(() => Row), 5, [{ n: 5 }]],
+  ['a union', z.discriminatedUnion('n', [Row.extend({ n: z.literal(1) }), Row.extend({ n: z.literal(5) })]), 5, [{ n: 5 }]],
+  ['a text of digits', Row.extend({ n: z.string() }).readonly(), '4111111111111111', [{ n: '4111111111111111' }]],
+  ['a key of two types', Row.extend({ n: z.union([z.string(), z.int()]) }), 5, [{ n: '0000000000000005' }, { n: 5 }]],
+  ['a key that no record can have', Row, 0, ['\0rows\x000000000000000000\0']],
+  ['a key of another type', Row, 'abc', ['\0rows\0abc\0']],
+])('gives the key of a deletion with %s', async (_, value, n, keys) => {
+  const tables = { rows: { key: ['n'], value: value as typeof Row } } as const
+  const chaincode = defineContract({
+    name: 'rows',
+    tables,
+    functions: { remove: { run: (ctx) => ctx.tables.rows.delete({ n: n as number }) } },
+  })
+  await using network = await createNetwork({ organizations: ['Farm'], chaincodes: { rows: { chaincode } } })
+  const client = network.gateway('Farm').contract(chaincode)
+  await client.submit.remove()
+  expect(await untilEnd(network, client.changes({ startBlock: 0 }))).toMatchObject(keys.map((key) => ({ key, value: undefined })))
+})
+
+it('gives an empty name for a caller whose certificate is ambiguous', async () => {
+  await using network = await start()
+  const { mspId, privateKey, certificate } = network.organization('Farm').identity('client')
+  await using services = await serveFabric(network, { limits: { grace: 50 } })
+  using gateway = await connect(
+    { address: services.address('peer0.farm')!, tls: false },
+    { identity: { mspId, privateKey, certificate: `${certificate}# more\n` }, channel: 'main' },
+  )
+  const client = gateway.contract(first)
+  await client.submit.make(lots(1))
+  expect(await untilEnd(network, client.changes({ startBlock: 0 }))).toMatchObject([{ caller: { id: 'FarmMSP::::', name: '' } }])
+})
+
+it('refuses a position within a transaction from another kind of stream', async () => {
+  await using network = await start()
+  const gateway = network.gateway('Farm')
+  const client = gateway.contract(first)
+  for (const each of [lots(1, 2), lots(3)]) await client.submit.make(each)
+  const [event] = await take(client.events({ startBlock: 0 }), 1)
+  const [change] = await untilEnd(network, client.changes({ startBlock: 0 }))
+  const [whole] = await take(gateway.channel('main').chaincodeEvents('lots', { startBlock: 0 }), 1)
+  for (const { position } of [event!, whole!]) expect(() => client.changes({ after: position })).toThrow('another kind of stream')
+  expect(() => client.events({ after: change!.position })).toThrow('another kind of stream')
+  expect(await take(client.events({ after: whole!.position }), 1)).toMatchObject([{ payload: { n: 3 } }])
+  // As in release 0.4.
+  const checkpoint = { read: () => ({ blockNumber: 1 }), checkpointChaincodeEvent: async () => {} }
+  expect(() => client.events({ checkpoint } as never)).toThrow('checkpoint must be created')
+  expect(() => inMemoryCheckpointer().checkpointChaincodeEvent({ blockNumber: 1 } as never)).toThrow('is not a position')
 })
 
 it('gives a position from its start on and while it is quiet, which another ledger refuses', async () => {

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { type ChannelClient } from '@heddle/client'
 import { Status } from '@heddle/client/protocol'
+import { serveFabric } from '@heddle/fabric'
 import { type HeddleError, inMemoryCheckpointer } from '@heddle/sdk'
 import type { EventOptions } from '@heddle/sdk/types'
 import { describe, expect, it, vi } from 'vitest'
@@ -181,4 +182,19 @@ it('starts at the greatest height of its trusted peers', async () => {
   }
   // The other peers have only a moment to answer, which a slow machine can miss.
   await expect.poll(blocksBeforeStart).toBe(0)
+})
+
+it('gives a start position on a peer that has only a snapshot', async () => {
+  await using peers = await twoPeers()
+  const { network } = peers
+  const snapshot = await network.peer('peer0.org1').snapshots('main').create()
+  await network.organization('Org1').addPeer('peer2.org1', { snapshot })
+  await using services = await serveFabric(network, { limits: { grace: 50 } })
+  const { channel } = await peers.open({}, { address: services.address('peer2.org1')!, tls: false })
+  const start = Promise.withResolvers<string>()
+  const blocks = channel.blockEvents({ onPosition: start.resolve })[Symbol.asyncIterator]()
+  const after = await start.promise
+  await blocks.return!()
+  await peers.local.submit('put', 'missed')
+  for await (const { payload } of channel.chaincodeEvents('records', { after })) return expect(text(payload)).toBe('missed')
 })

@@ -120,7 +120,7 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
     options: EventOptions = {},
   ): AsyncIterable<ChaincodeEvent & Positioned> {
     checkChaincode(chaincode)
-    return this.eventParts(chaincode, options, (event) => [event])
+    return this.listen(options, { ...this.eventsOf(chaincode), expand: (event, place) => [{ ...event, position: place.end() }] })
   }
 
   /** Streams blocks in order, with their validation flags. */
@@ -149,10 +149,17 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
     })
   }
 
-  private eventParts<T extends object>(chaincode: string, options: EventOptions = {}, split: (event: ChaincodeEvent) => T[]) {
-    return this.listen<ChaincodeEvent, T & Positioned>(options, {
+  private eventsOf(chaincode: string): Pick<EventSource<ChaincodeEvent, never>, 'open' | 'after'> {
+    return {
       open: (call, signal) => this.context.connection.chaincodeEvents({ ...call, chaincode }, signal),
       after: ({ blockNumber, transactionId }) => ({ startBlock: blockNumber, afterTransactionId: transactionId }),
+    }
+  }
+
+  private eventParts<T extends object>(chaincode: string, options: EventOptions = {}, split: (event: ChaincodeEvent) => T[]) {
+    return this.listen<ChaincodeEvent, T & Positioned>(options, {
+      ...this.eventsOf(chaincode),
+      stream: `events/${chaincode}`,
       expand(event, place) {
         const { blockNumber, transactionId } = event
         return place.parts(split(event).map((part) => ({ ...part, blockNumber, transactionId })))
@@ -162,6 +169,7 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
 
   private writes(chaincode: string, options: EventOptions = {}): ReturnType<ContractHost['writes']> {
     return this.listen(options, {
+      stream: `changes/${chaincode}`,
       open: (call, signal) => this.context.connection.blocks(call, signal),
       after: positionAfter,
       expand(block, place) {

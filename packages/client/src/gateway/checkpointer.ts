@@ -1,9 +1,10 @@
 import { Mutex } from '@heddle/api/internal/concurrency/mutex'
+import { parsePosition } from './position.ts'
 
 /** Stores one position, so that a listener can resume there. An application with a database of its own uses `after` and `onPosition` instead. */
 export interface Checkpointer {
   /** The position is undefined until one has been saved. */
-  read(): { readonly position?: string | undefined }
+  read(): { readonly position: string | undefined }
   /** Saves the position of an event, or of anything else that has one. Call it after handling that, to get each at least once. */
   checkpointChaincodeEvent(event: { readonly position: string }): Promise<void>
 }
@@ -31,6 +32,7 @@ export class PersistentCheckpointer implements Checkpointer {
   }
 
   checkpointChaincodeEvent({ position }: { readonly position: string }): Promise<void> {
+    parsePosition(position)
     this.position = position
     if (this.next !== undefined) return this.next
     const saved = this.saveMutex.run(() => {

@@ -2,11 +2,13 @@ import { backoffDelay, withJitter } from '@heddle/api/internal/concurrency/backo
 import { sleep } from '@heddle/api/internal/concurrency/sleep'
 import { systemClock } from '@heddle/api/internal/environment/clock'
 import { HeddleError } from '@heddle/api/internal/model/errors'
+import { BlockchainInfo } from '@heddle/api/internal/model/messages/ledger'
 import { decoded } from '@heddle/api/internal/model/protobuf/errors'
 import type { Block } from '@heddle/api/ledger'
 import type { Checkpointer } from './checkpointer.ts'
 import type { EventPosition, EventsCall } from './connection.ts'
 import type { GatewayContext } from './context.ts'
+import { Contract } from './contract.ts'
 import { EventsError, GatewayError } from './errors.ts'
 import { checkNames } from './options.ts'
 import { formatPosition, type Position, parsePosition, positionAfter } from './position.ts'
@@ -45,6 +47,8 @@ export interface EventOptions {
 
 /** One kind of event stream of a connection, with the items `T`, of which the application gets `Out`. */
 export interface EventSource<T, Out> {
+  /** For a stream that divides transactions into parts, a name for how it does that. */
+  readonly stream?: string
   open(call: EventsCall, signal: AbortSignal): AsyncIterable<T>
   /** Returns the position at which a stream continues after an item. */
   after(item: T): EventPosition
@@ -85,6 +89,13 @@ export class Subscription<T, Out> {
     checkOptions(options)
     const after = options.checkpoint?.read().position ?? options.after
     const start: Position = after === undefined ? { startBlock: options.startBlock } : parsePosition(after)
+    // Streams divide a transaction differently. Only one of chaincode events can leave out the whole transactions before it.
+    const isForeign = start.stream === undefined ? source.stream?.startsWith('changes') : start.stream !== source.stream
+    if (start.afterTransactionId !== undefined && isForeign)
+      throw new GatewayError(
+        'GATEWAY_BAD_ARGUMENT',
+        `the position is from another kind of stream (${start.stream ?? 'chaincodeEvents'})`,
+      )
     this.position = start
     this.ledger = start.ledger
     this.resumed = start.handled === undefined ? undefined : start
@@ -102,7 +113,7 @@ export class Subscription<T, Out> {
     const canResume = this.context.connection.readBlock !== undefined
     if (canResume && this.isLive) {
       const newest = await this.readBlock(undefined, signal)
-      if (newest !== undefined) this.position = positionAfter(newest)
+      this.position = newest === undefined ? await this.chainEnd(signal) : positionAfter(newest)
     }
     while (!signal.aborted) {
       try {
@@ -167,7 +178,7 @@ export class Subscription<T, Out> {
         parts
           .map((part, i) => {
             const at = { startBlock: part.blockNumber, afterTransactionId: part.transactionId, handled: i + 1 }
-            return { ...part, position: this.format(at) }
+            return { ...part, position: this.format({ ...at, stream: this.source.stream }) }
           })
           .slice(parts[0] && this.handledOf(parts[0])),
     }
@@ -212,6 +223,19 @@ export class Subscription<T, Out> {
     this.ledger ??= ledger
   }
 
+  /** A peer that has only a snapshot has no newest block, but knows its hash. The position is empty if the client may not ask. */
+  private async chainEnd(signal: AbortSignal): Promise<Position> {
+    const { context, channel } = this
+    try {
+      const info = await new Contract(context, channel, 'qscc').evaluate('GetChainInfo', { arguments: [channel], signal })
+      const { height, currentBlockHash } = BlockchainInfo.decode(info)
+      return { startBlock: Number(height), previousHash: currentBlockHash.length === 32 ? currentBlockHash : undefined }
+    } catch (error) {
+      if (!(error instanceof HeddleError)) throw error
+      return {}
+    }
+  }
+
   /** Resolves with undefined if the block is pruned or the client may not read blocks. The stream itself may be available nevertheless. */
   private async readBlock(startBlock: number | undefined, signal: AbortSignal): Promise<Block | undefined> {
     const { connection } = this.context
@@ -254,10 +278,8 @@ function checkOptions(options: EventOptions): void {
     throw bad(`startBlock must be of type number, not ${typeof startBlock}`)
   if (startBlock !== undefined && (!Number.isSafeInteger(startBlock) || startBlock < 0))
     throw bad(`startBlock must be a block number, not ${startBlock}`)
-  if (
-    checkpoint !== undefined &&
-    (typeof checkpoint.read !== 'function' || typeof checkpoint.checkpointChaincodeEvent !== 'function')
-  )
+  const isCheckpointer = typeof checkpoint?.checkpointChaincodeEvent === 'function' && 'position' in Object(checkpoint.read?.())
+  if (checkpoint !== undefined && !isCheckpointer)
     throw bad('checkpoint must be created by fileCheckpointer or inMemoryCheckpointer')
   for (const name of ['onPosition', 'onReconnecting', 'onReconnected'] as const)
     if (options[name] !== undefined && typeof options[name] !== 'function') throw bad(`${name} must be a function`)
