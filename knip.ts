@@ -31,7 +31,7 @@ export default {
         'scripts/{create,stage-release,*-docs}.ts',
         'scripts/image/main.ts',
         'test/system/{histories,support/killing}/chaincode.ts',
-        'test/system/fabric/chaincode-server.ts',
+        'test/system/fabric/{chaincode-server,lots}.ts',
         'test/system/flood/main.ts',
         'test/system/slow-links/transport.ts',
         'test/system/kubernetes/load-process.ts',

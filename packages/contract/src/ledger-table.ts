@@ -188,7 +188,7 @@ export class LedgerTable {
     if (older.length === 0) return undefined
     const json = older.find((each) => sha256(each) === hash) ?? (await transaction.load(key, collection).catch(() => ''))
     if (json !== '') return json
-    const message = 'differs or has an older version, which its hash cannot show; have a member read it and write it again'
+    const message = 'differs or has an older version, which its hash cannot show; only a member of the collection can tell'
     throw records.invalidRecord(key, true, [{ path: [], message }])
   }
 

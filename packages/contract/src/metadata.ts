@@ -1,8 +1,7 @@
 import type { StandardSchemaV1 as Schema, StandardJSONSchemaV1 } from '@standard-schema/spec'
 import type { Definition } from './definition.ts'
 import { versionedEvent } from './events.ts'
-import { fieldOutput, lookupFields } from './keys.ts'
-import type { TableDefinition } from './table.ts'
+import { samplesOf } from './samples.ts'
 import { versionOf } from './versions.ts'
 
 /** The function through which Fabric's contract APIs publish their metadata. */
@@ -69,16 +68,6 @@ export async function metadataOf(definition: Definition): Promise<object> {
     'x-errors': Object.entries(definition.errors ?? {}).map(([name, each]) => ({ name, schema: convert(each, 'output') })),
   }
   return { info, contracts: { [name]: { name, info, default: true, transactions, ...extensions } }, components: { schemas } }
-}
-
-/** JSON Schema does not show that a field is trimmed or lowercased. A deployment sees such a change in what becomes of these values. */
-const SAMPLES = ['Ab', ' Ab ', '0xAb', 'Ab@example.com', 'e\u0301', 'Abcdefab-0000-4000-8000-000000000000']
-
-function samplesOf(table: TableDefinition): object {
-  // A sample that the field refuses says nothing.
-  const storedFor = (field: string, sample: string) =>
-    [fieldOutput(table, field, sample)].find((each) => typeof each === 'string') ?? null
-  return Object.fromEntries(lookupFields(table).map((field) => [field, SAMPLES.map((sample) => storedFor(field, sample))]))
 }
 
 /** Returns whether a value may be left out. A custom check may throw for that. */

@@ -11,6 +11,8 @@ import type { Transaction } from './transaction.ts'
 
 /** Its value has the names of the key fields, by table. */
 const RECORDED_KEYS = 'heddle/keys'
+/** Enough that not all of them fit another key by chance. */
+const CHECKED_RECORDS = 20
 
 type RecordedKeys = Map<string, readonly string[]>
 
@@ -33,7 +35,7 @@ export async function checkRecordedKeys({ tables = {} }: Model, { stub, hasFound
 }
 
 /**
- * Records the key fields of all tables. Any client may ask for that, so the first record of a public table must fit them, and those of a
+ * Records the key fields of all tables. Any client may ask for that, so the first records of a public table must fit them, and those of a
  * private table, which not every endorser can read, never change.
  *
  * @returns whether the record was out of date
@@ -44,7 +46,8 @@ export async function recordKeys({ tables = {} }: Model, transaction: Transactio
   const outdated = Object.entries(tables).filter(([table, { key }]) => !recorded.has(table) || differs(recorded.get(table), key))
   for (const [table, definition] of outdated) {
     const isPublic = definition.collection === undefined
-    if (isPublic ? await startsWithMisplaced(transaction, new Records(transaction, table, definition)) : recorded.has(table))
+    const isChange = recorded.has(table)
+    if (isPublic ? await hasMisfit(transaction, new Records(transaction, table, definition), isChange) : isChange)
       throw builtInError('KeyChanged', { table })
     recorded.set(table, definition.key)
   }
@@ -52,18 +55,17 @@ export async function recordKeys({ tables = {} }: Model, transaction: Transactio
   return outdated.length > 0
 }
 
-/** A record that is invalid in another way does not count, since the contract can replace it. */
-async function startsWithMisplaced({ stub }: Transaction, records: Records): Promise<boolean> {
-  const [first] = await collect(stub.getStateByPartialCompositeKey(records.table, []), 1)
-  if (first === undefined) return false
-  try {
-    await records.decode(...first, false)
-    return false
-  } catch (error) {
-    if (!(error instanceof ContractError)) throw error
-    const { issues } = error.reason.data as { issues?: readonly unknown[] }
-    return issues?.[0] === MISPLACED || splitKey(first[0]).length !== records.definition.key.length
-  }
+/** @param isChange whether a record counts that is invalid in another way, and so does not show its key. The contract can replace one. */
+async function hasMisfit(transaction: Transaction, records: Records, isChange: boolean): Promise<boolean> {
+  for (const [key, json] of await collect(transaction.stub.getStateByPartialCompositeKey(records.table, []), CHECKED_RECORDS))
+    try {
+      await records.decode(key, json, false)
+    } catch (error) {
+      if (!(error instanceof ContractError)) throw error
+      const { issues } = error.reason.data as { issues?: readonly unknown[] }
+      if (isChange || issues?.[0] === MISPLACED || splitKey(key).length !== records.definition.key.length) return true
+    }
+  return false
 }
 
 async function newestValue(stub: Stub): Promise<string> {

@@ -57,8 +57,11 @@ export class Records {
       newer: (version) => transaction.error('NewerRecord', { ...this.describe(key, isKeySecret), version }),
     })
     return andThen(decoded, (record) => {
-      if (!hasKey(definition, record, splitKey(key))) throw this.invalidRecord(key, isKeySecret, [MISPLACED])
-      if (!transaction.written(definition.collection).has(key)) transaction.hasFoundRecord.set(this.table, true)
+      const parts = splitKey(key)
+      if (!hasKey(definition, record, parts)) throw this.invalidRecord(key, isKeySecret, [MISPLACED])
+      // A key with two equal parts would also fit if their fields had changed places.
+      if (new Set(parts).size === parts.length && !transaction.written(definition.collection).has(key))
+        transaction.hasFoundRecord.set(this.table, true)
       return record
     })
   }

@@ -2,7 +2,7 @@ import { type BuiltInErrors, ContractError } from './errors.ts'
 import { IndexCatalog, type LiveIndex } from './index-catalog.ts'
 import { AFTER, encodeValue, type KeyRange, rangeWithin } from './index-keys.ts'
 import { canonicalJson, parseJson } from './json.ts'
-import { normalized, splitKey } from './keys.ts'
+import { normalized, normalizedBound, splitKey } from './keys.ts'
 import { checkPageSize, type Records, sha256 } from './records.ts'
 import type { Awaitable } from './schema.ts'
 import { collect, compositeRange, type Entry } from './stub.ts'
@@ -179,7 +179,7 @@ export class TableIndexes {
         prefix += this.encode(index, field, normalized(definition, field, value))
         continue
       }
-      const bounds = Object.entries(value).map(([operator, bound]) => [operator, normalized(definition, field, bound)])
+      const bounds = Object.entries(value).map(([operator, bound]) => [operator, normalizedBound(definition, field, bound)])
       const range = rangeWithin(prefix, Object.fromEntries(bounds), index.order?.[field] === 'desc')
       if (range === undefined) throw this.records.invalidKey(field)
       return range

@@ -55,8 +55,22 @@ async function deployed(rows: TableDefinition, more?: object, settings: object =
 }
 const reasonOf = (call: Promise<unknown>) => call.then(() => 'no error').catch((error) => error.reason?.name ?? error)
 
+const Cased = z.object({ id: z.string().trim().toLowerCase(), tag: z.string().toUpperCase() })
+
 describe('a schema that changes a key or an indexed value', () => {
+  it.each<[z.ZodType, unknown[], object, unknown[]]>([
+    [z.int().max(100).catch(0), [0, 50], { lt: 1000 }, [0, 50]],
+    [z.number().overwrite(Math.round), [1, 2], { gte: 1.4 }, [2]],
+    [z.string().trim().toLowerCase(), ['New', 'New York'], { gte: 'New ', lt: 'New!' }, ['new york']],
+  ])('does not move the bounds of a range (%#)', async (tag, values, range, expected) => {
+    const { call } = await deployed({ key: ['id'], value: z.object({ id: z.int(), tag }), indexes: { by: { fields: ['tag'] } } })
+    for (const [id, value] of values.entries()) await call('put', { id, tag: value })
+    expect(await call('query', { tag: range })).toMatchObject(expected.map((value) => ({ tag: value })))
+  })
+
   it.each([
+    ['a read-only object', Cased.readonly()],
+    ['a union', z.union([Cased.extend({ n: z.int() }), Cased])],
     ['Zod', z.object({ id: z.string().trim().toLowerCase(), tag: z.string().toUpperCase() }).refine(() => true)],
     ['Valibot', v.object({ id: v.pipe(v.string(), v.trim(), v.toLowerCase()), tag: v.pipe(v.string(), v.toUpperCase()) })],
   ])('applies to every lookup with %s', async (_, value) => {
@@ -103,7 +117,7 @@ describe('a deployment', () => {
     ['changes its key field id in another way', withFields({ id: z.string().toLowerCase() })],
     ['it moves from the public state to collection deals', { key: LOTS.key, value: Lot, collection: 'deals' }],
     [
-      'field kilos is removed; append to its upgrades: ({ kilos, ...rest }) => rest',
+      'field kilos is removed; to keep its values, append to its upgrades: ({ kilos, ...rest }) => ({ ...rest, NEW_NAME: kilos })',
       { ...LOTS, value: Lot.omit({ kilos: true }) },
     ],
     ['field lines[].n is removed', withFields({ lines: z.array(z.object({ m: z.int().optional() })) })],
@@ -127,11 +141,43 @@ describe('a deployment', () => {
     ['table rows: it is removed', { tables: {} }],
     ['counter sold: it is removed', { counters: [] }],
     ['event made: it is removed', { events: {} }],
-    ['event made: field kilos is removed; declare it as { value, upgrades }', { events: { made: Lot.omit({ kilos: true }) } }],
+    [
+      'event made: field kilos is removed; to keep its values, declare it as { value, upgrades }',
+      { events: { made: Lot.omit({ kilos: true }) } },
+    ],
     ['event old: it has 0 upgrades instead of 1', { events: { made: Lot, old: Lot } }],
   ])('is refused if %s', async (change, next) => {
     const more = { counters: ['sold'], events: { made: Lot, old: { value: Lot, upgrades: [same] } } }
     await expect((await deployed(LOTS, more)).upgrade(LOTS, { ...more, ...next })).rejects.toThrow(change)
+  })
+
+  const keyed = (id: z.ZodType) => ({ key: ['id'], value: z.object({ id }) })
+  const indexed = (value: z.ZodType) => ({ key: ['id'], value, indexes: { by: { fields: ['f'] } } })
+  const hidden = (f: z.ZodType) => ({ key: ['id'], value: z.object({ id: z.string(), f, any: z.json() }), collection: 'deals' })
+  const withF = (f: z.ZodType, tag = 'b') => z.object({ id: z.string(), tag: z.literal(tag), f })
+  const [Named, Other, Code] = [z.string().meta({ id: 'Named' }), withF(z.string(), 'a'), v.pipe(v.string(), v.length(3))]
+  it.each<[string, TableDefinition, TableDefinition]>([
+    ['key field id in another way', keyed(z.string().length(3)), keyed(z.string().length(3).toUpperCase())],
+    [
+      'key field id in another way',
+      { key: ['id'], value: v.object({ id: Code }) },
+      { key: ['id'], value: v.object({ id: v.pipe(Code, v.toLowerCase()) }) },
+    ],
+    ['field f has another default', indexed(withF(Named.optional())), indexed(withF(Named.default('x')))],
+    [
+      'field f has another default',
+      indexed(z.union([Other, withF(z.string().optional())])),
+      indexed(z.union([Other, withF(z.string().default('x'))])),
+    ],
+    [
+      'field f has another default',
+      indexed(withF(z.string().optional())),
+      { key: ['id'], value: withF(z.string().default('x')) },
+    ],
+    ['field f.g has another default', hidden(z.object({})), hidden(z.object({ g: z.int().default(1) }))],
+    ['private field f in another way', hidden(z.string()), hidden(z.string().toLowerCase())],
+  ])('is refused for a change that the shape of the schema hides: %s (%#)', async (change, first, second) => {
+    await expect((await deployed(first)).upgrade(second)).rejects.toThrow(change)
   })
 
   it('compares the schemas of Valibot, and warns if it has none', async () => {
@@ -179,6 +225,17 @@ describe('a contract that was deployed although it does not fit', () => {
     await upgrade({ key: ['id', 'farm'], value: Lot }, {}, true)
     await expect(call('get', { id: 'b', farm: 'a' })).rejects.toThrow('belongs under another key); deploy the old key again')
     expect(await reasonOf(client().fillIndexes())).toBe('KeyChanged')
+  })
+
+  it('keeps the recorded key although a record fits both keys, or shows neither', async () => {
+    for (const value of [Lot, Lot.extend({ organic: z.boolean() })]) {
+      const { call, upgrade, client } = await deployed({ key: ['farm', 'id'], value: Lot })
+      await client().fillIndexes()
+      for (const farm of ['a', 'b']) await call('put', { ...LOT, farm })
+      await upgrade({ key: ['id', 'farm'], value }, {}, true)
+      expect(await reasonOf(client().fillIndexes())).toBe('KeyChanged')
+      expect(await reasonOf(call('list', { id: 'a' }))).toBe('KeyChanged')
+    }
   })
 
   it('misses no record once maintenance has recorded the key, without reading more than before', async () => {
@@ -301,7 +358,7 @@ describe('any pair of tables', () => {
         if (second.isIndexed) expect(await call('query', { tag: record.tag })).toEqual([listed[i]])
       }
     })
-    await fc.assert(property, { numRuns: process.env.HEDDLE_TEST_FULL === undefined ? 80 : 2000 })
+    await fc.assert(property, process.env.HEDDLE_TEST_FULL === undefined ? { numRuns: 80, seed: 1 } : { numRuns: 2000 })
     expect(Math.min(outcomes.refused, outcomes.accepted)).toBeGreaterThan(0)
   })
 })

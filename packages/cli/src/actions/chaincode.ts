@@ -116,12 +116,14 @@ export function approve(name: string, options: DefinitionOptions, output: Output
     const packageChanges =
       running === undefined || packageId === undefined ? [] : settingChange('package', running, packageId, false)
     const definition = { ...proposed, changes: [...proposed.changes, ...packageChanges] }
-    if (current !== undefined && !isCurrent) {
+    // An organization that approves late compares with what it has run so far, if anything.
+    const deployed = isCurrent ? own.find((each) => each.packageId && each.sequence < definition.sequence) : current
+    if (deployed !== undefined) {
       const described = (id: string | undefined, version: string) =>
         lifecycle.contractMetadata(id ?? configuredPackageId(name, version))
       const warnings = await checkUpgrade({
         chaincode: name,
-        deployed: () => described(keptPackage(own, { ...definition, ...current }), current.version),
+        deployed: () => described(keptPackage(own, { ...definition, ...deployed }), deployed.version),
         proposed: () => described(packageId, definition.version),
         acceptDataLoss: options.acceptDataLoss === true,
       })

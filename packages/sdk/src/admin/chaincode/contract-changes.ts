@@ -1,6 +1,7 @@
 // Finds the changes of a typed contract that would hide or lose the data of the deployed version. It reads only the two contracts' metadata.
 
 import { isDeepStrictEqual } from 'node:util'
+import { systemClock } from '@heddle/api/internal/environment/clock'
 import { fieldSchemas, type JsonSchema, type Misfit, misfits, type Resolve, typeOf } from './schema-fit.ts'
 
 /** The result of a comparison. Each entry is one line. */
@@ -19,7 +20,7 @@ interface Stored {
   readonly key: readonly string[]
   readonly collection?: string
   readonly indexes?: Readonly<Record<string, { readonly fields: readonly string[] }>>
-  /** What becomes of some strings in each field by which records are looked up. */
+  /** What becomes of some strings in each field by which records are looked up or hashed. */
   readonly samples?: Readonly<Record<string, readonly (string | null)[]>>
 }
 
@@ -30,25 +31,32 @@ interface Contract {
   readonly resolve: Resolve
 }
 
+/** Real contracts take milliseconds. Hostile metadata could take hours, with work that no simple count bounds. */
+const TIME_LIMIT_MS = 3_000
 const MAX_LINES = 20
 const MAX_LINE_CHARS = 400
 const COPY = 'keep the table as it is, and copy its records into a new one'
 
 /**
- * Compares the metadata of two typed contracts. Malformed metadata counts as unknown.
+ * Compares the metadata of two typed contracts. Malformed or overly complex metadata counts as unknown.
  *
  * @param deployed the JSON of the metadata of the deployed version
  */
 export function contractChanges(deployed: string, proposed: string): ContractChanges {
   const [losses, unknown]: [string[], string[]] = [[], []]
+  const end = systemClock.monotonic() + TIME_LIMIT_MS
+  const step = (): void => {
+    if (systemClock.monotonic() > end) throw new RangeError('the schemas are too large')
+  }
   try {
     const [before, after] = [parse(deployed), parse(proposed)]
     for (const group of ['tables', 'events'] as const)
       for (const old of before[group]) {
+        step()
         const subject = `${group.slice(0, -1)} ${old.name}`
         const next = after[group].find(({ name }) => name === old.name)
         const found = next
-          ? compare(group, { ...old, ...before }, { ...next, ...after })
+          ? compare(group, { ...old, ...before }, { ...next, ...after }, step)
           : { losses: ['it is removed; keep declaring it'] }
         losses.push(...found.losses.map((line) => `${subject}: ${line}`))
         unknown.push(...(found.unknown ?? []).map((field) => (field === '' ? subject : `field ${field} of ${subject}`)))
@@ -63,20 +71,26 @@ export function contractChanges(deployed: string, proposed: string): ContractCha
 
 type Side = Stored & Pick<Contract, 'resolve'>
 
-function compare(group: 'tables' | 'events', old: Side, next: Side): { losses: string[]; unknown?: string[] } {
+function compare(group: 'tables' | 'events', old: Side, next: Side, step: () => void): { losses: string[]; unknown?: string[] } {
   const [from, to] = [old.version ?? 1, next.version ?? 1]
   if (to < from) return { losses: [`it has ${to - 1} upgrades instead of ${from - 1}; put the missing ones back`] }
   const moved = group === 'tables' ? movedRecords(old, next) : undefined
   if (moved !== undefined) return { losses: [`${moved}; ${COPY}`] }
   // What an upgrade returns is checked when a value is read.
   if (to > from) return { losses: [] }
-  if ([old, next].some(({ schema }) => Object.keys(schema).length === 0)) return { losses: [], unknown: [''] }
-  const found = misfits(old.schema, next.schema, old.resolve, next.resolve)
-  const upgrade = group === 'tables' ? 'append to its upgrades' : 'declare it as { value, upgrades }, and append to the upgrades'
+  const isKnown = [old, next].every(({ schema }) => Object.keys(schema).length > 0)
+  const found: Misfit[] = isKnown
+    ? misfits(old.schema, next.schema, old.resolve, next.resolve, step)
+    : [{ field: '', kind: 'unknown' }]
+  const upgrade =
+    group === 'tables'
+      ? 'append to its upgrades'
+      : 'declare it as { value, upgrades } with an object as its value, and append to the upgrades'
+  const breaking = found.filter(({ kind }) => kind !== 'unknown' && kind !== 'default')
   return {
     losses: [
-      ...found.filter(({ kind }) => kind !== 'unknown').map((each) => describeMisfit(each, upgrade)),
-      ...(group === 'tables' ? rereadFields(old, next) : []).map((change) => `${change}; ${upgrade}: (old) => old`),
+      ...breaking.map((each) => describeMisfit(each, upgrade)),
+      ...rereadFields(old, next, found).map((change) => `${change}; ${upgrade}: (old) => old`),
     ],
     unknown: found.flatMap(({ kind, field }) => (kind === 'unknown' ? field : [])),
   }
@@ -98,19 +112,18 @@ function movedRecords(old: Side, next: Side): string | undefined {
 }
 
 /** Lists the fields that old records would show with another value than the one in an index, or in the hash of a private record. */
-function rereadFields(old: Side, next: Side): string[] {
-  const kept = Object.values(old.indexes ?? {}).filter(({ fields }) =>
-    Object.values(next.indexes ?? {}).some((each) => isDeepStrictEqual(each.fields, fields)),
-  )
+function rereadFields(old: Side, next: Side, found: readonly Misfit[]): string[] {
+  // An index that the new version drops counts too, because its entries are used again if it returns before the next write.
+  const indexed = new Set(Object.values(old.indexes ?? {}).flatMap(({ fields }) => fields))
   const isPrivate = next.collection !== undefined
-  const fields = isPrivate ? Object.keys(next.schema.properties ?? {}) : kept.flatMap(({ fields }) => fields)
-  return [...new Set(fields)].flatMap((field) => {
-    const subject = `the ${isPrivate ? 'private' : 'indexed'} field ${field}`
-    if (isNormalizedOtherwise(old, next, field)) return `the schema changes ${subject} in another way than before`
-    const [was, is] = [old, next].map(({ schema, resolve }) => fieldSchemas(schema, field, resolve)[0])
-    const mayBeAbsent = was?.default !== undefined || old.schema.required?.includes(field) !== true
-    return mayBeAbsent && !isDeepStrictEqual(was?.default, is?.default) ? `${subject} has another default` : []
-  })
+  const matters = (field: string): boolean => isPrivate || indexed.has(field)
+  const subject = (field: string) => `the ${isPrivate ? 'private' : 'indexed'} field ${field}`
+  return [
+    ...Object.keys(old.samples ?? {})
+      .filter((field) => matters(field) && isNormalizedOtherwise(old, next, field))
+      .map((field) => `the schema changes ${subject(field)} in another way than before`),
+    ...found.flatMap(({ kind, field }) => (kind === 'default' && matters(field) ? `${subject(field)} has another default` : [])),
+  ]
 }
 
 function isNormalizedOtherwise(old: Side, next: Side, field: string): boolean {
@@ -121,7 +134,8 @@ function isNormalizedOtherwise(old: Side, next: Side, field: string): boolean {
 function describeMisfit({ field, kind, detail }: Misfit, upgrade: string): string {
   const isPlain = /^[A-Za-z_]\w*$/.test(field)
   const example = (code: string, action: string) => `${upgrade}${isPlain ? `: ${code}` : ` a function that ${action}`}`
-  if (kind === 'removed') return `field ${field} is removed; ${example(`({ ${field}, ...rest }) => rest`, 'removes or moves it')}`
+  const moved = example(`({ ${field}, ...rest }) => ({ ...rest, NEW_NAME: ${field} })`, 'moves it')
+  if (kind === 'removed') return `field ${field} is removed; to keep its values, ${moved}; to discard them, leave it out there`
   const converted = example(`(old) => ({ ...old, ${field}: ... })`, 'gives it a valid value')
   if (kind === 'required') return `field ${field} is required, but old values may lack it; make it optional, or ${converted}`
   return `${field === '' ? 'its type' : `field ${field}`} is narrower (${detail}); ${converted}`

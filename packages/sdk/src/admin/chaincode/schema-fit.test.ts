@@ -32,6 +32,7 @@ it.each<[string, JsonSchema, JsonSchema, string]>([
   ['an object that keeps other fields', object({ n: TEXT }), object({}, { additionalProperties: {} }), ''],
   ['one that stops doing so', object({}, { additionalProperties: {} }), object({}), '* removed'],
   ['a default that is taken away', object({ n: { ...TEXT, default: '' } }), object({ n: TEXT }), 'n required'],
+  ['a default beside a reference', object({}), object({ n: { $ref: '#', default: 1 } }), 'n default'],
   ['a tuple', { type: 'array', items: [TEXT, TEXT] }, { type: 'array', items: [TEXT, INTEGER] }, '[1] narrower'],
   ['a recursive schema', tree(INTEGER), tree({ type: 'number' }), ''],
   ['a narrower one', tree({ type: 'number' }), tree(INTEGER), 'value narrower'],
@@ -42,6 +43,7 @@ it.each<[string, JsonSchema, JsonSchema, string]>([
     after,
     () => before,
     () => after,
+    () => {},
   )
   expect(found.map(({ field, kind }) => `${field} ${kind}`).join()).toBe(expected)
 })
@@ -63,6 +65,12 @@ it.each([
   ],
 ])('cannot compare hostile metadata with %s', (_, hostile) => {
   expect(contractChanges(metadata(TEXT), hostile)).toEqual({ losses: [], unknown: ['the metadata'] })
+})
+
+it('gives up on many references to one large object', () => {
+  const large = object(Object.fromEntries(Array.from({ length: 20_000 }, (_, i) => [`f${i}`, TEXT])))
+  const hostile = metadata({ anyOf: Array(20_000).fill({ $ref: '#/schemas/large' }) }, { large })
+  expect(contractChanges(metadata(object({})), hostile).unknown).toEqual(['the metadata'])
 })
 
 it('keeps the names of a contract from controlling a terminal', () => {

@@ -21,16 +21,16 @@ export interface JsonSchema {
 export interface Misfit {
   /** Such as `lines[].kilos`. Empty for the whole value. */
   readonly field: string
-  /** `removed`: a read would drop it. `required`: old values may lack it. `unknown`: the schemas cannot be compared there. */
-  readonly kind: 'removed' | 'required' | 'narrower' | 'unknown'
+  /**
+   * `removed`: a read would drop it. `required`: old values may lack it. `default`: those that lack it would read differently. `unknown`:
+   * the schemas cannot be compared there.
+   */
+  readonly kind: 'removed' | 'required' | 'narrower' | 'default' | 'unknown'
   readonly detail?: string
 }
 
 /** Finds the schema to which a `$ref` points. */
 export type Resolve = (reference: string) => JsonSchema | undefined
-
-/** Unions of unions multiply the pairs. This many take about a second. */
-const MAX_PAIRS = 200_000
 
 const LOWER_BOUNDS = ['minLength', 'minItems', 'minProperties']
 const UPPER_BOUNDS = ['maxLength', 'maxItems', 'maxProperties']
@@ -51,15 +51,21 @@ const OPAQUE = [
 /**
  * Lists the ways in which `after` would refuse a value that `before` has produced, or drop a part of it.
  *
- * @throws Error if a schema is malformed, or the two are too large
+ * @param step called for each pair of schemas, whose number unions multiply. It bounds the work by throwing.
+ * @throws Error if a schema is malformed
  */
-export function misfits(before: JsonSchema, after: JsonSchema, resolveBefore: Resolve, resolveAfter: Resolve): Misfit[] {
-  let pairs = 0
+export function misfits(
+  before: JsonSchema,
+  after: JsonSchema,
+  resolveBefore: Resolve,
+  resolveAfter: Resolve,
+  step: () => void,
+): Misfit[] {
   /** The pairs that are being compared. A recursive schema fits where it meets one of them again. */
   const open: (readonly [JsonSchema, JsonSchema])[] = []
 
   function compare(given: JsonSchema, wanted: JsonSchema, field: string): Misfit[] {
-    if (++pairs > MAX_PAIRS) throw new RangeError('the schemas are too large')
+    step()
     const [old, next] = [resolved(given, resolveBefore), resolved(wanted, resolveAfter)]
     if (open.some(([a, b]) => a === old && b === next)) return []
     open.push([old, next])
@@ -80,10 +86,11 @@ export function misfits(before: JsonSchema, after: JsonSchema, resolveBefore: Re
 
   function compareOne(old: JsonSchema, next: JsonSchema, field: string): Misfit[] {
     const type = typeOf(old)
-    const changed = OPAQUE.find((keyword) => keyword in next && !isDeepStrictEqual(old[keyword], next[keyword]))
-    if (changed !== undefined || 'allOf' in old) return isDeepStrictEqual(old, next) ? [] : [{ field, kind: 'unknown' }]
+    if ('allOf' in old) return isDeepStrictEqual(old, next) ? [] : [{ field, kind: 'unknown' }]
     const detail = narrowing(old, next)
     if (detail !== undefined) return [{ field, kind: 'narrower', detail }]
+    if (OPAQUE.some((keyword) => keyword in next && !isDeepStrictEqual(old[keyword], next[keyword])))
+      return [{ field, kind: 'unknown' }]
     if (typeOf(next) === undefined) return []
     if (type === 'object') return compareFields(old, next, field)
     if (type === 'array') return compareItems(old, next, field)
@@ -92,24 +99,21 @@ export function misfits(before: JsonSchema, after: JsonSchema, resolveBefore: Re
   }
 
   function compareFields(old: JsonSchema, next: JsonSchema, parent: string): Misfit[] {
-    const [oldFields, nextFields] = [old, next].map(({ properties = {} }) => new Map(Object.entries(properties)))
+    const [was, is] = [fieldsOf(old, resolveBefore), fieldsOf(next, resolveAfter)]
     const [oldRest, nextRest] = [restOf(old), restOf(next)]
     const at = (name: string) => (parent === '' ? name : `${parent}.${name}`)
     const fit = (name: string, from: JsonSchema | undefined, to: JsonSchema | undefined): Misfit[] => {
       if (from === undefined) return []
       return to === undefined ? [{ field: at(name), kind: 'removed' }] : compare(from, to, at(name))
     }
-    // A default fills a field when it is read, so the values from before the default lack it.
-    const isAlwaysStored = ({ required = [] }: JsonSchema, fields: Map<string, JsonSchema>, name: string) =>
-      required.includes(name) && fields.get(name)?.default === undefined
-    return [
-      ...[...new Set([...oldFields!.keys(), ...nextFields!.keys()])].flatMap((name): Misfit[] =>
-        isAlwaysStored(next, nextFields!, name) && !isAlwaysStored(old, oldFields!, name)
-          ? [{ field: at(name), kind: 'required' }]
-          : fit(name, oldFields!.get(name) ?? oldRest, nextFields!.get(name) ?? nextRest),
-      ),
-      ...fit('*', oldRest, nextRest),
-    ]
+    const compareField = (name: string): Misfit[] => {
+      const [from, to] = [was.get(name), is.get(name)]
+      if (to?.isAlwaysStored && !from?.isAlwaysStored) return [{ field: at(name), kind: 'required' }]
+      const found = fit(name, from?.schema ?? oldRest, to?.schema ?? nextRest)
+      const isReread = to !== undefined && !from?.isAlwaysStored && !isDeepStrictEqual(from?.fallback, to.fallback)
+      return isReread ? [...found, { field: at(name), kind: 'default' }] : found
+    }
+    return [...[...new Set([...was.keys(), ...is.keys()])].flatMap(compareField), ...fit('*', oldRest, nextRest)]
   }
 
   function compareItems({ items: old = {} }: JsonSchema, { items: next = {} }: JsonSchema, field: string): Misfit[] {
@@ -120,6 +124,16 @@ export function misfits(before: JsonSchema, after: JsonSchema, resolveBefore: Re
   }
 
   return [...new Map(compare(before, after, '').map((each) => [JSON.stringify(each), each])).values()]
+}
+
+function fieldsOf({ properties = {}, required }: JsonSchema, resolve: Resolve) {
+  const mustHave = new Set(required)
+  const describe = ([name, schema]: [string, JsonSchema]) => {
+    const fallback = 'default' in schema ? schema.default : resolved(schema, resolve).default
+    // A default fills a field when it is read, so the values from before the default lack it.
+    return [name, { schema, fallback, isAlwaysStored: mustHave.has(name) && fallback === undefined }] as const
+  }
+  return new Map(Object.entries(properties).map(describe))
 }
 
 /** Returns the schemas of a field, in all branches of a record's schema. */
@@ -190,7 +204,7 @@ function restOf({ properties, additionalProperties: rest }: JsonSchema): JsonSch
 
 /** A branch with another type or another constant, as for the tag of a union, is not the one that the author meant. */
 function weightOf({ field, kind, detail = '' }: Misfit, parent: string): number {
-  if (kind === 'unknown') return 1e-6
+  if (kind === 'unknown' || kind === 'default') return 1e-6
   return detail.startsWith('it no longer takes') ? (field === parent ? 1e6 : 1e3) : 1
 }
 
