@@ -444,6 +444,75 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
     await put('migrated')
   })
 
+  it('does not take an orderer for a witness that has only relied on its plugin since its own loss', async () => {
+    await startTwoChannels('solo', 1)
+    const channel = network.channel('main')
+    const [stale, third] = ['orderer1.orderer', 'orderer2.orderer']
+    let height = 0
+    const onProgress = async (step: string) => {
+      if (step !== 'leave-maintenance') return
+      for (const name of [FIRST, stale, third])
+        await expect.poll(() => statusOf(name)).toMatchObject({ consensusType: 'etcdraft', notReadyReason: undefined })
+      height = statusOf(stale).height
+      await network.orderer(stale).stop()
+    }
+    await channel.migrate({ ordering: 'raft', orderers: 3, onProgress })
+    await channel.synchronize()
+    await Promise.all([stopPeers(), stopOrderers()])
+    await network.orderer(stale).start()
+    for (const name of [FIRST, third]) {
+      await rm(nodeFolder(name), { recursive: true })
+      await network.orderer(name).start()
+      await expect.poll(() => statusOf(name)).toMatchObject({ height, recovery: undefined })
+      await network.orderer(name).stop()
+    }
+    await stopOrderers()
+    await rm(nodeFolder(stale), { recursive: true })
+    await startOrderers()
+    await expect.poll(() => statusOf(stale).height).toBe(height)
+    await expectToWait({ waitingFor: expect.arrayContaining([PEER]) }, stale)
+  })
+
+  it('applies the rule again when it loads the plugin that it has only followed', async () => {
+    await startTwoChannels('raft', 3)
+    const [channel, stale] = [network.channel('main'), network.orderers[2]!]
+    const toSolo = { ordering: 'solo', orderers: 1, allowWeakerFaultModel: true }
+    await channel.migrate(toSolo)
+    await channel.synchronize()
+    const { height } = channel
+    await expect.poll(() => statusOf(stale.name).height).toBe(height)
+    await Promise.all([stale.stop(), network.peers[1]!.stop()])
+    await channel.migrate({ ordering: 'kafka', orderers: 1 })
+    await Promise.all([stopPeers(), stopOrderers()])
+    await rm(nodeFolder(FIRST), { recursive: true })
+    await leaveSecondOfHandover()
+    await Promise.all([stale.start(), network.orderer(FIRST).start(), network.peers[1]!.start()])
+    await expect.poll(() => statusOf()).toMatchObject({ height, recovery: undefined })
+    // This loads solo, and then fails because an orderer is down.
+    await expect(network.channel('other').migrate(toSolo)).rejects.toThrow('is stopped')
+    await expectToWait({ waitingFor: expect.arrayContaining([PEER]) })
+  })
+
+  it('does not rely on an external log from which it has no block yet, and can give up a peer', async () => {
+    await startTwoChannels('solo', 1)
+    const backup = join(folder, 'backup.tar')
+    const onProgress = async (step: string) => {
+      if (step === 'leave-maintenance') await backUpNode(network.config, FIRST, backup)
+    }
+    await network.channel('main').migrate({ ordering: 'kafka', orderers: 1, onProgress })
+    await network.channel('main').synchronize()
+    const { height } = network.channel('main')
+    await stopPeers()
+    await loseDisks()
+    await restoreNode(network.config, backup)
+    await startOrderers()
+    await expectToWait({ waitingFor: expect.arrayContaining([PEER]) })
+    await stopOrderers()
+    await recover({ lost: [PEER] })
+    await Promise.all([network.peers[1]!.start(), startOrderers()])
+    await expect.poll(() => statusOf()).toMatchObject({ height, recovery: undefined, notReadyReason: undefined })
+  })
+
   it('needs none for a later migration either, after it has only followed the first', async () => {
     await startTwoChannels('raft', 4)
     await network.peers[1]!.stop()

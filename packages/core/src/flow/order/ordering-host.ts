@@ -94,7 +94,7 @@ export class OrderingHost {
       chain,
       clock: environment.clock,
       notReadyReason: () => service.notReadyReason,
-      isRecovering: () => support.recovery.status !== undefined,
+      isRecovering: () => !support.recovery.isIntact,
       onReaderAhead(reader, node, from) {
         if (mayHaveRole(chain.config.membership, reader, 'peer'))
           support.recovery.claimed(reader.mspId, node ?? `a peer of ${encodeURIComponent(reader.mspId)}`, from)

@@ -171,7 +171,7 @@ class Play {
     this.nodes = [...all, ...this.peers]
     this.orderers = all.filter(({ lie, reach }) => lie === undefined && reach !== 'gone')
     const consenters = orderers.length
-    this.ordering = model === 'byzantine' ? { kind: model, consenters, ...bftQuorum(consenters) } : { kind: model }
+    this.ordering = model === 'byzantine' ? { kind: model, consenters, ...bftQuorum(consenters) } : { kind: model, after: 0 }
   }
 
   run(): Outcome {

@@ -129,7 +129,8 @@ export async function recoverChannel(config: NetworkConfig, channel: string, opt
     const channelConfig = configOf(block)
     const { consensusType } = channelConfig.ordering
     const plugin = (await orderingPlugins(config)).get(consensusType)
-    if (plugin?.capabilities.externalLog === true && from === undefined && options.lost !== undefined)
+    // An orderer that only follows the channel, or has no block from the log yet, may still need to give up a node.
+    if (plugin?.capabilities.externalLog === true && from === undefined && options.lost?.length === 0)
       throw impossible(
         `the orderers of ${channel} recover from the log of ${plugin.name} by themselves; if that log is lost, replace it as the plugin's documentation says`,
       )

@@ -107,8 +107,14 @@ export class ChannelRecovery implements Recovery {
 
   /** Whether `fetch` must run before a plugin starts. The rule is applied again for each plugin that takes over. */
   get isDue(): boolean {
+    if (this.record === undefined && this.renewedDoubt !== undefined) return true
     if (this.settledEpoch === this.deps.chain.epoch.number) return false
     return this.isImported || asksOthers({ cause: this.cause, height: this.height, ordering: orderingOf(this.deps) })
+  }
+
+  /** Whether other orderers may rely on its height. After a provisional verdict, its plugin may have no state until the chain has grown. */
+  get isIntact(): boolean {
+    return this.cause === undefined && this.height > (this.doubt?.height ?? 0)
   }
 
   /** Undefined unless the orderer may have lost blocks or votes. */
@@ -197,7 +203,8 @@ export class ChannelRecovery implements Recovery {
     const { number: epoch } = this.deps.chain.epoch
     // A plugin that has been replaced does not speak for the next one.
     if (record === undefined || this.settledEpoch !== epoch) return Promise.resolve()
-    const doubt = this.isProvisional ? { epoch, lostBefore: this.startedAt, isRestored: record.isRestored } : undefined
+    const { height, isFollower: wasFollower, startedAt: lostBefore } = this
+    const doubt = this.isProvisional ? { epoch, height, wasFollower, lostBefore, isRestored: record.isRestored } : undefined
     this.completing ??= (async () => {
       await this.deps.doubts?.write(doubt)
       await record.clear()
@@ -343,7 +350,11 @@ export class ChannelRecovery implements Recovery {
   }
 
   private get renewedDoubt(): Doubt | undefined {
-    return isLossRenewed(this.doubt, this.deps.chain.epoch) ? this.doubt : undefined
+    return isLossRenewed(this.doubt, this.deps.chain.epoch, this.isFollower) ? this.doubt : undefined
+  }
+
+  private get isFollower(): boolean {
+    return !this.deps.runs(this.deps.chain.config.ordering.consensusType)
   }
 
   private get height(): number {

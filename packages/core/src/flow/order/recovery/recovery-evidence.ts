@@ -26,7 +26,7 @@ export function orderingOf(deps: EvidenceDeps): Ordering {
   const { consensusType, consenters, quorum } = chain.config.ordering
   const capabilities = capabilitiesOf?.(consensusType)
   if (!runs(consensusType)) return { kind: 'follower' }
-  if (capabilities?.externalLog === true) return { kind: 'log' }
+  if (capabilities?.externalLog === true) return { kind: 'log', after: chain.epoch.number }
   const [first, ...others] = consentersOf(deps)
   if (capabilities?.faultModel === 'none' || (first === environment.transport.self && others.length === 0))
     return { kind: 'sole' }

@@ -90,7 +90,7 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   ['a new channel waits for nobody', { cause: 'empty', height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] }, ORDER],
   ['a channel with blocks is not new', { cause: 'empty', isCalledNew: true, nodes: [node('peer', SILENT)] }, wait('peer')],
   ['nor is one that was restored', { height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] }, wait('peer')],
-  ['an external log needs no node', { ordering: { kind: 'log' }, nodes: [node('peer', SILENT)] }, PROVISIONAL],
+  ['an external log needs no node', { ordering: { kind: 'log', after: 0 }, nodes: [node('peer', SILENT)] }, PROVISIONAL],
   ['one intact consenter spares the peers', { nodes: [node('consenter', INTACT), node('peer', SILENT)] }, PROVISIONAL],
   ['it also outweighs a claim', { hasClaim: true, nodes: [node('consenter', INTACT)] }, PROVISIONAL],
   ['a claim is reported', { hasClaim: true, nodes: [node('peer', INTACT)] }, { kind: 'ask', nodes: [], need: 'claim' }],
@@ -186,8 +186,10 @@ it.each([
   ['a further one from before its loss', { number: 8, time: 99 }, true],
   ['a migration since', { number: 8, time: 100 }, false],
 ])('a provisional verdict is reconsidered or not at %s', (_, handover, expected) => {
-  expect(isLossRenewed({ epoch: 5, lostBefore: 100, isRestored: false }, handover)).toBe(expected)
-  expect(isLossRenewed(undefined, handover)).toBe(false)
+  const doubt = { epoch: 5, height: 7, wasFollower: false, lostBefore: 100, isRestored: false }
+  expect(isLossRenewed(doubt, handover, false)).toBe(expected)
+  expect(isLossRenewed({ ...doubt, wasFollower: true }, handover, false)).toBe(handover.time < 100)
+  expect([isLossRenewed(doubt, handover, true), isLossRenewed(undefined, handover, false)]).toEqual([false, false])
 })
 
 describe('a planted mistake is found', { timeout: 0 }, () => {
@@ -211,8 +213,8 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
     ['height === 1 && evidence.isCalledNew', 'evidence.isCalledNew'],
     [' && evidence.isCalledNew', ''],
     ['evidence.isCalledNew', 'false'],
-    ["ordering.kind === 'log' && height > 1", "ordering.kind === 'log'"],
-    ["ordering.kind === 'log' && height > 1", 'false'],
+    ["ordering.kind === 'log' && height > ordering.after + 1", "ordering.kind === 'log'"],
+    ["ordering.kind === 'log' && height > ordering.after + 1", 'false'],
     ['height < (statedHeight ?? 0)', 'false'],
     ['statedHeight !== undefined || evidence.imported', 'evidence.imported'],
     [' || evidence.imported !== undefined', ''],
@@ -220,7 +222,7 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
     ['arePeersCovered && isPeer(node)', 'arePeersCovered'],
     [' && !hasHeardAll', ''],
     [' || !hasWitnesses(evidence)', ''],
-    ['height > 1) return PROVISIONAL', 'height > 1) return ORDER'],
+    ['after + 1) return PROVISIONAL', 'after + 1) return ORDER'],
     ['? ORDER : PROVISIONAL', '? ORDER : ORDER'],
     ["cause === 'requested' || ", ''],
     ["cause === 'restored' && ordering.kind === 'follower'", 'false'],

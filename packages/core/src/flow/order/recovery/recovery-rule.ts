@@ -7,7 +7,8 @@ export type Shown =
   | { readonly kind: 'silent'; readonly isPruned?: boolean }
   /**
    * It says that it has no block that this orderer lacks. With `isIntact`, it has said in the same answer that it knows of no loss of its
-   * own, and it has the last handover of this orderer's chain, if there is one. A handover is a block that gives the channel to another plugin.
+   * own, that its chain has grown since any provisional verdict, and it has the last handover of this orderer's chain, if there is one.
+   * A handover is a block that gives the channel to another plugin.
    */
   | { readonly kind: 'agrees'; readonly isIntact: boolean }
   /** It has a later block. With `isPruned`, it has not shown the next one, so nothing shows that the block belongs to this chain. */
@@ -29,11 +30,10 @@ export interface OtherNode {
 
 /** How blocks are decided at the end of this orderer's chain. */
 export type Ordering =
-  /**
-   * `sole`: by this orderer alone. `crash`: by a majority of consenters that do not lie. `log`: by an external log, such as Kafka's.
-   * `follower`: by a plugin that this orderer does not run.
-   */
-  | { readonly kind: 'sole' | 'crash' | 'log' | 'follower' }
+  /** `sole`: by this orderer alone. `crash`: by a majority of consenters that do not lie. `follower`: by a plugin that it does not run. */
+  | { readonly kind: 'sole' | 'crash' | 'follower' }
+  /** By an external log, such as Kafka's, which begins after the genesis or handover block with the number `after`. */
+  | { readonly kind: 'log'; readonly after: number }
   /** By a `quorum` of the `consenters`, of which up to `faults` lie. */
   | { readonly kind: 'byzantine'; readonly consenters: number; readonly quorum: number; readonly faults: number }
 
@@ -82,11 +82,14 @@ export type Verdict =
   | { readonly kind: 'ask'; readonly nodes: readonly string[]; readonly need: Need }
   | { readonly kind: 'halt'; readonly nodes: readonly string[]; readonly block: number }
 
-/** What remains of a loss after a provisional verdict, until a later verdict is not provisional. */
+/** What remains of a loss after a provisional verdict. The caller keeps it on disk until a later verdict is not provisional. */
 export interface Doubt {
   /** The number of the last handover at that verdict, or 0. */
   readonly epoch: number
-  /** A time after the loss, in seconds since 1970. */
+  /** The orderer's height then, and whether it only followed the chain. */
+  readonly height: number
+  readonly wasFollower: boolean
+  /** A time after the loss, in seconds since 1970: the start of the process that found it. */
   readonly lostBefore: number
   readonly isRestored: boolean
 }
@@ -103,7 +106,7 @@ const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
  * **The rule.** An orderer that knows of a loss first fetches every block that a node has proved, and halts if it meets two chains. It then
  * needs one of four grounds to believe that no surviving correct node has a further block:
  * 1. The channel is new, as the operator says. There is no further block.
- * 2. An external log has all blocks. The plugin refuses a log that does not continue the chain, which it can tell after the genesis block.
+ * 2. An external log has all blocks. The plugin refuses a log that does not continue the chain, which it can tell once a block is from that log.
  * 3. Every node has answered, is given up, or is a peer whose height the operator has stated. See `needsHeight` for peers that it cannot ask.
  * 4. Enough consenters that have lost nothing have no further block. See `hasWitnesses`.
  *
@@ -137,14 +140,19 @@ export function verdictOn(evidence: Evidence): Verdict {
 }
 
 /**
- * Whether an orderer knows of its loss again, because its chain has reached a handover that is older than the loss. It cannot have ordered
- * after a newer one. That takes the clock of the orderer that made the handover to be ahead by less than the time from then until this
- * orderer started again. What the operator had stated or given up must be said again.
+ * Whether an orderer knows of its loss again, because it is about to run a plugin that its provisional verdict did not cover, and under
+ * which it may have ordered before the loss. It cannot have if the handover to that plugin is newer than the loss. That takes the handover's
+ * time to be at least a second before this orderer started again, by their two clocks. What the operator had stated must be said again.
  *
- * @param handover the last one of the chain, with its time in seconds
+ * @param handover the last one of the chain, or the genesis block, with the time that its orderer gave to it, in seconds
  */
-export function isLossRenewed(doubt: Doubt | undefined, handover: { readonly number: number; readonly time: number }): boolean {
-  return doubt !== undefined && handover.number > doubt.epoch && handover.time < doubt.lostBefore
+export function isLossRenewed(
+  doubt: Doubt | undefined,
+  handover: { readonly number: number; readonly time: number },
+  isFollower: boolean,
+): boolean {
+  if (doubt === undefined || isFollower) return false
+  return (handover.number > doubt.epoch || doubt.wasFollower) && handover.time < doubt.lostBefore
 }
 
 /** Whether an orderer asks anybody before it starts. A ledger without blocks may be a lost one, and no consenter corrects a sole orderer. */
@@ -160,7 +168,7 @@ function orderOnGrounds(evidence: Evidence, open: readonly OtherNode[]): Verdict
   if (cause === undefined)
     return !needsPeers || nodes.some((node) => !isPeer(node) && node.shown.kind === 'agrees') ? ORDER : undefined
   if (cause === 'empty' && height === 1 && evidence.isCalledNew && !needsPeers) return ORDER
-  if (ordering.kind === 'log' && height > 1) return PROVISIONAL
+  if (ordering.kind === 'log' && height > ordering.after + 1) return PROVISIONAL
   if (height < (statedHeight ?? 0)) return undefined
   // The blocks of Fabric's stopped orderers bound those of its peers, as a stated height does.
   const arePeersCovered = statedHeight !== undefined || evidence.imported !== undefined
