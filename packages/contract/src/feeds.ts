@@ -159,7 +159,6 @@ async function changeOf({ tables = {} }: Model, write: Written): Promise<object[
   if (value === undefined) {
     const keys = await keysWith(definition, parts)
     if (keys === undefined) throw new Misfit('its schema does not tell whether the key is a number')
-    // Any client can have a record deleted that does not exist, which must not end the stream.
     return keys.length === 0 ? raw : keys.map((fields) => ({ kind: 'record', table, key: fields, value }))
   }
   const record = (await decode(definition, parseJson(textOf(value)))) as Fields

@@ -71,8 +71,8 @@ export function hasKey({ key }: TableDefinition, record: unknown, parts: readonl
 }
 
 /**
- * Returns the key fields that a record with these parts can have had: none if the schema refuses them, and several if a field may be both
- * a text and a number. Undefined if the schema does not tell whether digits are a number.
+ * Returns the key fields that a record with these parts can have had: several if a field may be both a text and a number, and none
+ * for text in place of a number. Undefined if the schema does not tell whether digits are a number.
  */
 export async function keysWith(table: TableDefinition, parts: readonly string[]): Promise<Fields[] | undefined> {
   let keys: Fields[] = parts.length === table.key.length ? [{}] : []
@@ -81,6 +81,9 @@ export async function keysWith(table: TableDefinition, parts: readonly string[])
     for (const form of new Set([parts[i], Number(parts[i])].map((each) => normalized(table, field, each))))
       if (keyPart(form) === parts[i] && (await allows(table.value, field, form))) forms.push(form)
     if (forms.length > 1 && (await allows(table.value, field, []))) return undefined
+    // An older version of the schema may have taken the value. A leading zero shows the padding of an integer.
+    if (forms.length === 0 && /^0\d{15}$/.test(parts[i]!)) forms.push(Number(parts[i]))
+    else if (forms.length === 0 && !(await allows(table.value, field, 1))) forms.push(parts[i])
     keys = keys.flatMap((key) => forms.map((form) => ({ ...key, [field]: form })))
   }
   return keys

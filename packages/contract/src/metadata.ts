@@ -1,7 +1,7 @@
 import type { StandardSchemaV1 as Schema, StandardJSONSchemaV1 } from '@standard-schema/spec'
 import type { Definition } from './definition.ts'
 import { versionedEvent } from './events.ts'
-import { samplesOf } from './samples.ts'
+import { normalizationOf } from './samples.ts'
 import { versionOf } from './versions.ts'
 
 /** The function through which Fabric's contract APIs publish their metadata. */
@@ -53,7 +53,7 @@ export async function metadataOf(definition: Definition): Promise<object> {
     version: versionOf(table),
     collection: table.collection,
     indexes: table.indexes,
-    samples: samplesOf(table),
+    ...normalizationOf(table),
   }))
   const events = Object.entries(definition.events ?? {}).map(([name, event]) => ({
     name,

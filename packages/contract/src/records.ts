@@ -34,7 +34,7 @@ export class Records {
       const record = value as Fields
       const key = this.join(definition.key.map((field) => this.partOf(field, record?.[field])))
       for (const [field, input] of lookups) {
-        if (input === undefined || normalized(definition, field, input) === (record[field] ?? null)) continue
+        if (input === undefined || input === null || normalized(definition, field, input) === (record[field] ?? null)) continue
         const message =
           'is changed by the schema of the whole record, which a lookup cannot apply; change it in the schema of the field'
         throw builtInError('InvalidOutput', { of, issues: [{ path: [field], message }] })

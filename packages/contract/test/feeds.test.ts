@@ -177,7 +177,8 @@ it.each<[string, z.ZodType, string | number, unknown[]]>([
   ['a union', z.discriminatedUnion('n', [Row.extend({ n: z.literal(1) }), Row.extend({ n: z.literal(5) })]), 5, [{ n: 5 }]],
   ['a text of digits', Row.extend({ n: z.string() }).readonly(), '4111111111111111', [{ n: '4111111111111111' }]],
   ['a key of two types', Row.extend({ n: z.union([z.string(), z.int()]) }), 5, [{ n: '0000000000000005' }, { n: 5 }]],
-  ['a key that no record can have', Row, 0, ['\0rows\x000000000000000000\0']],
+  ['a number that the schema refuses by now', Row, 0, [{ n: 0 }]],
+  ['such a text', Row.extend({ n: z.string().startsWith('P') }), 'old', [{ n: 'old' }]],
   ['a key of another type', Row, 'abc', ['\0rows\0abc\0']],
 ])('gives the key of a deletion with %s', async (_, value, n, keys) => {
   const tables = { rows: { key: ['n'], value: value as typeof Row } } as const

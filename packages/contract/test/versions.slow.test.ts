@@ -180,6 +180,30 @@ describe('a deployment', () => {
     await expect((await deployed(first)).upgrade(second)).rejects.toThrow(change)
   })
 
+  const lenient = {
+    toJsonSchema: (schema: v.GenericSchema) => ('kind' in schema ? toJsonSchema(schema, { errorMode: 'ignore' }) : {}),
+  }
+  const byValibot = (id: v.GenericSchema, f: v.GenericSchema) => ({ ...indexed(z.object({})), value: v.object({ id, f }) })
+  const withDefault = (value: string) => ({ key: ['id'], value: withF(z.string().default(value)) })
+  const Dashed = v.pipe(
+    v.string(),
+    v.transform((id) => id.replaceAll('/', '-')),
+  )
+  it.each<[string, TableDefinition, TableDefinition, object?]>([
+    ['enough of field id', byValibot(v.string(), v.string()), byValibot(Dashed, v.string()), lenient],
+    ['enough of field f', byValibot(Code, v.nullable(Code)), byValibot(Code, v.nullable(Code, 'new')), lenient],
+    ['enough of field f', hidden(z.array(z.string())), hidden(z.array(z.string().toUpperCase()))],
+    ['the default of f lack it, and would now read differently', withDefault('a'), withDefault('b')],
+    ['the new upgrade gets them without it', withDefault('a'), { ...withDefault('a'), upgrades: [same] }],
+    ['', byValibot(Dashed, Code), byValibot(Dashed, v.string()), lenient],
+    ['', hidden(z.enum(['a'])), hidden(z.enum(['a', 'b']).nullable())],
+  ])('warns only of a change that it cannot judge: %s (%#)', async (warning, first, second, more) => {
+    const { upgrade } = await deployed(first, more)
+    warnings.length = 0
+    await upgrade(second)
+    expect(warnings).toEqual(warning === '' ? [] : [expect.stringContaining(warning)])
+  })
+
   it('compares the schemas of Valibot, and warns if it has none', async () => {
     const [first, second] = [v.object({ id: v.string(), n: v.number() }), v.object({ id: v.string() })]
     const convert = {

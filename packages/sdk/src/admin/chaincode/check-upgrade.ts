@@ -24,8 +24,9 @@ export async function checkUpgrade({ chaincode, deployed, proposed, acceptDataLo
   const unchecked = (why: string) => `cannot tell whether the new version of ${chaincode} fits the stored data: ${why}`
   if (before === undefined) return [unchecked('no peer has the schemas of the deployed version')]
   if (!after) return [unchecked(after === '' ? 'it is not a typed contract' : 'no peer has its schemas')]
-  const { losses, unknown } = contractChanges(before, after)
-  const warnings = unknown.length === 0 ? [] : [unchecked(`JSON Schema does not describe enough of ${unknown.join(', ')}`)]
+  const { losses, unknown, cautions } = contractChanges(before, after)
+  const undescribed = unknown.length === 0 ? [] : [`JSON Schema does not describe enough of ${unknown.join(', ')}`]
+  const warnings = [...undescribed, ...cautions].map(unchecked)
   if (losses.length === 0) return warnings
   const report = `the new version of ${chaincode} would hide or lose stored data:\n${losses.map((each) => `- ${each}`).join('\n')}`
   if (acceptDataLoss) return [...warnings, report]

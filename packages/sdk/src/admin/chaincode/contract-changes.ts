@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '@heddle/api/internal/environment/clock'
-import { fieldSchemas, type JsonSchema, type Misfit, misfits, type Resolve, typeOf } from './schema-fit.ts'
+import { fieldSchemas, fieldsWithDefault, type JsonSchema, type Misfit, misfits, type Resolve, typeOf } from './schema-fit.ts'
 
 /** The result of a comparison. Each entry is one line. */
 export interface ContractChanges {
@@ -10,6 +10,8 @@ export interface ContractChanges {
   readonly losses: readonly string[]
   /** What could not be compared. */
   readonly unknown: readonly string[]
+  /** What is wrong only for records that are older than a default, which the schemas do not show. */
+  readonly cautions: readonly string[]
 }
 
 /** A table or an event in the metadata that `@heddle/contract` writes. Release 0.4 gives events no version, and tables no samples. */
@@ -22,6 +24,8 @@ interface Stored {
   readonly indexes?: Readonly<Record<string, { readonly fields: readonly string[] }>>
   /** What becomes of some strings in each field by which records are looked up or hashed. */
   readonly samples?: Readonly<Record<string, readonly (string | null)[]>>
+  /** For the same fields, a hash of the steps that change their values. */
+  readonly steps?: Readonly<Record<string, string>>
 }
 
 interface Contract {
@@ -43,7 +47,7 @@ const COPY = 'keep the table as it is, and copy its records into a new one'
  * @param deployed the JSON of the metadata of the deployed version
  */
 export function contractChanges(deployed: string, proposed: string): ContractChanges {
-  const [losses, unknown]: [string[], string[]] = [[], []]
+  const [losses, unknown, cautions]: [string[], string[], string[]] = [[], [], []]
   const end = systemClock.monotonic() + TIME_LIMIT_MS
   const step = (): void => {
     if (systemClock.monotonic() > end) throw new RangeError('the schemas are too large')
@@ -55,10 +59,11 @@ export function contractChanges(deployed: string, proposed: string): ContractCha
         step()
         const subject = `${group.slice(0, -1)} ${old.name}`
         const next = after[group].find(({ name }) => name === old.name)
-        const found = next
+        const found: ReturnType<typeof compare> = next
           ? compare(group, { ...old, ...before }, { ...next, ...after }, step)
           : { losses: ['it is removed; keep declaring it'] }
         losses.push(...found.losses.map((line) => `${subject}: ${line}`))
+        cautions.push(...(found.cautions ?? []).map((line) => `${subject}: ${line}`))
         unknown.push(...(found.unknown ?? []).map((field) => (field === '' ? subject : `field ${field} of ${subject}`)))
       }
     for (const name of before.counters)
@@ -66,18 +71,33 @@ export function contractChanges(deployed: string, proposed: string): ContractCha
   } catch {
     unknown.push('the metadata')
   }
-  return { losses: printable(losses), unknown: printable(unknown) }
+  return { losses: printable(losses), unknown: printable(unknown), cautions: printable(cautions) }
 }
 
 type Side = Stored & Pick<Contract, 'resolve'>
 
-function compare(group: 'tables' | 'events', old: Side, next: Side, step: () => void): { losses: string[]; unknown?: string[] } {
+function compare(
+  group: 'tables' | 'events',
+  old: Side,
+  next: Side,
+  step: () => void,
+): Pick<ContractChanges, 'losses'> & Partial<ContractChanges> {
   const [from, to] = [old.version ?? 1, next.version ?? 1]
   if (to < from) return { losses: [`it has ${to - 1} upgrades instead of ${from - 1}; put the missing ones back`] }
   const moved = group === 'tables' ? movedRecords(old, next) : undefined
   if (moved !== undefined) return { losses: [`${moved}; ${COPY}`] }
+  const defaulted = new Set(fieldsWithDefault(old.schema, old.resolve))
+  const caution = (fields: readonly string[], effect: string) =>
+    fields.length === 0 ? [] : [`values from before the default of ${fields.join(', ')} lack it, and ${effect}`]
+  const hasOtherSteps = (field: string) =>
+    old.steps?.[field] !== undefined && old.steps[field] !== (next.steps?.[field] ?? old.steps[field])
   // What an upgrade returns is checked when a value is read.
-  if (to > from) return { losses: [] }
+  if (to > from)
+    return {
+      losses: [],
+      unknown: old.key?.filter(hasOtherSteps),
+      cautions: caution([...defaulted], 'the new upgrade gets them without it'),
+    }
   const isKnown = [old, next].every(({ schema }) => Object.keys(schema).length > 0)
   const found: Misfit[] = isKnown
     ? misfits(old.schema, next.schema, old.resolve, next.resolve, step)
@@ -86,13 +106,18 @@ function compare(group: 'tables' | 'events', old: Side, next: Side, step: () => 
     group === 'tables'
       ? 'append to its upgrades'
       : 'declare it as { value, upgrades } with an object as its value, and append to the upgrades'
+  const fieldsOf = (wanted: Misfit['kind']) => found.flatMap(({ kind, field }) => (kind === wanted ? field : []))
   const breaking = found.filter(({ kind }) => kind !== 'unknown' && kind !== 'default')
   return {
     losses: [
       ...breaking.map((each) => describeMisfit(each, upgrade)),
       ...rereadFields(old, next, found).map((change) => `${change}; ${upgrade}: (old) => old`),
     ],
-    unknown: found.flatMap(({ kind, field }) => (kind === 'unknown' ? field : [])),
+    unknown: [...fieldsOf('unknown'), ...Object.keys(old.steps ?? {}).filter(hasOtherSteps)],
+    cautions: caution(
+      fieldsOf('default').filter((field) => defaulted.has(field)),
+      'would now read differently',
+    ),
   }
 }
 

@@ -64,7 +64,7 @@ it.each([
     ),
   ],
 ])('cannot compare hostile metadata with %s', (_, hostile) => {
-  expect(contractChanges(metadata(TEXT), hostile)).toEqual({ losses: [], unknown: ['the metadata'] })
+  expect(contractChanges(metadata(TEXT), hostile)).toEqual({ losses: [], unknown: ['the metadata'], cautions: [] })
 })
 
 it('gives up on many references to one large object', () => {

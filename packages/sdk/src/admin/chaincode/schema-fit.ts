@@ -138,11 +138,21 @@ function fieldsOf({ properties = {}, required }: JsonSchema, resolve: Resolve) {
 
 /** Returns the schemas of a field, in all branches of a record's schema. */
 export function fieldSchemas(schema: JsonSchema, field: string, resolve: Resolve): JsonSchema[] {
-  const record = resolved(schema, resolve)
-  const branches = (record.anyOf ?? record.oneOf ?? [record]).map((each) => resolved(each, resolve))
-  return branches.flatMap(({ properties = {} }): JsonSchema[] =>
+  return objectsOf(schema, resolve).flatMap(({ properties = {} }): JsonSchema[] =>
     Object.hasOwn(properties, field) ? [resolved(properties[field]!, resolve)] : [],
   )
+}
+
+/** Returns the names of a record's fields that have a default. */
+export function fieldsWithDefault(schema: JsonSchema, resolve: Resolve): string[] {
+  const fields = objectsOf(schema, resolve).flatMap((each) => [...fieldsOf(each, resolve)])
+  return fields.flatMap(([name, { fallback }]) => (fallback === undefined ? [] : name))
+}
+
+function objectsOf(schema: JsonSchema, resolve: Resolve): JsonSchema[] {
+  const record = resolved(schema, resolve)
+  // Each counts once, however many references lead to it.
+  return [...new Set((record.anyOf ?? record.oneOf ?? [record]).map((each) => resolved(each, resolve)))]
 }
 
 /** Returns the one type of a schema that is not a union, if it names one. */
