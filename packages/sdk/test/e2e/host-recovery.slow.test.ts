@@ -488,8 +488,11 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
     await leaveSecondOfHandover()
     await Promise.all([stale.start(), network.orderer(FIRST).start(), network.peers[1]!.start()])
     await expect.poll(() => statusOf()).toMatchObject({ height, recovery: undefined })
-    // This loads solo, and then fails because an orderer is down.
-    await expect(network.channel('other').migrate(toSolo)).rejects.toThrow('is stopped')
+    // A migration loads its plugin before it changes anything.
+    const onProgress = async (step: string) => {
+      if (step === 'enter-maintenance') throw new Error('solo is loaded')
+    }
+    await expect(network.channel('other').migrate({ ...toSolo, onProgress })).rejects.toThrow('solo is loaded')
     await expectToWait({ waitingFor: expect.arrayContaining([PEER]) })
   })
 
