@@ -219,7 +219,7 @@ it('refuses a position within a transaction from another kind of stream', async 
   expect(await take(client.events({ after: whole!.position }), 1)).toMatchObject([{ payload: { n: 3 } }])
   // As in release 0.4.
   const checkpoint = { read: () => ({ blockNumber: 1 }), checkpointChaincodeEvent: async () => {} }
-  expect(() => client.events({ checkpoint } as never)).toThrow('checkpoint must be created')
+  expect(() => client.events({ checkpoint } as never)).toThrow('must save the position')
   expect(() => inMemoryCheckpointer().checkpointChaincodeEvent({ blockNumber: 1 } as never)).toThrow('is not a position')
 })
 

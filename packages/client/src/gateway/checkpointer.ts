@@ -4,7 +4,7 @@ import { parsePosition } from './position.ts'
 /** Stores one position, so that a listener can resume there. An application with a database of its own uses `after` and `onPosition` instead. */
 export interface Checkpointer {
   /** The position is undefined until one has been saved. */
-  read(): { readonly position: string | undefined }
+  read(): { readonly position?: string | undefined }
   /** Saves the position of an event, or of anything else that has one. Call it after handling that, to get each at least once. */
   checkpointChaincodeEvent(event: { readonly position: string }): Promise<void>
 }

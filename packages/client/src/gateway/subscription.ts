@@ -278,9 +278,14 @@ function checkOptions(options: EventOptions): void {
     throw bad(`startBlock must be of type number, not ${typeof startBlock}`)
   if (startBlock !== undefined && (!Number.isSafeInteger(startBlock) || startBlock < 0))
     throw bad(`startBlock must be a block number, not ${startBlock}`)
-  const isCheckpointer = typeof checkpoint?.checkpointChaincodeEvent === 'function' && 'position' in Object(checkpoint.read?.())
-  if (checkpoint !== undefined && !isCheckpointer)
-    throw bad('checkpoint must be created by fileCheckpointer or inMemoryCheckpointer')
+  if (checkpoint !== undefined) {
+    if (typeof checkpoint.read !== 'function' || typeof checkpoint.checkpointChaincodeEvent !== 'function')
+      throw bad('checkpoint must be created by fileCheckpointer or inMemoryCheckpointer')
+    // To take what it has saved for no position would skip events.
+    const saved = checkpoint.read()
+    if (saved.position === undefined && 'blockNumber' in saved && saved.blockNumber !== undefined)
+      throw bad('checkpoint must save the position of an event, not its block number')
+  }
   for (const name of ['onPosition', 'onReconnecting', 'onReconnected'] as const)
     if (options[name] !== undefined && typeof options[name] !== 'function') throw bad(`${name} must be a function`)
 }
