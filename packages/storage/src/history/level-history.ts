@@ -11,8 +11,8 @@ const FORMAT = '1'
 const SAVE_POINT = 'p'
 const PRUNED_BELOW = 'f'
 const PUT_STEPS = 2
-/** Pruning reads this many keys at a time, and compacts after this many pages, which fill about ten tables. */
-const PRUNE_PAGE_KEYS = 2000
+/** This many keys are read at a time. Pruning compacts after this many pages, which fill about ten tables. */
+const PAGE_KEYS = 2000
 const PAGES_PER_COMPACTION = 500
 
 /**
@@ -63,10 +63,10 @@ export class LevelHistory implements HistoryStore {
   async commit(blockNumber: number, writes: readonly HistoryWrite[]): Promise<void> {
     try {
       const slices = new WorkSlices()
-      for (const { namespace, key, txNumber } of writes) {
+      for (const write of writes) {
         // A read during a pause writes the batch. Its save point is still the previous block's, so a crash loses nothing.
         this.batch ??= this.store.batch()
-        this.batch.put(`h${nameKey(namespace)}${nameKey(key)}${numberKey(blockNumber)}${numberKey(txNumber)}`, NO_VALUE)
+        this.batch.put(entryKey(blockNumber, write), NO_VALUE)
         const pause = slices.spend(PUT_STEPS)
         if (pause !== undefined) await pause
       }
@@ -86,6 +86,20 @@ export class LevelHistory implements HistoryStore {
 
   writesAfter(namespace: string, key: string, count: number, after: Height): Promise<readonly Height[]> {
     return this.positions(namespace, key, count, false, after)
+  }
+
+  /** An iterator for each write would cost several times as much, mostly in garbage collection. */
+  async hasAll(blockNumber: number, writes: readonly HistoryWrite[]): Promise<boolean> {
+    try {
+      await this.write()
+      for (let i = 0; i < writes.length; i += PAGE_KEYS) {
+        const keys = writes.slice(i, i + PAGE_KEYS).map((write) => entryKey(blockNumber, write))
+        if ((await this.store.db.getMany(keys, { fillCache: false })).some((value) => value === undefined)) return false
+      }
+      return true
+    } catch (error) {
+      throw historyError(error, this.path)
+    }
   }
 
   private async positions(namespace: string, key: string, limit: number, reverse: boolean, from?: Height): Promise<Height[]> {
@@ -114,7 +128,7 @@ export class LevelHistory implements HistoryStore {
       let compacted = Buffer.from('h')
       for (let gt = 'h', pages = 1; gt !== 'i'; pages++) {
         if (signal.aborted) return
-        const keys = await store.db.keys({ gt, lt: 'i', limit: PRUNE_PAGE_KEYS, fillCache: false }).all()
+        const keys = await store.db.keys({ gt, lt: 'i', limit: PAGE_KEYS, fillCache: false }).all()
         gt = keys.at(-1) ?? 'i'
         for (const key of keys.filter((each) => parseNumberKey(each, each.lastIndexOf('\0') + 1).value < first)) {
           this.batch ??= store.batch()
@@ -156,6 +170,10 @@ export class LevelHistory implements HistoryStore {
     this.writing = this.writing.then(() => this.store.write(batch))
     return this.writing
   }
+}
+
+function entryKey(blockNumber: number, { namespace, key, txNumber }: HistoryWrite): string {
+  return `h${nameKey(namespace)}${nameKey(key)}${numberKey(blockNumber)}${numberKey(txNumber)}`
 }
 
 function historyError(error: unknown, path: string): HistoryError {

@@ -42,6 +42,9 @@ async function matchModel(store: HistoryStore, next: (store: HistoryStore) => Pr
       )
       store = await next(store)
       assert.equal(await store.savePoint(), blockNumber)
+      assert.equal((await store.hasAll?.(blockNumber, writes)) ?? true, true)
+      const unwritten = { namespace: 'cc', key: 'unwritten', txNumber: 0 }
+      assert.equal((await store.hasAll?.(blockNumber, [...writes, unwritten])) ?? false, false)
       for (const { namespace, key, heights } of model) {
         const read = async (count: number, before?: Height) =>
           (await store.writes(namespace, key, count, before)).map((each) => ({ ...each }))

@@ -94,7 +94,9 @@ function changeIn(view: EnvelopeView | undefined, namespace: string, key: string
 
 /** Whether a history has every write of a block. */
 export async function hasAllWrites(history: HistoryStore, block: Block): Promise<boolean> {
-  for (const { namespace, key, txNumber } of await inSlices(historyWrites(block))) {
+  const writes = await inSlices(historyWrites(block))
+  if (history.hasAll !== undefined) return history.hasAll(block.number, writes)
+  for (const { namespace, key, txNumber } of writes) {
     const [found] = await history.writes(namespace, key, 1, { blockNumber: block.number, txNumber: txNumber + 1 })
     if (found?.blockNumber !== block.number || found.txNumber !== txNumber) return false
   }
