@@ -34,7 +34,7 @@ export interface PrivateDataStore {
    * Rewrites the damaged part that holds a block, after a call has failed with PRIVATE_STORE_CORRUPT and that `data.block`. Intact write
    * sets stay. Resolves with the first and the last block of that part.
    *
-   * @param sift returns what is genuine among write sets that were read from damaged bytes
+   * @param sift returns what belongs to a block among write sets that were read from damaged bytes
    */
   salvage?(
     blockNumber: number,

@@ -46,8 +46,8 @@ const commands = {
     await records.node(name).start()
   },
 
-  /** Returns the number of findings. The only step of an operator is the one that adopts corrected verdicts. */
-  async scrub(name: string): Promise<number> {
+  /** Returns the findings. The only step of an operator is the one that adopts corrected verdicts. */
+  async scrub(name: string): Promise<readonly string[]> {
     const node = records.node(name)
     const { lastFound } = await eventually(() =>
       node.scrub('main').catch(async (error: { code?: string }) => {
@@ -63,7 +63,7 @@ const commands = {
     const missing = async () =>
       (await network.peer(name).missingPrivateData('main')).filter((each) => each.collection === 'shared')
     if (name.startsWith('peer')) await eventually(async () => assert.deepEqual(await missing(), []))
-    return lastFound.length
+    return lastFound
   },
 
   compare: () =>

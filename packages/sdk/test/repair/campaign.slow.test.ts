@@ -121,17 +121,17 @@ it(`ends with equal nodes after ${ROUNDS} rounds of damage, with HEDDLE_SEED=${S
       for (const node of victims) if (below(3) > 0) await damage(node, store)
     const killer = below(3) === 0 ? setTimeout(() => void nodes.kill(), below(1500)) : undefined
     for (const name of victims) {
-      count('findings', (await nodes.call('scrub', name)) as number)
+      count('findings', ((await nodes.call('scrub', name)) as string[]).length)
       // Damage to a file that LevelDB reads only when it opens shows now.
       await nodes.call('restart', name)
-      count('findings', (await nodes.call('scrub', name)) as number)
+      count('findings', ((await nodes.call('scrub', name)) as string[]).length)
     }
     clearTimeout(killer)
   }
   await nodes.call('endLoad')
   for (const name of [...PEERS, ...ORDERERS]) await nodes.call('scrub', name)
   await nodes.call('compare')
-  for (const name of [...PEERS, ...ORDERERS]) expect([name, await nodes.call('scrub', name)]).toEqual([name, 0])
+  for (const name of [...PEERS, ...ORDERERS]) expect([name, await nodes.call('scrub', name)]).toEqual([name, []])
   await nodes.call('stop')
   for (const name of PEERS) expect(await verifyFolder(ledgerOf(name))).toMatchObject({ firstDifference: null, stateEqual: true })
   process.stdout.write(`${JSON.stringify(Object.fromEntries(Object.entries(counts).sort()))}\n`)

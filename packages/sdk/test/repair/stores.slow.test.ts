@@ -228,6 +228,42 @@ describe('private data', () => {
     expect([await site.ask('Org1', 'reveal', 'key', 'own'), await site.scrub('peer0.org1')]).toEqual([value, ''])
   })
 
+  describe.each([
+    ['another block of its file', 5],
+    ['a block of another file', 0],
+  ])('whose frame names %s', (_, byte) => {
+    const renumber = async (path: string, value: string): Promise<void> => {
+      const bytes = await readFile(path)
+      const at = bytes.lastIndexOf('HDLF', bytes.indexOf(value)) + 8 + byte
+      await overwrite(path, at, Uint8Array.of(bytes[at]! ^ 64))
+    }
+
+    it.each([
+      { isPruned: false, losesState: false },
+      { isPruned: false, losesState: true },
+      { isPruned: true, losesState: false },
+      { isPruned: true, losesState: true },
+    ])('is kept, and a purge leaves no copy of it: %o', async ({ isPruned, losesState }) => {
+      const [site, peer, value] = [await Site.create(), 'peer0.org1', secret()]
+      await site.hide('key', value)
+      await site.put('a', '1', '2')
+      if (isPruned) await site.prune(peer)
+      const [path] = await privateFiles(site, peer)
+      await site.whileStopped(async () => {
+        await renumber(path!, value)
+        if (losesState) await rm(site.path(peer, 'state'), { recursive: true })
+      })
+      // The other member could supply the value.
+      await site.node(PEER).stop()
+      expect(await site.scrub(peer)).toMatch(/^the private data of blocks 0 to 127 was damaged[^\n]*$/)
+      expect(await site.ask('Org1', 'reveal', 'key')).toBe(value)
+      await site.node(PEER).start()
+      await site.submitAtOrg1('purge', 'key')
+      await site.network.stop()
+      expect((await readFile(path!)).includes(value)).toBe(false)
+    })
+  })
+
   it('comes from another member, even if the state has lost it too', async () => {
     const site = await Site.create()
     const [lost, kept] = [secret(), secret()]

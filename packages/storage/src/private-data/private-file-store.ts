@@ -109,13 +109,21 @@ export class PrivateFileStore implements PrivateDataStore {
     const base = baseOf(blockNumber)
     return this.run(async () => {
       await this.evict(base)
-      const bodies = new Map<number, Uint8Array>()
-      const found = await salvageFrames(await readFile(this.disk, this.pathOf(base)), base, BLOCKS_PER_FILE)
-      for (const [number, { intact, doubtful }] of found) {
-        const sets = [intact ?? [], doubtful].flat().flatMap((body) => decoded(() => WriteSets.decode(body).sets) ?? [])
-        bodies.set(number, doubtful.length === 0 ? intact! : WriteSets.encode({ sets: [...(await sift(number, sets))] }))
+      const { intact, doubtful } = await salvageFrames(await readFile(this.disk, this.pathOf(base)))
+      const setsIn = (body?: Uint8Array) => (body && decoded(() => WriteSets.decode(body).sets)) ?? []
+      const offer = async (number: number, sets: readonly BlockWriteSet[]): Promise<boolean> => {
+        if (baseOf(number) !== base || (await sift(number, sets)).length === 0) return false
+        intact.set(number, WriteSets.encode({ sets: [...(await sift(number, [...setsIn(intact.get(number)), ...sets]))] }))
+        return true
       }
-      await this.writeFile(base, async (number) => bodies.get(number))
+      const strays: BlockWriteSet[] = []
+      for (const [number, bodies] of doubtful) {
+        const sets = bodies.flatMap(setsIn)
+        if (!(await offer(number, sets))) for (const set of sets) strays.push(set)
+      }
+      // This is a search, which another damaged block must not stop.
+      for (let i = 0; strays.length > 0 && i < BLOCKS_PER_FILE; i++) await offer(base + i, strays).catch(() => {})
+      await this.writeFile(base, async (number) => intact.get(number))
       return [base, base + BLOCKS_PER_FILE - 1]
     })
   }

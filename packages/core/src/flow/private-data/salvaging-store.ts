@@ -5,6 +5,7 @@ import type { BlockWriteSet, PrivateDataStore } from '@heddle/api/internal/ports
 import type { StateReader } from '@heddle/api/state-db'
 import { type HeddleError, wrapPort } from '@heddle/api/utilities'
 import { hashedWriteSets } from './block-writes.ts'
+import { keysKey, keysNamespace } from './index-layout.ts'
 import { BlockWrites, decodeWriteSet, expectedHashes, matches, setId } from './write-set.ts'
 
 /**
@@ -26,13 +27,19 @@ export function salvagingStore(
       const inBlock = hashed.get(setId(set))
       const expected = inBlock && (await inSlices(expectedHashes(inBlock)))
       for (const [keyHash, write] of decodeWriteSet(set.rwset) ?? []) {
-        const hash = block
-          ? expected?.get(keyHash)
-          : (await state.get(hashedNamespace(set.namespace, set.collection), keyHash))?.value
+        const hash = block ? expected?.get(keyHash) : await currentHash(set, keyHash, blockNumber)
         if (matches(write, hash)) genuine.add(set, [[keyHash, write]])
       }
     }
     return genuine.encode()
+  }
+  /** A copy under another block than the one that wrote the value would escape its erasure. */
+  async function currentHash(set: BlockWriteSet, keyHash: string, blockNumber: number): Promise<Uint8Array | undefined> {
+    const hash = await state.get(hashedNamespace(set.namespace, set.collection), keyHash)
+    const origin = (await state.get(keysNamespace(set), keysKey(keyHash)))?.version
+    // A metadata write gives the hash a later version than its value has.
+    const isOfBlock = origin ? blockNumber === origin.blockNumber : blockNumber <= (hash?.version.blockNumber ?? -1)
+    return isOfBlock ? hash?.value : undefined
   }
   async function retrying<T>(call: () => Promise<T>): Promise<T> {
     for (let last: unknown; ; ) {
