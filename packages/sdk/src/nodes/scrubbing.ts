@@ -12,7 +12,7 @@ import { ChainSupportToken, OrderingOptionsToken } from '@heddle/core/internal/f
 import { OrderingHostToken } from '@heddle/core/internal/flow/order/ordering-host'
 import type { BlockRepairDeps, RepairSource } from '@heddle/core/internal/flow/scrub/block-repair'
 import type { ClosedRepairDeps } from '@heddle/core/internal/flow/scrub/closed-repair'
-import { damagedStore } from '@heddle/core/internal/flow/scrub/errors'
+import { damagedStore, isBlockDamage } from '@heddle/core/internal/flow/scrub/errors'
 import type { ScratchState } from '@heddle/core/internal/flow/scrub/reference-state'
 import { ScrubRecord } from '@heddle/core/internal/flow/scrub/scrub-record'
 import type { Scrubber, ScrubberDeps } from '@heddle/core/internal/flow/scrub/scrubber'
@@ -31,6 +31,7 @@ const REFERENCE_OPTIONS = { cacheBytes: 1 << 20, blockCacheBytes: 4 << 20, write
 /** The scrub leaves the smaller of these to commits and their compactions. */
 const RESERVED_BYTES = 1 << 30
 const RESERVED_SHARE = 0.02
+const REPAIR_POLL_MS = 500
 const INITIAL_BACKOFF_MS = 500
 const MAX_BACKOFF_MS = 30_000
 
@@ -144,17 +145,24 @@ async function startScrub(
   const { Scrubber } = await import('@heddle/core/internal/flow/scrub/scrubber')
   const scrubber = new Scrubber({ ...deps, blocks, record, metrics: environment.metrics, limits: config.limits })
   owner.scrubber = scrubber
+  let isStopping = false
+  async function restartIfCurable(error: Error): Promise<void> {
+    const store = damagedStore(error)
+    if (store !== undefined)
+      await (record.data.damaged?.includes(store) === true ? record.update({}) : scrubber.found(error.message, error))
+    else if ([error, error.cause].some(isBlockDamage) && blocks.damage !== undefined)
+      // An earlier restart would only meet the damaged block again.
+      while (blocks.damage !== undefined && !scrubber.signal.aborted) await sleep(deps.clock, REPAIR_POLL_MS, scrubber.signal)
+    else return
+    if (record.mayRebuild && !isStopping) restart()
+  }
   let recording: Promise<void> | undefined
   failed.catch((error: Error) => {
-    const store = damagedStore(error)
-    if (store === undefined) return
-    const known = record.data.damaged?.includes(store) === true ? record.update({}) : scrubber.found(error.message, error)
-    recording = known
-      .then(() => (record.mayRebuild ? restart() : undefined))
-      .catch((err) => deps.logger.error({ err }, 'failed to record damage'))
+    recording = restartIfCurable(error).catch((err) => deps.logger.error({ err }, 'failed to record damage'))
   })
   return {
     async stop() {
+      isStopping = true
       await scrubber.stop(notRunning(node.role, node.name))
       await recording
     },

@@ -4,7 +4,7 @@ import { BlockMetadataIndex } from '@heddle/api/model'
 import { BlockRepair } from '@heddle/core/internal/flow/scrub/block-repair'
 import { verifyFolder } from '@heddle/sdk/admin'
 import { describe, expect, it, vi } from 'vitest'
-import { loseEntries, overwrite, PLAIN, Site, WAIT } from './damage.fixture.ts'
+import { flipText, loseEntries, overwrite, PLAIN, Site, WAIT } from './damage.fixture.ts'
 
 const PEER = 'peer0.org2'
 const MARK = 'a value in an old block'
@@ -62,6 +62,36 @@ describe('a running node', () => {
     for (const node of nodes) expect(await site.scrub(node)).toMatch(/damaged, and repaired/)
     await site.whileStopped(async () => {})
     await expectSound(site, ...nodes)
+  })
+
+  it('repairs a file that an earlier repair has left without blocks', async () => {
+    const site = await Site.create()
+    await site.put('a', ...many(40))
+    await site.whileStopped(async () => {
+      await rm(site.path(PEER, 'blocks-index'), { recursive: true })
+      await overwrite((await site.blockFiles(PEER))[2]!, 0, new Uint8Array(512))
+    })
+    await site.scrub(PEER)
+    const path = (await site.blockFiles(PEER))[2]!
+    expect((await stat(path)).size).toBeLessThan(100)
+    await overwrite(path, 0, new Uint8Array(8))
+    expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
+    await expectSound(site, PEER)
+  })
+
+  it('commits again when it has repaired a block that a commit needed', async () => {
+    const site = await Site.create({ ...PLAIN, limits: { scrubPercent: 0 } })
+    await site.share(MARK, 'the first secret')
+    await site.share('other', 'the second secret')
+    await site.put('a', ...many(12))
+    await site.whileStopped(async () => {})
+    // The next private write salvages that file, and compares its damaged part with the block.
+    await flipText([site.path(PEER, 'private', '000000000000.private')], 'the first secret')
+    await site.flipInBlock(PEER, MARK)
+    await site.hide('new', 'the third secret')
+    await vi.waitFor(async () => expect(await site.ask('Org2', 'reveal', 'new')).toBe('the third secret'), WAIT)
+    expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
+    await expectSound(site, PEER)
   })
 
   it('gets a block from another peer while the orderer is down', async () => {

@@ -77,8 +77,12 @@ export class BlockReader {
     if (location === undefined)
       throw new BlockStoreError('LEDGER_BLOCK_CORRUPT', `block ${number} is not in the index`, { block: number })
     // An open file would hide damage to its header until the next start.
-    if (checksHeader && (location.offset === SEGMENT_HEADER_BYTES || number === this.deps.first()))
-      await (await this.open(location.segment)).file.close()
+    if (checksHeader && (location.offset === SEGMENT_HEADER_BYTES || number === this.deps.first())) {
+      // A repair can leave files without blocks before this one.
+      const before = number > this.deps.first() ? this.deps.index.block(number - 1)?.segment : undefined
+      for (let i = Math.min((before ?? location.segment) + 1, location.segment); i <= location.segment; i++)
+        await (await this.open(i)).file.close()
+    }
     for (;;) {
       try {
         return await readBlock(await this.segment(location.segment), location, number)
