@@ -3,6 +3,7 @@ import { Block, TxValidationCode } from '@heddle/api/ledger'
 import { BlockMetadataIndex } from '@heddle/api/model'
 import { BlockRepair } from '@heddle/core/internal/flow/scrub/block-repair'
 import { verifyFolder } from '@heddle/sdk/admin'
+import { BlockReader } from '@heddle/storage/internal/block-store/block-reader'
 import { describe, expect, it, vi } from 'vitest'
 import { flipText, loseEntries, overwrite, PLAIN, Site, WAIT } from './damage.fixture.ts'
 
@@ -260,4 +261,23 @@ describe('a node that cannot open its chain', () => {
     await site.network.orderers[0]!.start()
     expect(await site.scrub(PEER)).toMatch(/damaged, and repaired/)
   })
+})
+
+it('completes a repair that has ended between two files', async () => {
+  const site = await Site.create(PLAIN)
+  await site.put('a', ...many(40))
+  await site.network.peer(PEER).stop()
+  // Without an index, the first block of this file moves to the file before it.
+  await rm(site.path(PEER, 'blocks-index'), { recursive: true })
+  const path = (await site.blockFiles(PEER))[2]!
+  await overwrite(path, 100, new Uint8Array(512))
+  const { moving } = BlockReader.prototype
+  const dying = vi.spyOn(BlockReader.prototype, 'moving').mockRejectedValue(new Error('killed')).mockImplementationOnce(moving)
+  await site.network.peer(PEER).start()
+  await site.network.peer(PEER).stop()
+  expect(dying.mock.calls.length).toBeGreaterThan(1)
+  dying.mockRestore()
+  await site.network.peer(PEER).start()
+  await site.scrub(PEER)
+  await expectSound(site, PEER)
 })

@@ -52,8 +52,10 @@ export async function splice(deps: SpliceDeps, blocks: readonly Block[]): Promis
     if (claimed > at && claimed <= last) at = claimed
     return at
   })
-  for (let segment = first, base = from; segment <= last; base += bySegment.get(segment++)?.length ?? 0) {
+  // Blocks that the index has lost move to an earlier file. In this order a crash leaves a gap, which the next repair fills, and no overlap.
+  for (let segment = last, base = after; segment >= first; segment--) {
     const own = bySegment.get(segment) ?? []
+    base -= own.length
     const head = previous?.segment === segment ? previous.offset + FRAME_HEADER_BYTES + previous.length : 0
     const tail = next?.segment === segment ? next.offset : undefined
     const old = head > 0 || tail !== undefined ? await reader.segment(segment) : undefined
