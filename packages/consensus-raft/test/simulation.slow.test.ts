@@ -9,8 +9,9 @@ describe('Raft under simulation', () => {
     expect(violations).toEqual([])
   })
 
-  // These seeds pull blocks while a node opens its log, remove and re-add a node, and interrupt a node before it has a log.
-  it.each([2, 15, 1647])('seed %i, in full', async (seed) => {
+  // These seeds pull blocks while a node opens its log, remove and re-add a node, interrupt a node before it has a log, and fail
+  // to store the last block that a restored node fetches.
+  it.each([2, 15, 1647, 622])('seed %i, in full', async (seed) => {
     const { violations } = await simulate(subject, planOf(subject, seed))
     expect(violations).toEqual([])
   })

@@ -21,6 +21,8 @@ export interface LogRecoveryDeps {
   readonly consenters: () => ConsenterSet
   /** Returns this node's entry in `consenters`, if the configuration lists it. */
   readonly own: () => RaftMember | undefined
+  /** Resolves when the blocks up to the tip are durable, and rejects if they cannot be stored. */
+  readonly chainDurable: () => Promise<void>
 }
 
 /** The term in which the log of a majority recovery starts. It has no leader. */
@@ -85,6 +87,8 @@ export class LogRecovery {
     if (outcome !== 'unchanged') {
       const { id, snapshot, hardState, incarnation = uniqueNumber(host.environment) } = outcome
       const identity = { channel: host.channel, genesis: host.genesisHash, member: id, incarnation }
+      // The snapshot stands for blocks that may just have been fetched.
+      await this.deps.chainDurable()
       if (log.channels.includes(host.channel)) await log.remove(host.channel)
       await log.create(identity, { snapshot, ...(hardState && { hardState }) })
       stored = { identity, hardState, snapshot, entries: [] }
