@@ -220,6 +220,8 @@ it('refuses a position within a transaction from another kind of stream', async 
   // As in release 0.4.
   const checkpoint = { read: () => ({ blockNumber: 1 }), checkpointChaincodeEvent: async () => {} }
   expect(() => client.events({ checkpoint } as never)).toThrow('must save the position')
+  for (const wrong of [null, { ...checkpoint, read: () => undefined }])
+    expect(() => client.events({ checkpoint: wrong } as never)).toThrow('checkpoint must be created')
   expect(() => inMemoryCheckpointer().checkpointChaincodeEvent({ blockNumber: 1 } as never)).toThrow('is not a position')
 })
 

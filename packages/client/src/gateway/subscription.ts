@@ -279,10 +279,10 @@ function checkOptions(options: EventOptions): void {
   if (startBlock !== undefined && (!Number.isSafeInteger(startBlock) || startBlock < 0))
     throw bad(`startBlock must be a block number, not ${startBlock}`)
   if (checkpoint !== undefined) {
-    if (typeof checkpoint.read !== 'function' || typeof checkpoint.checkpointChaincodeEvent !== 'function')
+    const saved = typeof checkpoint?.read === 'function' ? checkpoint.read() : undefined
+    if (typeof saved !== 'object' || saved === null || typeof checkpoint.checkpointChaincodeEvent !== 'function')
       throw bad('checkpoint must be created by fileCheckpointer or inMemoryCheckpointer')
-    // To take what it has saved for no position would skip events.
-    const saved = checkpoint.read()
+    // A listener that ignored a saved block number would start at the newest block, and so skip events.
     if (saved.position === undefined && 'blockNumber' in saved && saved.blockNumber !== undefined)
       throw bad('checkpoint must save the position of an event, not its block number')
   }
