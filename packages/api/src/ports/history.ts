@@ -42,7 +42,7 @@ export interface HistoryStore {
   writes(namespace: Namespace, key: string, count: number, before?: Height): Awaitable<readonly Height[]>
   /** Like `writes`, for the positions after `after`, oldest first. Without it, each such page walks back from the newest write. */
   writesAfter?(namespace: Namespace, key: string, count: number, after: Height): Awaitable<readonly Height[]>
-  /** Whether it has all these writes of a block. Without it, a scrub calls `writes` for each of them. */
+  /** Whether the store has all the given writes of a block. Without this method, a scrub calls `writes` for each of them. */
   hasAll?(blockNumber: number, writes: readonly HistoryWrite[]): Awaitable<boolean>
   /**
    * Frees the writes of the blocks below `first`, while commits and reads go on. The peer calls it after it has pruned those blocks, and

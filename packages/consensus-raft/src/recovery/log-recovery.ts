@@ -87,7 +87,7 @@ export class LogRecovery {
     if (outcome !== 'unchanged') {
       const { id, snapshot, hardState, incarnation = uniqueNumber(host.environment) } = outcome
       const identity = { channel: host.channel, genesis: host.genesisHash, member: id, incarnation }
-      // The snapshot stands for blocks that may just have been fetched.
+      // The snapshot replaces the entries of the fetched blocks, so those blocks must be durable first.
       await this.deps.chainDurable()
       if (log.channels.includes(host.channel)) await log.remove(host.channel)
       await log.create(identity, { snapshot, ...(hardState && { hardState }) })

@@ -121,7 +121,7 @@ export class PrivateFileStore implements PrivateDataStore {
         const sets = bodies.flatMap(setsIn)
         if (!(await offer(number, sets))) for (const set of sets) strays.push(set)
       }
-      // This is a search, which another damaged block must not stop.
+      // A frame's block number may be the damage, so each block is tried. A block that cannot be read is skipped.
       for (let i = 0; strays.length > 0 && i < BLOCKS_PER_FILE; i++) await offer(base + i, strays).catch(() => {})
       await this.writeFile(base, async (number) => intact.get(number))
       return [base, base + BLOCKS_PER_FILE - 1]
