@@ -4,8 +4,7 @@
 //
 // A piece is the zstd frame of PIECE_BYTES original bytes. All numbers are big-endian.
 
-import { promisify } from 'node:util'
-import { crc32, zstdCompress, zstdDecompressSync } from 'node:zlib'
+import { constants, crc32, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import type { DiskFile } from '@heddle/api/utilities'
 import { asBuffer } from '@heddle/api/utilities'
 import { BLOCK_FILE_FORMAT } from './frame.ts'
@@ -13,6 +12,8 @@ import { BLOCK_FILE_FORMAT } from './frame.ts'
 export const PACKED_VERSION = 2
 /** Transactions repeat each other's certificates, so a piece needs a few dozen of them. Reading one takes about 0.1 ms. */
 const PIECE_BYTES = 128 << 10
+/** What shrinks is mostly repeated certificates, which the fastest level finds as well as the default does. */
+const LEVEL = 1
 const PREFIX = Buffer.concat([BLOCK_FILE_FORMAT.magic, Buffer.of(0, 0, 0, PACKED_VERSION)])
 const TRAILER_BYTES = 10
 
@@ -29,9 +30,10 @@ export async function* pack(file: ReadableFile): AsyncGenerator<Uint8Array> {
   yield PREFIX
   for (let i = 0; i < count; i++) {
     const original = await file.read(i * PIECE_BYTES, Math.min(PIECE_BYTES, file.size - i * PIECE_BYTES))
-    const piece = await promisify(zstdCompress)(original)
+    // This takes 0.15 ms. The asynchronous call costs several times as much, since its megabytes of tables are freed only as garbage.
+    const piece = zstdCompressSync(original, { params: { [constants.ZSTD_c_compressionLevel]: LEVEL } })
     // The original is about to be deleted.
-    if (Buffer.compare(zstdDecompressSync(piece), original) !== 0) throw new Error('a compressed piece differs from its original')
+    if (!decompress(piece).equals(original)) throw new Error('a compressed piece differs from its original')
     table.writeUInt32BE(piece.length, 4 * i)
     yield piece
   }
@@ -77,7 +79,8 @@ export async function readTable(file: ReadableFile): Promise<{ size: number; sta
 
 function decompress(piece: Uint8Array): Buffer {
   try {
-    return zstdDecompressSync(piece, { maxOutputLength: PIECE_BYTES, chunkSize: PIECE_BYTES })
+    // Node allocates a second buffer if the output fills the first one exactly.
+    return zstdDecompressSync(piece, { maxOutputLength: PIECE_BYTES, chunkSize: PIECE_BYTES + 1 })
   } catch {
     return Buffer.alloc(0)
   }

@@ -67,11 +67,11 @@ export class EnvelopeFetcher {
     const now = clock.monotonic()
     for (const id of ids) {
       const entry = pool.get(id)
+      if (entry !== undefined) pool.addHolder(entry, from)
+      if (entry !== undefined || this.ordered[0].has(id) || this.ordered[1].has(id)) continue
       const isLarge = sizeOf(id) > LARGE_ENVELOPE_BYTES
       const { queue } = source.announced.find((each) => each.isOwn === isOwn && each.isLarge === isLarge)!
-      if (entry !== undefined) pool.addHolder(entry, from)
-      else if (this.ordered[0].has(id) || this.ordered[1].has(id)) continue
-      else if (queue.size >= MAX_ANNOUNCED_IDS || sizeOf(id) > this.maxBytes(1)) dropped('overflow')
+      if (queue.size >= MAX_ANNOUNCED_IDS || sizeOf(id) > this.maxBytes(1)) dropped('overflow')
       else {
         const want = this.wantOf(id)
         if (!want.holders.includes(from)) want.holders.push(from)

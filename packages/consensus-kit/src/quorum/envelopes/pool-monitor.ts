@@ -29,9 +29,12 @@ export class PoolMonitor {
 
   /** An envelope is announced at the next tick, by when most are ordered, unless the leader needs to know sooner. */
   added(entry: PoolEntry): void {
+    const { length } = entry.envelope.bytes
     this.fresh.push(entry)
-    this.freshBytes += entry.envelope.bytes.length
-    if (this.isScheduled || (entry.waiters.length > 0 && this.freshBytes < PROPOSAL_WINDOW_BYTES.initial)) return
+    this.freshBytes += length
+    // A leader proposes that much of its own clients' envelopes without waiting to hear who has them.
+    const fitsProposal = length < PROPOSAL_WINDOW_BYTES.initial && this.freshBytes < PROPOSAL_WINDOW_BYTES.max
+    if (this.isScheduled || (entry.waiters.length > 0 && fitsProposal)) return
     this.isScheduled = true
     microtask(() => this.announceFresh())
   }

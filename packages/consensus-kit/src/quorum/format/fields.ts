@@ -90,7 +90,9 @@ export function writeList<T>(writer: ByteWriter, items: readonly T[], write: (it
 export function readList<T>(reader: ByteReader, limit: number, read: () => T): T[] {
   const length = reader.count()
   if (length > limit) throw new MalformedError('list is too long')
-  return Array.from({ length }, read)
+  const items: T[] = []
+  while (items.length < length) items.push(read())
+  return items
 }
 
 export function readFlag(reader: ByteReader): boolean {
