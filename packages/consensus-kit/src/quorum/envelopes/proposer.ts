@@ -45,7 +45,9 @@ export class Proposer {
   }
 
   arrived({ submission }: PoolEntry): void {
-    this.pacer.count(submission.envelope)
+    // The pacer parses an envelope that it is given, which only a leader needs.
+    const leads = this.proposed.length > 0 || this.deps.replica()?.core.latest.canPropose === true
+    this.pacer.count(leads ? submission.envelope : undefined)
     this.reconsider()
   }
 

@@ -55,8 +55,8 @@ export class IngressFilters {
   private cachedConfig: ChannelConfig | undefined
   /** Caches whether an identity satisfies the Writers policy of `cachedConfig`. */
   private verdicts = new WeakMap<Identity, boolean>()
-  /** On a BFT channel, the configuration under which an envelope's signature was verified. A proposal repeats the envelope. */
-  private readonly verified = new WeakMap<EnvelopeView, ChannelConfig>()
+  /** On a BFT channel, the configuration under which a transaction has passed all filters. A proposal repeats the transaction. */
+  private readonly passed = new WeakMap<EnvelopeView, ChannelConfig>()
 
   constructor(channel: string, provider: IdentityProvider, clock: Clock) {
     this.channel = channel
@@ -190,7 +190,7 @@ export class IngressFilters {
       done(error as Error)
       return
     }
-    const finish = this.inSenderOrder(identity, (error) => done(error ?? refusalOfContents(config, envelope)))
+    const finish = this.inSenderOrder(identity, (error) => done(error ?? this.checkLast(config, envelope, kind)))
     if (identity.publicKey.isSlow !== true) this.checkSignature(config, envelope, identity, finish)
     else this.whileSlow((end) => this.checkSignature(config, envelope, identity, end), finish)
   }
@@ -200,9 +200,21 @@ export class IngressFilters {
     const proceed = (): Promise<void> =>
       checked((done) => {
         const sender = this.admit(config, envelope, kind, expiry)
-        this.checkSignature(config, envelope, sender, (error) => done(error ?? refusalOfContents(config, envelope)))
+        this.checkSignature(config, envelope, sender, (error) => done(error ?? this.checkLast(config, envelope, kind)))
       })
     return config.membership.preverify?.(envelope.creator, 'ledger')?.then(proceed) ?? proceed()
+  }
+
+  /** Returns whether this very view is a transaction that has passed all filters under a BFT configuration, except perhaps for expiry. */
+  hasPassed(config: ChannelConfig, envelope: EnvelopeView): boolean {
+    return this.passed.get(envelope) === config
+  }
+
+  /** Applies the filter that follows signature verification, and returns its refusal. */
+  private checkLast(config: ChannelConfig, envelope: EnvelopeView, kind: EnvelopeClass): Error | undefined {
+    const refusal = refusalOfContents(config, envelope)
+    if (refusal === undefined && kind === 'normal' && config.ordering.quorum > 0) this.passed.set(envelope, config)
+    return refusal
   }
 
   /** Applies the filters that precede signature verification, and returns the sender. */
@@ -242,10 +254,6 @@ export class IngressFilters {
   }
 
   private checkSignature(config: ChannelConfig, envelope: EnvelopeView, identity: Identity, done: SignatureCheck['done']): void {
-    if (config.ordering.quorum > 0 && this.verified.get(envelope) === config) {
-      done(undefined)
-      return
-    }
     if (this.checks.length === 0) microtask(() => this.flush())
     this.checks.push({ envelope, config, key: identity.publicKey, data: envelope.payload, signature: envelope.signature, done })
   }
@@ -337,11 +345,8 @@ export class IngressFilters {
   }
 
   private settle(checks: readonly SignatureCheck[], verdicts: readonly boolean[]): void {
-    for (let i = 0; i < checks.length; i++) {
-      const { envelope, config, done } = checks[i]!
-      if (verdicts[i] === true && config.ordering.quorum > 0) this.verified.set(envelope, config)
+    for (const [i, { done }] of checks.entries())
       done(verdicts[i] === true ? undefined : new OrderError('ORDER_FORBIDDEN', 'the envelope signature is invalid'))
-    }
   }
 
   /**

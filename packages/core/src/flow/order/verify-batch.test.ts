@@ -127,6 +127,16 @@ describe('a proposed batch of transactions', () => {
     await verify(orderers, known)
     expect(orderers.verifications).toBe(1)
   })
+
+  it('is judged anew if the same view was refused, or has passed under another configuration', async () => {
+    await using orderers = await BftOrderers.create()
+    const [valid, invalid] = [new EnvelopeView(await envelope('a')), new EnvelopeView(forged(await envelope('b')))]
+    const verifyView = (view: EnvelopeView) => orderers.host().verify({ envelopes: [view], isConfig: false })
+    for (let i = 0; i < 2; i++) await expect(verifyView(invalid)).rejects.toEqual(code('ORDER_FORBIDDEN'))
+    await verifyView(valid)
+    await orderers.order([await orderers.wrapped(await update(orderers, (config) => setMaintenance(config, true)))], true)
+    await expect(verifyView(valid)).rejects.toEqual(code('ORDER_MAINTENANCE'))
+  })
 })
 
 describe('a proposed config batch', () => {

@@ -26,18 +26,19 @@ export async function verifyBatch(deps: VerifyBatchDeps, batch: Batch): Promise<
   if (count === 0 || count > maxCount) throw badBatch(`the batch has ${count} envelopes; it must have 1 to ${maxCount}`)
   const views = batch.envelopes.map((each) => {
     const view = each instanceof Uint8Array ? new EnvelopeView(each) : each
-    // The filters remember by view which signatures they have verified.
+    // The filters remember by view which envelopes have passed them.
     return inFlight.findDuplicate(view)?.view ?? view
   })
   if (batch.isConfig) return [await configs.verify(views[0]!)]
-  for (const view of views) filters.assertNormal(view)
+  const unchecked = views.filter((view) => !filters.hasPassed(config, view))
+  for (const view of unchecked) filters.assertNormal(view)
   const submissions = views.map((envelope) => submissionOf(envelope, config.sequence))
   if (count > 1) assertFits(config, submissions)
   const keys = views.map(replayKey)
   if (new Set(keys).size < count) throw new OrderError('ORDER_DUPLICATE_TRANSACTION', 'the batch repeats a transaction ID')
   const txId = await chain.envelopes.findKnown(keys)
   if (txId !== undefined) throw new OrderError('ORDER_DUPLICATE_TRANSACTION', `transaction ${txId} is already ordered`, { txId })
-  await Promise.all(views.map((view) => filters.pass(config, view, 'normal', 'ignore-expiry')))
+  await Promise.all(unchecked.map((view) => filters.pass(config, view, 'normal', 'ignore-expiry')))
   return submissions
 }
 
