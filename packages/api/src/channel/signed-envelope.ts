@@ -24,7 +24,7 @@ export async function signedEnvelope(
       channelHeader: ChannelHeader.encode({
         type,
         channelId,
-        timestamp: { seconds: Math.floor(timestamp / 1000), nanos: 0 },
+        timestamp: { seconds: Math.floor(timestamp / 1000), nanos: Math.floor(timestamp % 1000) * 1e6 },
         tlsCertHash,
       }),
       signatureHeader: SignatureHeader.encode({ creator: signer.identity, nonce }),

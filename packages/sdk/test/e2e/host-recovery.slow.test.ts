@@ -379,12 +379,6 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
     await expect.poll(() => statusOf()).toMatchObject({ height, ...settled })
   }
 
-  /** A handover's time is in whole seconds. */
-  async function leaveSecondOfHandover(): Promise<void> {
-    const next = (Math.floor(Date.now() / 1000) + 1) * 1000
-    await expect.poll(Date.now).toBeGreaterThan(next)
-  }
-
   it.each([1, 3])(
     'does not take its external log for the whole chain, nor the word of others that do (%i orderers)',
     async (count) => {
@@ -399,7 +393,6 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
       const { height } = network.channel('main')
       await stopPeers()
       await loseDisks()
-      await leaveSecondOfHandover()
       for (const name of names) await restoreNode(network.config, join(folder, `${name}.tar`))
       await startOrderers()
       // Raft itself goes on only at an operator's request once all of its consenters have lost their votes.
@@ -418,7 +411,6 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
     await expect.poll(() => statusOf(current!.name).height).toBe(height)
     await Promise.all([stopPeers(), stopOrderers()])
     await rm(nodeFolder(FIRST), { recursive: true })
-    await leaveSecondOfHandover()
     await Promise.all([stale!.start(), first!.start()])
     await expect.poll(() => statusOf()).toMatchObject({ height: statusOf(stale!.name).height, recovery: undefined })
     const again = network.channel('main').migrate({ ordering: 'solo', orderers: 1, allowWeakerFaultModel: true, timeout: 1500 })
@@ -448,15 +440,12 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
     await startTwoChannels('solo', 1)
     const channel = network.channel('main')
     const [stale, third] = ['orderer1.orderer', 'orderer2.orderer']
-    let height = 0
-    const onProgress = async (step: string) => {
-      if (step !== 'leave-maintenance') return
-      for (const name of [FIRST, stale, third])
-        await expect.poll(() => statusOf(name)).toMatchObject({ consensusType: 'etcdraft', notReadyReason: undefined })
-      height = statusOf(stale).height
-      await network.orderer(stale).stop()
-    }
-    await channel.migrate({ ordering: 'raft', orderers: 3, onProgress })
+    await channel.migrate({ ordering: 'raft', orderers: 3 })
+    await channel.synchronize()
+    const { height } = channel
+    await expect.poll(() => statusOf(stale).height).toBe(height)
+    await network.orderer(stale).stop()
+    await channel.setBatchTimeout(60)
     await channel.synchronize()
     await Promise.all([stopPeers(), stopOrderers()])
     await network.orderer(stale).start()
@@ -473,6 +462,19 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
     await expectToWait({ waitingFor: expect.arrayContaining([PEER]) }, stale)
   })
 
+  it('does not take a consenter for a witness that has no block of its plugin', async () => {
+    await startTwoChannels('raft', 3)
+    const stale = network.orderers[2]!
+    await stale.stop()
+    await network.channel('other').setBatchTimeout(50)
+    await Promise.all([stopPeers(), stopOrderers()])
+    await rm(nodeFolder(FIRST), { recursive: true })
+    await Promise.all([stale.start(), network.orderer(FIRST).start()])
+    const other = () => network.orderer(FIRST).status().channels[1]
+    await expect.poll(other).toMatchObject({ recovery: { waitingFor: ['orderer1.orderer', PEER, 'peer1.org1'] } })
+    await expect.poll(() => other()?.notReadyReason).toContain('does not answer')
+  })
+
   it('applies the rule again when it loads the plugin that it has only followed', async () => {
     await startTwoChannels('raft', 3)
     const [channel, stale] = [network.channel('main'), network.orderers[2]!]
@@ -485,7 +487,6 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
     await channel.migrate({ ordering: 'kafka', orderers: 1 })
     await Promise.all([stopPeers(), stopOrderers()])
     await rm(nodeFolder(FIRST), { recursive: true })
-    await leaveSecondOfHandover()
     await Promise.all([stale.start(), network.orderer(FIRST).start(), network.peers[1]!.start()])
     await expect.poll(() => statusOf()).toMatchObject({ height, recovery: undefined })
     // A migration loads its plugin before it changes anything.

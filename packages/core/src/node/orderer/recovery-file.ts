@@ -68,10 +68,10 @@ export function doubtsOf(disk: Disk, channel: string): NonNullable<RecoveryOptio
   return {
     async read() {
       if (!(await disk.exists(path))) return undefined
-      const { version, epoch, height, wasFollower, lostBefore, isRestored } = parse((await readFile(disk, path)).toString())
-      if (version !== VERSION || typeof epoch !== 'number' || typeof height !== 'number' || typeof lostBefore !== 'number')
+      const { version, handover, height, wasFollower, lostBefore, isRestored } = parse((await readFile(disk, path)).toString())
+      if (version !== VERSION || typeof handover !== 'number' || typeof height !== 'number' || typeof lostBefore !== 'number')
         throw damaged(disk, path)
-      return { epoch, height, wasFollower: wasFollower === true, lostBefore, isRestored: isRestored === true }
+      return { handover, height, wasFollower: wasFollower === true, lostBefore, isRestored: isRestored === true }
     },
     write: (doubt) =>
       doubt === undefined

@@ -171,7 +171,7 @@ class Play {
     this.nodes = [...all, ...this.peers]
     this.orderers = all.filter(({ lie, reach }) => lie === undefined && reach !== 'gone')
     const consenters = orderers.length
-    this.ordering = model === 'byzantine' ? { kind: model, consenters, ...bftQuorum(consenters) } : { kind: model, after: 0 }
+    this.ordering = model === 'byzantine' ? { kind: model, consenters, ...bftQuorum(consenters) } : { kind: model }
   }
 
   run(): Outcome {
@@ -229,7 +229,8 @@ class Play {
       cause: self.cause,
       height: self.height,
       ordering: this.ordering,
-      quorumAfter: this.ordering.kind === 'byzantine' ? 0 : undefined,
+      handover: 0,
+      needsQuorum: this.ordering.kind === 'byzantine',
       hasStarted,
       nodes: this.knownTo(self).map((node) => ({
         name: node.name,
@@ -250,10 +251,11 @@ class Play {
   private shownTo(self: Node, node: Node): Shown {
     if (node.reach !== undefined || node.lie === 'mute') return SILENT
     const isIntact = node.cause === undefined
-    if (node.lie === 'hides') return { kind: 'agrees', isIntact }
+    if (node.lie === 'hides') return { kind: 'agrees', last: self.height - 1, isIntact }
     if (node.isForked !== self.isForked && Math.min(node.height, self.height) > OLD)
       return { kind: 'contradicts', block: OLD, isIntact }
-    return node.height > self.height ? { kind: 'ahead', isPruned: this.isPrunedFor(self, node) } : { kind: 'agrees', isIntact }
+    if (node.height > self.height) return { kind: 'ahead', isPruned: this.isPrunedFor(self, node) }
+    return { kind: 'agrees', last: node.height - 1, isIntact }
   }
 
   private isPrunedFor(self: Node, node: Node): boolean {

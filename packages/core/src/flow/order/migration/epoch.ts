@@ -15,15 +15,15 @@ import { tipOf } from '../block-assembly.ts'
 export interface Epoch {
   readonly number: number
   readonly hash: Uint8Array
-  /** The time that the block's author gave to it, in seconds since 1970. */
+  /** The time that the block's author gave to it, in milliseconds since 1970. Fabric and release 0.4 round it down to a second. */
   readonly time: number
   readonly config: OrderingConfig
 }
 
 /** Returns the epoch that follows a genesis or handover block. */
 export function epochAfter(block: Block, config: OrderingConfig): Epoch {
-  const time = Number(block.envelope(0).channelHeader.timestamp?.seconds ?? 0)
-  return { number: block.number, hash: block.hash(), time, config }
+  const { seconds = 0, nanos = 0 } = block.envelope(0).channelHeader.timestamp ?? {}
+  return { number: block.number, hash: block.hash(), time: Number(seconds) * 1000 + nanos / 1e6, config }
 }
 
 /** A handover block that has just been added to the chain. */

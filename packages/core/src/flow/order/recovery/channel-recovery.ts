@@ -10,7 +10,16 @@ import { sleep } from '@heddle/api/utilities'
 import { ChainSurvey } from './chain-survey.ts'
 import { compareChains } from './probe-nodes.ts'
 import { type EvidenceDeps, expandLost, orderingOf, otherNodes } from './recovery-evidence.ts'
-import { asksOthers, type Doubt, type Evidence, isLossRenewed, type Verdict, verdictOn } from './recovery-rule.ts'
+import {
+  asksOthers,
+  type Doubt,
+  type Evidence,
+  isIntact,
+  isLossRenewed,
+  type OtherNode,
+  type Verdict,
+  verdictOn,
+} from './recovery-rule.ts'
 import { describeWait, diverged, type RecoveryStatus, reportOf } from './recovery-status.ts'
 import { StartWatch } from './start-watch.ts'
 
@@ -76,7 +85,7 @@ export class ChannelRecovery implements Recovery {
   private settledEpoch: number | undefined
   private isProvisional = false
   private doubt: Doubt | undefined
-  /** In seconds. Any loss that this process knows of is older. */
+  /** Any loss that this process knows of is older. */
   private readonly startedAt: number
   private completing: Promise<void> | undefined
   private watch: StartWatch | undefined
@@ -86,7 +95,7 @@ export class ChannelRecovery implements Recovery {
   constructor(private readonly deps: ChannelRecoveryDeps) {
     this.record = deps.recovery
     this.doubt = deps.doubt
-    this.startedAt = Math.floor(deps.environment.clock.now() / 1000)
+    this.startedAt = deps.environment.clock.now()
   }
 
   get isPending(): boolean {
@@ -112,9 +121,9 @@ export class ChannelRecovery implements Recovery {
     return this.isImported || asksOthers({ cause: this.cause, height: this.height, ordering: orderingOf(this.deps) })
   }
 
-  /** Whether other orderers may rely on its height. After a provisional verdict, its plugin may have no state until the chain has grown. */
+  /** Whether other orderers may rely on its height. */
   get isIntact(): boolean {
-    return this.cause === undefined && this.height > (this.doubt?.height ?? 0)
+    return isIntact({ cause: this.cause, height: this.height }, this.doubt, this.isFollower)
   }
 
   /** Undefined unless the orderer may have lost blocks or votes. */
@@ -200,11 +209,11 @@ export class ChannelRecovery implements Recovery {
 
   complete(): Promise<void> {
     const { record } = this
-    const { number: epoch } = this.deps.chain.epoch
+    const { number: handover } = this.deps.chain.epoch
     // A plugin that has been replaced does not speak for the next one.
-    if (record === undefined || this.settledEpoch !== epoch) return Promise.resolve()
+    if (record === undefined || this.settledEpoch !== handover) return Promise.resolve()
     const { height, isFollower: wasFollower, startedAt: lostBefore } = this
-    const doubt = this.isProvisional ? { epoch, height, wasFollower, lostBefore, isRestored: record.isRestored } : undefined
+    const doubt = this.isProvisional ? { handover, height, wasFollower, lostBefore, isRestored: record.isRestored } : undefined
     this.completing ??= (async () => {
       await this.deps.doubts?.write(doubt)
       await record.clear()
@@ -267,7 +276,7 @@ export class ChannelRecovery implements Recovery {
   private async judge(survey: ChainSurvey, known: Partial<Evidence>): Promise<{ evidence: Evidence; verdict: Verdict }> {
     const { chain, environment, imported, importProblem: problemOf } = this.deps
     if (this.hasFetchedOwnBlocks(survey)) await this.begin(true)
-    const isFirstDay = this.height === 1 && environment.clock.now() - chain.epoch.time * 1000 < NEW_CHANNEL_MAX_AGE_MS
+    const isFirstDay = this.height === 1 && environment.clock.now() - chain.epoch.time < NEW_CHANNEL_MAX_AGE_MS
     const isCalledNew = (await this.record?.isFounded?.()) === true
     const importProblem = this.isImported ? await problemOf?.(imported!.source, this.height) : undefined
     const fabric = importProblem === undefined ? 'fabric-stopped' : 'fabric-active'
@@ -291,7 +300,8 @@ export class ChannelRecovery implements Recovery {
       cause: this.cause,
       height: this.height,
       ordering: orderingOf(deps),
-      quorumAfter: deps.chain.isBft ? deps.chain.epoch.number : undefined,
+      handover: deps.chain.epoch.number,
+      needsQuorum: deps.chain.isBft,
       hasStarted: false,
       nodes: otherNodes(deps, survey, this.lost ?? []),
       peers: deps.isSharedWithFabric === true ? 'fabric' : deps.peers === undefined ? 'none' : 'heddle',
@@ -304,7 +314,7 @@ export class ChannelRecovery implements Recovery {
   }
 
   /**
-   * Returns the nodes of the verdict, and the orderers that may have ended a recovery of their own since they agreed. A node that is given
+   * Returns the nodes of the verdict, and those that may have become witnesses since they agreed. A node that is given
    * up, or whose organization this chain has not admitted yet, may still have the longest chain. It is asked last, and only once if the
    * rule is satisfied, so that it can neither delay nor outvote the others.
    */
@@ -312,7 +322,9 @@ export class ChannelRecovery implements Recovery {
     if (!asksOthers(evidence) || evidence.imported === 'fabric-active') return []
     const all = [...new Set([...evidence.nodes.map(({ name }) => name), ...(this.deps.peers?.() ?? [])])]
     if (verdict.kind === 'order') return all.filter((node) => !findings.has(node))
-    const recovering = evidence.nodes.flatMap(({ name, shown }) => (shown.kind === 'agrees' && !shown.isIntact ? name : []))
+    const mayVouchLater = ({ shown }: OtherNode): boolean =>
+      shown.kind === 'agrees' && (!shown.isIntact || shown.last <= evidence.handover)
+    const recovering = evidence.nodes.filter(mayVouchLater).map(({ name }) => name)
     const open = verdict.nodes.length > 0 ? verdict.nodes : all.filter((node) => findings.get(node)?.kind !== 'agrees')
     return [...open, ...recovering]
   }

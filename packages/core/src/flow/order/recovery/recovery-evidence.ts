@@ -4,9 +4,8 @@ import { bftQuorum, consenterNode } from '@heddle/api/internal/channel/consenter
 import { parsePeerAt } from '@heddle/api/internal/model/address'
 import type { OrderingCapabilities } from '@heddle/api/internal/ports/consenter'
 import type { Consenter } from '@heddle/api/ordering-service'
-import type { Finding } from '../../deliver/probe-chain.ts'
 import type { ChainSurvey, ChainSurveyDeps } from './chain-survey.ts'
-import type { Ordering, OtherNode, Shown } from './recovery-rule.ts'
+import type { Ordering, OtherNode } from './recovery-rule.ts'
 
 export interface EvidenceDeps extends ChainSurveyDeps {
   readonly consenter: Pick<Consenter, 'isConsenter' | 'generationOf'>
@@ -26,7 +25,7 @@ export function orderingOf(deps: EvidenceDeps): Ordering {
   const { consensusType, consenters, quorum } = chain.config.ordering
   const capabilities = capabilitiesOf?.(consensusType)
   if (!runs(consensusType)) return { kind: 'follower' }
-  if (capabilities?.externalLog === true) return { kind: 'log', after: chain.epoch.number }
+  if (capabilities?.externalLog === true) return { kind: 'log' }
   const [first, ...others] = consentersOf(deps)
   if (capabilities?.faultModel === 'none' || (first === environment.transport.self && others.length === 0))
     return { kind: 'sole' }
@@ -61,14 +60,8 @@ export function otherNodes(
       role: consenters.includes(name) ? 'consenter' : members.includes(name) ? 'orderer' : 'peer',
       isOwn: mspIdOf(name) === mspIdOf(self),
       isGivenUp: lost.includes(name),
-      shown: shownBy(survey.findings.get(name), chain.epoch.number),
+      shown: survey.findings.get(name) ?? { kind: 'unasked' },
     }))
-}
-
-/** A node that lacks the last handover has no state of the current plugin, and cannot tell yet whether it has lost any. */
-function shownBy(finding: Finding | undefined, epoch: number): Shown {
-  if (finding?.kind !== 'agrees') return finding ?? { kind: 'unasked' }
-  return { kind: 'agrees', isIntact: finding.isIntact && finding.last >= epoch }
 }
 
 /** Replaces `@MSPID` by all nodes of that organization. It exists because a member can list any number of nodes under any names. */

@@ -2,17 +2,20 @@ import { readFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, it } from 'vitest'
+import { explore, migrationWorlds, type Rules } from '../../../../test/support/order/migration-worlds.fixture.ts'
 import { EXCEPTIONS, play, type Rule, worlds } from '../../../../test/support/order/recovery-worlds.fixture.ts'
 import { type Evidence, isLossRenewed, type OtherNode, type Shown, type Verdict } from './recovery-rule.ts'
 
 /** Guards against a change that leaves worlds out by mistake. */
 const WORLDS = 721_160
+const MIGRATION_STATES = 811_833
 const SOURCE = stripTypeScriptTypes(readFileSync(new URL('recovery-rule.ts', import.meta.url), 'utf8'))
 
 /** Loads the rule from its source, with one mistake planted if `find` is given. */
-function ruleWith(find = '', replace = ''): Rule {
+function rulesWith(find = '', replace = ''): Rules {
   if (find !== '') expect(SOURCE.split(find), `occurrences of ${find}`).toHaveLength(2)
-  return new Function(`${SOURCE.replace(find, replace).replaceAll(/^export /gm, '')}; return verdictOn`)() as Rule
+  const source = SOURCE.replace(find, replace).replaceAll(/^export /gm, '')
+  return new Function(`${source}; return { verdictOn, isLossRenewed, isIntact }`)() as Rules
 }
 
 /** Plays all worlds, and returns how often each outcome has occurred. */
@@ -32,12 +35,27 @@ function playAll(rule: Rule): Map<string, number> {
 it('allows no fork but the known exceptions, and its advice ends in ordering or a halt, in every small world', {
   timeout: 0,
 }, () => {
-  const counts = playAll(ruleWith())
+  const counts = playAll(rulesWith().verdictOn)
   expect([...counts.keys()].sort()).toEqual(['orders', 'halts', ...EXCEPTIONS].sort())
   expect([...counts.values()].reduce((sum, count) => sum + count)).toBe(WORLDS)
 })
 
-const INTACT: Shown = { kind: 'agrees', isIntact: true }
+/** Searches all worlds with a migration, and returns the number of states. */
+function exploreAll(rules: Rules, clocks: 'agree' | 'differ' = 'agree'): number {
+  return migrationWorlds(clocks).reduce((sum, world) => sum + explore(world, rules), 0)
+}
+
+describe('after a migration', { timeout: 0 }, () => {
+  it('allows no fork, in whatever order the orderers lose their folders, fetch blocks and start', () => {
+    expect(exploreAll(rulesWith())).toBe(MIGRATION_STATES)
+  })
+
+  it("has one more exception: the clock of the handover's author was ahead by more than the time until the restart", () => {
+    expect(() => exploreAll(rulesWith(), 'differ')).toThrow('a block can be decided again')
+  })
+})
+
+const INTACT: Shown = { kind: 'agrees', last: 4, isIntact: true }
 const SILENT: Shown = { kind: 'silent' }
 const OTHER: Shown = { kind: 'contradicts', block: 3, isIntact: true }
 const REPLACED: Shown = { ...OTHER, isReplacement: true }
@@ -57,7 +75,7 @@ const wait = (...nodes: string[]): Verdict => ({ kind: 'wait', nodes })
 const halt = (name: string): Verdict => ({ kind: 'halt', nodes: [name], block: 3 })
 const witnesses = Array.from({ length: 3 }, () => node('consenter', INTACT))
 
-/** What the worlds lack: imports, migrations, earlier recoveries, false statements, and what may go on without an operator. */
+/** What the worlds lack: imports, earlier recoveries, false statements, and what may go on without an operator. */
 const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   ['another genesis block is no conflict', { nodes: [...witnesses, node('peer', { ...OTHER, block: 0 })] }, PROVISIONAL],
   [
@@ -90,7 +108,7 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   ['a new channel waits for nobody', { cause: 'empty', height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] }, ORDER],
   ['a channel with blocks is not new', { cause: 'empty', isCalledNew: true, nodes: [node('peer', SILENT)] }, wait('peer')],
   ['nor is one that was restored', { height: 1, isCalledNew: true, nodes: [node('peer', SILENT)] }, wait('peer')],
-  ['an external log needs no node', { ordering: { kind: 'log', after: 0 }, nodes: [node('peer', SILENT)] }, PROVISIONAL],
+  ['an external log needs no node', { ordering: { kind: 'log' }, nodes: [node('peer', SILENT)] }, PROVISIONAL],
   ['one intact consenter spares the peers', { nodes: [node('consenter', INTACT), node('peer', SILENT)] }, PROVISIONAL],
   ['it also outweighs a claim', { hasClaim: true, nodes: [node('consenter', INTACT)] }, PROVISIONAL],
   ['a claim is reported', { hasClaim: true, nodes: [node('peer', INTACT)] }, { kind: 'ask', nodes: [], need: 'claim' }],
@@ -100,6 +118,11 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
     'a sole orderer has no witness',
     { ordering: { kind: 'sole' }, nodes: [node('consenter', INTACT), node('peer', SILENT)] },
     wait('peer'),
+  ],
+  [
+    'under BFT, a witness needs no block after the handover',
+    { ordering: BFT, handover: 4, nodes: [...witnesses, node('peer', SILENT)] },
+    ORDER,
   ],
   ['three of four consenters spare the peers', { ordering: BFT, nodes: [...witnesses, node('peer', SILENT)] }, ORDER],
   [
@@ -132,12 +155,13 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   ],
   [
     'a quorum outweighs a signature from before its handover',
-    { ordering: BFT, quorumAfter: 3, nodes: [...witnesses, node('peer', OTHER)] },
+    { ordering: BFT, handover: 3, needsQuorum: true, nodes: [...witnesses, node('peer', OTHER)] },
     ORDER,
   ],
+  ['a single orderer does not', { handover: 3, nodes: [...witnesses, node('peer', OTHER)] }, halt('peer')],
   [
-    'but only once it has built on it',
-    { ordering: BFT, quorumAfter: 3, height: 4, nodes: [...witnesses, node('peer', OTHER)] },
+    'nor does a quorum that has not built on it',
+    { ordering: BFT, handover: 3, needsQuorum: true, height: 4, nodes: [...witnesses, node('peer', OTHER)] },
     halt('peer'),
   ],
   ['an orderer of a later recovery halts this one', { hasStarted: true, nodes: [node('orderer', REPLACED)] }, halt('orderer')],
@@ -166,7 +190,8 @@ const DEFAULTS: Evidence = {
   cause: 'restored',
   height: 5,
   ordering: { kind: 'crash' },
-  quorumAfter: undefined,
+  handover: 0,
+  needsQuorum: false,
   hasStarted: false,
   nodes: [],
   peers: 'heddle',
@@ -178,17 +203,18 @@ const DEFAULTS: Evidence = {
 }
 
 it.each(EXAMPLES)('%s', (_, evidence, verdict) => {
-  expect(ruleWith()({ ...DEFAULTS, ...evidence })).toEqual(verdict)
+  expect(rulesWith().verdictOn({ ...DEFAULTS, ...evidence })).toEqual(verdict)
 })
 
 it.each([
   ['the handover of its verdict', { number: 5, time: 99 }, false],
   ['a further one from before its loss', { number: 8, time: 99 }, true],
-  ['a migration since', { number: 8, time: 100 }, false],
+  ['one from the moment of its start', { number: 8, time: 100 }, true],
+  ['a migration since', { number: 8, time: 101 }, false],
 ])('a provisional verdict is reconsidered or not at %s', (_, handover, expected) => {
-  const doubt = { epoch: 5, height: 7, wasFollower: false, lostBefore: 100, isRestored: false }
+  const doubt = { handover: 5, height: 7, wasFollower: false, lostBefore: 100, isRestored: false }
   expect(isLossRenewed(doubt, handover, false)).toBe(expected)
-  expect(isLossRenewed({ ...doubt, wasFollower: true }, handover, false)).toBe(handover.time < 100)
+  expect(isLossRenewed({ ...doubt, wasFollower: true }, handover, false)).toBe(handover.time <= 100)
   expect([isLossRenewed(doubt, handover, true), isLossRenewed(undefined, handover, false)]).toEqual([false, false])
 })
 
@@ -213,8 +239,8 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
     ['height === 1 && evidence.isCalledNew', 'evidence.isCalledNew'],
     [' && evidence.isCalledNew', ''],
     ['evidence.isCalledNew', 'false'],
-    ["ordering.kind === 'log' && height > ordering.after + 1", "ordering.kind === 'log'"],
-    ["ordering.kind === 'log' && height > ordering.after + 1", 'false'],
+    ["ordering.kind === 'log' && height > evidence.handover + 1", "ordering.kind === 'log'"],
+    ["ordering.kind === 'log' && height > evidence.handover + 1", 'false'],
     ['height < (statedHeight ?? 0)', 'false'],
     ['statedHeight !== undefined || evidence.imported', 'evidence.imported'],
     [' || evidence.imported !== undefined', ''],
@@ -222,11 +248,9 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
     ['arePeersCovered && isPeer(node)', 'arePeersCovered'],
     [' && !hasHeardAll', ''],
     [' || !hasWitnesses(evidence)', ''],
-    ['after + 1) return PROVISIONAL', 'after + 1) return ORDER'],
-    ['? ORDER : PROVISIONAL', '? ORDER : ORDER'],
     ["cause === 'requested' || ", ''],
     ["cause === 'restored' && ordering.kind === 'follower'", 'false'],
-    [' && node.shown.isIntact', ''],
+    ["'agrees' && shown.isIntact", "'agrees'"],
     ["role === 'consenter'", 'true'],
     // The rule of release 0.4 for an orderer that has lost its disk.
     ['ordering.faults + ordering.consenters - ordering.quorum', 'ordering.faults'],
@@ -253,12 +277,29 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
     ["shown.kind === 'ahead' && !shown.isPruned", 'false'],
     ["shown.kind === 'ahead' && !shown.isPruned", 'true'],
     ['return isOutweighed ?', 'return true ?'],
-    ['height > quorumAfter + 1', 'true'],
-    ['height > quorumAfter + 1', 'false'],
+    ['needsQuorum && height > handover + 1', 'needsQuorum'],
+    ['needsQuorum && height > handover + 1', 'false'],
+    ['needsQuorum && height', 'height'],
     ['shown.block > (', 'shown.block >= ('],
   ])('%s becomes %j', (find, replace) => {
-    const rule = ruleWith(find, replace)
+    const rule = rulesWith(find, replace).verdictOn
     if (EXAMPLES.some(([, evidence, verdict]) => !isDeepStrictEqual(rule({ ...DEFAULTS, ...evidence }), verdict))) return
     expect(() => expect(playAll(rule).size).toBe(EXCEPTIONS.length + 2)).toThrow()
+  })
+
+  it.each([
+    ['handover.time <= doubt.lostBefore', 'handover.time < doubt.lostBefore'],
+    ['handover.number > doubt.handover || ', ''],
+    [' || doubt.wasFollower', ''],
+    [' && own.height > doubt.height', ''],
+    ['!isFollower && own.height', 'own.height'],
+    ['own.cause === undefined && ', ''],
+    ['? handover : handover + 1', '? handover : handover'],
+    ['? handover : handover + 1', '? 0 : handover + 1'],
+    ['height > evidence.handover + 1', 'height > 1'],
+    ['handover + 1) return PROVISIONAL', 'handover + 1) return ORDER'],
+    ['? ORDER : PROVISIONAL', '? ORDER : ORDER'],
+  ])('%s becomes %j, around a migration', (find, replace) => {
+    expect(() => exploreAll(rulesWith(find, replace))).toThrow('a block can be decided again')
   })
 })

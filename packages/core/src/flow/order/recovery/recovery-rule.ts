@@ -5,12 +5,8 @@ export type Shown =
   | { readonly kind: 'unasked' }
   /** It does not answer, or proves nothing. With `isPruned`, it says that its chain starts after this orderer's ends. */
   | { readonly kind: 'silent'; readonly isPruned?: boolean }
-  /**
-   * It says that it has no block that this orderer lacks. With `isIntact`, it has said in the same answer that it knows of no loss of its
-   * own, that its chain has grown since any provisional verdict, and it has the last handover of this orderer's chain, if there is one.
-   * A handover is a block that gives the channel to another plugin.
-   */
-  | { readonly kind: 'agrees'; readonly isIntact: boolean }
+  /** It says that its chain ends with block `last`, which this orderer has, and whether it `isIntact`, as that function defines it. */
+  | { readonly kind: 'agrees'; readonly last: number; readonly isIntact: boolean }
   /** It has a later block. With `isPruned`, it has not shown the next one, so nothing shows that the block belongs to this chain. */
   | { readonly kind: 'ahead'; readonly isPruned: boolean }
   /** It has another block with that number. With `isReplacement`, the block's metadata shows a recovery that this chain lacks. */
@@ -32,8 +28,8 @@ export interface OtherNode {
 export type Ordering =
   /** `sole`: by this orderer alone. `crash`: by a majority of consenters that do not lie. `follower`: by a plugin that it does not run. */
   | { readonly kind: 'sole' | 'crash' | 'follower' }
-  /** By an external log, such as Kafka's, which begins after the genesis or handover block with the number `after`. */
-  | { readonly kind: 'log'; readonly after: number }
+  /** By an external log, such as Kafka's. */
+  | { readonly kind: 'log' }
   /** By a `quorum` of the `consenters`, of which up to `faults` lie. */
   | { readonly kind: 'byzantine'; readonly consenters: number; readonly quorum: number; readonly faults: number }
 
@@ -47,8 +43,10 @@ export interface Evidence {
   /** Its height, including the blocks that it has fetched by now. */
   readonly height: number
   readonly ordering: Ordering
-  /** If blocks need a quorum of signatures, the number of the block after which they do. That is 0 unless the channel has migrated. */
-  readonly quorumAfter: number | undefined
+  /** The number of the last handover, which is a block that gives the channel to another plugin. It is 0 if there is none. */
+  readonly handover: number
+  /** Whether the blocks after that one need a quorum of signatures. */
+  readonly needsQuorum: boolean
   /** Whether it has had the verdict `order` at this height, and its plugin has started. */
   readonly hasStarted: boolean
   readonly nodes: readonly OtherNode[]
@@ -85,11 +83,11 @@ export type Verdict =
 /** What remains of a loss after a provisional verdict. The caller keeps it on disk until a later verdict is not provisional. */
 export interface Doubt {
   /** The number of the last handover at that verdict, or 0. */
-  readonly epoch: number
+  readonly handover: number
   /** The orderer's height then, and whether it only followed the chain. */
   readonly height: number
   readonly wasFollower: boolean
-  /** A time after the loss, in seconds since 1970: the start of the process that found it. */
+  /** A time after the loss, in milliseconds since 1970: the start of the process that found it. */
   readonly lostBefore: number
   readonly isRestored: boolean
 }
@@ -120,6 +118,7 @@ const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
  *
  * **What it cannot see.** An orderer whose folder was replaced by an old copy knows of no loss; `afterStart` catches only some of those.
  * Ground 3 misses the peers of a member that no surviving chain names, and on a channel's first day it does so even if all nodes are empty.
+ * An old handover passes for new if the clock of its author was ahead by more than the time from then until this orderer's start.
  */
 export function verdictOn(evidence: Evidence): Verdict {
   if (evidence.hasStarted) return afterStart(evidence)
@@ -141,10 +140,10 @@ export function verdictOn(evidence: Evidence): Verdict {
 
 /**
  * Whether an orderer knows of its loss again, because it is about to run a plugin that its provisional verdict did not cover, and under
- * which it may have ordered before the loss. It cannot have if the handover to that plugin is newer than the loss. That takes the handover's
- * time to be at least a second before this orderer started again, by their two clocks. What the operator had stated must be said again.
+ * which it may have ordered before the loss. It cannot have if the handover to that plugin is later than its own start
+ * after the loss. That is the only use of a clock in this file. What the operator had stated must be said again.
  *
- * @param handover the last one of the chain, or the genesis block, with the time that its orderer gave to it, in seconds
+ * @param handover the last one of the chain, or the genesis block, with the time that its orderer gave to it
  */
 export function isLossRenewed(
   doubt: Doubt | undefined,
@@ -152,7 +151,15 @@ export function isLossRenewed(
   isFollower: boolean,
 ): boolean {
   if (doubt === undefined || isFollower) return false
-  return (handover.number > doubt.epoch || doubt.wasFollower) && handover.time < doubt.lostBefore
+  return (handover.number > doubt.handover || doubt.wasFollower) && handover.time <= doubt.lostBefore
+}
+
+/**
+ * Whether an orderer tells others that it has lost nothing. After a provisional verdict, it does so only once its plugin has added a block.
+ * Until then that plugin may have no state, and an orderer that merely follows the chain has not made up for any vote.
+ */
+export function isIntact(own: Pick<Evidence, 'cause' | 'height'>, doubt: Doubt | undefined, isFollower: boolean): boolean {
+  return own.cause === undefined && (doubt === undefined || (!isFollower && own.height > doubt.height))
 }
 
 /** Whether an orderer asks anybody before it starts. A ledger without blocks may be a lost one, and no consenter corrects a sole orderer. */
@@ -168,7 +175,7 @@ function orderOnGrounds(evidence: Evidence, open: readonly OtherNode[]): Verdict
   if (cause === undefined)
     return !needsPeers || nodes.some((node) => !isPeer(node) && node.shown.kind === 'agrees') ? ORDER : undefined
   if (cause === 'empty' && height === 1 && evidence.isCalledNew && !needsPeers) return ORDER
-  if (ordering.kind === 'log' && height > ordering.after + 1) return PROVISIONAL
+  if (ordering.kind === 'log' && height > evidence.handover + 1) return PROVISIONAL
   if (height < (statedHeight ?? 0)) return undefined
   // The blocks of Fabric's stopped orderers bound those of its peers, as a stated height does.
   const arePeersCovered = statedHeight !== undefined || evidence.imported !== undefined
@@ -183,10 +190,14 @@ function orderOnGrounds(evidence: Evidence, open: readonly OtherNode[]): Verdict
 /**
  * Whether consenters that have lost nothing vouch for this height. Under BFT, those that may lie and those that the last block did not need
  * must not be all of them. Under crash faults one is enough even if it is behind. It keeps the plugin from taking the channel for new, and
- * the plugin lets no consenter vote that has lost its votes before it has learned from the others what they have decided.
+ * the plugin lets no consenter vote that has lost its votes before it has learned from the others what they have decided. Only a block of that
+ * plugin shows that the witness has any state of it, or that an external log is the right one. A node that lacks even the handover cannot
+ * tell yet whether it has lost anything.
  */
-function hasWitnesses({ ordering, nodes }: Evidence): boolean {
-  const intact = nodes.filter((node) => !isPeer(node) && node.shown.kind === 'agrees' && node.shown.isIntact)
+function hasWitnesses({ ordering, nodes, handover }: Evidence): boolean {
+  const needed = ordering.kind === 'byzantine' || ordering.kind === 'follower' ? handover : handover + 1
+  const vouches = ({ shown }: OtherNode): boolean => shown.kind === 'agrees' && shown.isIntact && shown.last >= needed
+  const intact = nodes.filter((node) => !isPeer(node) && vouches(node))
   const consenters = intact.filter(({ role }) => role === 'consenter').length
   if (ordering.kind === 'byzantine') return consenters > ordering.faults + ordering.consenters - ordering.quorum
   return ordering.kind === 'follower' ? intact.length > 0 : ordering.kind !== 'sole' && consenters > 0
@@ -225,8 +236,8 @@ function afterStart({ ordering, nodes }: Evidence): Verdict {
  * A quorum that has built on a block outweighs another signature from before its time, which one member can make. A chain with another genesis
  * block is that of another channel.
  */
-function isConflict(shown: Shown, { quorumAfter = 0, height }: Evidence): boolean {
-  return shown.kind === 'contradicts' && shown.block > (height > quorumAfter + 1 ? quorumAfter : 0)
+function isConflict(shown: Shown, { needsQuorum, handover, height }: Evidence): boolean {
+  return shown.kind === 'contradicts' && shown.block > (needsQuorum && height > handover + 1 ? handover : 0)
 }
 
 function haltFor(nodes: readonly OtherNode[]): Verdict | undefined {
