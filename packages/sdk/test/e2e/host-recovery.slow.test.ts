@@ -517,6 +517,23 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
     await expect.poll(() => statusOf()).toMatchObject({ height, recovery: undefined, notReadyReason: undefined })
   })
 
+  it('holds up a migration before writes are paused, while a new orderer is still recovering', async () => {
+    await startTwoChannels('kafka', 1)
+    await network.channel('main').synchronize()
+    await network.peers[1]!.stop()
+    await backUpNode(network.config, FIRST, join(folder, 'backup.tar'))
+    await loseDisks()
+    await restoreNode(network.config, join(folder, 'backup.tar'))
+    await startOrderers()
+    await expect.poll(() => statusOf()).toMatchObject({ recovery: undefined, notReadyReason: undefined })
+    const migrate = (timeout: number) => network.channel('main').migrate({ ordering: 'raft', orderers: 3, timeout })
+    await expect(migrate(2000)).rejects.toMatchObject({ code: 'NETWORK_MIGRATION_REFUSED' })
+    expect(statusOf()).toMatchObject({ consensusType: 'kafka', isMaintenance: false })
+    // The restored orderer becomes a witness with its next block.
+    await network.channel('main').setBatchTimeout(60)
+    await migrate(60_000)
+  })
+
   it('needs none for a later migration either, after it has only followed the first', async () => {
     await startTwoChannels('raft', 4)
     await network.peers[1]!.stop()

@@ -1,5 +1,5 @@
 import type { IdentityProvider } from '@heddle/api'
-import { bool, bytes, message, uint64 } from '@heddle/api/model'
+import { bool, bytes, message, string, uint64 } from '@heddle/api/model'
 import type { Consenter } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
 import type { Transport } from '@heddle/api/transport'
@@ -23,6 +23,7 @@ const Response = message('heddle.TakeoverResponse', {
   config: bytes(2),
   epoch: uint64(3),
   isJustHandedOver: bool(4),
+  recovering: string(5),
 })
 
 export interface LocalTakeoverDeps {
@@ -48,7 +49,13 @@ export class LocalTakeover implements TakeoverEndpoint {
       config: config.configBytes,
       epoch: epoch.number,
       isJustHandedOver: epoch.number > 0 && epoch.config.sequence === config.sequence,
+      recovering: this.recovering,
     }
+  }
+
+  private get recovering(): string {
+    const { recovery, notReadyReason = 'this orderer is recovering' } = this.deps.host.status()
+    return recovery === undefined ? '' : notReadyReason
   }
 
   async check(encoded: Uint8Array, preflight: boolean, signal: AbortSignal): Promise<void> {
@@ -56,6 +63,7 @@ export class LocalTakeover implements TakeoverEndpoint {
     const { channel } = host
     const { halted } = host.status()
     if (halted !== undefined) throw refused(`it has halted: ${halted.message}`)
+    if (this.recovering !== '') throw refused(this.recovering)
     const next = channelConfigFrom(channel, decodeProposedConfig(host.config, encoded), provider)
     const { ordering } = next
     const { consenter, members, isByzantine } = await plugin(next)

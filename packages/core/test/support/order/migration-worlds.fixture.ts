@@ -27,8 +27,8 @@ export interface MigrationWorld {
   /** For each orderer, the plugins of which it is a consenter. Under another, it follows the chain. */
   readonly roles: readonly ('old' | 'new' | 'both')[]
   readonly loss: 'empty' | 'restored'
-  /** Every loss comes after the handover. By the orderers' clocks, they start again at its very time, or even before it. */
-  readonly clocks: 'agree' | 'differ'
+  /** Every loss comes after the handover, in the worst case at its very time. Its author may have `guessed` a time just after the restart. */
+  readonly date: 'true' | 'guessed'
 }
 
 interface Orderer {
@@ -46,7 +46,7 @@ interface Orderer {
 }
 
 /** Yields each pair of plugins with each way in which up to three correct orderers can share them. */
-export function* migrationWorlds(clocks: MigrationWorld['clocks']): Generator<MigrationWorld> {
+export function* migrationWorlds(date: MigrationWorld['date']): Generator<MigrationWorld> {
   const fits = (model: Model, count: number): boolean =>
     ({ sole: count === 1, crash: count > 1, log: count === 1 || count === 2, byzantine: count === 3 })[model]
   for (let count = 1; count <= 3; count++)
@@ -56,7 +56,7 @@ export function* migrationWorlds(clocks: MigrationWorld['clocks']): Generator<Mi
           for (const second of MODELS.filter((model) => (model !== first || model === 'crash') && fits(model, count - old)))
             for (const loss of ['empty', 'restored'] as const) {
               const roles = Array.from({ length: count }, (_, i) => (i < both ? 'both' : i < both + old ? 'old' : 'new'))
-              yield { models: [first, second], roles, loss, clocks }
+              yield { models: [first, second], roles, loss, date }
             }
 }
 
@@ -122,7 +122,7 @@ class Exploration {
     return states.filter((state) =>
       ([0, 1] as const).every((epoch) => {
         const consenters = state.filter((each) => isConsenter(each, epoch))
-        const behind = consenters.filter(({ height }) => height < END[epoch]).length
+        const behind = consenters.filter((each) => each.height < END[epoch] && !this.hasSealed(each, epoch)).length
         const spare = { sole: 0, crash: (consenters.length - 1) >> 1, log: consenters.length - 1, byzantine: 1 }
         return behind <= spare[this.world.models[epoch]]
       }),
@@ -142,8 +142,13 @@ class Exploration {
       case 'crash':
         return state.every((each) => !isConsenter(each, epoch) || (lacking.includes(each) && !each.hasState))
       case 'byzantine':
-        return lacking.length + BFT.faults >= BFT.quorum
+        return lacking.filter((each) => !this.hasSealed(each, epoch)).length + BFT.faults >= BFT.quorum
     }
+  }
+
+  /** A BFT consenter may have signed the last block without having stored it. It then signs no other, or counts as faulty if it has forgotten that. */
+  private hasSealed({ height }: Orderer, epoch: Epoch): boolean {
+    return this.world.models[epoch] === 'byzantine' && height === END[epoch] - 1
   }
 
   private stepsOf(self: Orderer, others: readonly Orderer[]): readonly Orderer[] {
@@ -215,14 +220,16 @@ class Exploration {
     })
     if (verdict.kind !== 'order' && height === TIP) throw new Error('an orderer waits although all nodes agree')
     if (verdict.kind !== 'order') return []
-    const lostBefore = this.world.clocks === 'agree' ? HANDOVER_TIME : HANDOVER_TIME - 1
+    const lostBefore = this.world.date === 'true' ? HANDOVER_TIME : HANDOVER_TIME - 1
     const doubt = { handover, height, wasFollower, lostBefore, isRestored: this.world.loss === 'restored' }
     return [this.interned({ ...self, isLost: false, doubt: verdict.isProvisional && doubt })]
   }
 
   private causeOf(self: Orderer): Evidence['cause'] {
     const handover = self.height > HANDOVER ? { number: HANDOVER, time: HANDOVER_TIME } : { number: 0, time: 0 }
-    return self.isLost || this.rules.isLossRenewed(self.doubt, handover, this.isFollower(self)) ? this.world.loss : undefined
+    return self.isLost || this.rules.isLossRenewed(self.doubt, handover, this.isFollower(self), HANDOVER_TIME)
+      ? this.world.loss
+      : undefined
   }
 
   private isFollower(self: Orderer): boolean {

@@ -213,13 +213,17 @@ export class Migration {
       // The last blocks so far may be those that admit the caller.
       atStart ??= highest
       const needed = Math.max(atStart, highest - MIGRATION_MAX_LAG_BLOCKS)
-      const behind = names.filter((name) => heightOf(name) < needed)
+      const behind = names.filter((name) => heightOf(name) < needed || statuses.get(name)!.recovering !== '')
       if (behind.length === 0) return
       const lowest = Math.min(...behind.map(heightOf))
       if (lowest > best) [best, since] = [lowest, this.clock.monotonic()]
       else if (this.clock.monotonic() - since > this.timeoutMs) {
-        const state = (name: string): string =>
-          statuses.has(name) ? `has ${heightOf(name)} of ${highest} blocks` : 'does not respond'
+        const state = (name: string): string => {
+          if (!statuses.has(name)) return 'does not respond'
+          return heightOf(name) < needed
+            ? `has ${heightOf(name)} of ${highest} blocks`
+            : `says: ${statuses.get(name)!.recovering}`
+        }
         throw this.refused(behind.map((name) => `${name} ${state(name)}`).join(', '))
       }
       this.connection.assertOpen()

@@ -14,6 +14,8 @@ export interface OrdererChainStatus {
   readonly epoch: number
   /** Whether the last config block changed the consensus type. */
   readonly isJustHandedOver: boolean
+  /** Why it is still recovering, or empty. After a handover it would need witnesses of the next plugin, which may not start without it. */
+  readonly recovering: string
 }
 
 /** What a migration asks of one orderer about one channel. */

@@ -362,7 +362,8 @@ export class ChannelRecovery implements Recovery {
   }
 
   private get renewedDoubt(): Doubt | undefined {
-    return isLossRenewed(this.doubt, this.deps.chain.epoch, this.isFollower) ? this.doubt : undefined
+    const { chain, environment } = this.deps
+    return isLossRenewed(this.doubt, chain.epoch, this.isFollower, environment.clock.now()) ? this.doubt : undefined
   }
 
   private get isFollower(): boolean {

@@ -2,13 +2,18 @@ import { readFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, it } from 'vitest'
-import { explore, migrationWorlds, type Rules } from '../../../../test/support/order/migration-worlds.fixture.ts'
+import {
+  explore,
+  type MigrationWorld,
+  migrationWorlds,
+  type Rules,
+} from '../../../../test/support/order/migration-worlds.fixture.ts'
 import { EXCEPTIONS, play, type Rule, worlds } from '../../../../test/support/order/recovery-worlds.fixture.ts'
 import { type Evidence, isLossRenewed, type OtherNode, type Shown, type Verdict } from './recovery-rule.ts'
 
 /** Guards against a change that leaves worlds out by mistake. */
 const WORLDS = 721_160
-const MIGRATION_STATES = 811_833
+const MIGRATION_STATES = 847_679
 const SOURCE = stripTypeScriptTypes(readFileSync(new URL('recovery-rule.ts', import.meta.url), 'utf8'))
 
 /** Loads the rule from its source, with one mistake planted if `find` is given. */
@@ -41,8 +46,8 @@ it('allows no fork but the known exceptions, and its advice ends in ordering or 
 })
 
 /** Searches all worlds with a migration, and returns the number of states. */
-function exploreAll(rules: Rules, clocks: 'agree' | 'differ' = 'agree'): number {
-  return migrationWorlds(clocks).reduce((sum, world) => sum + explore(world, rules), 0)
+function exploreAll(rules: Rules, date: MigrationWorld['date'] = 'true'): number {
+  return migrationWorlds(date).reduce((sum, world) => sum + explore(world, rules), 0)
 }
 
 describe('after a migration', { timeout: 0 }, () => {
@@ -50,8 +55,8 @@ describe('after a migration', { timeout: 0 }, () => {
     expect(exploreAll(rulesWith())).toBe(MIGRATION_STATES)
   })
 
-  it("has one more exception: the clock of the handover's author was ahead by more than the time until the restart", () => {
-    expect(() => exploreAll(rulesWith(), 'differ')).toThrow('a block can be decided again')
+  it('has one more exception: the handover has a false time between the restart and the present', () => {
+    expect(() => exploreAll(rulesWith(), 'guessed')).toThrow('a block can be decided again')
   })
 })
 
@@ -122,9 +127,9 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   [
     'under BFT, a witness needs no block after the handover',
     { ordering: BFT, handover: 4, nodes: [...witnesses, node('peer', SILENT)] },
-    ORDER,
+    PROVISIONAL,
   ],
-  ['three of four consenters spare the peers', { ordering: BFT, nodes: [...witnesses, node('peer', SILENT)] }, ORDER],
+  ['three of four consenters spare the peers', { ordering: BFT, nodes: [...witnesses, node('peer', SILENT)] }, PROVISIONAL],
   [
     'a request waits for all nodes',
     { cause: 'requested', nodes: [node('consenter', INTACT), node('peer', SILENT)] },
@@ -156,7 +161,7 @@ const EXAMPLES: readonly (readonly [string, Partial<Evidence>, Verdict])[] = [
   [
     'a quorum outweighs a signature from before its handover',
     { ordering: BFT, handover: 3, needsQuorum: true, nodes: [...witnesses, node('peer', OTHER)] },
-    ORDER,
+    PROVISIONAL,
   ],
   ['a single orderer does not', { handover: 3, nodes: [...witnesses, node('peer', OTHER)] }, halt('peer')],
   [
@@ -211,11 +216,13 @@ it.each([
   ['a further one from before its loss', { number: 8, time: 99 }, true],
   ['one from the moment of its start', { number: 8, time: 100 }, true],
   ['a migration since', { number: 8, time: 101 }, false],
+  ['one whose author has a clock that is a little ahead', { number: 8, time: 60_200 }, false],
+  ['one from the future', { number: 8, time: 60_201 }, true],
 ])('a provisional verdict is reconsidered or not at %s', (_, handover, expected) => {
   const doubt = { handover: 5, height: 7, wasFollower: false, lostBefore: 100, isRestored: false }
-  expect(isLossRenewed(doubt, handover, false)).toBe(expected)
-  expect(isLossRenewed({ ...doubt, wasFollower: true }, handover, false)).toBe(handover.time <= 100)
-  expect([isLossRenewed(doubt, handover, true), isLossRenewed(undefined, handover, false)]).toEqual([false, false])
+  expect(isLossRenewed(doubt, handover, false, 200)).toBe(expected)
+  expect(isLossRenewed({ ...doubt, wasFollower: true }, handover, false, 200)).toBe(expected || handover.number === 5)
+  expect([isLossRenewed(doubt, handover, true, 200), isLossRenewed(undefined, handover, false, 200)]).toEqual([false, false])
 })
 
 describe('a planted mistake is found', { timeout: 0 }, () => {
@@ -246,8 +253,8 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
     [' || evidence.imported !== undefined', ''],
     ['arePeersCovered && isPeer(node)', 'isPeer(node)'],
     ['arePeersCovered && isPeer(node)', 'arePeersCovered'],
-    [' && !hasHeardAll', ''],
-    [' || !hasWitnesses(evidence)', ''],
+    ['hasHeardAll || !needsAll', '!needsAll'],
+    [' && hasWitnesses(evidence)', ''],
     ["cause === 'requested' || ", ''],
     ["cause === 'restored' && ordering.kind === 'follower'", 'false'],
     ["'agrees' && shown.isIntact", "'agrees'"],
@@ -288,7 +295,7 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
   })
 
   it.each([
-    ['handover.time <= doubt.lostBefore', 'handover.time < doubt.lostBefore'],
+    ['doubt.lostBefore < handover.time', 'doubt.lostBefore <= handover.time'],
     ['handover.number > doubt.handover || ', ''],
     [' || doubt.wasFollower', ''],
     [' && own.height > doubt.height', ''],
@@ -298,7 +305,8 @@ describe('a planted mistake is found', { timeout: 0 }, () => {
     ['? handover : handover + 1', '? 0 : handover + 1'],
     ['height > evidence.handover + 1', 'height > 1'],
     ['handover + 1) return PROVISIONAL', 'handover + 1) return ORDER'],
-    ['? ORDER : PROVISIONAL', '? ORDER : ORDER'],
+    ['? PROVISIONAL : undefined', '? ORDER : undefined'],
+    ['? PROVISIONAL : undefined', "? (ordering.kind === 'byzantine' ? ORDER : PROVISIONAL) : undefined"],
   ])('%s becomes %j, around a migration', (find, replace) => {
     expect(() => exploreAll(rulesWith(find, replace))).toThrow('a block can be decided again')
   })

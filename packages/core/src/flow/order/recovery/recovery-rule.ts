@@ -92,6 +92,9 @@ export interface Doubt {
   readonly isRestored: boolean
 }
 
+/** How far the clock of a correct orderer is expected to be ahead of another's. More only makes the other apply the rule again. */
+const MAX_CLOCK_SKEW_MS = 60_000
+
 const ORDER: Verdict = { kind: 'order' }
 const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
 
@@ -108,9 +111,9 @@ const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
  * 3. Every node has answered, is given up, or is a peer whose height the operator has stated. See `needsHeight` for peers that it cannot ask.
  * 4. Enough consenters that have lost nothing have no further block. See `hasWitnesses`.
  *
- * Ground 2, and ground 4 without BFT, leave it to the plugin to find further blocks. Those may end in a handover to another plugin, under
- * which this orderer has ordered before its loss, so these verdicts are provisional; see `isLossRenewed`. Under BFT, the witnesses
- * themselves show that no further block was decided.
+ * Grounds 2 and 4 leave it to the plugin to find further blocks: even BFT's witnesses may have signed one that they have not stored. Those
+ * blocks may end in a handover to another plugin, under which this orderer has ordered before its loss. So these verdicts are provisional;
+ * see `isLossRenewed`.
  *
  * **What it assumes.** The operator's statements are true, and no more consenters lie than the fault model allows. Any peer may lie. A lie
  * proves no block, so it can only delay the orderer until the liar is given up, or hide blocks that no correct node has.
@@ -118,7 +121,7 @@ const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
  *
  * **What it cannot see.** An orderer whose folder was replaced by an old copy knows of no loss; `afterStart` catches only some of those.
  * Ground 3 misses the peers of a member that no surviving chain names, and on a channel's first day it does so even if all nodes are empty.
- * An old handover passes for new if the clock of its author was ahead by more than the time from then until this orderer's start.
+ * An old handover passes for new if its author, by a wrong clock or a lie, has given it a time between this orderer's start and the present.
  */
 export function verdictOn(evidence: Evidence): Verdict {
   if (evidence.hasStarted) return afterStart(evidence)
@@ -141,17 +144,20 @@ export function verdictOn(evidence: Evidence): Verdict {
 /**
  * Whether an orderer knows of its loss again, because it is about to run a plugin that its provisional verdict did not cover, and under
  * which it may have ordered before the loss. It cannot have if the handover to that plugin is later than its own start
- * after the loss. That is the only use of a clock in this file. What the operator had stated must be said again.
+ * after the loss. A time in the future shows nothing, since a faulty consenter could then make a handover look new forever. What the operator had stated must be said again.
  *
  * @param handover the last one of the chain, or the genesis block, with the time that its orderer gave to it
+ * @param now the present time of this orderer's clock
  */
 export function isLossRenewed(
   doubt: Doubt | undefined,
   handover: { readonly number: number; readonly time: number },
   isFollower: boolean,
+  now: number,
 ): boolean {
   if (doubt === undefined || isFollower) return false
-  return (handover.number > doubt.handover || doubt.wasFollower) && handover.time <= doubt.lostBefore
+  const isNew = doubt.lostBefore < handover.time && handover.time <= now + MAX_CLOCK_SKEW_MS
+  return (handover.number > doubt.handover || doubt.wasFollower) && !isNew
 }
 
 /**
@@ -183,16 +189,19 @@ function orderOnGrounds(evidence: Evidence, open: readonly OtherNode[]): Verdict
   if (hasHeardAll && needsHeight(evidence, open) === undefined) return ORDER
   // A request makes intact consenters forget their votes too, and a restored follower may get a vote at the next handover.
   const needsAll = cause === 'requested' || (cause === 'restored' && ordering.kind === 'follower')
-  if ((needsAll && !hasHeardAll) || !hasWitnesses(evidence)) return undefined
-  return ordering.kind === 'byzantine' ? ORDER : PROVISIONAL
+  return (hasHeardAll || !needsAll) && hasWitnesses(evidence) ? PROVISIONAL : undefined
 }
 
 /**
- * Whether consenters that have lost nothing vouch for this height. Under BFT, those that may lie and those that the last block did not need
- * must not be all of them. Under crash faults one is enough even if it is behind. It keeps the plugin from taking the channel for new, and
- * the plugin lets no consenter vote that has lost its votes before it has learned from the others what they have decided. Only a block of that
- * plugin shows that the witness has any state of it, or that an external log is the right one. A node that lacks even the handover cannot
- * tell yet whether it has lost anything.
+ * Whether consenters that have lost nothing vouch for this height.
+ *
+ * Under BFT, one of them must be correct and among the signers of any further block. Up to `faults` of them lie, and all but a `quorum` may
+ * have missed that block, so it takes more than both together. Under crash faults one is enough even if it is behind. It keeps the plugin
+ * from taking the channel for new, and the plugin lets no consenter vote that has lost its votes before it has learned from the others what
+ * they have decided.
+ *
+ * Without BFT, only a block of the current plugin shows that a witness has any state of it, or that an external log is the right one. A node
+ * that lacks even the handover cannot tell yet whether it has lost anything.
  */
 function hasWitnesses({ ordering, nodes, handover }: Evidence): boolean {
   const needed = ordering.kind === 'byzantine' || ordering.kind === 'follower' ? handover : handover + 1
