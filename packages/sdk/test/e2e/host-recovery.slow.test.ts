@@ -479,6 +479,9 @@ describe('an orderer whose plugin finds a handover among the blocks that it has 
     await startTwoChannels('raft', 3)
     const [channel, stale] = [network.channel('main'), network.orderers[2]!]
     const toSolo = { ordering: 'solo', orderers: 1, allowWeakerFaultModel: true }
+    // With a block, the stale orderer is a witness on the other channel too.
+    await network.channel('other').setBatchTimeout(50)
+    await expect.poll(() => stale.status().channels[1]!.height).toBe(2)
     await channel.migrate(toSolo)
     await channel.synchronize()
     const { height } = channel
