@@ -115,6 +115,17 @@ it('fetches the longest chain into an empty ledger', async () => {
   expect(orderer.host.status()).toMatchObject({ height: long.length, notReadyReason: undefined, halted: undefined })
 })
 
+it('asks again those that agreed while another was silent, since they may have got its blocks before it lost them', async () => {
+  let isUp = false
+  const peers = { early: { blocks: common }, late: { blocks: common.slice(0, 1), answers: () => isUp } }
+  await using orderer = await start(common, peers, recovering)
+  expect(orderer.host.status().recovery).toMatchObject({ waitingFor: ['late'] })
+  peers.early = { blocks: long }
+  isUp = true
+  await expect.poll(() => orderer.host.status().notReadyReason).toBeUndefined()
+  expect(orderer.host.height).toBe(long.length)
+})
+
 it('ignores blocks that the orderers of this channel have not signed', async () => {
   const [next, last] = [long[common.length]!, long.at(-1)!]
   const other = await extend([testGenesis({ channel: 'other' })], 'abcdefgh', 'other')

@@ -250,6 +250,8 @@ export class ChannelRecovery implements Recovery {
       const nodes = this.toAsk(evidence, verdict, survey)
       if (verdict.kind === 'order' && nodes.length === 0) {
         this.isProvisional = verdict.isProvisional === true
+        // Witnesses are not asked again, or a member that answers on and off could keep this orderer out of a busy channel.
+        if (evidence.cause !== undefined && !this.isProvisional && survey.forgetOldAgreements()) continue
         return this.reportOtherChains(evidence)
       }
       // Nodes are asked again at once if another has supplied blocks meanwhile.

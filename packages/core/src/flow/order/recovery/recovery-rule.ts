@@ -107,7 +107,7 @@ const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
  * **The rule.** An orderer that knows of a loss first fetches every block that a node has proved, and halts if it meets two chains. It then
  * needs one of four grounds to believe that no surviving correct node has a further block:
  * 1. The channel is new, as the operator says. There is no further block.
- * 2. An external log has all blocks. The plugin refuses a log that does not continue the chain, which it can tell once a block is from that log.
+ * 2. An external log has all blocks. The plugin refuses a log that lacks the chain's last block, so the chain must have one from that log.
  * 3. Every node has answered, is given up, or is a peer whose height the operator has stated. See `needsHeight` for peers that it cannot ask.
  * 4. Enough consenters that have lost nothing have no further block. See `hasWitnesses`.
  *
@@ -117,11 +117,12 @@ const PROVISIONAL: Verdict = { kind: 'order', isProvisional: true }
  *
  * **What it assumes.** The operator's statements are true, and no more consenters lie than the fault model allows. Any peer may lie. A lie
  * proves no block, so it can only delay the orderer until the liar is given up, or hide blocks that no correct node has.
+ * For ground 3 the caller has asked the nodes together, and none has lost blocks meanwhile that it had passed to one that had answered.
  * The rule guards blocks, and the plugin must make up for forgotten votes.
  *
  * **What it cannot see.** An orderer whose folder was replaced by an old copy knows of no loss; `afterStart` catches only some of those.
  * Ground 3 misses the peers of a member that no surviving chain names, and on a channel's first day it does so even if all nodes are empty.
- * An old handover passes for new if its author, by a wrong clock or a lie, has given it a time between this orderer's start and the present.
+ * An old handover passes for new if its time seems to lie between this orderer's start and the present, by a wrong clock or a lie.
  */
 export function verdictOn(evidence: Evidence): Verdict {
   if (evidence.hasStarted) return afterStart(evidence)
@@ -225,7 +226,10 @@ function needsHeight(evidence: Evidence, open: readonly OtherNode[]): Need | und
   return height > 1 || (cause === 'empty' && evidence.isFirstDay) ? undefined : 'all-empty'
 }
 
-/** Until its chain grows, an orderer that has started still yields to proofs. Afterward, a node that is ahead has merely been quicker. */
+/**
+ * An orderer that has started may have a loss that it does not know of, so it still yields to proofs until its chain grows. Afterward, a node
+ * that is ahead has merely been quicker, and the caller no longer asks.
+ */
 function afterStart({ ordering, nodes }: Evidence): Verdict {
   // A recovery has given up this orderer's last blocks. Another organization's peer shows nothing, since that may have been undone.
   const isReplaced = ({ shown }: OtherNode): boolean =>
