@@ -126,6 +126,27 @@ it('asks again those that agreed while another was silent, since they may have g
   expect(orderer.host.height).toBe(long.length)
 })
 
+it('ends although a node that is given up answers, and asks each only a few times', async () => {
+  let requests = 0
+  const peer = { blocks: long, answers: () => ++requests < 100 }
+  await using orderer = await start(common, { gone: peer, peer }, { ...recovering, lost: ['gone'] })
+  expect(orderer.host.status()).toMatchObject({ height: long.length, notReadyReason: undefined })
+  expect(requests).toBeLessThan(20)
+})
+
+it('ends although the chain grows whenever a node is asked', async () => {
+  const growing = await extend(common, Array.from({ length: 60 }, (_, i) => String.fromCharCode(0x100 + i)).join(''))
+  const peers: Record<string, Peer> = {}
+  const grow = (): boolean => {
+    peers.peer = { blocks: growing.slice(0, (peers.peer?.blocks.length ?? common.length) + 1), answers: grow }
+    return true
+  }
+  grow()
+  await using orderer = await start(common, peers, recovering)
+  expect(orderer.host.status().notReadyReason).toBeUndefined()
+  expect(orderer.host.height).toBeLessThan(growing.length)
+})
+
 it('ignores blocks that the orderers of this channel have not signed', async () => {
   const [next, last] = [long[common.length]!, long.at(-1)!]
   const other = await extend([testGenesis({ channel: 'other' })], 'abcdefgh', 'other')

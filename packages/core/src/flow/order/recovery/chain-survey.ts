@@ -21,8 +21,6 @@ export class ChainSurvey {
   private readonly emptyPulls = new Map<string, number>()
   /** The consecutive pulls that brought no block. Each doubles the time for a source, since the only one may be a peer on a slow link. */
   private fruitlessPulls = 0
-  /** Whether a node has agreed before another began to answer. It may have got blocks from that one, which that one has lost since. */
-  private hasOldAgreement = false
 
   constructor(private readonly deps: ChainSurveyDeps) {}
 
@@ -34,10 +32,6 @@ export class ChainSurvey {
   async probe(nodes: readonly string[], signal: AbortSignal, timeoutMs: number): Promise<Proof[]> {
     const findings = await probeNodes(this.deps, nodes, probeChain, { signal, timeoutMs })
     const proofs: Proof[] = []
-    const hasNewAnswer = nodes.some(
-      (node, i) => findings[i]!.kind !== 'silent' && (this.findings.get(node)?.kind ?? 'silent') === 'silent',
-    )
-    this.hasOldAgreement ||= hasNewAnswer && this.agreeing.some((node) => !nodes.includes(node))
     for (const [i, node] of nodes.entries()) {
       const [known, found] = [this.findings.get(node), findings[i]!]
       if (found.kind === 'ahead') proofs.push({ node, block: found.block })
@@ -71,20 +65,9 @@ export class ChainSurvey {
     this.fruitlessPulls = chain.tip.number > start ? 0 : this.fruitlessPulls + 1
     if (withheld.length === 0) return
     // On a busy channel, a member could otherwise keep this orderer out by proving each new block and delivering none.
-    await catchUp.pullFromEach(this.agreeing, signal)
+    const agreeing = [...this.findings].flatMap(([node, { kind }]) => (kind === 'agrees' ? node : []))
+    await catchUp.pullFromEach(agreeing, signal)
     for (const { node, block } of withheld) if (chain.tip.number >= block) this.findings.set(node, { kind: 'silent' })
-  }
-
-  /** Forgets who has agreed if some did so too long ago, so that all of them are asked again together. Returns whether it did. */
-  forgetOldAgreements(): boolean {
-    if (!this.hasOldAgreement) return false
-    for (const node of this.agreeing) this.findings.delete(node)
-    this.hasOldAgreement = false
-    return true
-  }
-
-  private get agreeing(): string[] {
-    return [...this.findings].flatMap(([node, { kind }]) => (kind === 'agrees' ? node : []))
   }
 
   private countEmptyPull(node: string): number {

@@ -76,6 +76,23 @@ export interface ChannelRecoveryDeps extends EvidenceDeps, RecoveryOptions {
 
 type Claim = NonNullable<RecoveryStatus['claim']>
 
+/** On a busy channel, every round finds a further block. After this many, the orderer no longer insists on one that does not. */
+const MAX_BUSY_ROUNDS = 3
+
+/**
+ * Returns the nodes on whose word a final verdict rests, unless they have just given it together. One that agreed earlier may since have got
+ * blocks from another, which has lost them before it answered.
+ */
+function toConfirm(
+  { cause, nodes }: Evidence,
+  verdict: Extract<Verdict, { kind: 'order' }>,
+  askedTogether: readonly string[],
+): string[] {
+  const agreeing = nodes.flatMap(({ name, isGivenUp, shown }) => (shown.kind === 'agrees' && !isGivenUp ? name : []))
+  const isFinal = cause !== undefined && verdict.isProvisional !== true
+  return isFinal && agreeing.some((name) => !askedTogether.includes(name)) ? agreeing : []
+}
+
 /** Gathers the evidence for the rule in recovery-rule.ts, and acts on its verdict. It needs no plugin for that, and follows handovers. */
 export class ChannelRecovery implements Recovery {
   private record: RecoveryRecord | undefined
@@ -244,18 +261,21 @@ export class ChannelRecovery implements Recovery {
     const survey = new ChainSurvey(this.deps)
     let warnAt = clock.monotonic() + RECOVERY_FIRST_WARNING_MS
     let advancedAt = clock.monotonic()
+    /** The nodes of the last round, unless blocks were fetched after it. */
+    let askedTogether: readonly string[] = []
+    let busyRounds = 0
     for (let askedAt = 0; !signal.aborted && chain.halted === undefined; ) {
       const { evidence, verdict } = await this.judge(survey, known)
       if (verdict.kind === 'halt') throw diverged(channel, verdict)
-      const nodes = this.toAsk(evidence, verdict, survey)
+      const open = this.toAsk(evidence, verdict, survey)
+      const isConfirming = verdict.kind === 'order' && open.length === 0 && busyRounds < MAX_BUSY_ROUNDS
+      const nodes = isConfirming ? toConfirm(evidence, verdict, askedTogether) : open
       if (verdict.kind === 'order' && nodes.length === 0) {
         this.isProvisional = verdict.isProvisional === true
-        // Witnesses are not asked again, or a member that answers on and off could keep this orderer out of a busy channel.
-        if (evidence.cause !== undefined && !this.isProvisional && survey.forgetOldAgreements()) continue
         return this.reportOtherChains(evidence)
       }
       // Nodes are asked again at once if another has supplied blocks meanwhile.
-      if (evidence.height === askedAt && nodes.every((node) => survey.findings.has(node))) {
+      if (!isConfirming && evidence.height === askedAt && nodes.every((node) => survey.findings.has(node))) {
         onDelay()
         if (clock.monotonic() >= warnAt && this.waiting !== undefined) {
           warnAt = clock.monotonic() + RECOVERY_WARNING_INTERVAL_MS
@@ -266,7 +286,9 @@ export class ChannelRecovery implements Recovery {
       askedAt = evidence.height
       // A node that answers slowly on purpose can at most double the time for which the search has been stuck anyway.
       const proofs = await survey.probe(nodes, signal, clock.monotonic() - advancedAt)
+      askedTogether = proofs.length === 0 ? nodes : []
       if (proofs.length === 0 || signal.aborted) continue
+      if (isConfirming) busyRounds++
       // A new orderer and a lost disk look alike. The record must be durable before the ledger stops looking empty.
       if (this.record === undefined) await this.begin(false)
       await survey.pull(proofs, signal)
