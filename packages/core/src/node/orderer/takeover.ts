@@ -53,8 +53,9 @@ export class LocalTakeover implements TakeoverEndpoint {
     }
   }
 
+  /** A recovery that is over but for the plugin's next block does not count, since a migration begins with one. */
   private get recovering(): string {
-    const { recovery, notReadyReason = 'this orderer is recovering' } = this.deps.host.status()
+    const { recovery, notReadyReason = '' } = this.deps.host.status()
     return recovery === undefined ? '' : notReadyReason
   }
 
