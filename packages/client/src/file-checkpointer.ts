@@ -1,8 +1,10 @@
-import { open, readFile, rename } from 'node:fs/promises'
 import { messageOf } from '@heddle/api/internal/model/errors'
 import { type Checkpointer, PersistentCheckpointer } from './gateway/checkpointer.ts'
 import { EventsError } from './gateway/errors.ts'
 import { formatPosition, parsePosition } from './gateway/position.ts'
+
+/** A bundler for browsers would fail on an import, even if the page does not use this file. */
+const files = () => process.getBuiltinModule('node:fs/promises')
 
 /**
  * Returns a checkpointer backed by a file. The file is replaced atomically, so a power loss leaves the latest
@@ -19,7 +21,7 @@ export async function fileCheckpointer(path: string): Promise<Checkpointer> {
     })
   let text: string
   try {
-    text = await readFile(path, 'utf8')
+    text = await files().readFile(path, 'utf8')
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return new PersistentCheckpointer(undefined, save)
     throw failed(error)
@@ -28,7 +30,7 @@ export async function fileCheckpointer(path: string): Promise<Checkpointer> {
 }
 
 async function write(path: string, position: string): Promise<void> {
-  const temporary = await open(`${path}.new`, 'w')
+  const temporary = await files().open(`${path}.new`, 'w')
   try {
     await temporary.writeFile(JSON.stringify({ version: 2, position }))
     // Without the sync, the rename could reach the disk before the data.
@@ -36,7 +38,7 @@ async function write(path: string, position: string): Promise<void> {
   } finally {
     await temporary.close()
   }
-  await rename(`${path}.new`, path)
+  await files().rename(`${path}.new`, path)
 }
 
 function parse(path: string, text: string): string {

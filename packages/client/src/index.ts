@@ -38,6 +38,7 @@ export {
   type StepErrorData,
   SubmitError,
 } from './gateway/errors.ts'
+export type { ReceiptOptions } from './gateway/fetch-receipt.ts'
 export { Gateway } from './gateway/gateway.ts'
 export type { KnownName, NetworkNames } from './gateway/names.ts'
 export type { CallArguments, CallOptions, ClientIdentity, GatewayOptions, StepTimeouts } from './gateway/options.ts'
@@ -45,3 +46,5 @@ export { Proposal } from './gateway/proposal.ts'
 export type { EventOptions } from './gateway/subscription.ts'
 export { Transaction } from './gateway/transaction.ts'
 export type { LagReport } from './grpc/failover.ts'
+export type { RelayTarget } from './relay/connect-relay.ts'
+export { certificateRequest, webCryptoSigner } from './web-crypto.ts'

@@ -49,6 +49,8 @@ function encode(value: unknown, path: (string | number)[]): string {
 
 /** Decodes UTF-8. */
 export function textOf(bytes: Uint8Array): string {
+  // A client in a browser has no Buffer, and the sandbox has no global TextDecoder.
+  if (typeof Buffer === 'undefined') return new TextDecoder().decode(bytes)
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()
 }
 

@@ -6,8 +6,9 @@ export const systemClock: Clock = {
   monotonic: () => performance.now(),
   setTimer(delay, task, hold = false) {
     const timer = setTimeout(task, Math.min(delay, MAX_TIMER_MS))
-    if (!hold) timer.unref()
-    return { cancel: () => clearTimeout(timer), hold: (on) => void (on ? timer.ref() : timer.unref()) }
+    // A browser's timer is a number.
+    if (!hold) timer.unref?.()
+    return { cancel: () => clearTimeout(timer), hold: (on) => void (on ? timer.ref?.() : timer.unref?.()) }
   },
 }
 

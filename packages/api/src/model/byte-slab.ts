@@ -1,10 +1,13 @@
+import { NodeBuffer } from './bytes.ts'
+
 /** The largest copy that goes into a slab. A separate buffer costs about 0.5 µs to allocate and as much to collect. */
 const MAX_SHARED_BYTES = 8192
 /** The size of a slab. It is small because one retained value keeps its entire slab alive. */
 const SLAB_BYTES = 64 * 1024
 
 // Not zeroed, because every byte is overwritten before it is returned.
-const newSlab = (): Uint8Array => new Uint8Array(Buffer.allocUnsafeSlow(SLAB_BYTES).buffer, 0, SLAB_BYTES)
+const newSlab = (): Uint8Array =>
+  new Uint8Array(NodeBuffer?.allocUnsafeSlow(SLAB_BYTES).buffer ?? new ArrayBuffer(SLAB_BYTES), 0, SLAB_BYTES)
 
 let slab = newSlab()
 let used = 0

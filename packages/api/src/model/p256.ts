@@ -1,3 +1,4 @@
+import { concatBytes, equalBytes, fromHex } from './bytes.ts'
 import { CryptoError } from './crypto-error.ts'
 
 /** Group order n of P-256 (FIPS 186-5, D.1.2.3), big-endian. */
@@ -9,14 +10,11 @@ export const HALF_ORDER = fromHex('7fffffff800000007fffffffffffffffde737d56d38bc
 // All P-256 keys have the same length, so their DER prefixes are constant. The verification threads therefore need no
 // ASN.1 library.
 const ALGORITHM = '301306072a8648ce3d020106082a8648ce3d030107'
-const SPKI = fromHex(`3059${ALGORITHM}034200`)
+/** A SubjectPublicKeyInfo up to the point. */
+export const SPKI = fromHex(`3059${ALGORITHM}034200`)
 const PKCS8 = fromHex(`308187020100${ALGORITHM}046d306b0201010420`)
 const PKCS8_POINT = fromHex('a144034200')
 const PKCS8_WITHOUT_POINT = fromHex(`3041020100${ALGORITHM}042730250201010420`)
-
-function fromHex(hex: string): Uint8Array {
-  return Uint8Array.from(Buffer.from(hex, 'hex'))
-}
 
 export function badKey(reason: string): CryptoError {
   return new CryptoError('CRYPTO_BAD_KEY', `not a P-256 key: ${reason}`, { reason })
@@ -33,12 +31,12 @@ export function checkPointShape(point: Uint8Array): void {
 
 /** Encodes an uncompressed point as a SubjectPublicKeyInfo. */
 export function encodeSpki(point: Uint8Array): Uint8Array {
-  return concat(SPKI, point)
+  return concatBytes(SPKI, point)
 }
 
 /** Encodes a scalar and its optional public point as PKCS#8, in the form that OpenSSL and Go's crypto/x509 write. */
 export function encodePkcs8(scalar: Uint8Array, point?: Uint8Array): Uint8Array {
-  return point === undefined ? concat(PKCS8_WITHOUT_POINT, scalar) : concat(PKCS8, scalar, PKCS8_POINT, point)
+  return point === undefined ? concatBytes(PKCS8_WITHOUT_POINT, scalar) : concatBytes(PKCS8, scalar, PKCS8_POINT, point)
 }
 
 /**
@@ -70,17 +68,7 @@ export function isNormalPkcs8(pkcs8: Uint8Array): boolean {
 }
 
 function startsWith(bytes: Uint8Array, prefix: Uint8Array): boolean {
-  return Buffer.compare(bytes.subarray(0, prefix.length), prefix) === 0
-}
-
-function concat(...parts: readonly Uint8Array[]): Uint8Array {
-  const out = new Uint8Array(parts.reduce((length, part) => length + part.length, 0))
-  let at = 0
-  for (const part of parts) {
-    out.set(part, at)
-    at += part.length
-  }
-  return out
+  return equalBytes(bytes.subarray(0, prefix.length), prefix)
 }
 
 /** Returns whether the big-endian number at `start` (at most 32 bytes) is from 1 to n − 1. */
@@ -102,6 +90,5 @@ export function compare32(bytes: Uint8Array, start: number, other: Uint8Array): 
 
 /** Throws if the public point in a PKCS#8 structure does not match its scalar. */
 export function checkSamePoint(stated: Uint8Array | undefined, actual: Uint8Array): void {
-  if (stated !== undefined && Buffer.compare(stated, actual) !== 0)
-    throw badKey('its public key does not match the private scalar')
+  if (stated !== undefined && !equalBytes(stated, actual)) throw badKey('its public key does not match the private scalar')
 }

@@ -1,3 +1,5 @@
+import { utf8Text } from './utf8.ts'
+
 /** One call of the ledger by a chaincode. Long values are cut, and private values are replaced by their size. */
 export interface TracedCall {
   /** The method and its arguments, such as `getState("a")`. */
@@ -37,7 +39,7 @@ export function formatTrace({ stack, calls, omitted }: Trace): string {
 export function decodeTrace(bytes: Uint8Array): Trace | undefined {
   const text = (value: string): string => value.slice(0, MAX_TEXT_CHARS).replace(/\p{Cc}/gu, ' ')
   try {
-    const { stack, calls, omitted } = JSON.parse(Buffer.from(bytes).toString()) as Trace
+    const { stack, calls, omitted } = JSON.parse(utf8Text(bytes)) as Trace
     return {
       stack: stack.slice(0, MAX_TRACED_CALLS).map(text),
       calls: calls

@@ -31,8 +31,14 @@ export function sortUtf8(texts: string[]): string[] {
 }
 
 const encoder = new TextEncoder()
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
 /** Encodes a string as UTF-8. A lone surrogate becomes U+FFFD, as in every JavaScript encoder. */
 export function utf8Bytes(text: string): Uint8Array {
   return encoder.encode(text)
+}
+
+/** Decodes UTF-8. Malformed bytes become U+FFFD. */
+export function utf8Text(bytes: Uint8Array): string {
+  return decoder.decode(bytes)
 }

@@ -1,12 +1,13 @@
 import type { Gateway } from '../gateway/gateway.ts'
 import type { NetworkNames } from '../gateway/names.ts'
+import { connectToRelay, type RelayTarget } from '../relay/connect-relay.ts'
 import type { ConnectionProfile } from './connection-profile.ts'
 import type { PeerEndpoint } from './endpoint.ts'
 import { type ConnectOptions, checkConnectOptions, type GatewaySource } from './options.ts'
 
 /**
  * What {@link connect} reaches. A path or file URL names the folder of `heddle dev`, or a connection profile. A list of endpoints gives the
- * peers in the order in which they are tried.
+ * peers in the order in which they are tried. A page in a browser can reach only a relay.
  */
 export type ConnectTarget<N extends NetworkNames = NetworkNames> =
   | GatewaySource<N>
@@ -15,6 +16,7 @@ export type ConnectTarget<N extends NetworkNames = NetworkNames> =
   | ConnectionProfile
   | PeerEndpoint
   | readonly PeerEndpoint[]
+  | RelayTarget
 
 /**
  * Returns a gateway to a network in this process, or to Heddle's or Fabric's peers over gRPC. It uses one peer at a time, and moves to the next
@@ -28,6 +30,7 @@ export async function connect<N extends NetworkNames = NetworkNames>(
 ): Promise<Gateway<N>> {
   checkConnectOptions(options)
   if (typeof target === 'object' && target !== null && 'openGateway' in target) return target.openGateway(options)
+  if (typeof target === 'object' && target !== null && 'relay' in target) return connectToRelay(target, options) as Gateway<N>
   // A network in this process needs no gRPC.
   const { connectToTarget } = await import('./remote.ts')
   return (await connectToTarget(target, options)) as Gateway<N>

@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url'
 import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
+import type { GatewayConnection } from '../gateway/connection.ts'
 import { ConnectError } from '../gateway/errors.ts'
 import { createGateway, type Gateway } from '../gateway/gateway.ts'
 import { type ClientIdentity, checkGateway, DEFAULT_TIMEOUTS } from '../gateway/options.ts'
@@ -10,10 +11,11 @@ import { type ConnectionProfile, readProfile } from './connection-profile.ts'
 import { identityOf } from './credentials.ts'
 import { clientTlsOf, type Endpoints, loadEndpoint, type PeerEndpoint } from './endpoint.ts'
 import { unknownName } from './names.ts'
-import { type ConnectOptions, gatewayOptionsOf } from './options.ts'
+import { type ConnectOptions, checkConnectOptions, gatewayOptionsOf } from './options.ts'
 import { readTargetFile } from './target-file.ts'
 
-type RemoteTarget = string | URL | ConnectionProfile | PeerEndpoint | readonly PeerEndpoint[]
+/** A target of `connect` that names peers in other processes. */
+export type RemoteTarget = string | URL | ConnectionProfile | PeerEndpoint | readonly PeerEndpoint[]
 
 /** Peers in other processes, with their certificates loaded. */
 export interface RemotePeers {
@@ -53,16 +55,38 @@ export function grpcConnection(remote: RemotePeers, options: ConnectOptions): Gr
 
 /** @throws ConnectError; GatewayError GATEWAY_BAD_ARGUMENT */
 export async function connectToTarget(target: RemoteTarget, options: ConnectOptions): Promise<Gateway> {
-  const { peers: listed, mspId, mspFolder, channels = [] } = await endpointsOf(target, options)
+  const endpoints = await endpointsOf(target, options)
+  const { mspId, mspFolder } = endpoints
+  const credentials = options.identity ?? (mspFolder === undefined ? undefined : { mspFolder })
+  const peersOf = await loadPeers(endpoints, options)
+  const identity = await identityOf(credentials, options, mspId)
+  return connectToPeers(peersOf(identity.mspId), identity, options)
+}
+
+/**
+ * Returns a connection without an identity, for calls that others have signed.
+ *
+ * @throws ConnectError
+ */
+export async function connectionTo(target: RemoteTarget, options: ConnectOptions): Promise<GatewayConnection> {
+  checkConnectOptions(options)
+  const remote = (await loadPeers(await endpointsOf(target, options), options))('')
+  for (const peer of remote.peers) checkTls(peer)
+  return grpcConnection(remote, options)
+}
+
+/** Returns a function that takes the MSP ID of those peers for which the target names none. */
+async function loadPeers({ peers, mspFolder, channels = [] }: Endpoints, options: ConnectOptions) {
   const clientTls = await clientTlsOf(options)
   const loaded = await Promise.all(
-    listed.map(async ({ endpoint, ...names }) => ({ ...(await loadEndpoint(endpoint, clientTls)), ...names })),
+    peers.map(async ({ endpoint, ...names }) => ({ ...(await loadEndpoint(endpoint, clientTls)), ...names })),
   )
-  const credentials = options.identity ?? (mspFolder === undefined ? undefined : { mspFolder })
-  const identity = await identityOf(credentials, options, mspId)
-  const peers = loaded.map((each) => ({ ...each, mspId: each.mspId ?? identity.mspId }))
-  // Only the folder of `heddle dev` has users, and it lists all its channels.
-  return connectToPeers({ peers, channels, hasUnlistedChannels: mspFolder === undefined }, identity, options)
+  return (mspId: string): RemotePeers => ({
+    peers: loaded.map((each) => ({ ...each, mspId: each.mspId ?? mspId })),
+    channels,
+    // Only the folder of `heddle dev` has users, and it lists all its channels.
+    hasUnlistedChannels: mspFolder === undefined,
+  })
 }
 
 function withTrust(peers: readonly GatewayPeer[], { trustedPeers = [] }: ConnectOptions): GatewayPeer[] {

@@ -1,6 +1,6 @@
-// `@heddle/client/host` is internal: the parts of the client that the CLI uses.
+// `@heddle/client/host` is internal: the parts of the client that the CLI and the relay use.
 
-export { grpcGateway } from '../connect/remote.ts'
+export { connectionTo, grpcGateway, type RemoteTarget } from '../connect/remote.ts'
 export { createGateway } from '../gateway/gateway.ts'
 export { GrpcChannel } from '../grpc/grpc-channel.ts'
 export { detailsOf, exactCodeOf } from '../grpc/step-errors.ts'

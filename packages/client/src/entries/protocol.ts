@@ -1,5 +1,7 @@
-// `@heddle/client/protocol` is internal: what the servers of `@heddle/fabric` share with the client. It does not load gRPC.
+// `@heddle/client/protocol` is internal: what the servers of `@heddle/fabric` and `@heddle/rest` share with the client. It does not load gRPC.
 
+export { DEFAULT_TIMEOUTS } from '../gateway/options.ts'
+export { checkSubmittable } from '../gateway/prepared-transaction.ts'
 export { EXACT_ERROR_DATA } from '../protocol/exact-error.ts'
 export {
   HEARTBEAT_INTERVAL_MS,

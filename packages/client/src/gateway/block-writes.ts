@@ -1,3 +1,4 @@
+import { toHex } from '@heddle/api/internal/model/bytes'
 import { BlockMetadataIndex, HeaderType } from '@heddle/api/internal/model/messages/common'
 import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
 import { TxValidationCode } from '@heddle/api/internal/model/validation-code'
@@ -39,7 +40,7 @@ export function* writesByTransaction(block: Block, chaincode: string): Generator
         hashed.hashedWrites.map(({ keyHash, isDelete }) => ({
           ...at,
           collection,
-          keyHash: Buffer.from(keyHash).toString('hex'),
+          keyHash: toHex(keyHash),
           isDelete,
         })),
       ),

@@ -8,7 +8,7 @@ import { withAdvice } from './advice.ts'
  */
 export function withCallerStack<T>(call: Promise<T>): Promise<T> {
   const site = { stack: '' }
-  Error.captureStackTrace(site, withCallerStack)
+  Error.captureStackTrace?.(site, withCallerStack)
   return call.catch((error: unknown) => {
     if (!(error instanceof HeddleError)) throw error
     error.message = withAdvice(error.message)

@@ -7,6 +7,7 @@ import type { GatewayContext } from './context.ts'
 import { Contract } from './contract.ts'
 import { EventsError, GatewayError, refusalOf } from './errors.ts'
 import { EventStream } from './event-stream.ts'
+import { fetchReceipt, type ReceiptOptions } from './fetch-receipt.ts'
 import type { KnownName, NetworkNames } from './names.ts'
 import type { CallOptions } from './options.ts'
 import { positionAfter } from './position.ts'
@@ -147,6 +148,16 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
       after: ({ block }) => positionAfter(block),
       expand: (item) => [item],
     })
+  }
+
+  /**
+   * Returns the receipt of a committed transaction: a file of about 8 KB in which a peer of each of the named organizations has signed the
+   * transaction and its validation code. `verifyReceipt` of `@heddle/sdk/admin` checks it without a network.
+   *
+   * @throws EndorseError, with ENDORSE_REFUSED if a peer still lacks the transaction after a few seconds
+   */
+  receipt(transactionId: string, options: ReceiptOptions): Promise<Uint8Array> {
+    return fetchReceipt(this.context, this.name, transactionId, options)
   }
 
   private eventsOf(chaincode: string): Pick<EventSource<ChaincodeEvent, never>, 'open' | 'after'> {

@@ -140,7 +140,7 @@ export class Commit {
       status: validationCodeName(code),
       successful: code === TxValidationCode.VALID,
     }
-    if (code === TxValidationCode.ENDORSEMENT_POLICY_FAILURE) {
+    if (code === TxValidationCode.ENDORSEMENT_POLICY_FAILURE && context.connection.isRelayed !== true) {
       const reason = await explainPolicyFailure(context, channel, transactionId, this.signal)
       if (reason !== undefined) return { ...status, reason }
     }
@@ -167,8 +167,9 @@ export function restoreCommit(context: GatewayContext, bytes: Uint8Array): Commi
  * Returns the error for an unsuccessful status.
  *
  * @param hasChosenNonce whether the caller chose the nonce, which the invalid transaction has used up
+ * @param isRelayed whether the status is the word of a relay
  */
-export function commitError(status: CommitStatus, hasChosenNonce = false): InstanceType<typeof CommitError> {
+export function commitError(status: CommitStatus, hasChosenNonce = false, isRelayed = false): InstanceType<typeof CommitError> {
   const { transactionId, blockNumber, conflict, reason } = status
   const why =
     status.code === TxValidationCode.DUPLICATE_TXID
@@ -178,7 +179,8 @@ export function commitError(status: CommitStatus, hasChosenNonce = false): Insta
   const data = { transactionId, blockNumber, code: status.code, status: status.status }
   if (!isConflict(status.code)) return new CommitError('TRANSACTION_INVALID', message, data)
   const what = conflict === undefined ? message : `${message}: ${describe(conflict)}`
-  const how = hasChosenNonce ? 'with a nonce derived from the request and the attempt' : 'or set the option retryConflicts'
+  const otherwise = isRelayed ? 'if you trust the relay that says so' : 'or set the option retryConflicts'
+  const how = hasChosenNonce ? 'with a nonce derived from the request and the attempt' : otherwise
   return new CommitError('TRANSACTION_CONFLICT', `${what}; call the function again, ${how}`, { ...data, conflict })
 }
 

@@ -136,6 +136,11 @@ export interface GatewayConnection {
   readonly channels: readonly string[]
   /** Whether `channels` may be incomplete, so that only the peer can refuse a name. */
   readonly hasUnlistedChannels?: boolean
+  /**
+   * Whether the other end is a relay, which must not obtain more than the application has asked for. The client then signs one proposal for
+   * each call, whatever the relay answers.
+   */
+  readonly isRelayed?: boolean
   /** Called when a gateway over this connection is closed. */
   gatewayClosed?(): void
   evaluate(call: ProposalCall, signal: AbortSignal | undefined): Promise<ChaincodeResponse>

@@ -1,6 +1,7 @@
 import { ChaincodeSpecType } from '@heddle/api/internal/model/messages/chaincode'
 import { HeaderType } from '@heddle/api/internal/model/messages/common'
 import { Writer } from '@heddle/api/internal/model/protobuf/writer'
+import { compareUtf8 } from '@heddle/api/internal/model/utf8'
 
 /** The contents of a proposal. */
 export interface ProposalFields {
@@ -48,7 +49,7 @@ export function encodeProposal(fields: ProposalFields): Uint8Array {
 function writePayload(writer: Writer, { chaincode, args, transient, isInit }: ProposalFields): void {
   if (transient !== undefined) {
     // Map entries are encoded in the byte order of their keys, so they are written in reverse order.
-    const names = [...transient.keys()].sort((a, b) => Buffer.compare(Buffer.from(b), Buffer.from(a)))
+    const names = [...transient.keys()].sort((a, b) => compareUtf8(b, a))
     for (const name of names) {
       const entry = writer.written
       writer.byteString(transient.get(name)!)

@@ -2,8 +2,10 @@
 
 import { describeLack, describeSubject, type PolicySubject, type RuleView } from '@heddle/api/internal/channel/policy-failure'
 import { within } from '@heddle/api/internal/concurrency/deadlines'
+import { equalBytes } from '@heddle/api/internal/model/bytes'
 import { ProcessedTransaction } from '@heddle/api/internal/model/messages/transaction'
 import { transactionId as transactionIdOf } from '@heddle/api/internal/model/transaction-id'
+import { utf8Text } from '@heddle/api/internal/model/utf8'
 import type { GatewayContext } from './context.ts'
 import { encodeProposal } from './encode-proposal.ts'
 import { CommitStatusError } from './errors.ts'
@@ -21,8 +23,7 @@ export async function explainPolicyFailure(
 ): Promise<string | undefined> {
   try {
     const payload = await queryLedger(context, ['ExplainTransaction', channel, invalidId], signal)
-    const policy: (PolicySubject & { readonly rule: RuleView }) | undefined = JSON.parse(Buffer.from(payload).toString()).failure
-      .policy
+    const policy: (PolicySubject & { readonly rule: RuleView }) | undefined = JSON.parse(utf8Text(payload)).failure.policy
     return policy && `the endorsement policy of ${describeSubject(policy)} is not satisfied: ${describeLack(policy.rule)}`
   } catch {
     return undefined
@@ -43,7 +44,7 @@ export async function isRecorded(
 ): Promise<boolean> {
   try {
     const recorded = await queryLedger(context, ['GetTransactionByID', channel, transactionId], signal)
-    return Buffer.compare(ProcessedTransaction.decode(recorded).transactionEnvelope!.payload, payload) === 0
+    return equalBytes(ProcessedTransaction.decode(recorded).transactionEnvelope!.payload, payload)
   } catch (cause) {
     const message = `transaction ${transactionId} is valid, but reading it back failed, so it may be another call with the same nonce`
     throw new CommitStatusError('COMMIT_STATUS_UNAVAILABLE', message, { transactionId }, { cause })

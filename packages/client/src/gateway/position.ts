@@ -1,5 +1,6 @@
 // A position is a place in the ledger, as text that an application stores. It is all that a stream needs to resume.
 
+import { fromHex, toHex } from '@heddle/api/internal/model/bytes'
 import type { Block } from '@heddle/api/ledger'
 import type { EventPosition } from './connection.ts'
 import { GatewayError } from './errors.ts'
@@ -18,7 +19,7 @@ export interface Position extends EventPosition {
 const FORMAT = /^(\d{1,16})(?::([^:]*)(?::(?:(\d{1,9})@([^:]+))?(?::([0-9a-f]{64})?(?::([0-9a-f]{64}))?)?)?)?$/
 
 export function formatPosition({ startBlock, afterTransactionId, handled, stream, ledger, previousHash }: Position): string {
-  const hash = previousHash && Buffer.from(previousHash).toString('hex')
+  const hash = previousHash && toHex(previousHash)
   return [startBlock, afterTransactionId, handled && `${handled}@${stream}`, ledger, hash].join(':').replace(/:+$/, '')
 }
 
@@ -34,7 +35,7 @@ export function parsePosition(text: unknown): Position {
     handled: handled ? Number(handled) : undefined,
     stream,
     ledger,
-    previousHash: hash === undefined ? undefined : Buffer.from(hash, 'hex'),
+    previousHash: hash === undefined ? undefined : fromHex(hash),
   }
 }
 

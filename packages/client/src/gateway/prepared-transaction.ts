@@ -1,3 +1,4 @@
+import { equalBytes } from '@heddle/api/internal/model/bytes'
 import { encodeTransactionPayload } from '@heddle/api/internal/model/hot-encoder'
 import { Header, Payload } from '@heddle/api/internal/model/messages/common'
 import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
@@ -47,11 +48,10 @@ function matching(proposal: Proposal, payload: Uint8Array): PreparedTransaction 
   if (action === undefined) return undefined
   const { channelHeader, signatureHeader } = Header.decode(proposal.header)
   const own = { header: proposal.header, signatureHeader, input: ChaincodeProposalPayload.decode(proposal.payload).input }
-  if (Buffer.compare(payload, encodeTransactionPayload(own, action.proposalResponsePayload, action.endorsements)) !== 0)
-    return undefined
+  if (!equalBytes(payload, encodeTransactionPayload(own, action.proposalResponsePayload, action.endorsements))) return undefined
   const endorsed = ProposalResponsePayload.decode(action.proposalResponsePayload)
   const hash = proposalHash(channelHeader, signatureHeader, withoutTransient(proposal.payload))
   const { response } = ChaincodeAction.decode(endorsed.extension)
-  if (Buffer.compare(endorsed.proposalHash, hash) !== 0 || response === undefined) return undefined
+  if (!equalBytes(endorsed.proposalHash, hash) || response === undefined) return undefined
   return { payload, response, endorsers: action.endorsements.map(({ endorser }) => SerializedIdentity.decode(endorser).mspid) }
 }

@@ -1,6 +1,7 @@
 import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 import { within } from '@heddle/api/internal/concurrency/deadlines'
+import { concatBytes } from '@heddle/api/internal/model/bytes'
 import { ChannelHeader, Header } from '@heddle/api/internal/model/messages/common'
 import { ProposedTransaction } from '@heddle/api/internal/model/messages/gateway'
 import { ChaincodeHeaderExtension, Proposal as ProposalMessage } from '@heddle/api/internal/model/messages/proposal'
@@ -9,6 +10,7 @@ import { message } from '@heddle/api/internal/model/protobuf/message'
 import { sha256 } from '@heddle/api/internal/model/sha256'
 import { transactionId } from '@heddle/api/internal/model/transaction-id'
 import { utf8Bytes } from '@heddle/api/internal/model/utf8'
+import { encodeReceipt } from '../protocol/receipt.ts'
 import { withCallerStack } from './caller-stack.ts'
 import type { PreparedTransaction, ProposalCall } from './connection.ts'
 import type { GatewayContext } from './context.ts'
@@ -16,6 +18,7 @@ import { encodeProposal } from './encode-proposal.ts'
 import { EndorseError, EvaluateError, GatewayError } from './errors.ts'
 import { type Call, checkBytes, checkSignature } from './options.ts'
 import { checkSubmittable } from './prepared-transaction.ts'
+import { resultOf } from './result.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
 import { Transaction } from './transaction.ts'
 
@@ -70,9 +73,7 @@ export class Proposal {
       },
       endorsingOrganizations: this.data.organizations ?? [],
     })
-    return this.data.avoidConflicts === false
-      ? Buffer.concat([proposed, ProposalOptions.encode({ allowConflicts: true })])
-      : proposed
+    return this.data.avoidConflicts === false ? concatBytes(proposed, ProposalOptions.encode({ allowConflicts: true })) : proposed
   }
 
   /** Returns the bytes to sign, for a signer that needs the whole message instead of its digest, as Ed25519 does. */
@@ -118,7 +119,7 @@ export class Proposal {
         () => context.connection.evaluate(call, data.signal),
         timeoutError,
       )
-      return Buffer.from(response.payload)
+      return resultOf(response.payload)
     }
     return withCallerStack(context.withPermit('evaluate', data.signal, () => context.untilClosed(run), timeoutError))
   }
@@ -150,11 +151,23 @@ export class Proposal {
       )
       checkSubmittable(call, prepared)
       // A client that signs offline could not sign the query.
-      const isReadBack = data.hasChosenNonce && this.signature === undefined
+      const isReadBack = data.hasChosenNonce && this.signature === undefined && context.connection.isRelayed !== true
       return new Transaction(context, { channel, transactionId: id, prepared, signal, isReadBack })
     }
     const collect = () => context.untilClosed(send)
     return hasPermit ? collect() : withCallerStack(context.withPermit('endorse', signal, collect, timeoutError))
+  }
+
+  /**
+   * Has a read endorsed instead of evaluated, and returns the receipt: a file in which the endorsers have signed the call and its result.
+   * Name them with `endorsingOrganizations`, or else the chaincode's policy selects them. Nothing is submitted, and transient data is left out.
+   * `verifyReceipt` of `@heddle/sdk/admin` checks the file, and refuses it if the function wrote a key or set an event.
+   *
+   * @throws EndorseError, with ENDORSE_REFUSED for a result that the contract marks as "evaluate only"
+   */
+  async receipt(): Promise<Uint8Array> {
+    const unheld = new Proposal(this.context, { ...this.data, avoidConflicts: false }, this.signature)
+    return encodeReceipt((await unheld.endorse()).getMessage())
   }
 
   private async signed(

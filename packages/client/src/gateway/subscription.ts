@@ -1,6 +1,7 @@
 import { backoffDelay, withJitter } from '@heddle/api/internal/concurrency/backoff'
 import { sleep } from '@heddle/api/internal/concurrency/sleep'
 import { systemClock } from '@heddle/api/internal/environment/clock'
+import { equalBytes, toHex } from '@heddle/api/internal/model/bytes'
 import { HeddleError } from '@heddle/api/internal/model/errors'
 import { BlockchainInfo } from '@heddle/api/internal/model/messages/ledger'
 import { decoded } from '@heddle/api/internal/model/protobuf/errors'
@@ -211,14 +212,14 @@ export class Subscription<T, Out> {
       return new EventsError('EVENTS_WRONG_LEDGER', message, { channel, startBlock })
     }
     const first = await this.readBlock(0, signal)
-    const ledger = first && Buffer.from(first.hash()).toString('hex')
+    const ledger = first && toHex(first.hash())
     if (ledger !== undefined && ledger !== (this.ledger ?? ledger))
       throw wrong(`the position is from ledger ${this.ledger}, and this is ledger ${ledger}`)
     const block = afterTransactionId === undefined ? undefined : await this.readBlock(startBlock, signal)
     if (block?.data.every((_, i) => decoded(() => block.envelope(i).txId) !== afterTransactionId))
       throw wrong(`that block does not have transaction ${afterTransactionId}, so the position is from another ledger`)
     const previous = previousHash === undefined ? undefined : await this.readBlock(startBlock! - 1, signal)
-    if (previous !== undefined && Buffer.compare(previous.hash(), previousHash!) !== 0)
+    if (previous !== undefined && !equalBytes(previous.hash(), previousHash!))
       throw wrong('the block before it has changed, so the ledger was restored or replaced')
     this.ledger ??= ledger
   }
@@ -226,6 +227,7 @@ export class Subscription<T, Out> {
   /** A peer that has only a snapshot has no newest block, but knows its hash. The position is empty if the client may not ask. */
   private async chainEnd(signal: AbortSignal): Promise<Position> {
     const { context, channel } = this
+    if (context.connection.isRelayed === true) return {}
     try {
       const info = await new Contract(context, channel, 'qscc').evaluate('GetChainInfo', { arguments: [channel], signal })
       const { height, currentBlockHash } = BlockchainInfo.decode(info)
@@ -265,7 +267,7 @@ export class Subscription<T, Out> {
 function warn({ code, message }: HeddleError, attempt: number): void {
   if (attempt !== 2) return
   const text = `an event listener is reconnecting: ${message}`
-  globalThis.process?.emitWarning(text, { type: 'EventsWarning', code })
+  globalThis.process?.emitWarning?.(text, { type: 'EventsWarning', code })
 }
 
 /** @throws GatewayError GATEWAY_BAD_ARGUMENT */

@@ -12,6 +12,7 @@ import type { PreparedTransaction } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { GatewayError, SubmitError } from './errors.ts'
 import { checkBytes, checkSignature } from './options.ts'
+import { resultOf } from './result.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
 
 interface TransactionData {
@@ -42,7 +43,7 @@ export class Transaction {
 
   /** Returns the chaincode's result. The transaction is not committed yet. */
   getResult(): Buffer {
-    return Buffer.from(this.draft.prepared.response.payload)
+    return resultOf(this.draft.prepared.response.payload)
   }
 
   /** Returns the MSP IDs of the organizations that endorsed. */

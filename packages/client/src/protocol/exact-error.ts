@@ -2,6 +2,7 @@
 
 import { checkShape } from '@heddle/api/internal/config/check-shape'
 import { decodeTrace } from '@heddle/api/internal/model/trace'
+import { utf8Bytes } from '@heddle/api/internal/model/utf8'
 import type { StepErrorData } from '../gateway/errors.ts'
 
 interface ExactError {
@@ -31,11 +32,13 @@ const SCHEMA = {
 } as const
 
 /** Returns the error in a trailer, or undefined if it is missing or malformed. */
-export function readExactError(trailer: Buffer | undefined): ExactError | undefined {
+export function readExactError(trailer: Buffer | string | undefined): ExactError | undefined {
   try {
     const error = JSON.parse(String(trailer))
+    // A relay sends the error as a problem.
+    error.message ??= error.detail
     if (checkShape(SCHEMA, error).length > 0) return undefined
-    if (error.data?.trace !== undefined) error.data.trace = decodeTrace(Buffer.from(JSON.stringify(error.data.trace)))
+    if (error.data?.trace !== undefined) error.data.trace = decodeTrace(utf8Bytes(JSON.stringify(error.data.trace)))
     return error
   } catch {
     return undefined

@@ -1,4 +1,6 @@
+import { equalBytes, NodeBuffer } from '../bytes.ts'
 import { MAX_PROTOBUF_GROUP_DEPTH } from '../protocol-limits.ts'
+import { utf8Bytes, utf8Text } from '../utf8.ts'
 import { DecodeError } from './errors.ts'
 import { type DecodeLimits, defaultDecodeLimits } from './limits.ts'
 
@@ -16,10 +18,12 @@ const WIRE_FIXED32 = 5
 const MAX_FIELD_NUMBER = 2 ** 29 - 1
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
-const lenientUtf8 = new TextDecoder('utf-8', { ignoreBOM: true })
-/** Decodes bytes as Latin-1 without allocating a view. */
-export const latin1Slice = (Buffer.prototype as unknown as { latin1Slice(this: Uint8Array, start: number, end: number): string })
-  .latin1Slice
+/** Decodes bytes as Latin-1 without allocating a view. In a browser, they must be ASCII. */
+export const latin1Slice: (this: Uint8Array, start: number, end: number) => string =
+  NodeBuffer?.prototype.latin1Slice ??
+  function (start, end) {
+    return utf8Text(this.subarray(start, end))
+  }
 
 /**
  * Returns a plain Uint8Array over the same memory, so that all decoded values have the same hidden class whatever the
@@ -50,9 +54,9 @@ export function readUtf8(bytes: Uint8Array, start: number, end: number, reader?:
 
 function readNonAscii(bytes: Uint8Array, offset: number, reader: Reader | undefined): string {
   if (reader?.isQuiet === true) {
-    const text = lenientUtf8.decode(bytes)
+    const text = utf8Text(bytes)
     // Malformed bytes become U+FFFD, which valid text may have too.
-    if (text.includes('\ufffd') && !Buffer.from(text).equals(bytes)) reader.failure ??= 'DECODE_BAD_UTF8'
+    if (text.includes('\ufffd') && !equalBytes(utf8Bytes(text), bytes)) reader.failure ??= 'DECODE_BAD_UTF8'
     return text
   }
   try {

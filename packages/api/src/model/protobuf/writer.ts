@@ -1,11 +1,12 @@
 import { copyBytes } from '../byte-slab.ts'
+import { NodeBuffer } from '../bytes.ts'
+import { utf8Bytes } from '../utf8.ts'
 import { EncodeError } from './errors.ts'
 import type { Long } from './reader.ts'
 
 const MAX_POOLED_BYTES = 1024 * 1024
-const utf8Write = (
-  Buffer.prototype as unknown as { utf8Write(this: Uint8Array, text: string, offset: number, length: number): number }
-).utf8Write
+const utf8Write: ((this: Uint8Array, text: string, offset: number, length: number) => number) | undefined =
+  NodeBuffer?.prototype.utf8Write
 
 let pooled: Uint8Array | undefined = new Uint8Array(64 * 1024)
 
@@ -138,6 +139,7 @@ export class Writer {
   private nonAscii(text: string): void {
     if (!text.isWellFormed())
       throw new EncodeError('ENCODE_BAD_VALUE', 'a string contains a lone surrogate, which UTF-8 cannot encode')
+    if (utf8Write === undefined) return void this.raw(utf8Bytes(text))
     const size = Buffer.byteLength(text, 'utf8')
     this.reserve(size)
     this.pos -= size
