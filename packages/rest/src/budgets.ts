@@ -1,10 +1,13 @@
 import { type ConnectionLimit, FairPool, RequestBudget, scaledToMemory } from '@heddle/api/utilities'
 import { countRefusal, requestScheduler } from '@heddle/sdk/host'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import type { Caller, CallerOf } from './caller.ts'
+import type { Caller } from './caller.ts'
 import { RestError } from './errors.ts'
 import { MAX_CONCURRENT_READS, MAX_PENDING_BYTES, MIN_REQUEST_BYTES } from './limits.ts'
 import { onResponseEnd } from './response-end.ts'
+
+/** To whom a request is charged, and the peer that counts refusals. */
+export type Payer = Pick<Caller, 'tenant' | 'peer'>
 
 /** The GET routes that wait for a commit or for chaincode. All others read the ledger. */
 const WAITING_ROUTE = /\/(?:transactions\/:id\/status|functions|metadata|openapi\.json)$/
@@ -16,12 +19,12 @@ interface StartedRequest {
 }
 
 /** Counts a request over a limit, and returns its error. */
-export function overloaded({ peer }: Caller, limit: string, message: string): RestError {
+export function overloaded({ peer }: Payer, limit: string, message: string): RestError {
   if (peer !== undefined) countRefusal(peer.environment.metrics, `rest.${limit}`)
   return new RestError('REST_OVERLOADED', message, { limit })
 }
 
-function overShare(caller: Caller, { limit }: { readonly limit: number }, what: string): RestError {
+function overShare(caller: Payer, { limit }: { readonly limit: number }, what: string): RestError {
   return overloaded(
     caller,
     'pendingBytes',
@@ -40,7 +43,7 @@ export function transactionBudget(): (caller: Caller, bytes: number) => Disposab
 }
 
 /** Shares the event loop, memory and ledger reads between the callers of the routes that are added to the scope afterwards. */
-export function shareCapacity(app: FastifyInstance, callerOf: CallerOf): void {
+export function shareCapacity(app: FastifyInstance, callerOf: (request: FastifyRequest) => Payer): void {
   const requests = new RequestBudget(scaledToMemory(MAX_PENDING_BYTES))
   const responses = new FairPool(requests.limit)
   const reads = new FairPool(MAX_CONCURRENT_READS)
@@ -72,7 +75,7 @@ export function shareCapacity(app: FastifyInstance, callerOf: CallerOf): void {
   })
 
   app.addHook('onSend', async (request, reply, payload) => {
-    const bytes = typeof payload === 'string' ? payload.length : 0
+    const bytes = typeof payload === 'string' || payload instanceof Uint8Array ? payload.length : 0
     // An event stream has limits of its own.
     if (reply.getHeader('content-type') === 'text/event-stream') started.get(request)?.sent.resolve()
     if (!started.has(request) || bytes <= MIN_REQUEST_BYTES) return

@@ -10,7 +10,7 @@ export class RestError extends errorFamily('RestError', {
   REST_FORBIDDEN: {
     duty: 'fix-input',
     meaning:
-      "The caller's identity may not do this. Raw state needs an administrator of the peer's organization, and private values a member of the collection.",
+      "The caller's identity may not do this. Raw state needs an administrator of the peer's organization, and private values a member of the collection. A relay passes only what its options list.",
   },
   REST_BAD_ORIGIN: {
     duty: 'fix-config',

@@ -91,8 +91,12 @@ export function refuseConnection(error: NodeJS.ErrnoException, socket: Duplex): 
   socket.destroy()
 }
 
-/** Answers with a problem. The message of an unexpected error goes only to `report`. */
-export function sendProblem(error: unknown, reply: FastifyReply, report: (error: unknown) => void): FastifyReply {
+/**
+ * Answers with a problem. The message of an unexpected error goes only to `report`.
+ *
+ * @param data a further member of the problem
+ */
+export function sendProblem(error: unknown, reply: FastifyReply, report: (error: unknown) => void, data?: object): FastifyReply {
   const { statusCode = 500 } = error as FastifyError
   let problem: Problem
   if (error instanceof HeddleError) problem = problemOf(error)
@@ -103,5 +107,8 @@ export function sendProblem(error: unknown, reply: FastifyReply, report: (error:
   }
   if (problem.status === 401) reply.header('www-authenticate', 'Bearer')
   if (problem.status === 429 || problem.status === 503) reply.header('retry-after', '1')
-  return reply.code(problem.status).type('application/problem+json').send(JSON.stringify(problem))
+  return reply
+    .code(problem.status)
+    .type('application/problem+json')
+    .send(JSON.stringify({ ...problem, data }))
 }

@@ -30,6 +30,8 @@ export interface ServerSetup {
   readonly base?: string | undefined
   /** See `PluginContext.seeded`. */
   readonly seeded?: boolean | undefined
+  /** Whether each request has a signature that the routes or a peer check, so that the server needs no tokens. Default: false. */
+  readonly hasSignedRequests?: boolean
   /** Receives unexpected errors. */
   readonly report: (error: unknown) => void
   readonly addRoutes: (app: FastifyInstance) => Promise<unknown>
@@ -58,10 +60,10 @@ const CONTENT_SECURITY_POLICY = {
  */
 export async function startServer(
   options: ServerOptions,
-  { defaultPort, base, seeded = false, report, addRoutes }: ServerSetup,
+  { defaultPort, base, seeded = false, hasSignedRequests = false, report, addRoutes }: ServerSetup,
 ): Promise<HttpServer> {
   const { host = DEFAULT_HOST, tls, origins = [], maxBodyBytes = MAX_BODY_BYTES } = options
-  checkExposure(options, seeded)
+  checkExposure(options, seeded, hasSignedRequests)
   const fail = (error: unknown, _request: unknown, reply: Parameters<typeof sendProblem>[1]) => sendProblem(error, reply, report)
   const settings = {
     bodyLimit: maxBodyBytes,
@@ -116,18 +118,22 @@ export async function authenticatorOf(
   return caller && (() => caller)
 }
 
-function checkExposure({ host = DEFAULT_HOST, address, tokens, tls, proxy = false }: ServerOptions, seeded: boolean): void {
+function checkExposure(
+  { host = DEFAULT_HOST, address, tokens, tls, proxy = false }: ServerOptions,
+  seeded: boolean,
+  hasSignedRequests: boolean,
+): void {
   if (address !== undefined && isWildcardAddress(parseAddress(address).host))
     throw new RestError('REST_BAD_OPTIONS', `no client can connect to the address ${address}; put a wildcard in host`)
   if (isLoopbackAddress(host) && !proxy) return
   const where = proxy ? 'behind a proxy' : `on ${host}`
   if (seeded) throw new RestError('REST_BAD_OPTIONS', `a server ${where} cannot use 'seed', whose keys anyone can compute`)
-  if (tokens === undefined)
+  if (tokens === undefined && !hasSignedRequests)
     throw new RestError('REST_BAD_OPTIONS', `a server ${where} is reachable from other machines and needs tokens`)
   if (tls === undefined && !proxy)
     throw new RestError(
       'REST_BAD_OPTIONS',
-      `a server ${where} would receive its tokens in plain text; set tls, or proxy if a proxy terminates TLS`,
+      `a server ${where} would receive tokens and transient data in plain text; set tls, or proxy if a proxy terminates TLS`,
     )
 }
 

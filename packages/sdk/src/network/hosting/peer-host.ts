@@ -4,6 +4,8 @@ import { MSPRoleType } from '@heddle/api/model'
 import { withLabels } from '@heddle/api/transport'
 import type { Environment } from '@heddle/api/utilities'
 import { memberOf } from '@heddle/core/internal/channel/policy/signed-data'
+import { signerOf } from '@heddle/core/internal/flow/endorse/access-control'
+import { NodeError } from '@heddle/core/internal/node/errors'
 import type { LocalUser, PeerHost } from '@heddle/core/internal/node/peer/service-plugins/peer-host'
 import type { PeerSupervisor } from '../../nodes/peer-supervisor.ts'
 import { LOCAL_RULES } from '../../pki/identities.ts'
@@ -34,6 +36,11 @@ export function peerHost(deps: PeerHostDeps, peer: PeerSupervisor): PeerHost {
     },
     gateway: gateways.ofPeer(peer),
     connect: (identity) => gateways.connect(identity, {}),
+    async authenticate(channel, request) {
+      const config = peer.node?.channel(channel)?.config
+      if (config === undefined) throw new NodeError('NODE_STOPPED', `${node} does not serve channel ${channel} now`, { node })
+      return signerOf(request, config.membership, organizations.provider, environment.clock.now())
+    },
     signer: (identity, privateKey) => organizations.provider.signer(identity, privateKey),
     users: () => localUsers(organizations),
     isAdministrator(serialized) {

@@ -1,4 +1,4 @@
-import type { Signer } from '@heddle/api/identity'
+import type { Identity, SignedData, Signer } from '@heddle/api/identity'
 import type { Environment } from '@heddle/api/utilities'
 import type { GatewayConnection } from '@heddle/client/internal/gateway/connection'
 import type { Gateway } from '@heddle/client/internal/gateway/gateway'
@@ -25,6 +25,13 @@ export interface PeerHost {
   readonly gateway: GatewayConnection
   /** Returns a client that prefers the peers of the identity's organization, and shares the concurrency limits of this process. */
   connect(identity: ClientIdentity): Gateway
+  /**
+   * Returns the member of a channel that has signed a request. `gateway` believes the identity in a request for a status or for events, so
+   * call this first if the request comes from another process.
+   *
+   * @throws NodeError NODE_STOPPED if the peer does not serve the channel now; EndorserError, IdentityError
+   */
+  authenticate(channel: string, request: SignedData): Promise<Identity>
   /** Returns the identity plugin's signer for a serialized identity and its private key (PKCS#8 DER). */
   signer(identity: Uint8Array, privateKey: Uint8Array): Signer
   /** Returns the users of all organizations whose keys this process has. A node that runs by itself may have none. */

@@ -1,0 +1,79 @@
+import { once } from 'node:events'
+import { PassThrough } from 'node:stream'
+import { FairPool, type Tenant } from '@heddle/api/utilities'
+import { HeddleError } from '@heddle/sdk'
+import type { FastifyReply } from 'fastify'
+import { overloaded, type Payer } from './budgets.ts'
+import { HEARTBEAT_INTERVAL_MS, MAX_STREAMS, MAX_STREAMS_PER_CALLER, STALL_TIMEOUT_MS } from './limits.ts'
+import { problemOf } from './problem.ts'
+
+/**
+ * An event's ID is the position after it: `BLOCK` before that block, or `BLOCK:TRANSACTION_ID` within it. Its data is computed when it is
+ * sent, because a waiting stream keeps its last message in memory.
+ */
+type Message = readonly [id: string, data: () => object]
+
+/** The open event streams of a server. */
+export class EventStreams {
+  private readonly callers = new Map<AbortController, Tenant>()
+  private readonly slots = new FairPool(MAX_STREAMS)
+  private readonly report: (error: unknown) => void
+
+  constructor(report: (error: unknown) => void) {
+    this.report = report
+  }
+
+  /**
+   * @param start the ID of the starting position, if it is known, from which a consumer resumes if it gets no event
+   * @param read may call `reached` with later positions that have no event
+   */
+  open(
+    caller: Payer,
+    reply: FastifyReply,
+    start: string | undefined,
+    read: (signal: AbortSignal, reached: (id: string) => void) => AsyncIterable<Message>,
+  ): FastifyReply {
+    const { tenant } = caller
+    const own = [...this.callers.values()].filter(({ mspId, id }) => mspId === tenant.mspId && id === tenant.id).length
+    const slot = own < MAX_STREAMS_PER_CALLER ? this.slots.take(tenant) : undefined
+    if (slot === undefined)
+      throw overloaded(
+        caller,
+        'streams',
+        `too many event streams are open: the limit is ${MAX_STREAMS_PER_CALLER} per identity and ${MAX_STREAMS} in all`,
+      )
+    const ended = new AbortController()
+    const body = new PassThrough()
+    this.callers.set(ended, tenant)
+    body.once('close', () => ended.abort())
+    const reached = (id: string) => body.writableNeedDrain || body.write(`id: ${id}\n\n`)
+    body.write(start === undefined ? ':\n\n' : `id: ${start}\n\n`)
+    const heartbeat = setInterval(() => body.writableNeedDrain || body.write(':\n\n'), HEARTBEAT_INTERVAL_MS).unref()
+    void this.pump(read(ended.signal, reached), body, ended.signal).finally(() => {
+      clearInterval(heartbeat)
+      this.callers.delete(ended)
+      slot.release()
+    })
+    return reply.type('text/event-stream').header('x-accel-buffering', 'no').send(body)
+  }
+
+  close(): void {
+    for (const ended of this.callers.keys()) ended.abort()
+  }
+
+  private async pump(messages: AsyncIterable<Message>, body: PassThrough, signal: AbortSignal): Promise<void> {
+    try {
+      for await (const [id, data] of messages) {
+        if (body.write(`id: ${id}\ndata: ${JSON.stringify(data())}\n\n`)) continue
+        await once(body, 'drain', { signal: AbortSignal.any([signal, AbortSignal.timeout(STALL_TIMEOUT_MS)]) })
+      }
+      body.end()
+    } catch (error) {
+      if (error instanceof HeddleError) body.end(`event: problem\ndata: ${JSON.stringify(problemOf(error))}\n\n`)
+      else {
+        if ((error as Error).name !== 'AbortError') this.report(error)
+        body.destroy()
+      }
+    }
+  }
+}
