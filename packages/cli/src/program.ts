@@ -19,6 +19,7 @@ import { initCommand } from './commands/init.ts'
 import { orgCommand } from './commands/org.ts'
 import { pluginCommand } from './commands/plugin.ts'
 import { privateDataCommand } from './commands/private-data.ts'
+import { receiptCommands } from './commands/receipt.ts'
 import { snapshotCommand } from './commands/snapshot.ts'
 import { stateCommand } from './commands/state.ts'
 import { statusCommand } from './commands/status.ts'
@@ -61,6 +62,7 @@ export function commandLine(output: Output): Command {
   backupCommands(program, output)
   fabricCommands(program, output)
   verifyCommand(program, output)
+  receiptCommands(program, output)
   benchCommand(program, output)
   configCommand(program, output)
   pluginCommand(program, output)

@@ -1,7 +1,7 @@
 // The declarations use Node's types, which TypeScript 6 and later do not load by default.
 /// <reference types="node" preserve="true" />
 
-// `@heddle/sdk/admin`: what operators use to found, join and update channels, and to back up, restore, recover and verify nodes.
+// `@heddle/sdk/admin`: what operators use to found, join and update channels, to back up, restore, recover and verify nodes, and to verify receipts.
 
 import './version-check.ts'
 
@@ -23,6 +23,8 @@ export { VerifyError } from '../ledger-tools/offline/errors.ts'
 export { correctLedger } from '../ledger-tools/rebuild/correct-ledger.ts'
 export { RebuildError } from '../ledger-tools/rebuild/errors.ts'
 export { rebuildState } from '../ledger-tools/rebuild/rebuild-state.ts'
+export { type ReceiptTrust, receiptTrust } from '../ledger-tools/receipts/trust.ts'
+export { type VerifiedReceipt, verifyReceipt } from '../ledger-tools/receipts/verify-receipt.ts'
 export { exportSnapshot } from '../ledger-tools/verify/export-snapshot.ts'
 export type { VerifyReport } from '../ledger-tools/verify/report.ts'
 export { verifyFolder } from '../ledger-tools/verify/verify-folder.ts'

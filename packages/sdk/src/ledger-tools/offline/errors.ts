@@ -1,6 +1,6 @@
 import { errorFamily } from '@heddle/api'
 
-/** Errors in locating or reading a ledger offline. */
+/** Errors in locating or reading a ledger offline, and in verifying a receipt. */
 export class VerifyError extends errorFamily('VerifyError', {
   VERIFY_IMPORT_DIFFERS: {
     duty: 'tell-operator',
@@ -24,6 +24,15 @@ export class VerifyError extends errorFamily('VerifyError', {
     duty: 'fix-input',
     meaning:
       "The ledger seems to need another identity plugin than the tool has, so it is not verified. Name the network's plugin. If that is the one that was used, the ledger is forged.",
+  },
+  VERIFY_RECEIPT_REFUSED: {
+    duty: 'fix-input',
+    meaning: 'The receipt proves nothing to the holder of this trust file. The message and `data.reason` say why.',
+  },
+  VERIFY_BAD_TRUST: {
+    duty: 'fix-input',
+    meaning:
+      'The trust file for receipts is malformed, or its policy names an organization that it lacks. `heddle receipt trust` writes one.',
   },
   VERIFY_FOLDER_UNREADABLE: { duty: 'fix-input', meaning: 'The folder, or a file in it, cannot be read.' },
 }) {}

@@ -1,0 +1,184 @@
+import { X509Certificate } from 'node:crypto'
+import type { Identity, IdentityProvider } from '@heddle/api'
+import type { Membership } from '@heddle/api/identity'
+import { HeddleError } from '@heddle/api/internal/model/errors'
+import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
+import { utf8Text } from '@heddle/api/internal/model/utf8'
+import { TxValidationCode, validationCodeName } from '@heddle/api/internal/model/validation-code'
+import { DecodeError, type Endorsement, MSPRoleType, SerializedIdentity } from '@heddle/api/model'
+import { type IdentitySource, openIdentity } from '../../compose/plugins/open-identity.ts'
+import { VerifyError } from '../offline/errors.ts'
+import { type EndorsedCall, readReceipt, recordedIn, refused } from './read-receipt.ts'
+import { loadTrust, type ReceiptTrust } from './trust.ts'
+
+/** The options of `verifyReceipt`. */
+export interface VerifyReceiptOptions extends IdentitySource {
+  /**
+   * The endorsers' certificates must not have expired by this time. Nothing in a receipt proves its age, and an expired certificate leaves
+   * the revocation lists, so give an earlier time only if you know that you had the receipt by then. Default: now.
+   */
+  readonly at?: Date | undefined
+}
+
+/** A member, and the subject of its certificate, such as `OU=client, CN=alice`. */
+export interface ReceiptParty {
+  readonly mspId: string
+  readonly subject: string
+}
+
+/** What the peers of `endorsers` have signed. */
+export interface VerifiedReceipt {
+  /** A `read` was only executed. Nothing was committed for it. */
+  readonly kind: 'transaction' | 'read'
+  /** True only for a transaction with the validation code VALID. The caller, call and result of an invalid one may be made up. */
+  readonly hasTakenEffect: boolean
+  /** For a transaction, the name of its validation code, such as `VALID` or `MVCC_READ_CONFLICT`. */
+  readonly status: string | undefined
+  readonly channel: string
+  readonly chaincode: string
+  readonly transactionId: string
+  readonly caller: ReceiptParty
+  /** The time that the caller gave to its call. Nobody vouches for it. */
+  readonly claimedTime: Date
+  readonly function: string
+  readonly args: readonly Uint8Array[]
+  readonly result: Uint8Array
+  readonly endorsers: readonly ReceiptParty[]
+}
+
+/** Far more than a policy needs. Each costs the check of a certificate. */
+const MAX_ENDORSERS = 256
+
+/**
+ * Verifies a receipt of `channel.receipt` or `proposal.receipt` without a network, and returns what it says. Check `hasTakenEffect`, and that the
+ * call is the one that you expect. Every signature must be that of a valid peer, each of another organization, and together they must satisfy
+ * the policy.
+ *
+ * @throws VerifyError VERIFY_RECEIPT_REFUSED, whose `data.reason` is a {@link RefusalReason}; VERIFY_BAD_TRUST
+ */
+export async function verifyReceipt(
+  receipt: Uint8Array,
+  trust: ReceiptTrust,
+  options: VerifyReceiptOptions = {},
+): Promise<VerifiedReceipt> {
+  const { at = new Date() } = options
+  if (!(at instanceof Date) || Number.isNaN(at.getTime()))
+    throw new VerifyError('VERIFY_BAD_TRUST', 'the option at is not a date')
+  if (!(receipt instanceof Uint8Array)) throw refused('malformed', 'expected the bytes of its file')
+  using identity = await openIdentity(options)
+  const { membership, policy } = loadTrust(trust, identity.provider)
+  try {
+    const signed = readReceipt(receipt)
+    checkChannel(signed, trust)
+    const { endorsements, proposalResponsePayload } = signed.action
+    if (endorsements.length > MAX_ENDORSERS) throw refused('malformed', `it has ${endorsements.length} signatures`)
+    const endorsers: Identity[] = []
+    for (const endorsement of endorsements) {
+      const peer = peerOf(endorsement.endorser, membership, at)
+      if (!(await hasSigned(identity.provider, peer, endorsement, proposalResponsePayload)))
+        throw refused('altered', `the signature of ${peer.mspId} does not match its content`)
+      if (endorsers.some(({ mspId }) => mspId === peer.mspId)) throw refused('repeated', `${peer.mspId} has signed it twice`)
+      endorsers.push(peer)
+    }
+    if (!policy.evaluate(endorsers))
+      throw refused(
+        'policy',
+        `it is signed by ${endorsers.map(({ mspId }) => mspId).join(', ') || 'nobody'}, but the trust file requires ${trust.policy}`,
+      )
+    return { ...statementOf(signed, trust), endorsers: endorsers.map(({ bytes }) => partyOf(bytes)) }
+  } catch (cause) {
+    throw cause instanceof DecodeError ? refused('malformed', `it cannot be decoded (${cause.message})`, cause) : cause
+  }
+}
+
+function peerOf(serialized: Uint8Array, membership: Membership, at: Date): Identity {
+  let peer: Identity
+  try {
+    membership.screen?.(serialized, 'ledger')
+    peer = membership.identity(serialized)
+  } catch (cause) {
+    if (!(cause instanceof HeddleError)) throw cause
+    throw refused(
+      cause.code === 'IDENTITY_REVOKED' ? 'revoked' : 'endorser',
+      `the trust file does not accept a signer: ${cause.message}`,
+      cause,
+    )
+  }
+  const { mspId, expiresAt } = peer
+  if (!membership.satisfies(peer, rolePrincipal(mspId, MSPRoleType.PEER)))
+    throw refused('not-a-peer', `the signer of ${mspId} is not a peer (${partyOf(serialized).subject})`)
+  if (expiresAt > at.getTime()) return peer
+  const advice = 'get a new receipt or, if you had this one before then, verify it as of that time'
+  throw refused('expired', `the certificate of the peer of ${mspId} expired on ${new Date(expiresAt).toISOString()}; ${advice}`)
+}
+
+/** An identity plugin's own format encloses an ordinary signature of the same key, so it counts whether or not the channel has enabled it. */
+async function hasSigned(provider: IdentityProvider, peer: Identity, { endorser, signature }: Endorsement, payload: Uint8Array) {
+  const verifier = provider.signatureFormat?.().verifier(provider) ?? provider
+  return (await verifier.verifyAll([{ key: peer.publicKey, data: Buffer.concat([payload, endorser]), signature }]))[0] === true
+}
+
+function statementOf(signed: EndorsedCall, trust: ReceiptTrust): Omit<VerifiedReceipt, 'endorsers'> {
+  const { response, chaincodeId } = signed.action.chaincodeAction
+  if (response === undefined || response.status >= 400) throw refused('malformed', 'its call has failed')
+  if (chaincodeId?.name !== signed.chaincode) throw refused('chaincode', `its result is from the chaincode ${chaincodeId?.name}`)
+  const recorded = recordedIn(signed)
+  const call = recorded?.call ?? signed
+  const { view, chaincode } = call
+  checkChannel(call, trust)
+  if (!trust.chaincodes.includes(chaincode))
+    throw refused(
+      'chaincode',
+      `it is about the chaincode ${chaincode}, but the trust file lists only ${trust.chaincodes.join(', ')}`,
+    )
+  if (recorded === undefined) checkRead(signed)
+  const [name = new Uint8Array(0), ...args] = call.args
+  const { seconds = 0, nanos = 0 } = view.channelHeader.timestamp ?? {}
+  return {
+    kind: recorded === undefined ? 'read' : 'transaction',
+    hasTakenEffect: recorded?.code === TxValidationCode.VALID,
+    status: recorded && validationCodeName(recorded.code),
+    channel: view.channelId,
+    chaincode,
+    transactionId: view.txId,
+    caller: partyOf(view.creator),
+    claimedTime: new Date(Number(seconds) * 1000 + Math.floor(nanos / 1e6)),
+    function: utf8Text(name),
+    args,
+    result: call.action.chaincodeAction.response?.payload ?? new Uint8Array(0),
+  }
+}
+
+function checkChannel({ view }: EndorsedCall, { channel }: ReceiptTrust): void {
+  if (view.channelId !== channel)
+    throw refused('channel', `it is about the channel ${view.channelId}, but the trust file is for ${channel}`)
+}
+
+/** Anyone can have a payment endorsed and never submit it. Its result would then pass for a fact. */
+function checkRead({ action }: EndorsedCall): void {
+  const hasWrites = action
+    .rwset()
+    .namespaces.some(
+      ({ kv, collections }) =>
+        kv.writes.length + kv.metadataWrites.length > 0 ||
+        collections.some(({ hashed }) => hashed.hashedWrites.length + hashed.metadataWrites.length > 0),
+    )
+  if (hasWrites || action.events.length > 0) {
+    const what = hasWrites ? 'writes to the ledger' : 'sets an event'
+    throw refused(
+      'not-a-read',
+      `its call ${what}, and nothing shows that it was committed; ask for the receipt of the transaction`,
+    )
+  }
+  if (action.chaincodeAction.response!.message === 'evaluate only')
+    throw refused('not-a-read', 'the contract has marked its result as "evaluate only"')
+}
+
+function partyOf(serialized: Uint8Array): ReceiptParty {
+  const { mspid: mspId, idBytes } = SerializedIdentity.decode(serialized)
+  try {
+    return { mspId, subject: new X509Certificate(idBytes).subject.replaceAll('\n', ', ') }
+  } catch {
+    return { mspId, subject: '(no readable certificate)' }
+  }
+}

@@ -1,0 +1,230 @@
+import { randomBytes } from 'node:crypto'
+import { EnvelopeView } from '@heddle/api/ledger'
+import {
+  ChaincodeProposalPayload,
+  ChannelHeader,
+  type Endorsement,
+  Envelope,
+  encodeTransactionPayload,
+  Header,
+  Proposal,
+  ProposedTransaction,
+  SignatureHeader,
+} from '@heddle/api/model'
+import { encodeReceipt, ReceiptFile } from '@heddle/client/internal/protocol/receipt'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
+import { type ReceiptTrust, receiptTrust, verifyReceipt } from '@heddle/sdk/admin'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+
+const BOTH = { endorsingOrganizations: ['Org1MSP', 'Org2MSP'] }
+const SECRET = 'a secret that no receipt has'
+
+const bank = defineChaincode({
+  async pay(stub, key = '', amount = '') {
+    await stub.getState(key)
+    await stub.putState(key, amount)
+    return 'paid'
+  },
+  balance: (stub, key = '') => stub.getState(key),
+  announce: (stub) => stub.setEvent('paid', 'x'),
+  hide: (stub) => stub.putPrivateData('secrets', 'key', 'value'),
+})
+const marking = { invoke: async () => ({ status: 200, message: 'evaluate only', payload: Buffer.from(SECRET) }) }
+
+let network: Network
+let trust: ReceiptTrust
+let paid: Uint8Array
+let read: Uint8Array
+const channel = (name = 'main') => network.gateway('Org1').channel(name)
+const contract = () => channel().contract('bank')
+const refusal = (reason: string) => expect.objectContaining({ code: 'VERIFY_RECEIPT_REFUSED', data: { reason } })
+const bytes = (text: string) => Uint8Array.from(Buffer.from(text))
+
+beforeAll(async () => {
+  const collections = [{ name: 'secrets', policy: "OR('Org1MSP.member', 'Org2MSP.member')" }]
+  network = await createNetwork({
+    organizations: [{ name: 'Org1', peers: 2 }, 'Org2'],
+    channels: { main: {}, other: {} },
+    chaincodes: { bank: { chaincode: bank, collections }, copy: { chaincode: bank }, marking: { chaincode: marking } },
+    log: { level: 'silent' },
+  })
+  trust = await receiptTrust((await network.channel('main').block(0))!.encode(), { chaincodes: ['bank'] })
+  const submitted = await contract().submitAsync('pay', 'ann', '5', { transient: { pin: SECRET } })
+  // The other organization's peer need not have the block yet.
+  paid = await channel().receipt(submitted.getTransactionId(), BOTH)
+  read = await contract()
+    .newProposal('balance', 'ann', { ...BOTH, transient: { pin: SECRET } })
+    .receipt()
+})
+afterAll(() => network.stop())
+
+function partsOf(receipt: Uint8Array) {
+  const view = new EnvelopeView(Envelope.encode({ payload: ReceiptFile.decode(receipt).payload }))
+  const { proposalResponsePayload: statement, endorsements, chaincodeProposalPayload } = view.transaction.actions[0]!
+  return {
+    channelHeader: ChannelHeader.encode(view.channelHeader),
+    signatureHeader: SignatureHeader.encode({ creator: view.creator, nonce: view.nonce }),
+    input: ChaincodeProposalPayload.decode(chaincodeProposalPayload).input,
+    statement,
+    endorsements: [...endorsements],
+  }
+}
+
+function forged(receipt: Uint8Array, change: Partial<ReturnType<typeof partsOf>>): Uint8Array {
+  const { channelHeader, signatureHeader, input, statement, endorsements } = { ...partsOf(receipt), ...change }
+  const header = Header.encode({ channelHeader, signatureHeader })
+  return encodeReceipt(encodeTransactionPayload({ header, signatureHeader, input }, statement, endorsements))
+}
+
+async function endorsementBy(organization: string, name: string): Promise<Endorsement> {
+  const { identity: endorser, signer } = network.organization(organization).identity(name)
+  return { endorser, signature: await signer!.sign(Buffer.concat([partsOf(paid).statement, endorser])) }
+}
+
+it('says who called what, with which result, and who vouches for it', async () => {
+  expect(await verifyReceipt(paid, JSON.parse(JSON.stringify(trust)))).toMatchObject({
+    kind: 'transaction',
+    hasTakenEffect: true,
+    status: 'VALID',
+    chaincode: 'bank',
+    caller: { mspId: 'Org1MSP', subject: expect.stringContaining('OU=client') },
+    function: 'pay',
+    args: [bytes('ann'), bytes('5')],
+    result: bytes('paid'),
+    endorsers: [{ mspId: 'Org1MSP' }, { mspId: 'Org2MSP' }],
+  })
+  expect(await verifyReceipt(read, trust)).toMatchObject({
+    kind: 'read',
+    hasTakenEffect: false,
+    status: undefined,
+    result: bytes('5'),
+  })
+  expect(paid.length).toBeLessThan(10_000)
+  for (const receipt of [paid, read]) expect(Buffer.from(receipt).includes(SECRET)).toBe(false)
+})
+
+it('never reports an invalid transaction as having taken effect', async () => {
+  const loser = await contract().newProposal('pay', 'bob', '1', { avoidConflicts: false }).endorse()
+  await contract().submit('pay', 'bob', '2')
+  await (await loser.submit()).getStatus()
+  const receipt = await channel().receipt(loser.getTransactionId(), BOTH)
+  expect(await verifyReceipt(receipt, trust)).toMatchObject({ hasTakenEffect: false, status: 'MVCC_READ_CONFLICT' })
+})
+
+it('refuses a flipped bit in any byte, and added or missing bytes', { timeout: 0 }, async () => {
+  const changed = Array.from(read, (byte, i) => read.with(i, byte ^ (1 << (i % 8))))
+  const sampled = Array.from({ length: 300 }, (_, i) => Math.floor((i * paid.length) / 300)).map((at) =>
+    paid.with(at, paid[at]! ^ 1),
+  )
+  for (const receipt of [
+    ...changed,
+    ...sampled,
+    Buffer.concat([read, Buffer.of(0x18, 1)]),
+    read.subarray(0, -1),
+    new Uint8Array(0),
+  ])
+    await expect(verifyReceipt(receipt, trust)).rejects.toMatchObject({ code: 'VERIFY_RECEIPT_REFUSED' })
+})
+
+it('refuses another channel or chaincode, also by way of qscc', async () => {
+  await expect(
+    verifyReceipt(await channel('other').contract('bank').newProposal('balance', 'a').receipt(), trust),
+  ).rejects.toEqual(refusal('channel'))
+  const elsewhere = await (await channel('other').contract('bank').submitAsync('pay', 'a', '1')).getStatus()
+  await network.channel('other').synchronize()
+  const qscc = (...args: [string, string, string]) =>
+    channel()
+      .contract('qscc')
+      .newProposal(...args, BOTH)
+      .receipt()
+  await expect(verifyReceipt(await qscc('GetTransactionByID', 'other', elsewhere.transactionId), trust)).rejects.toEqual(
+    refusal('channel'),
+  )
+  await expect(verifyReceipt(await qscc('GetBlockByNumber', 'main', '0'), trust)).rejects.toEqual(refusal('chaincode'))
+  const copied = await channel().contract('copy').submitAsync('pay', 'a', '1')
+  await expect(verifyReceipt(await channel().receipt(copied.getTransactionId(), BOTH), trust)).rejects.toEqual(
+    refusal('chaincode'),
+  )
+})
+
+it('refuses the endorsed answer to another call', async () => {
+  const other = partsOf(await contract().newProposal('balance', 'nobody').receipt())
+  await expect(verifyReceipt(forged(read, { input: other.input }), trust)).rejects.toEqual(refusal('altered'))
+})
+
+it("refuses a call whose surplus fields have moved to the proposal's other header, which keeps its hash", async () => {
+  const gateway = network.gateway('Org1')
+  const { proposalBytes } = ProposedTransaction.decode(channel('other').contract('bank').newProposal('balance', 'a').getBytes())
+    .proposal!
+  const { header, payload } = Proposal.decode(proposalBytes)
+  const { channelHeader, signatureHeader } = Header.decode(header)
+  const surplus = ChannelHeader.encode({ channelId: 'main' })
+  const crafted = Proposal.encode({
+    header: Header.encode({ channelHeader, signatureHeader: Buffer.concat([surplus, signatureHeader]) }),
+    payload,
+  })
+  const call = {
+    channel: 'other',
+    chaincode: 'bank',
+    transactionId: ChannelHeader.decode(channelHeader).txId,
+    organizations: BOTH.endorsingOrganizations,
+  }
+  const signature = await gateway.identity.signer!.sign(crafted)
+  const endorsed = await network
+    .peer('peer0.org1')
+    .host.gateway.endorse({ ...call, proposalBytes: crafted, signature }, undefined)
+  const moved = forged(encodeReceipt(endorsed.payload), { channelHeader: Buffer.concat([channelHeader, surplus]) })
+  await expect(verifyReceipt(moved, trust)).rejects.toEqual(refusal('malformed'))
+})
+
+it('refuses a read that writes or sets an event, and makes no receipt of one that is "evaluate only"', async () => {
+  for (const name of ['pay', 'announce', 'hide'])
+    await expect(verifyReceipt(await contract().newProposal(name, 'eve', '9', BOTH).receipt(), trust)).rejects.toEqual(
+      refusal('not-a-read'),
+    )
+  await expect(channel().contract('marking').newProposal('get').receipt()).rejects.toMatchObject({ code: 'ENDORSE_REFUSED' })
+})
+
+it('counts only one valid peer of each organization', async () => {
+  const [own, other] = partsOf(paid).endorsements as [Endorsement, Endorsement]
+  const verify = (endorsements: Endorsement[], file = trust) => verifyReceipt(forged(paid, { endorsements }), file)
+  const anyTwo = { ...trust, policy: "OutOf(2, 'Org1MSP.member', 'Org1MSP.member', 'Org2MSP.member')" }
+  await expect(verify([])).rejects.toEqual(refusal('policy'))
+  await expect(verify([own])).rejects.toEqual(refusal('policy'))
+  await expect(verify([own, own], anyTwo)).rejects.toEqual(refusal('repeated'))
+  const peers = [await endorsementBy('Org1', 'peer0.org1'), await endorsementBy('Org1', 'peer1.org1')]
+  await expect(verify(peers, anyTwo)).rejects.toEqual(refusal('repeated'))
+  for (const name of ['client', 'admin'])
+    await expect(verify([own, await endorsementBy('Org2', name)], anyTwo)).rejects.toEqual(refusal('not-a-peer'))
+  await expect(
+    verify([own, other], { ...trust, policy: "OR('Org1MSP.peer')", members: trust.members.slice(0, 1) }),
+  ).rejects.toEqual(refusal('endorser'))
+})
+
+it('judges expiry at a given time, and a revocation at any time', async () => {
+  await expect(verifyReceipt(paid, trust, { at: new Date('2100-01-01') })).rejects.toEqual(refusal('expired'))
+  const { authority } = network.organization('Org2')
+  authority.revoke(network.organization('Org2').identity('peer0.org2').certificate)
+  const members = trust.members.map((each) =>
+    each.mspId === 'Org2MSP' ? { ...each, revocationLists: [authority.revocationList()] } : each,
+  )
+  await expect(verifyReceipt(paid, { ...trust, members }, { at: new Date(0) })).rejects.toEqual(refusal('revoked'))
+})
+
+it('refuses a trust file that is malformed or requires nothing', async () => {
+  const [first] = trust.members
+  for (const change of [
+    { policy: "OutOf(0, 'Org1MSP.peer')" },
+    { policy: "OR('Org9MSP.peer')" },
+    { chaincodes: [] },
+    { members: [{ ...first, revocations: [] }] },
+    { members: [{ ...first, roots: ['x'] }] },
+  ])
+    await expect(verifyReceipt(paid, { ...trust, ...change } as never)).rejects.toMatchObject({ code: 'VERIFY_BAD_TRUST' })
+})
+
+it('says so if no peer has the transaction, or if no organizations are named', async () => {
+  const id = randomBytes(32).toString('hex')
+  await expect(channel().receipt(id, BOTH)).rejects.toThrow('no such transaction ID')
+  await expect(channel().receipt(id, undefined as never)).rejects.toThrow('endorsingOrganizations')
+})
