@@ -35,7 +35,7 @@ export async function openWindow(url: string, { expectedErrors, ...options }: Wi
   context.on('dialog', (dialog) => problems.push(`a script opened a dialog: ${dialog.message()}`))
   context.on(
     'request',
-    (request) => /^(data:|http:\/\/127\.0\.0\.1:)/.test(request.url()) || problems.push(`requested ${request.url()}`),
+    (request) => /^(data:|blob:|http:\/\/127\.0\.0\.1:)/.test(request.url()) || problems.push(`requested ${request.url()}`),
   )
   onTestFinished(async () => {
     const unexpected = problems.filter((problem) => !expectedErrors?.test(problem))

@@ -207,6 +207,49 @@ describe('the letter of credit in the browser', () => {
     expect(await page.evaluate('globalThis.planted')).toBeUndefined()
   })
 
+  it('lets a person pay with a key that stays in the browser, and an outsider verify the receipt offline', async () => {
+    const id = 'LC-2045'
+    await act('importer-bank', 'apply', { ...APPLICATION, amount: 1000, id })
+    await act('importer-bank', 'issue', { id })
+    await act('carrier', 'ship', { id, vessel: 'MV Aurora' })
+    await act('exporter-bank', 'present', { id, documents: APPLICATION.documents })
+    expect(await act('importer-bank', 'accept', { id })).toBe('VALID')
+    const page = await openWindow(`${url}/importer-bank/letter?id=${id}`)
+    await page.getByLabel('Your name').fill('Ada Okafor')
+    await checkPage(page, 'letter-sign')
+    await press(page, 'Sign and pay')
+    await seeStage(page, 'paid')
+    const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download the receipt')])
+    const receipt = join(folder, download.suggestedFilename())
+    await download.saveAs(receipt)
+    await checkPage(page, 'letter-receipt')
+    const exported = await page.evaluate(`new Promise((resolve) => {
+      indexedDB.open('keyval-store').onsuccess = ({ target }) => {
+        target.result.transaction('keyval').objectStore('keyval').get('Ada Okafor').onsuccess = ({ target: { result } }) =>
+          resolve(crypto.subtle.exportKey('pkcs8', result.privateKey).catch(({ name }) => [name, typeof Buffer]))
+      }
+    })`)
+    expect(exported).toEqual(['InvalidAccessError', 'undefined'])
+    await page.close()
+
+    expect(await stop('SIGINT')).toBe(0)
+    const args = [
+      join(root, 'packages/cli/dist/main.js'),
+      'receipt',
+      'verify',
+      receipt,
+      '--trust',
+      join(folder, '.heddle/web/trust.json'),
+    ]
+    const { stdout } = await promisify(execFile)(process.execPath, args).finally(() => start('--port', new URL(url).port))
+    expect(stdout).toMatch(/caller +ImporterBankMSP: .*CN=Ada Okafor\n.*\nfunction +pay\nargument 1 +{"id":"LC-2045"}\n/)
+    expect(stdout.match(/^vouched for by +\w+/gm)?.map((line) => line.split(' ').at(-1))).toEqual([
+      'ImporterBankMSP',
+      'ExporterBankMSP',
+    ])
+    expect(stdout).toContain('The transaction is valid, and has taken effect.')
+  })
+
   it('says when it is disconnected, and has its data after a restart', async () => {
     await act('importer-bank', 'apply', { ...APPLICATION, id: 'LC-2044' })
     const before = await read<LetterList>('importer-bank/letters')

@@ -1,5 +1,5 @@
-import { contractReference } from '@heddle/contract'
-import type { ClientOf } from '@heddle/sdk'
+import type { ClientOf } from '@heddle/client'
+import { contractReference } from '@heddle/contract/reference'
 import type contract from './chaincode.ts'
 
 /** The contract's name and types. A client loads none of its code. */

@@ -167,11 +167,13 @@ function runtimeOf(config: NetworkConfig): string {
 async function runWeb(options: Options, reporter: Reporter): Promise<void> {
   const { accounts } = await readLetters(options.letters)
   const { serveWeb } = await import('./web/server.ts')
+  const { writeTrustFile } = await import('./web/signing.ts')
   const config = await configOf(options)
   reporter.heading('A letter of credit, in the browser')
   const network = await startNetwork(config)
   try {
     const { waitForBlock } = partiesOf(network, undefined)
+    const trustFile = await writeTrustFile(network, channelOf(network))
     const web = await serveWeb(network, {
       channel: channelOf(network),
       accounts,
@@ -184,6 +186,7 @@ async function runWeb(options: Options, reporter: Reporter): Promise<void> {
       ['application', web.url],
       ['explorer', web.explorerUrl],
       ['data', relative(process.cwd(), config.folder!)],
+      ['trust file', relative(process.cwd(), trustFile)],
     ])
     reporter.note('Ctrl+C stops it. The data is kept; delete its folder to start over.')
     await stopped

@@ -5,6 +5,7 @@ import { CURRENCY, type LetterDetails, type LetterList, type LetterView, ROLES, 
 import { type Actor, useLedger } from './api.ts'
 import { Card, Heading, Loaded, TransactionProgress } from './components.tsx'
 import { ApplicationForm, NextSteps, nextStep, type Stage, stageOf } from './forms.tsx'
+import { SignedPayment } from './signed-payment.tsx'
 
 const pathOf = (id: string): string => `/letter?${new URLSearchParams({ id })}`
 const money = (cents: number, currency: string): string =>
@@ -115,6 +116,7 @@ export function LetterPage({ actor }: { readonly actor: Actor }) {
               <Details letter={letter} />
               <Stack>
                 <NextSteps actor={actor} letter={letter} />
+                {actor.role === 'importer-bank' && <SignedPayment key={id} letter={letter} />}
                 <TransactionProgress attempt={actor.attempt?.id === id ? actor.attempt : undefined} />
               </Stack>
               <History letter={letter} />

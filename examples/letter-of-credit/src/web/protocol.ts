@@ -61,6 +61,23 @@ export interface LetterList {
   readonly balance?: number
 }
 
+/** Where a person of the importer's bank has a key certified, and sends what it signs with that key. */
+export const ENROLL_PATH = '/api/importer-bank/enroll'
+export const RELAY_PATH = '/api/importer-bank/ledger'
+export const NAME_PATTERN = '[A-Za-z][A-Za-z .\\-]{0,63}'
+
+/** `request` is a certificate signing request in PEM. */
+export interface EnrollmentRequest {
+  readonly name: string
+  readonly request: string
+}
+
+export interface Enrollment {
+  readonly channel: string
+  /** PEM. */
+  readonly certificate: string
+}
+
 /** The accounts have no exchange rates, so all letters are in one currency. */
 export const CURRENCY = 'USD'
 export const MAX_TEXT_LENGTH = 200

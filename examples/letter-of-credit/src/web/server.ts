@@ -8,6 +8,7 @@ import { LETTERS } from '../client.ts'
 import { BANKS, randomSalt } from './actions.ts'
 import { ROLES } from './protocol.ts'
 import { addRoleRoutes, type Party } from './routes.ts'
+import { addSigningRoutes } from './signing.ts'
 import type { Ledger } from './transact.ts'
 
 export interface WebOptions {
@@ -54,6 +55,7 @@ export async function serveWeb(network: Network, options: WebOptions): Promise<W
       const asRole = `?as=${admin.organization}/${admin.name}`
       const ledger: Ledger = { waitForBlock, linkTo: (id) => `${overview}/transactions/${id}${asRole}` }
       await app.register(async (api) => addRoleRoutes(api, partyOf(mspId), ledger), { prefix: `/api/${role}` })
+      if (role === 'importer-bank') await addSigningRoutes(app, network, channel)
       app.get(`/${role}/explorer`, (_request, reply) => reply.redirect(overview + asRole))
     }
     app.get('/explorer', (_request, reply) => reply.redirect(overview))
