@@ -31,6 +31,8 @@ const HOT_KEYS = 'docs/guides/handle-hot-keys.md'
 const DEBUG = 'docs/guides/debug-a-transaction.md'
 const CONNECT = 'docs/guides/connect-an-application.md'
 const HTTP = 'docs/guides/serve-over-http.md'
+const BROWSER = 'docs/guides/sign-in-the-browser.md'
+const RECEIPTS = 'docs/guides/verify-a-receipt.md'
 const GO_AND_JAVA = 'docs/guides/run-go-and-java.md'
 const SANDBOX = 'docs/guides/run-untrusted-chaincode.md'
 const FOUNDING = 'docs/reference/founding.md'
@@ -73,6 +75,8 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [DEBUG]: ['trace.ts', 'replay.ts'],
   [CONNECT]: ['app.ts', 'targets.ts', 'listen.ts', 'two-peers.ts'],
   [HTTP]: ['network.yaml', 'production.yaml', 'mount.ts'],
+  [BROWSER]: ['page.ts', 'backend.ts'],
+  [RECEIPTS]: ['receipt.ts'],
   [GO_AND_JAVA]: ['network.yaml', 'separate-user.yaml'],
   [SANDBOX]: ['sandboxed.ts', 'network.yaml'],
   'docs/reference/contracts.md': ['src/start.ts'],
