@@ -150,6 +150,7 @@ describe('snippets', () => {
     [RECOVER, 'restore-a-peer.ts'],
     [GOVERN, 'sign-in-turn.ts'],
     [FOUNDING, 'found.ts'],
+    [BROWSER, 'backend.ts'],
     [SNAPSHOTS, 'join-by-snapshot.ts'],
   ])('%s: %s prints what the text says', async (page, name) => {
     const [, promised] = /It prints `([^`]+)`/.exec(read(page).split(`\`\`\`ts ${name}\n`)[1]!)!

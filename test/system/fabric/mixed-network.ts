@@ -181,7 +181,7 @@ export class MixedNetwork extends Layout {
     return client
   }
 
-  async write(path: string, content: string): Promise<void> {
+  async write(path: string, content: string | Uint8Array): Promise<void> {
     await mkdir(dirname(resolve(this.root, path)), { recursive: true })
     await writeFile(resolve(this.root, path), content, { mode: 0o755 })
   }
