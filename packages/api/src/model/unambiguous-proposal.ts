@@ -16,8 +16,12 @@ const PROPOSAL: Layout = [[CHANNEL_HEADER, SIGNATURE_HEADER], BYTES, BYTES]
 const PLAIN_CERTIFICATE = /^-----BEGIN CERTIFICATE-----\r?\n([A-Za-z0-9+/= \t\r\n]+)\n-----END CERTIFICATE-----[ \t]*(?:\r?\n|$)/
 
 /**
- * Whether every protobuf library reads the same headers from a proposal: no field has the wrong wire type, and there is one timestamp. Fabric's shims
- * decode the proposal again, and google-protobuf keeps the last of two embedded messages, where Go and Heddle merge them.
+ * Whether a proposal's headers can be read in only one way: fields have their wire type, occur once, and are in the order of their numbers, as
+ * every protobuf library writes them.
+ *
+ * Fabric's shims decode the proposal again, and google-protobuf keeps the last of two embedded messages, where Go and Heddle merge them. Also,
+ * endorsers sign the hash of both headers and the payload without their lengths. A client could therefore put a second channel ID at the start
+ * of the signature header, and move it to the end of the channel header afterwards. That transaction would be valid on the other channel.
  *
  * @throws DecodeError
  */
@@ -46,13 +50,14 @@ export function isUnambiguousCreator(creator: Uint8Array): boolean {
 }
 
 function hasLayout(reader: Reader, layout: Layout): boolean {
-  let timestamps = 0
+  let previous = 0
   while (reader.pos < reader.end) {
     const tag = reader.tag()
-    const field = layout[Math.floor(tag / 8) - 1]
+    const number = Math.floor(tag / 8)
+    if (number <= previous) return false
+    previous = number
+    const field = layout[number - 1]
     if (field !== undefined && tag % 8 !== (field === VARINT ? VARINT : BYTES)) return false
-    // The other layouts describe the content of a bytes field, of which every library keeps the last.
-    if (field === TIMESTAMP && ++timestamps > 1) return false
     if (typeof field === 'object') {
       const outer = reader.enter()
       if (!hasLayout(reader, field)) return false

@@ -97,8 +97,23 @@ describe("a proposal's timestamp (CVE-2024-45244)", () => {
     const { channelHeader, signatureHeader } = Header.decode(proposal.header)
     const header = Header.encode({ channelHeader: Uint8Array.of(...channelHeader, ...suffix), signatureHeader })
     expect(() => parseProposalParts(Proposal.encode({ ...proposal, header }), signature)).toThrow(
-      'two timestamps or a field of the wrong type',
+      'a field twice, out of order or of the wrong type',
     )
+  })
+
+  it('is in a channel header to which nothing can move from the signature header after endorsement', () => {
+    const { proposalBytes, signature } = SignedProposal.decode(signedProposal({ args: ['get', 'a'] }))
+    const proposal = Proposal.decode(proposalBytes)
+    const { channelHeader, signatureHeader } = Header.decode(proposal.header)
+    const otherChannel = [0x22, 1, 0x78]
+    for (const header of [
+      { channelHeader, signatureHeader: Uint8Array.of(...otherChannel, ...signatureHeader) },
+      { channelHeader: Uint8Array.of(...otherChannel, ...channelHeader), signatureHeader },
+      { channelHeader, signatureHeader: Uint8Array.of(...signatureHeader, ...signatureHeader) },
+    ])
+      expect(() => parseProposalParts(Proposal.encode({ ...proposal, header: Header.encode(header) }), signature)).toThrow(
+        'twice',
+      )
   })
 
   it("is compared with the peer's clock, within the configured window", async () => {

@@ -139,7 +139,7 @@ function parse(proposalBytes: Uint8Array, signature: Uint8Array, bytes: Uint8Arr
   const header = decodeHeader(proposal.header)
   const channelHeader = decodeChannelHeader(header.channelHeader)
   const { creator, nonce } = decodeSignatureHeader(header.signatureHeader)
-  if (!isUnambiguousProposal(proposalBytes)) throw bad('its headers have two timestamps or a field of the wrong type')
+  if (!isUnambiguousProposal(proposalBytes)) throw bad('its headers have a field twice, out of order or of the wrong type')
   // Fabric's clients use CONFIG to make a peer join a channel. Orderers do not accept such a transaction.
   if (channelHeader.type !== HeaderType.ENDORSER_TRANSACTION && channelHeader.type !== HeaderType.CONFIG)
     throw bad(`invalid header type ${channelHeader.type}`)
