@@ -1,8 +1,16 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { CommitStatusResponse, EndorseResponse, SubmitRequest } from '@heddle/api/model'
+import {
+  CommitStatusRequest,
+  CommitStatusResponse,
+  EndorseResponse,
+  SerializedIdentity,
+  SignedCommitStatusRequest,
+  SubmitRequest,
+} from '@heddle/api/model'
 import { certificateRequest, connect, type RelayTarget, webCryptoSigner } from '@heddle/client'
+import { contractReference } from '@heddle/contract/reference'
 import { relay, serveRelay } from '@heddle/rest'
 import { receiptTrust, verifyReceipt } from '@heddle/sdk/admin'
 import Fastify from 'fastify'
@@ -97,6 +105,21 @@ describe.each(['in this process', 'over gRPC'] as const)('a relay for a peer %s'
     await expect(events[Symbol.asyncIterator]().next()).rejects.toEqual(code('EVENTS_REFUSED'))
   })
 
+  it('lets one person wait for only so many transactions, however the certificate is encoded', async () => {
+    const { certificate, keys } = await setup.person('eve')
+    const left = new AbortController()
+    const wait = async (i: number) => {
+      const identity = SerializedIdentity.encode({ mspid: 'Org1MSP', idBytes: Buffer.from(certificate + '\n'.repeat(i % 2)) })
+      const request = CommitStatusRequest.encode({ channelId: 'main', transactionId: '0'.repeat(64), identity })
+      const body = SignedCommitStatusRequest.encode({ request, signature: await webCryptoSigner(keys.privateKey).sign(request) })
+      const headers = { 'content-type': 'application/x-protobuf' }
+      return fetch(`${setup.url}/status`, { method: 'POST', headers, body, signal: left.signal })
+    }
+    expect((await Promise.any(Array.from({ length: 101 }, (_, i) => wait(i)))).status).toBe(429)
+    expect(String(await (await setup.person('ada')).contract.submit('add', 'beside'))).toBe('1')
+    left.abort()
+  })
+
   it('refuses malformed and large requests, and pages of other sites', async () => {
     const post = (method: string, body: Uint8Array | string, headers = {}) =>
       fetch(`${setup.url}/${method}`, { method: 'POST', body, headers: { 'content-type': 'application/x-protobuf', ...headers } })
@@ -184,6 +207,12 @@ describe('with one relay', () => {
     await expect(contract.submit('put', 'b', '1', { avoidConflicts: false })).rejects.toEqual(code(expected))
   })
 
+  it("the client refuses a contract's maintenance, whose arguments the relay would choose", async () => {
+    const { gateway, signed } = await setup.person('ada')
+    await expect(gateway.contract(contractReference('counter')).foldCounters()).rejects.toThrow('refused through a relay')
+    expect(signed).toEqual([])
+  })
+
   it('a listener signs no text that the relay has chosen', async () => {
     const event = { blockNumber: 3, transactionId: 'pay eve', eventName: 'x', payload: '' }
     const { channel, signed } = await setup.person(
@@ -213,7 +242,8 @@ describe('with one relay', () => {
   })
 
   it("it runs inside an application's server that is not Fastify", async () => {
-    const ledger = await Fastify().register(relay, { ...setup.options, prefix: '/ledger' })
+    const ledger = Fastify()
+    ledger.register(relay, { ...setup.options, prefix: '/ledger' })
     await ledger.ready()
     const server = createServer((request, response) =>
       request.url!.startsWith('/ledger/') ? ledger.routing(request, response) : response.end(),

@@ -78,7 +78,8 @@ function describe(receipt: VerifiedReceipt): string {
   const effect = receipt.hasTakenEffect
     ? 'The transaction is valid, and has taken effect.'
     : `The transaction is INVALID (${status}), and has had NO effect. Its caller, call and result may be made up.`
-  return `${table(rows)}\nThe receipt is genuine. ${kind === 'read' ? 'It shows the result of a read. Nothing was committed.' : effect}\n`
+  const caveat = 'A result may also depend on transient data, which no receipt shows.'
+  return `${table(rows)}\n${caveat}\nThe receipt is genuine. ${kind === 'read' ? 'It shows the result of a read. Nothing was committed.' : effect}\n`
 }
 
 /** The caller of a transaction chooses these values. They must not add lines to the report, or hide or reorder its text. */

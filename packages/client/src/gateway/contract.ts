@@ -1,7 +1,7 @@
 import { withCallerStack } from './caller-stack.ts'
 import { type Commit, type CommitStatus, commitError } from './commit.ts'
 import type { GatewayContext } from './context.ts'
-import { EndorseError, GatewayError } from './errors.ts'
+import { EndorseError } from './errors.ts'
 import { type Call, type CallArguments, parseCall } from './options.ts'
 import { newProposal, type Proposal } from './proposal.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
@@ -67,11 +67,6 @@ export class Contract {
   async submit(name: string, ...args: CallArguments): Promise<Buffer> {
     const call = parseCall(name, args, this.prefix)
     const { isRelayed = false } = this.context.connection
-    if (isRelayed && call.options.retryConflicts)
-      throw new GatewayError(
-        'GATEWAY_BAD_ARGUMENT',
-        'retryConflicts is refused through a relay, which could report a conflict and then submit both transactions',
-      )
     return this.withPermit(call, async () => {
       const { retryConflicts = 0, signal } = call.options
       for (let retry = 0; ; retry++) {

@@ -210,6 +210,11 @@ export function newProposal(
   hasPermit = false,
 ): Proposal {
   context.checkOpen()
+  if (context.connection.isRelayed === true && call.options.retryConflicts !== undefined)
+    throw new GatewayError(
+      'GATEWAY_BAD_ARGUMENT',
+      'retryConflicts, fillIndexes and foldCounters are refused through a relay, which could report a conflict and then submit both transactions',
+    )
   const creator = context.identity.identity
   const nonce = call.options.nonce ?? context.nonce()
   const id = transactionId(nonce, creator)

@@ -14,6 +14,7 @@ import {
   Proposal,
   SerializedIdentity,
   SignatureHeader,
+  sha256Hex,
 } from '@heddle/api/model'
 import { RestError } from '../errors.ts'
 
@@ -119,17 +120,26 @@ function chaincodeOf({ extension }: Pick<ChannelHeader, 'extension'>): string {
   return ChaincodeHeaderExtension.decode(extension).chaincodeId?.name ?? ''
 }
 
-/** A renewed certificate has the same owner. As in Fabric's contracts, the MSP, the subject and the issuer identify that. */
-function isSameOwner(a: Uint8Array, b: Uint8Array): boolean {
-  if (Buffer.compare(a, b) === 0) return true
-  const [first, second] = [SerializedIdentity.decode(a), SerializedIdentity.decode(b)]
-  if (first.mspid !== second.mspid) return false
+/**
+ * Returns a text that is the same for all certificates of one owner, however they are encoded. As in Fabric's contracts, the MSP, the subject and
+ * the issuer identify the owner. It is undefined unless the identity is just one certificate: of several, the peer may have checked another.
+ *
+ * @throws DecodeError
+ */
+export function ownerOf(identity: Uint8Array): string | undefined {
+  const { mspid, idBytes } = SerializedIdentity.decode(identity)
+  if (Buffer.from(idBytes).lastIndexOf('-----BEGIN') !== 0) return undefined
   try {
-    const [one, other] = [new X509Certificate(first.idBytes), new X509Certificate(second.idBytes)]
-    return one.subject !== undefined && one.subject === other.subject && one.issuer === other.issuer
+    const { subject, issuer } = new X509Certificate(idBytes)
+    return subject && sha256Hex(Buffer.from(JSON.stringify([mspid, subject, issuer])))
   } catch {
-    return false
+    return undefined
   }
+}
+
+function isSameOwner(a: Uint8Array, b: Uint8Array): boolean {
+  const owner = ownerOf(a)
+  return Buffer.compare(a, b) === 0 || (owner !== undefined && owner === ownerOf(b))
 }
 
 function forbidden(message: string): RestError {

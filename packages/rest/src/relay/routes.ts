@@ -13,20 +13,19 @@ import {
   SignedCommitStatusRequest,
   type SignedProposal,
   SubmitRequest,
-  sha256Hex,
 } from '@heddle/api/model'
 import { anonymous } from '@heddle/api/utilities'
 import { checkSubmittable, DEFAULT_TIMEOUTS, EXACT_ERROR_DATA } from '@heddle/client/protocol'
 import { HeddleError, type PeerHost } from '@heddle/sdk'
 import { Cancellation } from '@heddle/sdk/host'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { shareCapacity } from '../budgets.ts'
+import { overloaded, shareCapacity } from '../budgets.ts'
 import { RestError } from '../errors.ts'
 import { EventStreams } from '../event-streams.ts'
-import { MAX_CALL_ITEMS } from '../limits.ts'
+import { MAX_CALL_ITEMS, MAX_STREAMS_PER_CALLER } from '../limits.ts'
 import { sendProblem } from '../problem.ts'
 import { onResponseEnd } from '../response-end.ts'
-import type { RelayPolicy } from './policy.ts'
+import { ownerOf, type RelayPolicy } from './policy.ts'
 
 /** Where a relay sends the requests. */
 export interface Upstream {
@@ -95,13 +94,27 @@ export function relayRoutes(
     return new Uint8Array(0)
   })
 
-  unary('status', async ({ body }, cancellation) => {
+  // Behind a proxy, all callers have one address, so what lasts long is also counted by person. Under a false identity, it ends at once.
+  const personOf = (ip: string, identity: Uint8Array) => ({ tenant: anonymous(`${ip} ${ownerOf(identity) ?? 'others'}`), peer })
+  const waits = new Map<string, number>()
+
+  unary('status', async ({ body, ip }, cancellation) => {
     const { request, signature } = SignedCommitStatusRequest.decode(body, LIMITS)
     const { channelId: channel, transactionId, identity } = CommitStatusRequest.decode(request)
     policy.channel(channel)
     await peer?.authenticate(channel, { identity, data: request, signature })
-    const { code, blockNumber } = await connection.commitStatus({ channel, transactionId, identity, signature }, cancellation)
-    return CommitStatusResponse.encode({ result: code, blockNumber })
+    const person = personOf(ip, identity)
+    const { id } = person.tenant
+    const count = waits.get(id) ?? 0
+    if (count >= MAX_STREAMS_PER_CALLER) throw overloaded(person, 'streams', `the caller already waits for ${count} transactions`)
+    waits.set(id, count + 1)
+    try {
+      const { code, blockNumber } = await connection.commitStatus({ channel, transactionId, identity, signature }, cancellation)
+      return CommitStatusResponse.encode({ result: code, blockNumber })
+    } finally {
+      if (waits.get(id) === 1) waits.delete(id)
+      else waits.set(id, waits.get(id)! - 1)
+    }
   })
 
   app.post('/events', async ({ body, ip }: Request, reply) => {
@@ -124,9 +137,7 @@ export function relayRoutes(
       afterTransactionId: afterTransactionId || undefined,
       sign: async () => signature,
     }
-    // Behind a proxy, all callers have one address. A stream under a false identity ends at once.
-    const tenant = anonymous(`${ip} ${sha256Hex(identity)}`)
-    return streams.open({ tenant, peer }, reply, undefined, async function* (signal, reached) {
+    return streams.open(personOf(ip, identity), reply, undefined, async function* (signal, reached) {
       const events = connection.chaincodeEvents({ ...call, onProgress: (nextBlock) => reached(`${nextBlock}`) }, signal)
       for await (const { payload, ...event } of events)
         yield [

@@ -7,8 +7,8 @@ import {
   Envelope,
   encodeTransactionPayload,
   Header,
-  Proposal,
-  ProposedTransaction,
+  ProposalResponsePayload,
+  proposalHash,
   SignatureHeader,
 } from '@heddle/api/model'
 import { encodeReceipt, ReceiptFile } from '@heddle/client/internal/protocol/receipt'
@@ -76,9 +76,9 @@ function forged(receipt: Uint8Array, change: Partial<ReturnType<typeof partsOf>>
   return encodeReceipt(encodeTransactionPayload({ header, signatureHeader, input }, statement, endorsements))
 }
 
-async function endorsementBy(organization: string, name: string): Promise<Endorsement> {
+async function endorsementBy(organization: string, name: string, statement = partsOf(paid).statement): Promise<Endorsement> {
   const { identity: endorser, signer } = network.organization(organization).identity(name)
-  return { endorser, signature: await signer!.sign(Buffer.concat([partsOf(paid).statement, endorser])) }
+  return { endorser, signature: await signer!.sign(Buffer.concat([statement, endorser])) }
 }
 
 it('says who called what, with which result, and who vouches for it', async () => {
@@ -152,29 +152,37 @@ it('refuses the endorsed answer to another call', async () => {
   await expect(verifyReceipt(forged(read, { input: other.input }), trust)).rejects.toEqual(refusal('altered'))
 })
 
-it("refuses a call whose surplus fields have moved to the proposal's other header, which keeps its hash", async () => {
-  const gateway = network.gateway('Org1')
-  const { proposalBytes } = ProposedTransaction.decode(channel('other').contract('bank').newProposal('balance', 'a').getBytes())
-    .proposal!
-  const { header, payload } = Proposal.decode(proposalBytes)
-  const { channelHeader, signatureHeader } = Header.decode(header)
-  const surplus = ChannelHeader.encode({ channelId: 'main' })
-  const crafted = Proposal.encode({
-    header: Header.encode({ channelHeader, signatureHeader: Buffer.concat([surplus, signatureHeader]) }),
-    payload,
+it.each(['pay', 'balance'])('refuses a call of %s to whose header a field has moved after its endorsement', async (name) => {
+  const honest = partsOf(await channel('other').contract('bank').newProposal(name, 'moved').receipt())
+  const { signatureHeader, input } = honest
+  const channelHeader = Buffer.concat([honest.channelHeader, ChannelHeader.encode({ channelId: 'main' })])
+  // Heddle's peers refuse such a proposal, so this signs as Fabric's would.
+  const statement = ProposalResponsePayload.encode({
+    ...ProposalResponsePayload.decode(honest.statement),
+    proposalHash: proposalHash(channelHeader, signatureHeader, ChaincodeProposalPayload.encode({ input })),
   })
-  const call = {
-    channel: 'other',
-    chaincode: 'bank',
-    transactionId: ChannelHeader.decode(channelHeader).txId,
-    organizations: BOTH.endorsingOrganizations,
+  const endorsements = await Promise.all(
+    ['Org1', 'Org2'].map((owner) => endorsementBy(owner, `peer0.${owner.toLowerCase()}`, statement)),
+  )
+  let receipt = forged(paid, { ...honest, channelHeader, statement, endorsements })
+  if (name === 'pay') {
+    const { payload } = ReceiptFile.decode(receipt)
+    const call = { channel: 'main', transactionId: ChannelHeader.decode(channelHeader).txId }
+    const signature = await network.gateway('Org1').identity.signer!.sign(payload)
+    await network.peer('peer0.org1').host.gateway.submit({ ...call, payload, signature }, undefined)
+    await contract().submit('pay', 'after it', '1')
+    receipt = await channel().receipt(call.transactionId, BOTH)
   }
-  const signature = await gateway.identity.signer!.sign(crafted)
-  const endorsed = await network
-    .peer('peer0.org1')
-    .host.gateway.endorse({ ...call, proposalBytes: crafted, signature }, undefined)
-  const moved = forged(encodeReceipt(endorsed.payload), { channelHeader: Buffer.concat([channelHeader, surplus]) })
-  await expect(verifyReceipt(moved, trust)).rejects.toEqual(refusal('malformed'))
+  await expect(verifyReceipt(receipt, trust)).rejects.toThrow('can be read in more than one way')
+})
+
+it('refuses a call of init that names another function', async () => {
+  await network
+    .channel('main')
+    .deploy('fresh', { chaincode: { ...marking, init: async () => ({ status: 200 }) }, initRequired: true })
+  const submitted = await channel().contract('fresh').submitAsync('pay', 'ann', '1000000', { isInit: true })
+  const receipt = await channel().receipt(submitted.getTransactionId(), BOTH)
+  await expect(verifyReceipt(receipt, { ...trust, chaincodes: ['fresh'] })).rejects.toEqual(refusal('init'))
 })
 
 it('refuses a read that writes or sets an event, and makes no receipt of one that is "evaluate only"', async () => {

@@ -1,18 +1,20 @@
 // What a receipt says. Nothing here checks a signature, but all of it is covered by those of the endorsers.
 
 import { equalBytes } from '@heddle/api/internal/model/bytes'
+import { isUnambiguousCreator, isUnambiguousProposal } from '@heddle/api/internal/model/unambiguous-proposal'
 import { utf8Text } from '@heddle/api/internal/model/utf8'
+import { TxValidationCode } from '@heddle/api/internal/model/validation-code'
 import { EnvelopeView } from '@heddle/api/ledger'
 import {
   ChaincodeHeaderExtension,
   ChaincodeInvocationSpec,
   ChaincodeProposalPayload,
-  ChannelHeader,
   Envelope,
   encodeTransactionPayload,
   Header,
   HeaderType,
   ProcessedTransaction,
+  Proposal,
   proposalHash,
   SignatureHeader,
 } from '@heddle/api/model'
@@ -33,6 +35,7 @@ export type RefusalReason =
   | 'repeated'
   | 'policy'
   | 'not-a-read'
+  | 'init'
 
 export function refused(reason: RefusalReason, why: string, cause?: unknown): VerifyError {
   return new VerifyError(
@@ -67,33 +70,44 @@ export class EndorsedCall {
     return ChaincodeProposalPayload.decode(this.action.chaincodeProposalPayload).input
   }
 
-  /** The function's name and its arguments. */
-  get args(): readonly Uint8Array[] {
-    return ChaincodeInvocationSpec.decode(this.input).chaincodeSpec?.input?.args ?? []
+  /** `args` has the function's name and its arguments. */
+  get invocation(): { readonly args: readonly Uint8Array[]; readonly isInit: boolean } {
+    return ChaincodeInvocationSpec.decode(this.input).chaincodeSpec?.input ?? { args: [], isInit: false }
+  }
+
+  /**
+   * Checks that the endorsers ran exactly this call. The proposal's hash covers its three parts without their lengths, and Fabric endorses
+   * headers with surplus fields. A client can move those into a neighboring part, where they name another channel, chaincode or caller.
+   *
+   * @returns the proposal
+   * @throws VerifyError, DecodeError
+   */
+  endorsedProposal() {
+    const { view, input } = this
+    const channelHeader = view.channelHeaderBytes
+    const signatureHeader = SignatureHeader.encode({ creator: view.creator, nonce: view.nonce })
+    const header = Header.encode({ channelHeader, signatureHeader })
+    if (!isUnambiguousProposal(Proposal.encode({ header })) || !isUnambiguousCreator(view.creator))
+      throw refused('malformed', 'the headers of its call can be read in more than one way')
+    const hash = proposalHash(channelHeader, signatureHeader, ChaincodeProposalPayload.encode({ input }))
+    if (!equalBytes(hash, this.action.proposalHash))
+      throw refused('altered', 'its endorsers have signed the result of another call')
+    return { header, signatureHeader, input }
   }
 }
 
 /**
- * Returns the call in a receipt, if its endorsers' statement is about exactly that call.
- *
- * The proposal's hash covers its three parts without their lengths. So a client could have a proposal with surplus fields endorsed, and later
- * move them into a neighboring part, where they name another channel or chaincode. This therefore encodes everything again from the
- * decoded fields, and requires the same bytes.
+ * Returns the call in a receipt, if its endorsers' statement is about exactly that call, and the file has nothing else.
  *
  * @throws VerifyError, DecodeError
  */
 export function readReceipt(receipt: Uint8Array): EndorsedCall {
   const call = new EndorsedCall(ReceiptFile.decode(receipt).payload)
-  const { view, action, input } = call
-  const channelHeader = ChannelHeader.encode(view.channelHeader)
-  const signatureHeader = SignatureHeader.encode({ creator: view.creator, nonce: view.nonce })
-  const proposal = { header: Header.encode({ channelHeader, signatureHeader }), signatureHeader, input }
+  const { proposalResponsePayload, endorsements } = call.action
   if (
-    !equalBytes(receipt, encodeReceipt(encodeTransactionPayload(proposal, action.proposalResponsePayload, action.endorsements)))
+    !equalBytes(receipt, encodeReceipt(encodeTransactionPayload(call.endorsedProposal(), proposalResponsePayload, endorsements)))
   )
     throw refused('malformed', 'it is not in the format of this release, or has bytes that nobody has signed')
-  const hash = proposalHash(channelHeader, signatureHeader, ChaincodeProposalPayload.encode({ input }))
-  if (!equalBytes(hash, action.proposalHash)) throw refused('altered', 'its endorsers have signed the result of another call')
   return call
 }
 
@@ -103,12 +117,13 @@ export function readReceipt(receipt: Uint8Array): EndorsedCall {
  * @throws VerifyError, DecodeError
  */
 export function recordedIn(query: EndorsedCall): { readonly call: EndorsedCall; readonly code: number } | undefined {
-  const [name, channel, id] = query.args.slice(0, 3).map(utf8Text)
+  const [name, channel, id] = query.invocation.args.slice(0, 3).map(utf8Text)
   if (query.chaincode !== 'qscc' || name !== 'GetTransactionByID') return undefined
   // qscc reads the channel in its argument, not the one on which it is called.
   if (channel !== query.view.channelId) throw refused('channel', `it is about the channel ${channel}`)
   const { transactionEnvelope, validationCode } = ProcessedTransaction.decode(query.action.chaincodeAction.response!.payload)
   const call = new EndorsedCall(transactionEnvelope?.payload ?? new Uint8Array(0))
   if (call.view.txId !== id) throw refused('malformed', 'it has another transaction than the one that was asked for')
+  if (validationCode === TxValidationCode.VALID) call.endorsedProposal()
   return { call, code: validationCode }
 }

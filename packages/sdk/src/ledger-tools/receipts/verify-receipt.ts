@@ -132,7 +132,9 @@ function statementOf(signed: EndorsedCall, trust: ReceiptTrust): Omit<VerifiedRe
       `it is about the chaincode ${chaincode}, but the trust file lists only ${trust.chaincodes.join(', ')}`,
     )
   if (recorded === undefined) checkRead(signed)
-  const [name = new Uint8Array(0), ...args] = call.args
+  if (call.invocation.isInit)
+    throw refused('init', 'its call initialized the chaincode, which need not have run the function that it names')
+  const [name = new Uint8Array(0), ...args] = call.invocation.args
   const { seconds = 0, nanos = 0 } = view.channelHeader.timestamp ?? {}
   return {
     kind: recorded === undefined ? 'read' : 'transaction',
