@@ -44,6 +44,8 @@ export default {
     'packages/api': {
       ...internal,
       entry: ['src/entries/*.ts'],
+      // Bundlers put it in the place of sha256.ts.
+      ignoreIssues: { 'src/model/sha256.browser.ts': ['exports'] },
       // This pins the version that @hyperledger/fabric-protos loads.
       ignoreDependencies: ['google-protobuf'],
     },
@@ -55,7 +57,11 @@ export default {
       // These are files of fabric-shim, which are required relative to the chaincode's copy of it.
       ignoreUnresolved: ['./lib/logger.js', './lib/server.js'],
     },
-    'packages/client': { ...internal, entry: ['src/entries/*.ts'] },
+    'packages/client': {
+      ...internal,
+      entry: ['src/entries/*.ts', 'src/connect/remote.browser.ts'],
+      ignoreIssues: { 'src/connect/remote.browser.ts': ['exports'] },
+    },
     'packages/consensus-kit': internal,
     'packages/core': internal,
     'packages/identity-x509': { ...internal, entry: ['src/signature-pool/worker.ts'] },

@@ -151,7 +151,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'entries',
     'index.ts',
   ],
-  client: ['gateway', 'protocol', 'grpc', 'connect', 'file-checkpointer.ts', 'entries', 'index.ts'],
+  client: ['gateway', 'protocol', 'grpc', 'relay', 'connect', 'file-checkpointer.ts web-crypto.ts', 'entries', 'index.ts'],
   core: ['injection.ts', 'channel', 'config', 'flow', 'broadcast', 'node', 'node/peer', 'node/orderer', 'compose', 'index.ts'],
   sdk: [
     'package-versions.ts',

@@ -19,6 +19,8 @@ it('every file that ships is reached from an entry or a program, without a test'
     if (file === undefined || reached.has(file)) return
     reached.add(file)
     for (const { specifier } of file.imports) visit(resolveImport(file, specifier))
+    // A bundler for browsers takes this file instead.
+    visit(byPath.get(file.path.replace(/\.ts$/, '.browser.ts')))
     // A worker is started by its URL.
     for (const [, path] of file.code.matchAll(/'(\.\/[a-z0-9/-]+\.ts)'/g)) visit(resolveImport(file, path!))
   }

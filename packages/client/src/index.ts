@@ -5,6 +5,7 @@
 
 export { HeddleError } from '@heddle/api/internal/model/errors'
 export { type ConnectTarget, connect } from './connect/connect.ts'
+export type { RelayTarget } from './connect/connect-relay.ts'
 export type { ConnectionProfile } from './connect/connection-profile.ts'
 export type { Credentials, Pem } from './connect/credentials.ts'
 export type { PeerEndpoint } from './connect/endpoint.ts'
@@ -46,5 +47,4 @@ export { Proposal } from './gateway/proposal.ts'
 export type { EventOptions } from './gateway/subscription.ts'
 export { Transaction } from './gateway/transaction.ts'
 export type { LagReport } from './grpc/failover.ts'
-export type { RelayTarget } from './relay/connect-relay.ts'
 export { certificateRequest, webCryptoSigner } from './web-crypto.ts'

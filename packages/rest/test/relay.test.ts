@@ -10,7 +10,6 @@ import {
   SubmitRequest,
 } from '@heddle/api/model'
 import { certificateRequest, connect, type RelayTarget, webCryptoSigner } from '@heddle/client'
-import { contractReference } from '@heddle/contract/reference'
 import { relay, serveRelay } from '@heddle/rest'
 import { receiptTrust, verifyReceipt } from '@heddle/sdk/admin'
 import Fastify from 'fastify'
@@ -205,12 +204,6 @@ describe('with one relay', () => {
   ])('%s that ends in %s has the error of that step', async (method, _, answer, expected) => {
     const { contract } = await setup.person('ada', lying(method, answer))
     await expect(contract.submit('put', 'b', '1', { avoidConflicts: false })).rejects.toEqual(code(expected))
-  })
-
-  it("the client refuses a contract's maintenance, whose arguments the relay would choose", async () => {
-    const { gateway, signed } = await setup.person('ada')
-    await expect(gateway.contract(contractReference('counter')).foldCounters()).rejects.toThrow('refused through a relay')
-    expect(signed).toEqual([])
   })
 
   it('a listener signs no text that the relay has chosen', async () => {

@@ -19,6 +19,7 @@ export interface VerifyOptions {
 export interface TrustOptions {
   readonly chaincode: readonly string[]
   readonly policy?: string
+  readonly executionPolicy?: string
   readonly output: string
   readonly force?: true
   readonly identity?: string
@@ -43,7 +44,12 @@ export async function verify(file: string, { trust, at, identity, json }: Verify
 }
 
 export async function trust(block: string, options: TrustOptions, output: Output): Promise<void> {
-  const settings = { ...(await identityOption(options.identity)), chaincodes: options.chaincode, policy: options.policy }
+  const settings = {
+    ...(await identityOption(options.identity)),
+    chaincodes: options.chaincode,
+    policy: options.policy,
+    executionPolicy: options.executionPolicy,
+  }
   const content = await receiptTrust(await read(block, (bytes) => bytes), settings)
   await writeOutput(options.output, `${JSON.stringify(content, null, 2)}\n`, options.force)
   const { channel, policy } = content
@@ -73,11 +79,12 @@ function describe(receipt: VerifiedReceipt): string {
     ...receipt.args.map((argument, i) => [`argument ${i + 1}`, shown(argument)]),
     ['result', shown(receipt.result)],
     ...(status === undefined ? [] : [['validation', status]]),
+    ...(kind === 'read' ? [] : receipt.executors.map((peer) => ['executed by', party(peer)])),
     ...receipt.endorsers.map((endorser) => ['vouched for by', party(endorser)]),
   ]
   const effect = receipt.hasTakenEffect
     ? 'The transaction is valid, and has taken effect.'
-    : `The transaction is INVALID (${status}), and has had NO effect. Its caller, call and result may be made up.`
+    : `This transaction is INVALID (${status}), and has had NO effect. Its caller, call and result may be made up.\nThe receipt does not rule out that a later copy with the same ID was valid.`
   const caveat = 'A result may also depend on transient data, which no receipt shows.'
   return `${table(rows)}\n${caveat}\nThe receipt is genuine. ${kind === 'read' ? 'It shows the result of a read. Nothing was committed.' : effect}\n`
 }

@@ -33,6 +33,10 @@ export function receiptCommands(program: Command, output: Output): void {
     )
     .requiredOption('--chaincode <name>', 'chaincode whose receipts are accepted; repeatable', collect)
     .option('--policy <policy>', 'whose peers must sign a receipt (default: those of more than half of the organizations)')
+    .option(
+      '--execution-policy <policy>',
+      'whose peers must have endorsed the transaction itself (default: --policy, or more than half)',
+    )
     .requiredOption('-o, --output <file>', 'file to write')
     .option('--force', 'overwrite an existing file')
     .option(...IDENTITY)

@@ -1,6 +1,6 @@
 import type { Gateway } from '../gateway/gateway.ts'
 import type { NetworkNames } from '../gateway/names.ts'
-import { connectToRelay, type RelayTarget } from '../relay/connect-relay.ts'
+import { connectToRelay, type RelayTarget } from './connect-relay.ts'
 import type { ConnectionProfile } from './connection-profile.ts'
 import type { PeerEndpoint } from './endpoint.ts'
 import { type ConnectOptions, checkConnectOptions, type GatewaySource } from './options.ts'

@@ -31,7 +31,6 @@ import type {
 import { CommitStatusError, EndorseError, EvaluateError, EventsError, GatewayError, SubmitError } from '../gateway/errors.ts'
 import { preparedTransaction } from '../gateway/prepared-transaction.ts'
 import { readExactError } from '../protocol/exact-error.ts'
-import type { RelayTarget } from './connect-relay.ts'
 
 /** The largest response or event: Fabric's largest message. */
 const MAX_RESPONSE_BYTES = 100 * 1024 * 1024
@@ -65,7 +64,7 @@ export class RelayConnection implements GatewayConnection {
 
   constructor(
     private readonly url: URL,
-    private readonly send: NonNullable<RelayTarget['fetch']>,
+    private readonly send: (url: URL, request: RequestInit) => Promise<Response>,
   ) {}
 
   evaluate(call: ProposalCall, signal: AbortSignal | undefined): Promise<PreparedTransaction['response']> {

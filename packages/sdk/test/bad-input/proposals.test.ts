@@ -262,14 +262,14 @@ describe('extreme but well-formed proposals', () => {
     await expectHealthy(network)
   })
 
-  it('a signature header that comes twice is one merged header', async () => {
+  it('a signature header that comes twice is refused, because a part of it could move after endorsement', async () => {
     const nonce = Buffer.alloc(24, 9)
     const twice = Buffer.concat([
       SignatureHeader.encode({ creator: Uint8Array.of(1), nonce: Buffer.alloc(24, 1) }),
       SignatureHeader.encode({ creator: mallory.identity, nonce }),
     ])
-    const response = await endorserOf(network).processProposal(signedProposal(mallory, { nonce, signatureHeader: twice }))
-    expect(response.response?.status).toBe(200)
+    const response = endorserOf(network).processProposal(signedProposal(mallory, { nonce, signatureHeader: twice }))
+    await expect(response).rejects.toMatchObject({ code: 'ENDORSER_BAD_PROPOSAL' })
   })
 })
 

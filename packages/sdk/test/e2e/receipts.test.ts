@@ -11,7 +11,7 @@ import {
   proposalHash,
   SignatureHeader,
 } from '@heddle/api/model'
-import { encodeReceipt, ReceiptFile } from '@heddle/client/internal/protocol/receipt'
+import { encodeReceipt, ReceiptFile } from '@heddle/client/internal/gateway/receipt-file'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { type ReceiptTrust, receiptTrust, verifyReceipt } from '@heddle/sdk/admin'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -27,6 +27,7 @@ const bank = defineChaincode({
   },
   balance: (stub, key = '') => stub.getState(key),
   announce: (stub) => stub.setEvent('paid', 'x'),
+  keep: (stub) => stub.putPrivateData('_implicit_org_Org1MSP', 'key', 'value'),
   hide: (stub) => stub.putPrivateData('secrets', 'key', 'value'),
 })
 const marking = { invoke: async () => ({ status: 200, message: 'evaluate only', payload: Buffer.from(SECRET) }) }
@@ -176,6 +177,16 @@ it.each(['pay', 'balance'])('refuses a call of %s to whose header a field has mo
   await expect(verifyReceipt(receipt, trust)).rejects.toThrow('can be read in more than one way')
 })
 
+it('refuses a valid transaction whose result is the word of one organization, unless the trust file accepts that', async () => {
+  const submitted = await contract().submitAsync('keep', { endorsingOrganizations: ['Org1MSP'] })
+  expect((await submitted.getStatus()).status).toBe('VALID')
+  const receipt = await channel().receipt(submitted.getTransactionId(), BOTH)
+  const { executionPolicy: _, ...handwritten } = trust
+  for (const file of [trust, handwritten]) await expect(verifyReceipt(receipt, file)).rejects.toEqual(refusal('execution'))
+  const lenient = { ...trust, executionPolicy: "OR('Org1MSP.peer', 'Org2MSP.peer')" }
+  expect(await verifyReceipt(receipt, lenient)).toMatchObject({ hasTakenEffect: true, executors: [{ mspId: 'Org1MSP' }] })
+})
+
 it('refuses a call of init that names another function', async () => {
   await network
     .channel('main')
@@ -205,7 +216,12 @@ it('counts only one valid peer of each organization', async () => {
   for (const name of ['client', 'admin'])
     await expect(verify([own, await endorsementBy('Org2', name)], anyTwo)).rejects.toEqual(refusal('not-a-peer'))
   await expect(
-    verify([own, other], { ...trust, policy: "OR('Org1MSP.peer')", members: trust.members.slice(0, 1) }),
+    verify([own, other], {
+      ...trust,
+      policy: "OR('Org1MSP.peer')",
+      executionPolicy: "OR('Org1MSP.peer')",
+      members: trust.members.slice(0, 1),
+    }),
   ).rejects.toEqual(refusal('endorser'))
 })
 

@@ -128,7 +128,7 @@ describe('a proposed batch of transactions', () => {
     expect(orderers.verifications).toBe(1)
   })
 
-  it('is judged anew if the same view was refused, or has passed under another configuration', async () => {
+  it('is judged again if the same view was refused, or has passed under another configuration', async () => {
     await using orderers = await BftOrderers.create()
     const [valid, invalid] = [new EnvelopeView(await envelope('a')), new EnvelopeView(forged(await envelope('b')))]
     const verifyView = (view: EnvelopeView) => orderers.host().verify({ envelopes: [view], isConfig: false })

@@ -138,7 +138,7 @@ class Exploration {
       // The log may have been lost too, which the plugin notices only if its chain has a block from that log.
       case 'log':
         return lacking.some(({ height, isOriginal }) => height === FIRST[epoch] && !isOriginal)
-      // If none of the consenters has state, they begin anew from their chains.
+      // If none of the consenters has state, they begin again from their chains.
       case 'crash':
         return state.every((each) => !isConsenter(each, epoch) || (lacking.includes(each) && !each.hasState))
       case 'byzantine':

@@ -18,7 +18,7 @@ import {
   proposalHash,
   SignatureHeader,
 } from '@heddle/api/model'
-import { encodeReceipt, ReceiptFile } from '@heddle/client/internal/protocol/receipt'
+import { encodeReceipt, ReceiptFile } from '@heddle/client/internal/gateway/receipt-file'
 import { printable } from '../../inspect/printable.ts'
 import { VerifyError } from '../offline/errors.ts'
 
@@ -34,6 +34,7 @@ export type RefusalReason =
   | 'expired'
   | 'repeated'
   | 'policy'
+  | 'execution'
   | 'not-a-read'
   | 'init'
 

@@ -18,6 +18,11 @@ export interface ReceiptTrust {
   readonly chaincodes: readonly string[]
   /** Whose signatures are required, such as `AND('Org1MSP.peer', 'Org2MSP.peer')`. Only peers count, whatever role it names. */
   readonly policy: string
+  /**
+   * Whose peers must have endorsed the transaction itself. A valid transaction can have a made-up result, if it writes only what one
+   * organization controls. Default: `policy`.
+   */
+  readonly executionPolicy?: string
   /** The organizations, with their roots and revocation lists in PEM. */
   readonly members: readonly MspDefinition[]
 }
@@ -27,6 +32,8 @@ export interface ReceiptTrustOptions extends IdentitySource {
   readonly chaincodes: readonly string[]
   /** Default: a peer of more than half of the organizations. */
   readonly policy?: string | undefined
+  /** Default: `policy`, or a peer of more than half of the organizations. */
+  readonly executionPolicy?: string | undefined
 }
 
 const TEXT = { type: 'string', minLength: 1 } as const
@@ -55,7 +62,7 @@ const FIELDS = {
   policy: TEXT,
   members: { type: 'array', items: MEMBER, minItems: 1 },
 } as const
-const SCHEMA = closed(FIELDS, Object.keys(FIELDS))
+const SCHEMA = closed({ ...FIELDS, executionPolicy: TEXT }, Object.keys(FIELDS))
 
 /**
  * Returns the trust file for a channel's organizations. It believes the block, so get that from a peer that you trust, or compare those of
@@ -69,8 +76,9 @@ export async function receiptTrust(configBlock: Uint8Array, options: ReceiptTrus
   const { channel, organizations, mspDefinitions } = channelConfigFromBlock(Block.decode(configBlock), identity.provider)
   const members = organizations.application.flatMap(({ mspId }) => definitionOf(mspDefinitions.get(mspId)!) ?? [])
   const peers = members.map(({ mspId }) => `'${mspId}.peer'`)
-  const { chaincodes, policy = `OutOf(${(peers.length >> 1) + 1}, ${peers.join(', ')})` } = options
-  const trust = { channel, chaincodes, policy, members }
+  const majority = `OutOf(${(peers.length >> 1) + 1}, ${peers.join(', ')})`
+  const { chaincodes, policy = majority, executionPolicy = policy === majority ? policy : `OR(${policy}, ${majority})` } = options
+  const trust = { channel, chaincodes, policy, executionPolicy, members }
   loadTrust(trust, identity.provider)
   return trust
 }
@@ -81,12 +89,15 @@ export function loadTrust(trust: ReceiptTrust, provider: IdentityProvider) {
     const [problem] = checkShape(SCHEMA, trust)
     if (problem !== undefined) throw new Error(`${problem.path}: ${problem.message}`)
     const membership = provider.createMembership(trust.members.map(mspConfig), { ed25519: true })
-    const envelope = parseSignaturePolicy(trust.policy)
-    for (const { mspIdentifier } of envelope.identities.map(({ principal }) => MSPRole.decode(principal)))
-      if (!trust.members.some(({ mspId }) => mspId === mspIdentifier)) throw new Error(`${mspIdentifier} is not a member`)
-    const policy = compileSignaturePolicy(envelope, membership)
+    const compile = (text: string) => {
+      const envelope = parseSignaturePolicy(text)
+      for (const { mspIdentifier } of envelope.identities.map(({ principal }) => MSPRole.decode(principal)))
+        if (!trust.members.some(({ mspId }) => mspId === mspIdentifier)) throw new Error(`${mspIdentifier} is not a member`)
+      return compileSignaturePolicy(envelope, membership)
+    }
+    const policy = compile(trust.policy)
     if (policy.evaluate([])) throw new Error('its policy requires no signature')
-    return { membership, policy }
+    return { membership, policy, executionPolicy: compile(trust.executionPolicy ?? trust.policy) }
   } catch (cause) {
     throw new VerifyError('VERIFY_BAD_TRUST', `the trust file is unusable: ${messageOf(cause)}`, {}, { cause })
   }

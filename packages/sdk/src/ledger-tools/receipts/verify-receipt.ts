@@ -1,8 +1,8 @@
-import { X509Certificate } from 'node:crypto'
 import type { Identity, IdentityProvider } from '@heddle/api'
 import type { Membership } from '@heddle/api/identity'
 import { HeddleError } from '@heddle/api/internal/model/errors'
 import { rolePrincipal } from '@heddle/api/internal/model/messages/msp-principal'
+import { readCertificate } from '@heddle/api/internal/model/pem'
 import { utf8Text } from '@heddle/api/internal/model/utf8'
 import { TxValidationCode, validationCodeName } from '@heddle/api/internal/model/validation-code'
 import { DecodeError, type Endorsement, MSPRoleType, SerializedIdentity } from '@heddle/api/model'
@@ -30,7 +30,10 @@ export interface ReceiptParty {
 export interface VerifiedReceipt {
   /** A `read` was only executed. Nothing was committed for it. */
   readonly kind: 'transaction' | 'read'
-  /** True only for a transaction with the validation code VALID. The caller, call and result of an invalid one may be made up. */
+  /**
+   * True only for a transaction with the validation code VALID. An invalid one proves nothing: its caller, call and result may be made up, and
+   * a valid copy with the same ID may follow it in its block.
+   */
   readonly hasTakenEffect: boolean
   /** For a transaction, the name of its validation code, such as `VALID` or `MVCC_READ_CONFLICT`. */
   readonly status: string | undefined
@@ -44,6 +47,8 @@ export interface VerifiedReceipt {
   readonly args: readonly Uint8Array[]
   readonly result: Uint8Array
   readonly endorsers: readonly ReceiptParty[]
+  /** The peers that ran the call and signed its result. For a read they are the `endorsers`, and an invalid transaction has none. */
+  readonly executors: readonly ReceiptParty[]
 }
 
 /** Far more than a policy needs. Each costs the check of a certificate. */
@@ -66,7 +71,7 @@ export async function verifyReceipt(
     throw new VerifyError('VERIFY_BAD_TRUST', 'the option at is not a date')
   if (!(receipt instanceof Uint8Array)) throw refused('malformed', 'expected the bytes of its file')
   using identity = await openIdentity(options)
-  const { membership, policy } = loadTrust(trust, identity.provider)
+  const { membership, policy, executionPolicy } = loadTrust(trust, identity.provider)
   try {
     const signed = readReceipt(receipt)
     checkChannel(signed, trust)
@@ -85,10 +90,36 @@ export async function verifyReceipt(
         'policy',
         `it is signed by ${endorsers.map(({ mspId }) => mspId).join(', ') || 'nobody'}, but the trust file requires ${trust.policy}`,
       )
-    return { ...statementOf(signed, trust), endorsers: endorsers.map(({ bytes }) => partyOf(bytes)) }
+    const { call, ...statement } = statementOf(signed, trust)
+    const executors = statement.hasTakenEffect
+      ? await executorsOf(call, membership, identity.provider)
+      : call === signed
+        ? endorsers
+        : []
+    if (statement.hasTakenEffect && !executionPolicy.evaluate(executors))
+      throw refused(
+        'execution',
+        `its transaction is valid, but of the accepted peers only those of ${executors.map(({ mspId }) => mspId).join(', ') || 'no organization'} have endorsed its result; if that is enough, say so in the trust file's executionPolicy`,
+      )
+    const parties = (peers: readonly Identity[]) => peers.map(({ bytes }) => partyOf(bytes))
+    return { ...statement, endorsers: parties(endorsers), executors: parties(executors) }
   } catch (cause) {
     throw cause instanceof DecodeError ? refused('malformed', `it cannot be decoded (${cause.message})`, cause) : cause
   }
+}
+
+/** Returns one valid peer of each organization that has endorsed a transaction. Expiry does not count, because the ledger has the signatures. */
+async function executorsOf({ action }: EndorsedCall, membership: Membership, provider: IdentityProvider): Promise<Identity[]> {
+  const peers = new Map<string, Identity>()
+  for (const endorsement of action.endorsements.slice(0, MAX_ENDORSERS)) {
+    try {
+      const peer = peerOf(endorsement.endorser, membership, new Date(0))
+      if (await hasSigned(provider, peer, endorsement, action.proposalResponsePayload)) peers.set(peer.mspId, peer)
+    } catch (error) {
+      if (!(error instanceof VerifyError)) throw error
+    }
+  }
+  return [...peers.values()]
 }
 
 function peerOf(serialized: Uint8Array, membership: Membership, at: Date): Identity {
@@ -118,7 +149,10 @@ async function hasSigned(provider: IdentityProvider, peer: Identity, { endorser,
   return (await verifier.verifyAll([{ key: peer.publicKey, data: Buffer.concat([payload, endorser]), signature }]))[0] === true
 }
 
-function statementOf(signed: EndorsedCall, trust: ReceiptTrust): Omit<VerifiedReceipt, 'endorsers'> {
+function statementOf(
+  signed: EndorsedCall,
+  trust: ReceiptTrust,
+): Omit<VerifiedReceipt, 'endorsers' | 'executors'> & { readonly call: EndorsedCall } {
   const { response, chaincodeId } = signed.action.chaincodeAction
   if (response === undefined || response.status >= 400) throw refused('malformed', 'its call has failed')
   if (chaincodeId?.name !== signed.chaincode) throw refused('chaincode', `its result is from the chaincode ${chaincodeId?.name}`)
@@ -137,6 +171,7 @@ function statementOf(signed: EndorsedCall, trust: ReceiptTrust): Omit<VerifiedRe
   const [name = new Uint8Array(0), ...args] = call.invocation.args
   const { seconds = 0, nanos = 0 } = view.channelHeader.timestamp ?? {}
   return {
+    call,
     kind: recorded === undefined ? 'read' : 'transaction',
     hasTakenEffect: recorded?.code === TxValidationCode.VALID,
     status: recorded && validationCodeName(recorded.code),
@@ -179,7 +214,7 @@ function checkRead({ action }: EndorsedCall): void {
 function partyOf(serialized: Uint8Array): ReceiptParty {
   const { mspid: mspId, idBytes } = SerializedIdentity.decode(serialized)
   try {
-    return { mspId, subject: new X509Certificate(idBytes).subject.replaceAll('\n', ', ') }
+    return { mspId, subject: readCertificate(idBytes).subject.replaceAll('\n', ', ') }
   } catch {
     return { mspId, subject: '(no readable certificate)' }
   }

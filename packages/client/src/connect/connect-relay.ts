@@ -1,10 +1,10 @@
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import { utf8Text } from '@heddle/api/internal/model/utf8'
-import { type ConnectOptions, gatewayOptionsOf } from '../connect/options.ts'
 import { ConnectError } from '../gateway/errors.ts'
 import { createGateway, type Gateway } from '../gateway/gateway.ts'
 import { type ClientIdentity, checkNames } from '../gateway/options.ts'
-import { RelayConnection } from './relay-connection.ts'
+import { RelayConnection } from '../relay/relay-connection.ts'
+import { type ConnectOptions, gatewayOptionsOf } from './options.ts'
 
 /** A relay of `@heddle/rest`, which passes signed requests to a peer over HTTP. The client does not trust it with more than delivery. */
 export interface RelayTarget {
