@@ -13,8 +13,8 @@ export interface ReceiptOptions extends Pick<CallOptions, 'signal'> {
 
 /** The milliseconds before each further attempt. Another organization's peer may commit a block a little later than the client's. */
 const PAUSES_MS = [100, 200, 400, 800, 1600]
-/** The words of Fabric's block store, which Heddle uses too. */
-const NOT_COMMITTED = /no such transaction ID/
+/** The words of Fabric's block store, which Heddle uses too. A peer that has pruned the transaction will not get it later. */
+const NOT_COMMITTED = /^(?!.*is not on this peer).*no such transaction ID/s
 
 /** See `ChannelClient.receipt`. */
 export async function fetchReceipt(context: GatewayContext, channel: string, transactionId: string, options: ReceiptOptions) {

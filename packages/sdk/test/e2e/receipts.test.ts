@@ -1,4 +1,5 @@
-import { randomBytes } from 'node:crypto'
+import { randomBytes, sign } from 'node:crypto'
+import { toLowS } from '@heddle/api/internal/model/der-signature'
 import { EnvelopeView } from '@heddle/api/ledger'
 import {
   ChaincodeProposalPayload,
@@ -9,6 +10,7 @@ import {
   Header,
   ProposalResponsePayload,
   proposalHash,
+  SerializedIdentity,
   SignatureHeader,
 } from '@heddle/api/model'
 import { encodeReceipt, ReceiptFile } from '@heddle/client/internal/gateway/receipt-file'
@@ -18,6 +20,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 
 const BOTH = { endorsingOrganizations: ['Org1MSP', 'Org2MSP'] }
 const SECRET = 'a secret that no receipt has'
+const DAY_MS = 86_400_000
 
 const bank = defineChaincode({
   async pay(stub, key = '', amount = '') {
@@ -223,6 +226,26 @@ it('counts only one valid peer of each organization', async () => {
       members: trust.members.slice(0, 1),
     }),
   ).rejects.toEqual(refusal('endorser'))
+})
+
+it('counts no executor whose certificate has expired', async () => {
+  const { certificate, privateKey } = network
+    .organization('Org2')
+    .authority.issue({ enrollmentId: 'old', role: 'peer' }, { lifetime: DAY_MS })
+  const endorser = SerializedIdentity.encode({ mspid: 'Org2MSP', idBytes: Buffer.from(certificate) })
+  const proposal = contract().newProposal('keep', { endorsingOrganizations: ['Org1MSP'] })
+  const own = await proposal.receipt()
+  const { statement, endorsements } = partsOf(own)
+  const signature = toLowS(sign('sha256', Buffer.concat([statement, endorser]), privateKey!))
+  const { payload } = ReceiptFile.decode(forged(own, { endorsements: [...endorsements, { endorser, signature }] }))
+  const call = { channel: 'main', transactionId: proposal.getTransactionId(), payload }
+  const signed = { ...call, signature: await network.gateway('Org1').identity.signer!.sign(payload) }
+  await network.peer('peer0.org1').host.gateway.submit(signed, undefined)
+  const receipt = await channel().receipt(call.transactionId, BOTH)
+  expect((await verifyReceipt(receipt, trust)).executors).toHaveLength(2)
+  await expect(verifyReceipt(receipt, trust, { at: new Date(Date.now() + 2 * DAY_MS) })).rejects.toThrow(
+    /only that of Org1MSP.*expired/,
+  )
 })
 
 it('judges expiry at a given time, and a revocation at any time', async () => {

@@ -14,7 +14,7 @@ import { loadTrust, type ReceiptTrust } from './trust.ts'
 /** The options of `verifyReceipt`. */
 export interface VerifyReceiptOptions extends IdentitySource {
   /**
-   * The endorsers' certificates must not have expired by this time. Nothing in a receipt proves its age, and an expired certificate leaves
+   * The certificates of the endorsers and executors must not have expired by this time. Nothing in a receipt proves its age, and an expired certificate leaves
    * the revocation lists, so give an earlier time only if you know that you had the receipt by then. Default: now.
    */
   readonly at?: Date | undefined
@@ -53,6 +53,8 @@ export interface VerifiedReceipt {
 
 /** Far more than a policy needs. Each costs the check of a certificate. */
 const MAX_ENDORSERS = 256
+/** That of P-384 in DER. */
+const MAX_PLAIN_SIGNATURE_BYTES = 104
 
 /**
  * Verifies a receipt of `channel.receipt` or `proposal.receipt` without a network, and returns what it says. Check `hasTakenEffect`, and that the
@@ -80,8 +82,7 @@ export async function verifyReceipt(
     const endorsers: Identity[] = []
     for (const endorsement of endorsements) {
       const peer = peerOf(endorsement.endorser, membership, at)
-      if (!(await hasSigned(identity.provider, peer, endorsement, proposalResponsePayload)))
-        throw refused('altered', `the signature of ${peer.mspId} does not match its content`)
+      await checkSignature(identity.provider, peer, endorsement, proposalResponsePayload)
       if (endorsers.some(({ mspId }) => mspId === peer.mspId)) throw refused('repeated', `${peer.mspId} has signed it twice`)
       endorsers.push(peer)
     }
@@ -91,16 +92,18 @@ export async function verifyReceipt(
         `it is signed by ${endorsers.map(({ mspId }) => mspId).join(', ') || 'nobody'}, but the trust file requires ${trust.policy}`,
       )
     const { call, ...statement } = statementOf(signed, trust)
-    const executors = statement.hasTakenEffect
-      ? await executorsOf(call, membership, identity.provider)
-      : call === signed
-        ? endorsers
-        : []
-    if (statement.hasTakenEffect && !executionPolicy.evaluate(executors))
-      throw refused(
-        'execution',
-        `its transaction is valid, but of the accepted peers only those of ${executors.map(({ mspId }) => mspId).join(', ') || 'no organization'} have endorsed its result; if that is enough, say so in the trust file's executionPolicy`,
-      )
+    let executors = call === signed ? endorsers : []
+    if (statement.hasTakenEffect) {
+      const { peers, reasons } = await executorsOf(call, membership, identity.provider, at)
+      const who = peers.map(({ mspId }) => mspId).join(', ') || 'nobody'
+      const why =
+        reasons[0] === undefined
+          ? `which does not satisfy the trust file's executionPolicy`
+          : `since another does not count (${reasons[0]})`
+      if (!executionPolicy.evaluate(peers))
+        throw refused('execution', `its transaction is valid, but the endorsement of its result is only that of ${who}, ${why}`)
+      executors = peers
+    }
     const parties = (peers: readonly Identity[]) => peers.map(({ bytes }) => partyOf(bytes))
     return { ...statement, endorsers: parties(endorsers), executors: parties(executors) }
   } catch (cause) {
@@ -108,18 +111,20 @@ export async function verifyReceipt(
   }
 }
 
-/** Returns one valid peer of each organization that has endorsed a transaction. Expiry does not count, because the ledger has the signatures. */
-async function executorsOf({ action }: EndorsedCall, membership: Membership, provider: IdentityProvider): Promise<Identity[]> {
-  const peers = new Map<string, Identity>()
+/** Returns one valid peer of each organization that has endorsed a transaction, and why other endorsements do not count. */
+async function executorsOf({ action }: EndorsedCall, membership: Membership, provider: IdentityProvider, at: Date) {
+  const [peers, reasons] = [new Map<string, Identity>(), [] as string[]]
   for (const endorsement of action.endorsements.slice(0, MAX_ENDORSERS)) {
     try {
-      const peer = peerOf(endorsement.endorser, membership, new Date(0))
-      if (await hasSigned(provider, peer, endorsement, action.proposalResponsePayload)) peers.set(peer.mspId, peer)
+      const peer = peerOf(endorsement.endorser, membership, at)
+      await checkSignature(provider, peer, endorsement, action.proposalResponsePayload)
+      peers.set(peer.mspId, peer)
     } catch (error) {
       if (!(error instanceof VerifyError)) throw error
+      reasons.push(error.message.replace('the receipt is refused: ', ''))
     }
   }
-  return [...peers.values()]
+  return { peers: [...peers.values()], reasons }
 }
 
 function peerOf(serialized: Uint8Array, membership: Membership, at: Date): Identity {
@@ -139,14 +144,24 @@ function peerOf(serialized: Uint8Array, membership: Membership, at: Date): Ident
   if (!membership.satisfies(peer, rolePrincipal(mspId, MSPRoleType.PEER)))
     throw refused('not-a-peer', `the signer of ${mspId} is not a peer (${partyOf(serialized).subject})`)
   if (expiresAt > at.getTime()) return peer
-  const advice = 'get a new receipt or, if you had this one before then, verify it as of that time'
+  const advice = 'if you know that the signature is older, verify the receipt as of that time'
   throw refused('expired', `the certificate of the peer of ${mspId} expired on ${new Date(expiresAt).toISOString()}; ${advice}`)
 }
 
 /** An identity plugin's own format encloses an ordinary signature of the same key, so it counts whether or not the channel has enabled it. */
-async function hasSigned(provider: IdentityProvider, peer: Identity, { endorser, signature }: Endorsement, payload: Uint8Array) {
+async function checkSignature(
+  provider: IdentityProvider,
+  peer: Identity,
+  { endorser, signature }: Endorsement,
+  payload: Uint8Array,
+) {
   const verifier = provider.signatureFormat?.().verifier(provider) ?? provider
-  return (await verifier.verifyAll([{ key: peer.publicKey, data: Buffer.concat([payload, endorser]), signature }]))[0] === true
+  const [isValid] = await verifier.verifyAll([{ key: peer.publicKey, data: Buffer.concat([payload, endorser]), signature }])
+  const hint =
+    signature.length > MAX_PLAIN_SIGNATURE_BYTES
+      ? '; if the network batches signatures, give the verifier its identity plugin'
+      : ''
+  if (isValid !== true) throw refused('altered', `the signature of ${peer.mspId} does not match its content${hint}`)
 }
 
 function statementOf(
