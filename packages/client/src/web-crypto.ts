@@ -7,7 +7,7 @@ import { utf8Bytes } from '@heddle/api/internal/model/utf8'
 import { GatewayError } from './gateway/errors.ts'
 
 /** What is needed of WebCrypto's `CryptoKey`. The browser's type and Node's both fit it. */
-interface WebCryptoKey {
+export interface WebCryptoKey {
   readonly type: string
   readonly extractable: boolean
   readonly algorithm: { readonly name: string; readonly namedCurve?: string }
