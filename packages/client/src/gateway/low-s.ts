@@ -28,7 +28,7 @@ export function withLowS(signature: Uint8Array, identity: Uint8Array, provider: 
   return !isCanonical(signature) && isCanonical(low) ? low : signature
 }
 
-/** By identity. An Ed25519 identity asks for each signature. */
+/** Caches the result for each identity, because every signature of an Ed25519 identity needs it. */
 const p256Identities = new WeakMap<Uint8Array, boolean>()
 
 /** Looks for the key's prefix in the certificate, because a browser has no parser for it. */

@@ -159,7 +159,7 @@ export class Proposal {
   }
 
   /**
-   * Has a read endorsed instead of evaluated, and returns the receipt: a file in which the endorsers have signed the call and its result.
+   * Sends a read to the endorsers, and returns its receipt: a file in which they have signed the call and its result.
    * Name them with `endorsingOrganizations`, or else the chaincode's policy selects them. Nothing is submitted, and transient data is left out.
    * `verifyReceipt` of `@heddle/sdk/admin` checks the file, and refuses it if the function wrote a key or set an event.
    *

@@ -53,7 +53,7 @@ export interface VerifiedReceipt {
 
 /** Far more than a policy needs. Each costs the check of a certificate. */
 const MAX_ENDORSERS = 256
-/** That of P-384 in DER. */
+/** The size of a P-384 signature in DER. A longer signature is probably in the format of an identity plugin. */
 const MAX_PLAIN_SIGNATURE_BYTES = 104
 
 /**
