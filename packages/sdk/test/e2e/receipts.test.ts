@@ -157,9 +157,11 @@ it('refuses the endorsed answer to another call', async () => {
 })
 
 it.each(['pay', 'balance'])('refuses a call of %s to whose header a field has moved after its endorsement', async (name) => {
-  const honest = partsOf(await channel('other').contract('bank').newProposal(name, 'moved').receipt())
+  // The result has to come from the channel that commits it, because it reads the version of the chaincode's definition.
+  const honest = partsOf(await contract().newProposal(name, 'moved').receipt())
   const { signatureHeader, input } = honest
-  const channelHeader = Buffer.concat([honest.channelHeader, ChannelHeader.encode({ channelId: 'main' })])
+  const elsewhere = ChannelHeader.encode({ ...ChannelHeader.decode(honest.channelHeader), channelId: 'other' })
+  const channelHeader = Buffer.concat([elsewhere, ChannelHeader.encode({ channelId: 'main' })])
   // Heddle's peers refuse such a proposal, so this signs as Fabric's would.
   const statement = ProposalResponsePayload.encode({
     ...ProposalResponsePayload.decode(honest.statement),
