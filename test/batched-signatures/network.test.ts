@@ -4,7 +4,7 @@ import { batchedFormat, batchedSignatures } from '@heddle/batched-signatures'
 import { x509Identity } from '@heddle/identity-x509'
 import { pkcs11 } from '@heddle/pkcs11'
 import { type Gateway, loadPlugin, type Network, type NetworkOptions, Tokens } from '@heddle/sdk'
-import { configEdits } from '@heddle/sdk/admin'
+import { configEdits, receiptTrust, verifyReceipt } from '@heddle/sdk/admin'
 import { checkServable } from '@heddle/sdk/host'
 import { describe, expect, it } from 'vitest'
 import { computeConfigUpdate } from '../../packages/core/src/channel/update/compute-update.ts'
@@ -58,6 +58,17 @@ describe('who batches', () => {
       await node.stop().then(() => node.start())
     expect(await write(network, network.gateway('Org2', BATCHING))).toEqual({ creators: true, endorsements: true })
   })
+})
+
+it('a receipt with batched signatures needs the identity plugin, and the verifier says so', async () => {
+  await using network = await startEnabled()
+  const trust = await receiptTrust((await network.channel('main').block(0))!.encode(), { chaincodes: ['asset'] })
+  const contract = network.gateway('Org1').contract('asset')
+  const options = { endorsingOrganizations: ['Org1MSP', 'Org2MSP'] }
+  const receipts = await Promise.all(Array.from({ length: 20 }, () => contract.newProposal('get', 'key', options).receipt()))
+  const receipt = receipts.find(isBatched)!
+  await expect(verifyReceipt(receipt, trust)).rejects.toThrow('give the verifier its identity plugin')
+  expect(await verifyReceipt(receipt, trust, { identity: batchedSignatures() })).toMatchObject({ kind: 'read' })
 })
 
 describe('an orderer', () => {
