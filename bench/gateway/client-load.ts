@@ -22,7 +22,7 @@ export interface ClientPlan {
   readonly function: string
 }
 
-type ClientRequest = { readonly plan: ClientPlan } | { readonly order: LoadCommand }
+export type ClientRequest = { readonly plan: ClientPlan } | { readonly order: LoadCommand }
 
 type Submit = (key: string) => Promise<unknown>
 

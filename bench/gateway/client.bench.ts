@@ -7,9 +7,10 @@ import { parseArgs } from 'node:util'
 import { percentile, runBenchmark } from '@heddle/testkit/benchmark'
 import type { ClientPlan } from './client-load.ts'
 import { compare, type Figure, optionChecks, type Say, type Subject } from './comparison.ts'
+import { instruct, runLoad, startClient } from './load-control.ts'
 import type { LoadResult } from './load-process.ts'
-import { MeasuredProcess } from './measured-process.ts'
-import { clientIdentity, NetworkOfProcesses, THIS_CHECKOUT } from './network-of-processes.ts'
+import type { MeasuredProcess } from './measured-process.ts'
+import { NetworkOfProcesses, THIS_CHECKOUT } from './network-of-processes.ts'
 
 const USAGE = `usage: npm run bench -- client [OPTION...]
   --against CHECKOUT  alternate with the nodes and the connect() of another built checkout, which becomes the reference
@@ -35,7 +36,6 @@ const PHASES = 4
  */
 const WARM_UP_SHARE = 3 / 10
 const SEQUENTIAL_SHARE = 1 / 100
-const RUN_TIMEOUT_MS = 600_000
 
 /** What a phase measured. CPU times are microseconds. */
 interface Phase extends LoadResult {
@@ -108,7 +108,7 @@ function subject({ name, checkout }: { name: string; checkout: string }): Subjec
 /** The rows name no mode, because `connect()` has its defaults here, and the peer decides whether there is a session. */
 async function measureRunning(plan: ClientPlan, say: Say): Promise<Figure[]> {
   await using client = startClient('client')
-  await connect(client, plan)
+  await instruct(client, { plan })
   return await measure([{ client, suffix: '', nodes: [], weight: 1 }], PROFILE_IN_FLIGHT, say)
 }
 
@@ -122,19 +122,19 @@ async function measureModes(checkout: string, say: Say): Promise<Figure[]> {
   }
   say('starting the network')
   const network = started.use(await startNetwork(checkout, false))
-  const plan = await planFor(network, checkout)
-  await connect(addMode('session', network), plan)
+  const plan = await planFor(network)
+  await instruct(addMode('session', network), { plan })
   const unary = addMode('unary', network)
-  await connect(unary, { ...plan, options: { ...plan.options, session: false } }).catch((error: Error) => {
+  await instruct(unary, { plan: { ...plan, options: { ...plan.options, session: false } } }).catch((error: Error) => {
     if (checkout === THIS_CHECKOUT || !/\bsession\b/.test(error.message)) throw error
     // Both clients still run, so that these nodes get as warm as the ones that they are compared with.
     say('this connect() has no option `session`, so both clients make ordinary calls')
-    return connect(unary, plan)
+    return instruct(unary, { plan })
   })
   if (existsSync(join(checkout, 'packages/batched-signatures'))) {
     say('starting the network with batched signatures')
     const batched = started.use(await startNetwork(checkout, true))
-    await connect(addMode('batched', batched, 2), { ...(await planFor(batched, checkout)), isBatched: true })
+    await instruct(addMode('batched', batched, 2), { plan: { ...(await planFor(batched)), isBatched: true } })
   } else say('this checkout has no batched signatures')
   // The session is compared with both others, so it runs between them.
   return await measure([...modes.slice(2), ...modes.slice(0, 2)], IN_FLIGHT, say)
@@ -149,11 +149,8 @@ function startNetwork(checkout: string, batched: boolean): Promise<NetworkOfProc
   return NetworkOfProcesses.start({ processes: 'each', ordering: '@heddle/consensus-raft', checkout, batched, ...clients })
 }
 
-async function planFor({ plan, folder }: NetworkOfProcesses, checkout: string): Promise<ClientPlan> {
-  const { host, port, ca, servername } = plan.peers[0]!
-  const target = { address: `${host}:${port}`, tls: { roots: ca, serverName: servername } }
-  const identities = await Promise.all(['client', ...otherClients()].map((name) => clientIdentity(folder, 'Org1', name)))
-  return { checkout, target, options: { channel: plan.channel }, identities, chaincode: plan.chaincode, function: 'put' }
+function planFor(network: NetworkOfProcesses): Promise<ClientPlan> {
+  return network.clientPlan(['client', ...otherClients()])
 }
 
 async function measure(modes: readonly Mode[], inFlight: number, say: Say): Promise<Figure[]> {
@@ -196,15 +193,6 @@ function rateOf(phases: readonly Phase[]): number {
   return (1000 * latenciesOf(phases).length) / sum(phases.map(({ milliseconds }) => milliseconds))
 }
 
-/** The client gets none of the benchmark's V8 options, because an application has none either. */
-function startClient(name: string): MeasuredProcess {
-  return MeasuredProcess.script(name, './client-load.ts', [])
-}
-
-function connect(client: MeasuredProcess, plan: ClientPlan): Promise<true> {
-  return client.ask({ plan }, (answer) => ('ready' in answer ? true : undefined))
-}
-
 async function run(
   client: MeasuredProcess,
   nodes: readonly MeasuredProcess[],
@@ -213,9 +201,7 @@ async function run(
 ): Promise<Phase> {
   const timers = [client, ...nodes].map((each) => each.startCpuTimer())
   // The keys are new even on a running network that has been measured before.
-  const order = { count, concurrency, prefix: `${randomUUID()}-` }
-  const pick = (answer: object) => ('result' in answer ? (answer.result as LoadResult) : undefined)
-  const result = await client.ask({ order }, pick, RUN_TIMEOUT_MS)
+  const result = await runLoad(client, { count, concurrency, prefix: `${randomUUID()}-` })
   const [clientCpu, ...ofNodes] = timers.map((timer) => timer().total)
   return { ...result, clientCpu: clientCpu!, nodesCpu: sum(ofNodes) }
 }

@@ -36,6 +36,9 @@ export function optionChecks(usage: string, help: boolean | undefined) {
       const value = Number(given)
       return Number.isSafeInteger(value) && value > 0 ? value : refuse(`--${option} must be a positive integer, not ${given}`)
     },
+    choice<T extends string>(option: string, given: string, names: readonly T[]): T {
+      return names.find((name) => name === given) ?? refuse(`--${option} must be ${names.join(' or ')}, not ${given}`)
+    },
     checkout(against: string): { name: string; checkout: string } {
       const checkout = resolve(against)
       if (!existsSync(join(checkout, CLI))) refuse(`--against ${against}: not a built checkout; run \`npm run build\` there`)

@@ -49,6 +49,8 @@ export interface LoadCommand {
 export interface LoadResult {
   readonly milliseconds: number
   readonly latencies: readonly number[]
+  /** For each peer, how many transactions of its whole ledger have each validation code. Only a client without a gateway knows. */
+  readonly ledgers?: readonly Readonly<Record<number, number>>[] | undefined
 }
 
 export type LoadRequest =
@@ -58,6 +60,7 @@ export type LoadRequest =
 
 /** A way to get a transaction committed. */
 interface Route {
+  readonly ledgers?: LoadResult['ledgers']
   /** Calls `done` when the transaction is VALID, and `fail` otherwise. */
   submit(proposal: SignedProposal, done: () => void): void
 }
@@ -76,6 +79,7 @@ let fail: (message: string) => void = () => {}
 
 /** Every peer endorses, the client broadcasts, and every peer reports the transaction in a filtered block. */
 class DirectRoute implements Route {
+  readonly ledgers: Record<number, number>[] = []
   private readonly peers: readonly Http2Client[]
   /** One function for each open broadcast stream. */
   private readonly orderers: Broadcast[]
@@ -90,8 +94,14 @@ class DirectRoute implements Route {
     this.sendsToAll = plan.sendsToAll
     this.orderers = orderers.map((orderer) => this.openBroadcast(orderer))
     for (const peer of peers) {
+      const ledger: Record<number, number> = {}
+      this.ledgers.push(ledger)
       const send = peer.open('/protos.Deliver/DeliverFiltered', {
-        message: (bytes) => readFilteredBlock(bytes, (txId, code) => this.committed(txId, code)),
+        message: (bytes) =>
+          readFilteredBlock(bytes, (txId, code) => {
+            ledger[code] = (ledger[code] ?? 0) + 1
+            this.committed(txId, code)
+          }),
         ended: (trailers) => fail(`a peer ended the stream of blocks: ${trailers?.toString('latin1')}`),
       })
       send(seek(plan.channel, 0, member))
@@ -181,7 +191,7 @@ function run(route: Route, propose: Propose, { count, concurrency, prefix }: Loa
       route.submit(propose(PUT, Buffer.from(`${prefix}${index}`), randomFillSync(Buffer.allocUnsafe(VALUE_BYTES))), () => {
         const now = performance.now()
         latencies[index] = now - from
-        if (++done === count) resolve({ milliseconds: now - started, latencies })
+        if (++done === count) resolve({ milliseconds: now - started, latencies, ledgers: route.ledgers })
         else if (next < count) begin()
       })
     }

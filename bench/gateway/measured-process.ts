@@ -6,6 +6,12 @@ import { Child } from '../../packages/testkit/src/child.ts'
 /** Usage is read from Linux's /proc, so that a node needs no instrumentation. On other systems every figure is NaN. */
 const HAS_PROC = existsSync('/proc/self/schedstat')
 
+/** The unit of the times in /proc/PID/stat. */
+const TICK_US = 10_000
+
+/** With this option, V8 prints the bytes that each thread has allocated on its heap at every garbage collection. */
+export const TRACE_ALLOCATION = '--trace-gc-nvp'
+
 /** CPU time in microseconds. */
 export interface CpuTime {
   readonly total: number
@@ -16,15 +22,20 @@ export interface CpuTime {
 export class MeasuredProcess {
   readonly name: string
   readonly child: Child
+  /** The bytes allocated on V8's heaps until their last collections. It stays 0 without TRACE_ALLOCATION. */
+  allocatedBytes = 0
 
   private constructor(child: Child) {
     this.name = child.name
     this.child = child
+    child.onLine((line) => {
+      for (const [, bytes] of line.matchAll(/\ballocated\W+(\d+)/g)) this.allocatedBytes += Number(bytes)
+    })
   }
 
   /** Runs the `heddle` command as a user does. To record a profile, set HEDDLE_BENCH_NODE_OPTIONS to `--cpu-prof`. */
-  static heddle(name: string, cli: string, args: readonly string[]): MeasuredProcess {
-    const execArgv = process.env.HEDDLE_BENCH_NODE_OPTIONS?.split(' ').filter((each) => each !== '') ?? []
+  static heddle(name: string, cli: string, args: readonly string[], nodeOptions: readonly string[] = []): MeasuredProcess {
+    const execArgv = [...nodeOptions, ...(process.env.HEDDLE_BENCH_NODE_OPTIONS?.split(' ').filter((each) => each !== '') ?? [])]
     return new MeasuredProcess(Child.node(name, cli, args, { execArgv, stderr: 'inherit' }))
   }
 
@@ -34,13 +45,18 @@ export class MeasuredProcess {
     return new MeasuredProcess(Child.node(name, script, [], { execArgv, ipc: 'json', stderr: 'inherit' }))
   }
 
-  /** Returns a function that gives the CPU time used since this call, by the threads that still exist. */
+  /** Returns a function that gives the CPU time used since this call. */
   startCpuTimer(): () => CpuTime {
     if (!HAS_PROC) return () => ({ total: Number.NaN, mainThread: Number.NaN })
-    const before = this.threadTimes()
+    const [before, coarseBefore] = [this.threadTimes(), this.coarseTime()]
     return () => {
       const used = new Map([...this.threadTimes()].map(([id, time]) => [id, time - (before.get(id) ?? 0)]))
-      return { total: [...used.values()].reduce((sum, time) => sum + time), mainThread: used.get(String(this.child.pid))! }
+      // Only the coarse time includes the threads that have exited meanwhile.
+      const total = Math.max(
+        [...used.values()].reduce((sum, time) => sum + time),
+        this.coarseTime() - coarseBefore - 2 * TICK_US,
+      )
+      return { total, mainThread: used.get(String(this.child.pid))! }
     }
   }
 
@@ -60,6 +76,12 @@ export class MeasuredProcess {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.child.stop('SIGTERM', 10_000)
+  }
+
+  /** Microseconds of user and system time, which are the fields 14 and 15 in proc_pid_stat(5). */
+  private coarseTime(): number {
+    const fields = readFileSync(`/proc/${this.child.pid}/stat`, 'utf8').split(') ').at(-1)!.split(' ')
+    return (Number(fields[11]) + Number(fields[12])) * TICK_US
   }
 
   /** Microseconds on a CPU by thread ID. Unlike `stat`, `schedstat` is precise enough for an idle process. */

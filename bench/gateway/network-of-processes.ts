@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { batchedFormat } from '@heddle/batched-signatures'
 import { freePorts } from '@heddle/testkit'
 import { Child } from '../../packages/testkit/src/child.ts'
+import type { ClientPlan } from './client-load.ts'
 import { delayProxy } from './delay-proxy.ts'
 import type { LoadPlan, Target } from './load-process.ts'
 import { MeasuredProcess } from './measured-process.ts'
@@ -47,6 +48,8 @@ export interface ProcessLayout {
   readonly batched?: boolean
   /** The names of the clients of Org1 besides `client`. Default: none. */
   readonly clients?: readonly string[]
+  /** Options of Node.js for the nodes. Default: none. */
+  readonly nodeOptions?: readonly string[]
 }
 
 /** Two organizations with a peer each, and their orderers, with Fabric's services over TLS. */
@@ -56,6 +59,7 @@ export class NetworkOfProcesses {
   readonly plan: LoadPlan
   private readonly metricsPorts: readonly number[]
   private proxies: readonly Server[] = []
+  private checkout = THIS_CHECKOUT
 
   private constructor(folder: string, nodes: readonly MeasuredProcess[], plan: LoadPlan, metricsPorts: readonly number[]) {
     this.metricsPorts = metricsPorts
@@ -103,10 +107,10 @@ export class NetworkOfProcesses {
     )
     try {
       await run('node', 'prepare')
-      if (processes === 'one') nodes.push(MeasuredProcess.heddle('network', cli, ['up', ...common]))
+      if (processes === 'one') nodes.push(MeasuredProcess.heddle('network', cli, ['up', ...common], layout.nodeOptions))
       else
         for (const name of processes === 'each' ? names : ordererNames)
-          nodes.push(MeasuredProcess.heddle(name, cli, ['node', 'start', '--node', name, ...common]))
+          nodes.push(MeasuredProcess.heddle(name, cli, ['node', 'start', '--node', name, ...common], layout.nodeOptions))
       await Promise.all(nodes.map(ready))
       if (processes === 'each') await run('chaincode', 'deploy')
       if (layout.batched) await run('channel', 'update', '--capability', batchedFormat.capability, '--yes')
@@ -133,6 +137,7 @@ export class NetworkOfProcesses {
       }
       const network = new NetworkOfProcesses(folder, nodes, plan, metricsPorts)
       network.proxies = proxies
+      network.checkout = checkout
       return network
     } catch (error) {
       for (const proxy of proxies) proxy.close()
@@ -140,6 +145,15 @@ export class NetworkOfProcesses {
       await rm(folder, { recursive: true, force: true })
       throw error
     }
+  }
+
+  /** Returns the plan of an application that calls the first peer, with a gateway for each of the named clients of Org1. */
+  async clientPlan(clients: readonly string[] = ['client']): Promise<ClientPlan> {
+    const { peers, channel, chaincode } = this.plan
+    const { host, port, ca, servername } = peers[0]!
+    const target = { address: `${host}:${port}`, tls: { roots: ca, serverName: servername } }
+    const identities = await Promise.all(clients.map((name) => clientIdentity(this.folder, 'Org1', name)))
+    return { checkout: this.checkout, target, options: { channel }, identities, chaincode, function: 'put' }
   }
 
   /** Returns the process of the orderer that leads. */
@@ -171,6 +185,6 @@ export async function clientIdentity(folder: string, organization: 'Org1' | 'Org
 
 /** Waits for the line that `heddle node start --json` prints when the node is ready. */
 async function ready({ name, child }: MeasuredProcess): Promise<void> {
-  const line = await child.waitForLine()
+  const line = await child.waitForLine((each) => each.startsWith('{'))
   if ((JSON.parse(line) as { event?: string }).event !== 'ready') throw new Error(`${name}: ${line}`)
 }

@@ -4,8 +4,8 @@ import { cpus } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { percentile } from '@heddle/testkit/benchmark'
 import type { Figure, Say } from './comparison.ts'
-import type { LoadCommand, LoadRequest, LoadResult } from './load-process.ts'
-import { type CpuTime, MeasuredProcess } from './measured-process.ts'
+import { instruct, runLoad, startLoad } from './load-control.ts'
+import type { CpuTime, MeasuredProcess } from './measured-process.ts'
 import { NetworkOfProcesses, type ProcessLayout } from './network-of-processes.ts'
 
 const IN_FLIGHT = 1_000
@@ -18,7 +18,6 @@ const GATEWAY_SHARE = 1 / 2
 const SEQUENTIAL_SHARE = 1 / 40
 /** Idle time is measured for this many milliseconds per transaction of the warm phase. */
 const IDLE_MS_PER_TRANSACTION = 1 / 3
-const RUN_TIMEOUT_MS = 600_000
 
 /** What a phase measured. CPU times are microseconds per transaction. */
 interface Phase {
@@ -41,7 +40,7 @@ export async function measureRound(layout: ProcessLayout, transactions: number, 
   const phase = async (load: MeasuredProcess, prefix: string, share: number, concurrency = IN_FLIGHT): Promise<Phase> => {
     const count = Math.ceil(transactions * share)
     const [client, ...timers] = [load, ...nodes].map((each) => each.startCpuTimer())
-    const { milliseconds, latencies } = await run(load, { count, concurrency, prefix })
+    const { milliseconds, latencies } = await runLoad(load, { count, concurrency, prefix })
     const used = timers.map((timer) => timer()).map((cpu) => ({ total: cpu.total / count, mainThread: cpu.mainThread / count }))
     const rate = count / (milliseconds / 1000)
     say(`${prefix}: ${count} transactions, ${rate.toFixed(0)}/s`)
@@ -113,24 +112,10 @@ async function idlePercentages(nodes: readonly MeasuredProcess[], milliseconds: 
 async function measureFailover(network: NetworkOfProcesses): Promise<number> {
   const leader = await network.leader()
   await using load = await startLoad({ plan: network.plan, throughGateway: false })
-  await run(load, { count: 1, concurrency: 1, prefix: 'before-failover' })
+  await runLoad(load, { count: 1, concurrency: 1, prefix: 'before-failover' })
   await instruct(load, { exclude: network.nodes.indexOf(leader) })
   const killedAt = performance.now()
   await leader.child.kill()
-  await run(load, { count: 1, concurrency: 1, prefix: 'failover' })
+  await runLoad(load, { count: 1, concurrency: 1, prefix: 'failover' })
   return performance.now() - killedAt
-}
-
-async function startLoad(request: LoadRequest): Promise<MeasuredProcess> {
-  const load = MeasuredProcess.script('load', './load-process.ts')
-  await instruct(load, request)
-  return load
-}
-
-function instruct(load: MeasuredProcess, request: LoadRequest): Promise<true> {
-  return load.ask(request, (answer) => ('ready' in answer ? true : undefined))
-}
-
-function run(load: MeasuredProcess, order: LoadCommand): Promise<LoadResult> {
-  return load.ask({ order }, (answer) => ('result' in answer ? (answer.result as LoadResult) : undefined), RUN_TIMEOUT_MS)
 }

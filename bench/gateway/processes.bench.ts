@@ -36,8 +36,8 @@ const { values: options } = parseArgs({
   },
 })
 const check = optionChecks(USAGE, options.help)
-const { against, gossip, ordering: named } = options
-const ordering = named === 'raft' || named === 'bft' ? named : check.refuse(`--ordering must be raft or bft, not ${named}`)
+const { against, gossip } = options
+const ordering = check.choice('ordering', options.ordering, ['raft', 'bft'] as const)
 const rounds = check.count('rounds', options.rounds ?? (against === undefined ? 1 : 3))
 const transactions = check.count('transactions', options.transactions ?? 12_000)
 const orderers = check.count('orderers', options.orderers ?? (ordering === 'bft' ? 4 : 1))

@@ -25,6 +25,8 @@ export interface BenchmarkRow {
   readonly samples?: readonly number[]
   /** The same for `referenceValue`. */
   readonly referenceSamples?: readonly number[]
+  /** If `ratio` is instead the median of each round's own ratio: those ratios. */
+  readonly ratioSamples?: readonly number[]
 }
 
 /** The object that `--json` prints. */
@@ -119,7 +121,7 @@ export async function runBenchmark(
     each.metric,
     `${each.value} ${each.unit}${spread(each.samples)}`,
     each.reference === null ? '' : `${each.referenceValue} ${each.unit}${spread(each.referenceSamples)} ${each.reference}`,
-    each.ratio === null ? '' : `× ${each.ratio}`,
+    each.ratio === null ? '' : `× ${each.ratio}${spread(each.ratioSamples)}`,
   ])
   const widths = [0, 1, 2, 3].map((column) => Math.max(...lines.map((line) => line[column]?.length ?? 0)))
   for (const line of lines)
