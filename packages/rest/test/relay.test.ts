@@ -13,7 +13,7 @@ import { certificateRequest, connect, type RelayTarget, webCryptoSigner } from '
 import { relay, serveRelay } from '@heddle/rest'
 import { receiptTrust, verifyReceipt } from '@heddle/sdk/admin'
 import Fastify from 'fastify'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { BOTH, startRelay } from './relay.fixture.ts'
 
 type Setup = Awaited<ReturnType<typeof startRelay>>
@@ -40,6 +40,22 @@ describe.each(['in this process', 'over gRPC'] as const)('a relay for a peer %s'
       expect(Buffer.from(payload).toString()).toContain('"value":4')
       break
     }
+  })
+
+  it('tells a new listener its position at once, and refuses a position whose transaction is gone', async () => {
+    const { contract, channel } = await setup.person('ada')
+    const { promise, resolve } = Promise.withResolvers<string>()
+    // No heartbeat may bring the position.
+    const intervals = vi.spyOn(globalThis, 'setInterval').mockImplementation(() => setTimeout(() => {}))
+    const live = channel.chaincodeEvents('counter', { onPosition: resolve })[Symbol.asyncIterator]()
+    const next = live.next()
+    await promise.finally(() => intervals.mockRestore())
+    for (const amount of ['1', '2']) await contract.submit('add', 'restored', amount)
+    const { position, transactionId } = (await next).value
+    await live.return?.()
+    const after = position.replace(transactionId, '0'.repeat(64))
+    const resumed = channel.chaincodeEvents('counter', { after })
+    await expect(resumed[Symbol.asyncIterator]().next()).rejects.toEqual(code('EVENTS_WRONG_LEDGER'))
   })
 
   it('serves only the channel, chaincodes and events that it is told to, and no blocks', async () => {

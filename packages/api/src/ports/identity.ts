@@ -24,6 +24,8 @@ export interface Identity {
   readonly publicKey: PublicKey
   /** The expiry of the certificate, in milliseconds since the epoch. It is enforced at ingress, not at commit. */
   readonly expiresAt: number
+  /** The period in which the certificate and all its issuers are valid, in the same unit. Default: any time until `expiresAt`. */
+  readonly validity?: { readonly from: number; readonly until: number }
   readonly organizationalUnits: readonly string[]
   /** The attributes that the certificate authority put in the certificate. */
   readonly attributes: Readonly<Record<string, string>>

@@ -12,6 +12,7 @@ import { writeOutput } from '../write-output.ts'
 export interface VerifyOptions {
   readonly trust: string
   readonly at?: string
+  readonly committedBy?: string
   readonly identity?: string
   readonly json?: true
 }
@@ -27,10 +28,10 @@ export interface TrustOptions {
 }
 
 /** With `--json`, the output always has the fields `verified` and `hasTakenEffect`. */
-export async function verify(file: string, { trust, at, identity, json }: VerifyOptions, output: Output): Promise<void> {
-  if (at !== undefined && (!/^\d{4}-\d\d-\d\d/.test(at) || Number.isNaN(Date.parse(at))))
-    throw new CommandError('COMMAND_BAD_ARGUMENT', `--at ${at}: expected a date such as 2027-01-31`)
-  const options = { ...(await identityOption(identity)), at: at === undefined ? undefined : new Date(at) }
+export async function verify(file: string, given: VerifyOptions, output: Output): Promise<void> {
+  const { trust, identity, json } = given
+  const dates = { at: dateOption('--at', given.at), committedBy: dateOption('--committed-by', given.committedBy) }
+  const options = { ...(await identityOption(identity)), ...dates }
   const [bytes, trusted] = [await read(file, (bytes) => bytes), await read(trust, (bytes) => JSON.parse(String(bytes)))]
   const receipt = await verifyReceipt(bytes, trusted, options).catch((error: unknown) => {
     if (json !== true || !(error instanceof HeddleError)) throw error
@@ -41,6 +42,14 @@ export async function verify(file: string, { trust, at, identity, json }: Verify
   const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64')
   if (json === true) output.json({ verified: true, ...receipt, args: receipt.args.map(base64), result: base64(receipt.result) })
   else output.print(describe(receipt))
+}
+
+function dateOption(option: string, text: string | undefined): Date | undefined {
+  if (text === undefined) return undefined
+  const day = /^\d{4}-\d\d-\d\d/.exec(text)?.[0] ?? ''
+  // JavaScript reads February 31 as a day in March.
+  if (!Number.isNaN(Date.parse(text)) && new Date(day).toJSON()?.startsWith(day)) return new Date(text)
+  throw new CommandError('COMMAND_BAD_ARGUMENT', `${option} ${text}: expected a date such as 2027-01-31`)
 }
 
 export async function trust(block: string, options: TrustOptions, output: Output): Promise<void> {

@@ -16,6 +16,7 @@ export function receiptCommands(program: Command, output: Output): void {
       '--at <date>',
       'accept certificates that have expired since this date, by which you already had the receipt (default: now)',
     )
+    .option('--committed-by <date>', 'the same for the peers that executed the transaction, if you know its date (default: --at)')
     .option(...IDENTITY)
     .option('--json', 'print one JSON object, with the arguments and the result in base64')
     .addHelpText(

@@ -105,9 +105,16 @@ export class RelayConnection implements GatewayConnection {
   }
 
   async *chaincodeEvents(call: EventsCall & { readonly chaincode: string }, signal: AbortSignal): AsyncIterable<ChaincodeEvent> {
-    const { channel: channelId, chaincode: chaincodeId, identity, startBlock, afterTransactionId = '' } = call
+    const { channel: channelId, chaincode: chaincodeId, identity, startBlock } = call
+    // A peer whose ledger was restored would wait forever for a lost transaction, so the listener looks for it in its block itself.
+    let awaited = call.afterTransactionId
+    const reach = (blockNumber: number): void => {
+      if (awaited === undefined || blockNumber <= startBlock!) return
+      const message = `cannot resume the events of ${channelId}: block ${startBlock} no longer has transaction ${awaited}; start again without the position`
+      throw new EventsError('EVENTS_WRONG_LEDGER', message, { channel: channelId, startBlock })
+    }
     const startPosition = startBlock === undefined ? { nextCommit: {} } : { specified: { number: startBlock } }
-    const request = ChaincodeEventsRequest.encode({ channelId, chaincodeId, identity, startPosition, afterTransactionId })
+    const request = ChaincodeEventsRequest.encode({ channelId, chaincodeId, identity, startPosition })
     const opened = call.sign!(request).then((signature) =>
       this.post({ method: 'events', body: SignedChaincodeEventsRequest.encode({ request, signature }), signal }),
     )
@@ -116,8 +123,15 @@ export class RelayConnection implements GatewayConnection {
       for await (const message of messagesOf(await opened.finally(() => this.opening.delete(opened)))) {
         const [id, data] = ['id', 'data'].map((field) => new RegExp(`^${field}: ([^\n]*)`, 'm').exec(message)?.[1])
         if (message.startsWith('event: problem')) throw refusal('events', data!)
-        if (data !== undefined) yield eventOf(JSON.parse(data), chaincodeId)
-        else if (/^\d{1,15}$/.test(id ?? '')) call.onProgress?.(Number(id))
+        if (data !== undefined) {
+          const event = eventOf(JSON.parse(data), chaincodeId)
+          reach(event.blockNumber)
+          if (awaited === undefined) yield event
+          else if (awaited === event.transactionId) awaited = undefined
+        } else if (/^\d{1,15}$/.test(id ?? '')) {
+          reach(Number(id))
+          call.onProgress?.(Number(id))
+        }
       }
       throw new Error('it has ended the stream')
     } catch (cause) {
@@ -201,7 +215,7 @@ function refusal(method: Method, text: string, transactionId?: string, status = 
   })
 }
 
-/** The transaction ID goes into the signed request with which the listener resumes. */
+/** The block number goes into the signed request with which the listener resumes. */
 function eventOf(
   { blockNumber, transactionId, eventName, payload }: Record<string, never>,
   chaincodeName: string,

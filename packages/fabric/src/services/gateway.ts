@@ -197,7 +197,10 @@ class GatewayHandler {
     using _ = call.wantsExactError ? setInterval(sendProgress, HEARTBEAT_INTERVAL_MS).unref() : undefined
     const position = {
       onProgress: (nextBlock: number, previousHash: Uint8Array = new Uint8Array(0)) => {
+        const isFirst = !('nextBlock' in progress)
         progress = { nextBlock, previousHash }
+        // A listener that has named no start cannot resume until it knows where the stream began.
+        if (isFirst && startBlock === undefined && call.wantsExactError) sendProgress()
       },
       channel,
       chaincode,

@@ -15,6 +15,7 @@ export class X509Identity implements Identity {
   readonly certifiers: Uint8Array
   /** Bit n is set when the identity has role n of msp.MSPRole. */
   readonly roles: number
+  readonly validity: { readonly from: number; readonly until: number }
   private parsedAttributes: Readonly<Record<string, string>> | undefined
 
   constructor(fields: {
@@ -25,6 +26,7 @@ export class X509Identity implements Identity {
     certificate: Certificate
     certifiers: Uint8Array
     roles: number
+    chain: readonly Certificate[]
   }) {
     this.mspId = fields.mspId
     this.bytes = fields.bytes
@@ -33,6 +35,7 @@ export class X509Identity implements Identity {
     this.certificate = fields.certificate
     this.certifiers = fields.certifiers
     this.roles = fields.roles
+    this.validity = { from: fields.certificate.notBefore, until: Math.min(...fields.chain.map(({ notAfter }) => notAfter)) }
     this.organizationalUnits = fields.certificate.subject.organizationalUnits
   }
 

@@ -8,6 +8,7 @@ import { utf8Bytes } from '@heddle/api/ledger'
 import { MSPConfig, MSPPrincipalClassification, MSPRole, MSPRoleType } from '@heddle/api/model'
 import { describe, expect, it } from 'vitest'
 import { bitString, contentOf, elementsOf, sequence, unsignedInteger } from '../../test/support/crypto/der.fixture.ts'
+import { authority, member } from '../../test/support/identity/hand-made.fixture.ts'
 import { keyedAuthority } from '../../test/support/identity/keyed-authority.fixture.ts'
 import { enroll, membershipOf, provider, rootAuthority, serialized } from '../../test/support/identity/msp.fixture.ts'
 import { FIXTURE_NOW, seededAuthority } from '../../test/support/pki/ca/seeded-authority.fixture.ts'
@@ -52,6 +53,19 @@ describe('an identity', () => {
       'hf.Type': 'client',
     })
     expect(identity.publicKey).toBe(provider.keyOf(serialized(enrollment)))
+  })
+
+  it('has a validity that ends with that of its CA, although the CA has certified it for longer', () => {
+    const top = authority({ name: 'root' })
+    const middle = authority({ until: '300101000000Z' }, top)
+    const membership = membershipOf({
+      mspId: 'Org1MSP',
+      roots: [top.certificate],
+      intermediates: [middle.certificate],
+      nodeOus: true,
+    })
+    const { validity, expiresAt } = membership.identity(serializeIdentity('Org1MSP', member(middle).certificate))
+    expect([validity, expiresAt]).toEqual([{ from: Date.UTC(2020, 0), until: Date.UTC(2030, 0) }, Date.UTC(2049, 0)])
   })
 
   it('is cached, and so is the data of a rejection', () => {

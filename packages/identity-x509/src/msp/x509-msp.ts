@@ -89,7 +89,7 @@ export class X509Msp {
     let roles = (1 << MSPRoleType.MEMBER) | this.units.roles(units)
     if (this.admins.some((admin) => sameBytes(admin.raw, certificate.raw))) roles |= 1 << MSPRoleType.ADMIN
     const id = `${this.mspId}:${this.authorities.fingerprint(certificate)}`
-    return new X509Identity({ mspId: this.mspId, bytes, id, publicKey, certificate, certifiers, roles })
+    return new X509Identity({ mspId: this.mspId, bytes, id, publicKey, certificate, certifiers, roles, chain })
   }
 
   /** Returns the work that `identity` has with a PEM certificate, or undefined if it is plainly malformed. Throws CRYPTO_BAD_PEM. */

@@ -1,4 +1,4 @@
-import { X509Certificate } from 'node:crypto'
+import { verify, X509Certificate } from 'node:crypto'
 import { EnvelopeView } from '@heddle/api/ledger'
 import {
   ChaincodeHeaderExtension,
@@ -132,6 +132,28 @@ export function ownerOf(identity: Uint8Array): string | undefined {
   try {
     const { subject, issuer } = new X509Certificate(idBytes)
     return subject && sha256Hex(Buffer.from(JSON.stringify([mspid, subject, issuer])))
+  } catch {
+    return undefined
+  }
+}
+
+/** A request with the serialized identity that it names. */
+export interface Signed {
+  readonly identity: Uint8Array
+  readonly data: Uint8Array
+  readonly signature: Uint8Array
+}
+
+/**
+ * Returns a text for the key that has signed a request, or undefined without a P-256 signature by the identity's key. It does not say that
+ * the identity is a member's, but nobody can act under another person's key.
+ */
+export function keyOf({ identity, data, signature }: Signed): string | undefined {
+  try {
+    const { publicKey } = new X509Certificate(SerializedIdentity.decode(identity).idBytes)
+    // Browsers sign with P-256. A stranger's key of another kind could be slow to use.
+    const isSigned = publicKey.asymmetricKeyDetails?.namedCurve === 'prime256v1' && verify('sha256', data, publicKey, signature)
+    return isSigned ? publicKey.export({ format: 'jwk' }).x : undefined
   } catch {
     return undefined
   }

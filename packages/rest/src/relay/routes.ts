@@ -25,7 +25,7 @@ import { EventStreams } from '../event-streams.ts'
 import { MAX_CALL_ITEMS, MAX_STREAMS_PER_CALLER } from '../limits.ts'
 import { sendProblem } from '../problem.ts'
 import { onResponseEnd } from '../response-end.ts'
-import { ownerOf, type RelayPolicy } from './policy.ts'
+import { keyOf, ownerOf, type RelayPolicy, type Signed } from './policy.ts'
 
 /** Where a relay sends the requests. */
 export interface Upstream {
@@ -94,16 +94,19 @@ export function relayRoutes(
     return new Uint8Array(0)
   })
 
-  // Behind a proxy, all callers have one address, so what lasts long is also counted by person. Under a false identity, it ends at once.
-  const personOf = (ip: string, identity: Uint8Array) => ({ tenant: anonymous(`${ip} ${ownerOf(identity) ?? 'others'}`), peer })
+  /** Behind a proxy, all callers have one address, so what lasts long is also counted by person, or for a remote peer by key. */
+  const personOf = async (ip: string, channel: string, signed: Signed) => {
+    await peer?.authenticate(channel, signed)
+    const person = peer === undefined ? keyOf(signed) : ownerOf(signed.identity)
+    return { tenant: anonymous(`${ip} ${person ?? 'others'}`), peer }
+  }
   const waits = new Map<string, number>()
 
   unary('status', async ({ body, ip }, cancellation) => {
     const { request, signature } = SignedCommitStatusRequest.decode(body, LIMITS)
     const { channelId: channel, transactionId, identity } = CommitStatusRequest.decode(request)
     policy.channel(channel)
-    await peer?.authenticate(channel, { identity, data: request, signature })
-    const person = personOf(ip, identity)
+    const person = await personOf(ip, channel, { identity, data: request, signature })
     const { id } = person.tenant
     const count = waits.get(id) ?? 0
     if (count >= MAX_STREAMS_PER_CALLER) throw overloaded(person, 'streams', `the caller already waits for ${count} transactions`)
@@ -127,7 +130,7 @@ export function relayRoutes(
       afterTransactionId,
     } = ChaincodeEventsRequest.decode(request)
     policy.events(channel, chaincode)
-    await peer?.authenticate(channel, { identity, data: request, signature })
+    const person = await personOf(ip, channel, { identity, data: request, signature })
     const startBlock = startPosition?.specified && Number(startPosition.specified.number)
     const call = {
       channel,
@@ -137,7 +140,7 @@ export function relayRoutes(
       afterTransactionId: afterTransactionId || undefined,
       sign: async () => signature,
     }
-    return streams.open(personOf(ip, identity), reply, undefined, async function* (signal, reached) {
+    return streams.open(person, reply, undefined, async function* (signal, reached) {
       const events = connection.chaincodeEvents({ ...call, onProgress: (nextBlock) => reached(`${nextBlock}`) }, signal)
       for await (const { payload, ...event } of events)
         yield [

@@ -245,25 +245,27 @@ it('counts no executor whose certificate has expired', async () => {
   await network.peer('peer0.org1').host.gateway.submit(signed, undefined)
   const receipt = await channel().receipt(call.transactionId, BOTH)
   expect((await verifyReceipt(receipt, trust)).executors).toHaveLength(2)
-  await expect(verifyReceipt(receipt, trust, { at: new Date(Date.now() + 2 * DAY_MS) })).rejects.toThrow(
-    /only that of Org1MSP.*expired/,
-  )
+  const at = new Date(Date.now() + 2 * DAY_MS)
+  await expect(verifyReceipt(receipt, trust, { at })).rejects.toThrow(/only that of Org1MSP.*expired/)
+  expect((await verifyReceipt(receipt, trust, { at, committedBy: new Date() })).executors).toHaveLength(2)
 })
 
 it('judges expiry at a given time, and a revocation at any time', async () => {
-  await expect(verifyReceipt(paid, trust, { at: new Date('2100-01-01') })).rejects.toEqual(refusal('expired'))
+  for (const date of ['2100-01-01', '2001-01-01'])
+    await expect(verifyReceipt(paid, trust, { at: new Date(date) })).rejects.toEqual(refusal('expired'))
   const { authority } = network.organization('Org2')
   authority.revoke(network.organization('Org2').identity('peer0.org2').certificate)
   const members = trust.members.map((each) =>
     each.mspId === 'Org2MSP' ? { ...each, revocationLists: [authority.revocationList()] } : each,
   )
-  await expect(verifyReceipt(paid, { ...trust, members }, { at: new Date(0) })).rejects.toEqual(refusal('revoked'))
+  await expect(verifyReceipt(paid, { ...trust, members }, { at: new Date(Date.now() - 1) })).rejects.toEqual(refusal('revoked'))
 })
 
 it('refuses a trust file that is malformed or requires nothing', async () => {
   const [first] = trust.members
   for (const change of [
     { policy: "OutOf(0, 'Org1MSP.peer')" },
+    { executionPolicy: "OutOf(0, 'Org1MSP.peer')" },
     { policy: "OR('Org9MSP.peer')" },
     { chaincodes: [] },
     { members: [{ ...first, revocations: [] }] },

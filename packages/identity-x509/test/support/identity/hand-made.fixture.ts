@@ -35,6 +35,8 @@ interface Options {
   /** An empty one is left out, here and in the certificates that this one issues. */
   readonly keyId?: Uint8Array
   readonly units?: readonly string[]
+  /** The end of its validity, as a UTCTime. */
+  readonly until?: string
   readonly extensions?: readonly Uint8Array[]
 }
 
@@ -55,7 +57,7 @@ const authorityKeyId = (keyId: Uint8Array): Uint8Array => extension('551d23', se
 
 function certify(
   isCA: boolean,
-  { name = 'ca', key = ecKey(), keyId = randomBytes(20), units, extensions = [] }: Options,
+  { name = 'ca', key = ecKey(), keyId = randomBytes(20), units, until, extensions = [] }: Options,
   parent?: HandMade,
 ): HandMade {
   const own = { name, key, keyId, serialNumber: Buffer.concat([Buffer.of(1), randomBytes(8)]) }
@@ -72,7 +74,7 @@ function certify(
       element(0x02, own.serialNumber),
       algorithm,
       nameOf(issuer.name),
-      sequence(FROM, UNTIL),
+      sequence(FROM, until === undefined ? UNTIL : text(0x17, until)),
       nameOf(name, units),
       key.publicKey.export({ type: 'spki', format: 'der' }),
       element(0xa3, sequence(...all)),

@@ -93,11 +93,11 @@ export function loadTrust(trust: ReceiptTrust, provider: IdentityProvider) {
       const envelope = parseSignaturePolicy(text)
       for (const { mspIdentifier } of envelope.identities.map(({ principal }) => MSPRole.decode(principal)))
         if (!trust.members.some(({ mspId }) => mspId === mspIdentifier)) throw new Error(`${mspIdentifier} is not a member`)
-      return compileSignaturePolicy(envelope, membership)
+      const policy = compileSignaturePolicy(envelope, membership)
+      if (policy.evaluate([])) throw new Error(`the policy ${text} requires no signature`)
+      return policy
     }
-    const policy = compile(trust.policy)
-    if (policy.evaluate([])) throw new Error('its policy requires no signature')
-    return { membership, policy, executionPolicy: compile(trust.executionPolicy ?? trust.policy) }
+    return { membership, policy: compile(trust.policy), executionPolicy: compile(trust.executionPolicy ?? trust.policy) }
   } catch (cause) {
     throw new VerifyError('VERIFY_BAD_TRUST', `the trust file is unusable: ${messageOf(cause)}`, {}, { cause })
   }

@@ -14,10 +14,15 @@ import { loadTrust, type ReceiptTrust } from './trust.ts'
 /** The options of `verifyReceipt`. */
 export interface VerifyReceiptOptions extends IdentitySource {
   /**
-   * The certificates of the endorsers and executors must not have expired by this time. Nothing in a receipt proves its age, and an expired certificate leaves
+   * The certificates of the signers, and those of their CAs, must be valid at this time. Nothing in a receipt proves its age, and an expired certificate leaves
    * the revocation lists, so give an earlier time only if you know that you had the receipt by then. Default: now.
    */
   readonly at?: Date | undefined
+  /**
+   * The same for the peers that executed a transaction, whose certificates may be much older than the receipt. Give it only if you know from
+   * elsewhere that the transaction was committed by then. Default: `at`.
+   */
+  readonly committedBy?: Date | undefined
 }
 
 /** A member, and the subject of its certificate, such as `OU=client, CN=alice`. */
@@ -68,9 +73,10 @@ export async function verifyReceipt(
   trust: ReceiptTrust,
   options: VerifyReceiptOptions = {},
 ): Promise<VerifiedReceipt> {
-  const { at = new Date() } = options
-  if (!(at instanceof Date) || Number.isNaN(at.getTime()))
-    throw new VerifyError('VERIFY_BAD_TRUST', 'the option at is not a date')
+  const { at = new Date(), committedBy = at } = options
+  for (const [name, date] of Object.entries({ at, committedBy }))
+    if (!(date instanceof Date) || Number.isNaN(date.getTime()))
+      throw new VerifyError('VERIFY_BAD_TRUST', `the option ${name} is not a date`)
   if (!(receipt instanceof Uint8Array)) throw refused('malformed', 'expected the bytes of its file')
   using identity = await openIdentity(options)
   const { membership, policy, executionPolicy } = loadTrust(trust, identity.provider)
@@ -94,7 +100,7 @@ export async function verifyReceipt(
     const { call, ...statement } = statementOf(signed, trust)
     let executors = call === signed ? endorsers : []
     if (statement.hasTakenEffect) {
-      const { peers, reasons } = await executorsOf(call, membership, identity.provider, at)
+      const { peers, reasons } = await executorsOf(call, membership, identity.provider, committedBy)
       const who = peers.map(({ mspId }) => mspId).join(', ') || 'nobody'
       const why =
         reasons[0] === undefined
@@ -140,12 +146,15 @@ function peerOf(serialized: Uint8Array, membership: Membership, at: Date): Ident
       cause,
     )
   }
-  const { mspId, expiresAt } = peer
+  const { mspId, validity: { from, until } = { from: Number.NEGATIVE_INFINITY, until: peer.expiresAt } } = peer
   if (!membership.satisfies(peer, rolePrincipal(mspId, MSPRoleType.PEER)))
     throw refused('not-a-peer', `the signer of ${mspId} is not a peer (${partyOf(serialized).subject})`)
-  if (expiresAt > at.getTime()) return peer
+  const certificate = `the certificate of the peer of ${mspId}`
+  // Otherwise a mistyped year would turn the check off.
+  if (at.getTime() < from) throw refused('expired', `${certificate} was not yet valid on ${at.toISOString()}`)
+  if (at.getTime() < until) return peer
   const advice = 'if you know that the signature is older, verify the receipt as of that time'
-  throw refused('expired', `the certificate of the peer of ${mspId} expired on ${new Date(expiresAt).toISOString()}; ${advice}`)
+  throw refused('expired', `${certificate}, or that of its CA, expired on ${new Date(until).toISOString()}; ${advice}`)
 }
 
 /** An identity plugin's own format encloses an ordinary signature of the same key, so it counts whether or not the channel has enabled it. */
