@@ -55,7 +55,7 @@ export async function measureCost(layouts: readonly ProcessLayout[], load: CostL
 
 async function startSide(layout: ProcessLayout, { route }: CostLoad, started: AsyncDisposableStack): Promise<Side> {
   const isBatched = route === 'batched'
-  const network = started.use(await NetworkOfProcesses.start({ ...layout, batched: isBatched, nodeOptions: [TRACE_ALLOCATION] }))
+  const network = started.use(await NetworkOfProcesses.start({ ...layout, batched: isBatched, nodeOptions: [TRACE_ALLOCATION, ...(layout.nodeOptions ?? [])] }))
   if (route === 'direct' || route === 'gateway')
     return { network, client: started.use(await startLoad({ plan: network.plan, throughGateway: route === 'gateway' })) }
   const client = started.use(startClient('client'))
@@ -79,6 +79,7 @@ function startMeter({ network: { nodes, plan }, client }: Side): (transactions: 
     return [
       ...figures('cpu', 'us/transaction', { ...groups, client: [client] }, (each) => cpu.get(each)!),
       ...figures('allocated', 'kB/transaction', groups, (node) => (node.allocatedBytes - allocatedBefore.get(node)!) / 1000),
+      { metric: 'peak-memory-first-peer', unit: 'MiB', value: gateway.memory().peak },
     ]
   }
 }

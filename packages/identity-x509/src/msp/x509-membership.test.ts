@@ -62,7 +62,7 @@ describe('an identity', () => {
       mspId: 'Org1MSP',
       roots: [top.certificate],
       intermediates: [middle.certificate],
-      nodeOus: true,
+      nodeOus: { client: 'client', peer: 'peer', admin: 'admin' },
     })
     const { validity, expiresAt } = membership.identity(serializeIdentity('Org1MSP', member(middle).certificate))
     expect([validity, expiresAt]).toEqual([{ from: Date.UTC(2020, 0), until: Date.UTC(2030, 0) }, Date.UTC(2049, 0)])
