@@ -40,34 +40,38 @@ const LEARNING_PATHS = [
   ['plugin', 'Write a plugin', 'Order transactions with your own code, from a simple log to a replicated protocol.'],
 ] as const
 
+const ACTIONS = [
+  ['Get started', '/getting-started.md'],
+  ['How Heddle works', '/concepts/how-heddle-works.md'],
+  ['Coming from Fabric', '/concepts/coming-from-fabric.md'],
+] as const
+
+/** The theme's own hero has no room for code, so this page is Markdown that style.css arranges. */
 function homePage(): string {
-  const example = read('README.md')
-    .match(/^```ts.*?^```$/gms)
-    ?.find((block) => block.includes('createNetwork('))
-  if (example === undefined)
-    throw new Error('The home page shows the code that calls createNetwork in README.md, but there is none.')
-  const hero = {
-    name: 'Heddle',
-    text: 'Permissioned ledgers in TypeScript',
-    tagline:
-      'An SDK for records that several organizations share and none can change alone. It is modeled on Hyperledger Fabric.',
-    actions: [
-      { text: 'Get started', link: '/getting-started' },
-      { text: 'How Heddle works', link: '/concepts/how-heddle-works', theme: 'alt' },
-      { text: 'Coming from Fabric', link: '/concepts/coming-from-fabric', theme: 'alt' },
-    ],
-  }
-  const features = LEARNING_PATHS.map(([folder, title, details]) => {
+  // test/docs-snippets.slow.test.ts runs this example, and checks its output.
+  const [, example, output] = /^(```ts compose\.ts\n.*?^```)\s+It prints `([^`]+)`/ms.exec(read('README.md')) ?? []
+  if (example === undefined) throw new Error('The home page shows compose.ts of README.md and its output, but they are missing.')
+  const paths = LEARNING_PATHS.map(([folder, title, details]) => {
     const first = files.find((path) => path.startsWith(`docs/tutorials/${folder}/1-`))
     if (first === undefined) throw new Error(`The home page links to docs/tutorials/${folder}, which has no first part.`)
-    return { title, details, link: `/${routeOf(first)}`, linkText: 'Start the tutorial' }
+    return `- [${title}](/${routeOf(first)}) ${details}`
   })
+  const block = (name: string, ...parts: string[]) => [`<div class="${name}">`, ...parts, '</div>'].join('\n\n')
   const body = [
-    '## A network in a few lines',
-    'This program starts a whole network inside one Node.js process. It needs no Docker and no servers.',
-    example,
+    block(
+      'home-hero',
+      block(
+        'home-pitch',
+        '# Permissioned ledgers in TypeScript',
+        'Heddle is an SDK for records that several organizations share and none can change alone. It is modeled on Hyperledger Fabric.',
+      ),
+      block('home-example', example, `It prints \`${output}\`. The whole network runs in one Node.js process, without Docker.`),
+      block('home-actions', ACTIONS.map(([text, link]) => `[${text}](${link})`).join(' ')),
+    ),
+    '## Follow a tutorial',
+    block('home-paths', paths.join('\n')),
     'The [overview](/overview.md) shows how to swap a component, and compares Heddle with Fabric.',
     'A ledger is not the right tool for every job, so also read [when not to use Heddle](/concepts/when-not-to-use-heddle.md).',
   ]
-  return page({ layout: 'home', hero, features }, body.join('\n\n'))
+  return page({ layout: 'home', title: 'Heddle', titleTemplate: false }, body.join('\n\n'))
 }
