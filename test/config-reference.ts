@@ -31,33 +31,55 @@ function typeOf(schema: Schema): string {
   return [...new Set(names)].join(' or ')
 }
 
-/** Returns a list item for a key, followed by those for the keys below it. */
-function entries(path: string, schema: Schema, isRequired = false): string[] {
-  const text = [schema.description, schema.default !== undefined && `Default: \`${JSON.stringify(schema.default)}\`.`].filter(
-    Boolean,
-  )
+/** The section that is being written, and links to the groups of keys that the page has listed so far. */
+interface Place {
+  readonly heading: string
+  readonly listed: Map<string, string>
+}
+
+/** A smaller group of keys is repeated, because a link would be no shorter. */
+const MIN_LINKED_KEYS = 3
+
+/** Returns a link to an equal group of keys earlier on the page. If there is none, it remembers this group. */
+function earlierKeys(path: string, schema: Schema, place: Place): string | undefined {
+  const keys = entriesBelow('', schema)
+  if (keys.length < MIN_LINKED_KEYS) return undefined
+  const earlier = place.listed.get(keys.join())
+  const anchor = place.heading.toLowerCase().replace(':', '').replace(' ', '-')
+  if (earlier === undefined) place.listed.set(keys.join(), `[\`${path || place.heading}\`](#${anchor})`)
+  return earlier
+}
+
+/** Returns a list item for a key, followed by those for the keys below it. Without a `place`, it lists repeated keys too. */
+function entries(path: string, schema: Schema, isRequired = false, place?: Place): string[] {
+  const earlier = place && earlierKeys(path, schema, place)
+  const text = [
+    schema.description,
+    schema.default !== undefined && `Default: \`${JSON.stringify(schema.default)}\`.`,
+    earlier && `It has the same keys as ${earlier}.`,
+  ].filter(Boolean)
   return [
     [`- \`${path}\` (${typeOf(schema)}${isRequired ? ', required' : ''}):`, ...text].join(' '),
-    ...entriesBelow(path, schema),
+    ...(earlier ? [] : entriesBelow(path, schema, place)),
   ]
 }
 
-function entriesBelow(path: string, schema: Schema): string[] {
+function entriesBelow(path: string, schema: Schema, place?: Place): string[] {
   // The description of a secret already names its forms, `{ file: PATH }` and `{ env: NAME }`.
   if (alternatives(schema).some(({ required }) => required?.includes('env'))) return []
   // If a key takes either one object or a list of such objects, their keys are listed once.
   const takesObject = alternatives(schema).some(({ properties }) => properties !== undefined)
   return alternatives(schema).flatMap(({ properties = {}, required, additionalProperties, items }) => [
     ...Object.entries(properties).flatMap(([key, each]) =>
-      entries(path === '' ? key : `${path}.${key}`, each, required?.includes(key)),
+      entries(path === '' ? key : `${path}.${key}`, each, required?.includes(key), place),
     ),
-    ...(additionalProperties ? entriesBelow(`${path}.NAME`, additionalProperties) : []),
-    ...(items === undefined || takesObject ? [] : entriesBelow(`${path}[]`, items)),
+    ...(additionalProperties ? entriesBelow(`${path}.NAME`, additionalProperties, place) : []),
+    ...(items === undefined || takesObject ? [] : entriesBelow(`${path}[]`, items, place)),
   ])
 }
 
 /** Finds the plugins by their shape, among the default exports of the built packages. */
-function pluginSections(): string[] {
+function pluginSections(listed: Place['listed']): string[] {
   const load = createRequire(import.meta.url)
   const specifiers = globSync('packages/*/package.json', { cwd: root }).flatMap((path) => {
     const { name, exports = {} } = JSON.parse(readFileSync(join(root, path), 'utf8'))
@@ -73,17 +95,24 @@ function pluginSections(): string[] {
       const plugin = load(specifier).default as { name: string; provides?: string; options?: Schema } | undefined
       if (plugin?.provides === undefined) return []
       const source = `[\`${specifier.replace(/\/internal\/.*/, '')}\`](../../packages/${specifier.split('/')[1]}/README.md)`
-      const options = entriesBelow('', plugin.options ?? {}).join('\n') || 'It has no options.'
-      return `### ${plugin.provides}: ${plugin.name.split('/').at(-1)}\n\nThis plugin is part of ${source}.\n\n${options}`
+      return { heading: `${plugin.provides}: ${plugin.name.split('/').at(-1)}`, source, schema: plugin.options ?? {} }
     })
-    .sort()
+    .sort((a, b) => (a.heading < b.heading ? -1 : 1))
+    .map(({ heading, source, schema }) => {
+      const earlier = earlierKeys('', schema, { heading, listed })
+      const options = earlier
+        ? `It has the same options as ${earlier}.`
+        : entriesBelow('', schema, { heading, listed }).join('\n')
+      return `### ${heading}\n\nThis plugin is part of ${source}.\n\n${options || 'It has no options.'}`
+    })
 }
 
 /** Renders docs/reference/configuration.md from the schemas of the network and the plugins. */
 export function renderConfigReference(): string {
   const { properties = {}, required } = editorSchema() as Schema
+  const listed = new Map<string, string>()
   const keys = Object.entries(properties).map(
-    ([key, schema]) => `### ${key}\n\n${entries(key, schema, required?.includes(key)).join('\n')}`,
+    ([key, schema]) => `### ${key}\n\n${entries(key, schema, required?.includes(key), { heading: key, listed }).join('\n')}`,
   )
-  return `${[INTRODUCTION, '## Network keys', ...keys, PLUGIN_INTRODUCTION, ...pluginSections()].join('\n\n')}\n`
+  return `${[INTRODUCTION, '## Network keys', ...keys, PLUGIN_INTRODUCTION, ...pluginSections(listed)].join('\n\n')}\n`
 }
