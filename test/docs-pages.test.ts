@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { PROBLEM_KINDS } from '../packages/sdk/src/network/health/problems.ts'
 import { filesBelow, root, sourcesBelow } from './source-tree.ts'
+import { applyDiff, stepsOf } from './system/tutorials/steps.ts'
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8')
 const BASE_PACKAGES = ['api', 'client', 'core', 'sdk', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node']
@@ -21,9 +22,16 @@ function inSources(pattern: RegExp): string[] {
   return [...new Set(shipped.flatMap(({ path }) => [...read(path).matchAll(pattern)].map(([, found]) => found!)))].sort()
 }
 
-// The run of the tutorial checks that its steps lead to this listing.
 it('the plugin tutorial ends with the Paxos of the example', () => {
-  expect(read('docs/tutorials/plugin/5-find-a-fork.md')).toContain(read('examples/replicated-ordering/src/paxos.ts'))
+  const steps = filesBelow('docs/tutorials/plugin')
+    .sort()
+    .flatMap((page) => stepsOf(read(page)))
+  let paxos = ''
+  for (const step of steps) {
+    if (step.kind === 'write' && step.path === 'src/paxos.ts') paxos = step.code
+    if (step.kind === 'edit' && step.path === 'src/paxos.ts') paxos = applyDiff(paxos, step.code)
+  }
+  expect(paxos).toBe(read('examples/replicated-ordering/src/paxos.ts'))
 })
 
 it('docs/reference/metrics.md lists exactly the existing metrics', () => {
