@@ -74,7 +74,8 @@ function section(command: Command, level: string, common: readonly OptionRow[]):
   return [
     `${level} ${nameOf(command)}`,
     `${sentence(command.description())}.`,
-    ...(subcommands(command).length > 0 ? [] : [`\`\`\`text\n${help.commandUsage(command)}\n\`\`\``]),
+    // Without arguments, the usage would only repeat the heading.
+    ...(command.registeredArguments.length === 0 ? [] : [`\`\`\`text\n${help.commandUsage(command)}\n\`\`\``]),
     ...table(
       'Argument',
       command.registeredArguments

@@ -11,7 +11,10 @@ This page lists every key of network.yaml, and [the options of every plugin](#pl
 For an introduction, read [Configure a network](../guides/configure-a-network.md).
 
 In the path of a key, \`NAME\` stands for a name that you choose, and \`[]\` stands for an item of a list. A required key is required only if you write
-the object that contains it. \`npm run docs:reference\` generates this page from the schemas that check a configuration.`
+the object that contains it. A key that selects a plugin takes the plugin's [name](../guides/configure-a-network.md#name-a-plugin), or an object with that name as
+\`use\` and the plugin's own options as \`options\`.
+
+\`npm run docs:reference\` generates this page from the schemas that check a configuration.`
 
 const PLUGIN_INTRODUCTION = `## Plugin options
 
@@ -67,6 +70,8 @@ function entries(path: string, schema: Schema, isRequired = false, place?: Place
 function entriesBelow(path: string, schema: Schema, place?: Place): string[] {
   // The description of a secret already names its forms, `{ file: PATH }` and `{ env: NAME }`.
   if (alternatives(schema).some(({ required }) => required?.includes('env'))) return []
+  // The introduction describes the keys with which every plugin is selected.
+  if (alternatives(schema).some(({ properties = {} }) => Object.keys(properties).join() === 'use,options')) return []
   // If a key takes either one object or a list of such objects, their keys are listed once.
   const takesObject = alternatives(schema).some(({ properties }) => properties !== undefined)
   return alternatives(schema).flatMap(({ properties = {}, required, additionalProperties, items }) => [
