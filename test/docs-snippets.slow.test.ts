@@ -57,7 +57,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [CONFIGURE]: ['network.yaml', 'ordering.yaml', 'typed.ts', 'variables.yaml'],
   [CUSTOMIZE]: ['wrap.ts', 'replace.ts', 'commit-log.ts'],
   [DEPLOY]: ['network.yaml', 'asset-contract.cjs', 'run-contract.ts'],
-  [QUERY]: ['cars.ts', 'META-INF/statedb/couchdb/indexes/by-owner.json'],
+  [QUERY]: ['cars.ts', 'META-INF/statedb/couchdb/indexes/by-owner.json', 'history.ts'],
   [PRIVATE_DATA]: ['trade.ts', 'prices.ts'],
   [OPERATE_PRIVATE_DATA]: ['stream.ts'],
   'docs/guides/deploy-a-consortium.md': ['exchange/orders.ts', 'buyer/network.yaml'],
