@@ -66,11 +66,11 @@ export async function renderErrorCatalog(): Promise<string> {
   )) as typeof import('../packages/api/src/model/errors.ts')
   const families = new Map<string, string[]>()
   for (const [code, { family, duty, meaning }] of [...errorCatalog].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    families.set(family, [...(families.get(family) ?? []), `| \`${code}\` | ${duty} | ${meaning.replaceAll('|', '\\|')} |`])
+    families.set(family, [...(families.get(family) ?? []), `- \`${code}\` (${duty}): ${meaning}`])
   }
   const sections = [...families]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([family, rows]) => `### ${family}\n\n| Code | Duty | Meaning |\n| --- | --- | --- |\n${rows.join('\n')}\n`)
+    .map(([family, rows]) => `### ${family}\n\n${rows.join('\n')}\n`)
   const situations = APPLICATION_ERRORS.map(([codes, situation, response]) => {
     const unknown = codes.find((code) => !errorCatalog.has(code))
     if (unknown !== undefined) throw new Error(`${unknown} is not a declared error code`)
@@ -107,7 +107,7 @@ You do not need a branch for each of the other codes. Every error has one of six
 
 ## All error codes
 
-\`npm run docs:reference\` generates this page from the code, and a test checks that it is up to date.
+Each code is followed by its duty and its meaning. \`npm run docs:reference\` generates this page from the code, and a test checks that it is up to date.
 
 ${sections.join('\n')}`
 }

@@ -35,15 +35,15 @@ export function staticApiPages(md: MarkdownRenderer): void {
   }
 }
 
-/** Gives each error code and configuration key an anchor, so that a search result can lead straight to its row. */
+/** Gives each error code and configuration key an anchor, so that a search result can lead straight to its entry. */
 export function entryAnchors(md: MarkdownRenderer): void {
   md.core.ruler.push('entry-anchors', ({ tokens, env }) => {
     if (!['errors.md', 'reference/configuration.md'].includes(env.relativePath)) return
     let section = ''
     for (const [index, token] of tokens.entries()) {
       if (token.type === 'heading_open') section = token.attrGet('id')!
-      if (token.type !== 'tr_open' && token.type !== 'list_item_open') continue
-      const name = /^`([\w.[\]]+)`(?:$| \()/.exec(tokens[index + 2]?.content ?? '')?.[1]
+      if (token.type !== 'list_item_open') continue
+      const name = /^`([\w.[\]]+)` \(/.exec(tokens[index + 2]?.content ?? '')?.[1]
       if (name === undefined) continue
       token.attrSet('id', `${section}-${name.replace(/\W+/g, '-')}`)
       token.attrSet('data-entry', name)
