@@ -6,7 +6,7 @@ import type { Page } from 'playwright-core'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { isPage, routeOf } from '../../docs/tooling/routes.ts'
 import { filesBelow, root } from '../source-tree.ts'
-import { checkLayout, openWindow, PHONE, seeText } from './browser.fixture.ts'
+import { checkLayout, openWindow, PHONE } from './browser.fixture.ts'
 
 let site: string
 
@@ -45,9 +45,8 @@ describe.each([{ width: 1280, height: 800 }, PHONE])('at $width px', (viewport) 
 
   it('leads from the home page through the sidebar to the next page', async () => {
     const page = await open('', { viewport })
-    await seeText(page, 'createNetwork')
     await checkLayout(page, `site-home-${viewport.width}`)
-    await page.locator('.VPHero').getByRole('link', { name: 'Get started' }).click()
+    await page.locator('.home-actions').getByRole('link', { name: 'Get started' }).click()
     await seeTitle(page, 'Getting started')
     if (isPhone) await page.getByRole('button', { name: 'Menu' }).click()
     await page.locator('.VPSidebar').getByText('Develop applications').click()
@@ -93,6 +92,56 @@ describe.each([{ width: 1280, height: 800 }, PHONE])('at $width px', (viewport) 
     await page.getByRole('switch').click()
     await expect.poll(brightness).toBeGreaterThan(150)
   })
+})
+
+it.each([{ width: 1280, height: 720 }, PHONE])('shows the whole example on the first screen at $width px', async (viewport) => {
+  const page = await open('', { viewport })
+  const example = page.locator('.home-example pre')
+  expect(await example.innerText()).toContain('createNetwork(')
+  const { y, height } = (await example.boundingBox())!
+  expect(y + height).toBeLessThanOrEqual(viewport.height)
+  expect(await example.evaluate((pre) => pre.scrollWidth - pre.clientWidth)).toBe(0)
+})
+
+/** Queries as readers type them, with the page or section that answers each. */
+const ANSWERS = {
+  'schema migration': 'guides/change-a-contract.html',
+  'sign in browser': 'guides/sign-in-the-browser.html',
+  'sync to SQL database': 'guides/copy-into-sql.html',
+  'proof of a transaction': 'guides/verify-a-receipt.html',
+  history: 'guides/query-the-state.html#read-the-history-of-a-record',
+  backup: 'guides/back-up-and-recover.html',
+  'how do I add an organization': 'guides/change-a-network.html#add-an-organization',
+  'rotate certificates': 'guides/manage-certificates.html',
+  'unit testing contracts': 'guides/test-chaincode.html',
+  pagination: 'guides/query-the-state.html#page-through-results',
+  'docker compose': 'guides/run-in-containers.html',
+  k8s: 'guides/run-on-kubernetes.html',
+  'listening to events': 'tutorials/application/5-listen-for-events.html',
+  'why did my transaction fail': 'guides/debug-a-transaction.html',
+  'migrate from Fabric': 'guides/adopt-from-fabric.html',
+  'disk full': 'guides/monitor-a-network.html#watch-disk-space',
+  certifcate: 'guides/manage-certificates.html',
+  createNetwork: 'api/sdk.html#createnetwork',
+  verifyReceipt: 'api/sdk/admin/#verifyreceipt',
+  defineContract: 'api/contract.html#definecontract',
+  'Contract.submit': 'api/client.html#submit',
+  // These words are only in a docstring.
+  'PKCS#10 RFC 2986': 'api/client.html#certificaterequest',
+}
+
+it('has the answer to a query among the first three results', async () => {
+  const page = await open('')
+  await page.getByRole('button', { name: 'Search' }).click()
+  const results = page.locator('a.result')
+  for (const [query, answer] of Object.entries(ANSWERS)) {
+    await page.getByRole('searchbox').fill('')
+    await results.first().waitFor({ state: 'detached' })
+    await page.getByRole('searchbox').fill(query)
+    await results.first().waitFor()
+    const links = await results.evaluateAll((all) => all.slice(0, 3).map((each) => each.getAttribute('href')))
+    expect.soft(links, query).toContainEqual(expect.stringContaining(`/heddle/${answer}`))
+  }
 })
 
 it('draws every diagram', async () => {

@@ -2,7 +2,7 @@ import { slug } from 'github-slugger'
 import { defineConfig } from 'vitepress'
 import { codeBlocks, entryAnchors, literalBraces, repositoryLinks, staticApiPages } from '../markdown.ts'
 import { SOURCES } from '../repository.ts'
-import { search } from '../search.ts'
+import { ranking, search } from '../search.ts'
 import { apiSidebar, mainSidebar } from '../sidebar.ts'
 
 /** A heddle: the wire with an eye that lifts a thread on a loom. */
@@ -28,7 +28,7 @@ export default defineConfig({
     config: (md) => void md.use(repositoryLinks).use(literalBraces).use(entryAnchors).use(codeBlocks).use(staticApiPages),
   },
   // The search index is one large chunk, which loads when the reader opens the search.
-  vite: { build: { chunkSizeWarningLimit: 4000 } },
+  vite: { build: { chunkSizeWarningLimit: 4000 }, plugins: [ranking] },
   themeConfig: {
     logo: LOGO,
     nav: [
