@@ -18,7 +18,7 @@ const SYNONYMS = new Map(
     'configuration config',
     'certificate cert certs',
     'transaction tx',
-    'organization organisation org',
+    'organization org',
     'prove proof proofs',
     'recover recovery',
     'deploy deployment',
