@@ -55,7 +55,13 @@ export async function measureCost(layouts: readonly ProcessLayout[], load: CostL
 
 async function startSide(layout: ProcessLayout, { route }: CostLoad, started: AsyncDisposableStack): Promise<Side> {
   const isBatched = route === 'batched'
-  const network = started.use(await NetworkOfProcesses.start({ ...layout, batched: isBatched, nodeOptions: [TRACE_ALLOCATION, ...(layout.nodeOptions ?? [])] }))
+  const network = started.use(
+    await NetworkOfProcesses.start({
+      ...layout,
+      batched: isBatched,
+      nodeOptions: [TRACE_ALLOCATION, ...(layout.nodeOptions ?? [])],
+    }),
+  )
   if (route === 'direct' || route === 'gateway')
     return { network, client: started.use(await startLoad({ plan: network.plan, throughGateway: route === 'gateway' })) }
   const client = started.use(startClient('client'))
@@ -67,7 +73,7 @@ function startMeter({ network: { nodes, plan }, client }: Side): (transactions: 
   const [gateway, other] = nodes.slice(plan.orderers.length) as [MeasuredProcess, MeasuredProcess]
   const groups = { nodes, orderers: nodes.slice(0, plan.orderers.length), 'first-peer': [gateway], 'second-peer': [other] }
   const timers = new Map([...nodes, client].map((each) => [each, each.startCpuTimer()]))
-  const allocatedBefore = new Map(nodes.map((node) => [node, node.allocatedBytes]))
+  const heapBefore = new Map(nodes.map((node) => [node, { ...node.heapBytes }]))
   return (transactions) => {
     const cpu = new Map([...timers].map(([each, timer]) => [each, timer().total]))
     const figures = (name: string, unit: string, of: object, amount: (each: MeasuredProcess) => number): Figure[] =>
@@ -78,7 +84,9 @@ function startMeter({ network: { nodes, plan }, client }: Side): (transactions: 
       }))
     return [
       ...figures('cpu', 'us/transaction', { ...groups, client: [client] }, (each) => cpu.get(each)!),
-      ...figures('allocated', 'kB/transaction', groups, (node) => (node.allocatedBytes - allocatedBefore.get(node)!) / 1000),
+      ...(['allocated', 'promoted'] as const).flatMap((kind) =>
+        figures(kind, 'kB/transaction', groups, (node) => (node.heapBytes[kind] - heapBefore.get(node)![kind]) / 1000),
+      ),
       { metric: 'peak-memory-first-peer', unit: 'MiB', value: gateway.memory().peak },
     ]
   }

@@ -22,14 +22,15 @@ export interface CpuTime {
 export class MeasuredProcess {
   readonly name: string
   readonly child: Child
-  /** The bytes allocated on V8's heaps until their last collections. It stays 0 without TRACE_ALLOCATION. */
-  allocatedBytes = 0
+  /** The bytes that were allocated on V8's heaps, and that reached an old generation. Both stay 0 without TRACE_ALLOCATION. */
+  readonly heapBytes = { allocated: 0, promoted: 0 }
 
   private constructor(child: Child) {
     this.name = child.name
     this.child = child
     child.onLine((line) => {
-      for (const [, bytes] of line.matchAll(/\ballocated\W+(\d+)/g)) this.allocatedBytes += Number(bytes)
+      for (const [, kind, bytes] of line.matchAll(/\b(allocated|promoted)\W+(\d+)/g))
+        this.heapBytes[kind as 'allocated' | 'promoted'] += Number(bytes)
     })
   }
 

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { decoded, type Input, requestDecodeLimits } from '@heddle/api/model'
-import { MAX_TIMER_MS } from '@heddle/api/utilities'
+import { InFlightMap, MAX_TIMER_MS } from '@heddle/api/utilities'
 import {
   MAX_BATCH_BYTES,
   MAX_BATCH_RECORDS,
@@ -35,12 +35,12 @@ type OutgoingRecord = Input<ResponseRecord>
 export class ServerSession implements StreamReceiver, SessionState {
   readonly nonce: Uint8Array = randomBytes(NONCE_BYTES)
   readonly identities = new Map<string, Uint8Array>()
-  private readonly calls = new Map<number, RecordCall>()
+  private readonly calls = new InFlightMap<number, RecordCall>()
   /**
    * The records that wait to be sent, oldest first, by their call. That keeps its slot and memory until then, as an ordinary call does until
    * its stream closes. The refusal of an unknown method has no call.
    */
-  private readonly outbox = new Map<RecordCall | symbol, OutgoingRecord>()
+  private outbox = new Map<RecordCall | symbol, OutgoingRecord>()
   private isFlushing = false
   /** The number of records since the session last waited for its turn. */
   private unpaced = 0
@@ -142,6 +142,8 @@ export class ServerSession implements StreamReceiver, SessionState {
       await stream.flushed()
       clearTimeout(timer)
     }
+    // A long-lived Map would keep the calls that were its keys alive, as InFlightMap explains.
+    this.outbox = new Map()
     this.isFlushing = false
     this.endIfDone()
   }

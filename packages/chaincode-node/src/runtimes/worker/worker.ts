@@ -1,5 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Invocation } from '@heddle/api/chaincode-runtime'
+import { InFlightMap } from '@heddle/api/internal/concurrency/in-flight'
 import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
 import { decoded } from '@heddle/api/internal/model/protobuf/errors'
 import type { LoadedChaincode } from '../../shim/chaincode.ts'
@@ -24,7 +25,7 @@ const port = parentPort!
 const post = (message: FromWorker): void => port.postMessage(message)
 const inbox: Inbox = new Inbox(() => postInBatch.flush())
 const postInBatch = batching(postBatch, () => inbox.drained)
-const running = new Map<number, { readonly ledger: RemoteLedger; readonly mspId: string }>()
+const running = new InFlightMap<number, { readonly ledger: RemoteLedger; readonly mspId: string }>()
 const strays = new StrayErrors(setup.name)
 
 process.on('exit', () => Atomics.store(setup.progress, EXITED_BY, strays.current ?? -1))

@@ -1,4 +1,5 @@
 import { OneShot } from '@heddle/api/internal/concurrency/one-shot'
+import { InFlightMap } from '@heddle/api/utilities'
 import type { ReadConflict } from '../../flow/validate/mvcc.ts'
 import type { ValidatedBlock } from '../../flow/validate/validated-block.ts'
 import { MAX_EXPECTED_TRANSACTIONS, MAX_UNCLAIMED_OUTCOMES } from '../limits.ts'
@@ -17,7 +18,7 @@ export interface CommittedTransaction {
  * that its outcome is available without a ledger lookup however fast it commits.
  */
 export class CommitNotifier {
-  private readonly expected = new Map<string, OneShot<CommittedTransaction>>()
+  private readonly expected = new InFlightMap<string, OneShot<CommittedTransaction>>()
   /** The expected transactions that committed without a waiter, oldest first. */
   private readonly unclaimed = new Set<string>()
 
@@ -84,9 +85,9 @@ export class CommitNotifier {
   }
 
   private evictOldest(): void {
-    const [oldest] = this.expected
+    const [oldest] = this.expected.keys()
     if (oldest === undefined) return
-    oldest[1].reject(new Error('too many transactions are awaiting their commit'))
-    this.forget(oldest[0])
+    this.expected.get(oldest)!.reject(new Error('too many transactions are awaiting their commit'))
+    this.forget(oldest)
   }
 }
