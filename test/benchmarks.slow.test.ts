@@ -1,5 +1,7 @@
 // @module-tag extended
+
 import { expect, it } from 'vitest'
+import { checkWork } from '../bench/gateway/cost-round.ts'
 import { Child } from '../packages/testkit/src/child.ts'
 import { isFull } from './system/support/settings.ts'
 
@@ -47,3 +49,19 @@ it('the `client` benchmark compares a session with ordinary calls, and with batc
     expect(batched?.referenceValue).toBe(session?.value)
   }
 }, 300_000)
+
+it('the `cost` benchmark compares two networks, and fails above its limit', async () => {
+  const cost = new URL('../bench/gateway/cost.bench.ts', import.meta.url)
+  const child = Child.node('the benchmark', cost, ['--rounds', '1', '--turns', '1', '--limit', '0.01', '--json'])
+  const { rows } = JSON.parse(await child.waitForLine(undefined, 300_000)) as { rows: { metric: string; ratio: number }[] }
+  for (const metric of process.platform === 'linux' ? ['cpu-nodes', 'allocated-nodes'] : ['allocated-nodes'])
+    expect(rows.find((row) => row.metric === metric)?.ratio).toBeGreaterThan(0.1)
+  expect(await child.exited).toBe(1)
+  expect(child.describeExit()).toContain('npm run bench -- cost --rounds 1')
+})
+
+it('the `cost` benchmark refuses a build whose peers have committed other transactions than the load', () => {
+  const check = (after: Record<number, number>) => () => checkWork({}, [{ 0: 3 }, { 0: 3 }], [{ 0: 13 }, after], 10)
+  expect(check({ 0: 13 })).not.toThrow()
+  for (const after of [{ 0: 12 }, { 0: 14 }, { 0: 13, 9: 1 }]) expect(check(after)).toThrow('cannot be compared')
+})

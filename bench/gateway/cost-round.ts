@@ -100,7 +100,13 @@ async function census({ plan }: NetworkOfProcesses, prefix: string): Promise<Cen
   return (await runLoad(reader, { count: 1, concurrency: 1, prefix })).ledgers!
 }
 
-function checkWork({ checkout }: ProcessLayout, before: Census, after: Census, transactions: number): void {
+/** @throws Error unless each peer has gained exactly this many transactions, all of them valid */
+export function checkWork(
+  { checkout }: Pick<ProcessLayout, 'checkout'>,
+  before: Census,
+  after: Census,
+  transactions: number,
+): void {
   const expected = before.map((counts) => ({ ...counts, 0: counts[0]! + transactions }))
   if (!isDeepStrictEqual(after, expected))
     throw new Error(
