@@ -3,12 +3,12 @@ import { appendFileSync, cpSync, existsSync, globSync, mkdirSync, readFileSync, 
 import { join, resolve } from 'node:path'
 import { exec } from '../../../scripts/image/engines.ts'
 import { cachedInstallation, cacheFolder } from '../support/install.ts'
+import { checkOutLastRelease, LAST_RELEASE } from '../support/last-release.ts'
 import { BASE_IMAGE, importBaseImage } from './base-image.ts'
 import { startDockerEngine } from './docker-engine.ts'
 import { requireIsolation } from './isolated-host.ts'
 
 const REPOSITORY = resolve(import.meta.dirname, '../../..')
-const PREVIOUS_RELEASE = { version: '0.4.0', commit: '37bf86a2' }
 /** Each takes about 300 MB. A run in another checkout may be about to load one that is not the newest. */
 const MAX_CACHED_BUILDS = 3
 
@@ -32,11 +32,7 @@ export async function currentImage(checkout = REPOSITORY): Promise<Image> {
 
 /** Returns the image of the last release. Building it needs that commit, which a shallow clone lacks. */
 export function previousImage(): Promise<Image> {
-  const { version, commit } = PREVIOUS_RELEASE
-  return cachedImage(`${version}-${commit}`, (context) => {
-    exec('git', ['-C', REPOSITORY, 'archive', '-o', `${context}.tar`, commit])
-    exec('tar', ['-xf', `${context}.tar`, '-C', context])
-  })
+  return cachedImage(`${LAST_RELEASE.version}-${LAST_RELEASE.commit.slice(0, 8)}`, checkOutLastRelease)
 }
 
 const archiveOf = (tag: string): string => join(cacheFolder(), `image-${process.versions.node}-${tag}.tar`)
