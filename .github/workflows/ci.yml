@@ -27,6 +27,8 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the upgrade test builds the last release
       - name: Install the tools that the tests expect
         run: |
           apt-get update -qq

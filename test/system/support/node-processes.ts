@@ -40,9 +40,10 @@ export class NodeProcesses {
 
   async start(...names: readonly string[]): Promise<void> {
     const starting = names.map(async (name) => {
-      const args = ['node', 'start', '--node', name, '--config', this.config, '--json']
+      const { heddle, config } = this.installationOf(name)
+      const args = ['node', 'start', '--node', name, '--config', config, '--json']
       const { execArgv = [], ...options } = this.optionsOf(name)
-      const child = new Child(name, this.node, [...execArgv, HEDDLE, ...args], { ...options, stderr: 'lines' })
+      const child = new Child(name, this.node, [...execArgv, heddle, ...args], { ...options, stderr: 'lines' })
       this.children.set(name, child)
       child.onLine((line) => appendFileSync(join(this.folder, `${name}.log`), `${line}\n`))
       await child.waitForLine((line) => line.includes('"event":"ready"'), START_TIMEOUT_MS)
@@ -99,6 +100,11 @@ export class NodeProcesses {
       nodes: Object.fromEntries(names.map((name) => [name, { address: address(), operations: this.operationsPorts.get(name) }])),
       services: Object.fromEntries(this.peers.map((name) => [name, address()])),
     }
+  }
+
+  /** Returns the paths of the `heddle` command that runs a node, and of the node's configuration. */
+  protected installationOf(_name: string): { heddle: string; config: string } {
+    return { heddle: HEDDLE, config: this.config }
   }
 
   protected optionsOf(_name: string): NodeOptions {
