@@ -96,7 +96,10 @@ const subject: CustomSimulation = {
     const violations = rows.flatMap((row) => row.violations)
     if (values.json) process.stdout.write(`${JSON.stringify({ plugin: 'gossip', seed, rows, violations })}\n`)
     else for (const row of rows) process.stdout.write(`${line(row)}\n`)
-    return violations.length > 0 || rows.some(({ coverage }) => coverage < 1) ? 1 : 0
+    const failed = rows.filter((row) => row.violations.length > 0 || row.coverage < 1)
+    for (const { peers, loss } of failed)
+      log(`replay: npm run sim -- --plugin gossip --peers ${peers} --loss ${loss} --seed ${seed}`)
+    return failed.length > 0 ? 1 : 0
   },
 }
 

@@ -18,6 +18,7 @@ describe('a random history agrees with the model', () => {
         isHard: isFull,
       })
       await annotate(`${plan}: ${JSON.stringify({ attempts, blocks, events, codes, faults, refused })}`)
-      expect(complaints).toEqual([])
+      const replay = `HEDDLE_TEST_SEEDS=${seed}..${seed + 1} npm run test:system -- histories${isFull ? ' --full' : ''}`
+      expect(complaints, `replay: ${replay}`).toEqual([])
     })
 })

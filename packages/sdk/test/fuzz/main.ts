@@ -40,6 +40,7 @@ function main(): void {
   if (report.failure === undefined) return
   const { run, type, input, error } = report.failure
   process.stderr.write(`fuzz: run ${run} (seed ${seed}, ${type})\n${error}\ninput: ${input}\n`)
+  process.stderr.write(`replay: npm run fuzz -- --seed ${seed} --runs ${report.runs}\n`)
   process.exitCode = 1
 }
 

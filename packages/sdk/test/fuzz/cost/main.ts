@@ -54,6 +54,10 @@ else {
     ...report.aboveTarget.map((each) => `above the target, within its allowance: ${line(each)}`),
     `costliest accepted ${line(report.worst)}`,
   ]
+  if (report.violations.length > 0)
+    lines.push(
+      `to repeat the search, which measurements may lead elsewhere: npm run fuzz -- cost --seed ${seed} --seconds ${seconds}${only ? ` --only ${only}` : ''}`,
+    )
   process.stdout.write(`${options.json ? JSON.stringify({ ...report, bound: BOUND, seconds, seed }) : lines.join('\n')}\n`)
   process.exitCode = report.violations.length > 0 ? 1 : 0
 }
