@@ -28,7 +28,7 @@ export default {
         'bench/chaincode/transfer/*.{cjs,mjs}',
         'bench/gateway/smallbank/start.mjs',
         'charts/heddle/files/rollout.mjs',
-        'scripts/{create,stage-release,*-docs}.ts',
+        'scripts/{create,nightly,stage-release,*-docs}.ts',
         'scripts/image/main.ts',
         'test/system/{histories,support/killing}/chaincode.ts',
         'test/system/fabric/{chaincode-server,lots}.ts',

@@ -109,6 +109,10 @@ const tasks = {
     },
   },
   sim: { about: 'test ordering plugins in the deterministic simulator', steps: () => [['packages/testkit/sim/main.ts', args]] },
+  nightly: {
+    about: 'compare the cost with the last release, and simulate and fuzz with new seeds: npm run nightly -- [CHECK] [--run N]',
+    steps: () => [['scripts/nightly.ts', args]],
+  },
   soak: {
     about: 'run a network under load for 30 minutes, and then overload it',
     steps: () => vitest('--project=soak', '--reporter=verbose'),

@@ -3,6 +3,7 @@ import { draw, Scenario } from '../../test/support/core/sim-scenario.fixture.ts'
 import { type Coverage, noCoverage, seeded } from '../../test/support/core/sim-world.fixture.ts'
 
 const SEEDS = 400
+const FIRST_SEED = Number(process.env.HEDDLE_TEST_SEED ?? 0)
 
 /** The minimum coverage over all seeds. Without it, finding no violation would prove nothing. */
 const MINIMUM: Partial<Coverage> = {
@@ -25,7 +26,7 @@ const MINIMUM: Partial<Coverage> = {
 describe('a random network', () => {
   it('stays safe under message loss, crashes, partitions, lost disks and membership changes, and converges when healed', () => {
     const coverage = noCoverage()
-    for (let seed = 0; seed < SEEDS; seed++) {
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       const drawn = draw(seed, seeded(seed ^ 0x5eed))
       const details = JSON.stringify(drawn)
       try {
