@@ -60,9 +60,10 @@ export interface DiskFile {
   /**
    * Reads exactly `length` bytes.
    *
+   * @param scratch at least `length` bytes that the disk may use for the result, to spare a long scan the garbage
    * @throws DiskError DISK_SHORT_READ if the range extends past the end of the file
    */
-  read(offset: number, length: number): Promise<Uint8Array>
+  read(offset: number, length: number, scratch?: Uint8Array): Promise<Uint8Array>
   truncate(size: number): Promise<void>
   /** Resolves when everything appended before the call is on stable storage. Calls may overlap, and resolve in call order. */
   datasync(): Promise<void>

@@ -27,13 +27,21 @@ export async function isPacked(file: ReadableFile): Promise<boolean> {
 export async function* pack(file: ReadableFile): AsyncGenerator<Uint8Array> {
   const count = Math.ceil(file.size / PIECE_BYTES)
   const table = Buffer.alloc(4 * count + TRAILER_BYTES)
+  // Buffers count toward the heap's limit, so a file's worth of them would cause several full garbage collections.
+  const scratch = Buffer.allocUnsafeSlow(PIECE_BYTES)
   yield PREFIX
   for (let i = 0; i < count; i++) {
-    const original = await file.read(i * PIECE_BYTES, Math.min(PIECE_BYTES, file.size - i * PIECE_BYTES))
+    const original = await file.read(i * PIECE_BYTES, Math.min(PIECE_BYTES, file.size - i * PIECE_BYTES), scratch)
     // This takes 0.15 ms. The asynchronous call costs several times as much, since its megabytes of tables are freed only as garbage.
-    const piece = zstdCompressSync(original, { params: { [constants.ZSTD_c_compressionLevel]: LEVEL } })
+    const piece = zstdCompressSync(original, {
+      params: { [constants.ZSTD_c_compressionLevel]: LEVEL },
+      pledgedSrcSize: original.length,
+    })
     // The original is about to be deleted.
-    if (!decompress(piece).equals(original)) throw new Error('a compressed piece differs from its original')
+    const copy = decompress(piece)
+    if (!copy.equals(original)) throw new Error('a compressed piece differs from its original')
+    // This frees the memory at once. The buffer is too large to be a part of Node's shared pool.
+    if (copy.buffer.byteLength === PIECE_BYTES + 1) (copy.buffer as ArrayBuffer).transfer(0)
     table.writeUInt32BE(piece.length, 4 * i)
     yield piece
   }

@@ -83,10 +83,10 @@ export class RealFile implements DiskFile {
     return offset
   }
 
-  read(offset: number, length: number): Promise<Uint8Array> {
+  read(offset: number, length: number, scratch?: Uint8Array): Promise<Uint8Array> {
     if (!this.isOpen) return Promise.reject(this.closed())
     if (offset < 0 || length < 0 || offset + length > this.byteLength) return Promise.reject(this.short(offset, length))
-    const buffer = Buffer.allocUnsafeSlow(length)
+    const buffer = scratch?.subarray(0, length) ?? Buffer.allocUnsafeSlow(length)
     this.reads++
     const reading = new Promise<Uint8Array>((resolve, reject) => {
       const more = (done: number): void => {

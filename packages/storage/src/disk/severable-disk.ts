@@ -21,7 +21,7 @@ export function severableDisk(disk: Disk): SeverableDisk {
       assertConnected(path)
       return file.append(chunks)
     },
-    read: (offset, length) => file.read(offset, length),
+    read: (offset, length, scratch) => file.read(offset, length, scratch),
     async truncate(size) {
       assertConnected(path)
       await file.truncate(size)
