@@ -29,8 +29,9 @@ export class MeasuredProcess {
     this.name = child.name
     this.child = child
     child.onLine((line) => {
+      // V8 now and then prints a small negative amount as an unsigned number.
       for (const [, kind, bytes] of line.matchAll(/\b(allocated|promoted)\W+(\d+)/g))
-        this.heapBytes[kind as 'allocated' | 'promoted'] += Number(bytes)
+        this.heapBytes[kind as 'allocated' | 'promoted'] += Number(BigInt.asIntN(64, BigInt(bytes!)))
     })
   }
 
