@@ -139,12 +139,12 @@ it('detects an unsupported Node version and finds the Node installed next to the
   expect(installedNode(join(folder, 'node_modules/@heddle/cli/dist'))).toBe(node)
 })
 
-it('`help exit-codes` and the README list every exit status', async () => {
-  const readme = await readFile(join(root, 'packages/cli/README.md'), 'utf8')
+it('`help exit-codes` and the reference list every exit status', async () => {
+  const reference = await readFile(join(root, 'docs/reference/cli.md'), 'utf8')
   const { stdout } = heddle('help', 'exit-codes')
   for (const [status, meaning] of Object.entries(EXIT_MEANINGS)) {
     expect(stdout).toContain(`${status}  ${meaning}\n`)
-    expect(readme).toContain(`| ${status} | ${meaning} |`)
+    expect(reference).toContain(`| ${status} | ${meaning} |`)
   }
 })
 

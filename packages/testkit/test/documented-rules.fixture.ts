@@ -138,6 +138,7 @@ export const CONSTANT_INPUTS: Readonly<Record<string, readonly string[]>> = {
     'AuthorityHost.organization',
     'ChaincodeRuntime.build(name)',
     'Identity.expiresAt',
+    'Identity.validity',
     'IndexDefinition.designDocument',
     'Invocation.chaincode',
     'LogChannel.channel',

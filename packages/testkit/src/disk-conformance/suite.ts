@@ -96,6 +96,17 @@ const tests: Record<string, (subject: DiskSubject) => Promise<void>> = {
     await file.close()
   },
 
+  'reads the same bytes with a scratch buffer, and does not keep that buffer': async ({ disk }) => {
+    const file = await disk.open('file', { create: true })
+    await file.append([bytes('abcd')])
+    for (const scratch of [new Uint8Array(2), new Uint8Array(9)]) {
+      assert.equal(Buffer.from(await file.read(1, 2, scratch)).toString(), 'bc')
+      scratch.fill(0)
+    }
+    assert.equal(Buffer.from(await file.read(0, 4)).toString(), 'abcd')
+    await file.close()
+  },
+
   'rejects a read past the end': async ({ disk }) => {
     const file = await disk.open('file', { create: true })
     await file.append([bytes('abc')])

@@ -132,6 +132,10 @@ const tests: Record<string, (subject: IdentitySubject) => Promise<void> | void> 
     const { expiresAt } = fullMembership(subject).identity(subject.expired.identity)
     const others = membersOf(subject).map(({ identity }) => fullMembership(subject).identity(identity).expiresAt)
     assert.ok(others.every((end) => end > expiresAt))
+    for (const { identity } of [subject.expired, ...membersOf(subject)]) {
+      const { validity, expiresAt: end } = fullMembership(subject).identity(identity)
+      assert.ok(validity === undefined || validity.until <= end, 'the validity must end no later than the certificate')
+    }
   },
 
   'a role principal matches exactly the identities with that role': (subject) => {
