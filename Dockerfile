@@ -9,13 +9,14 @@ COPY . .
 # The second installation replaces the build tools with what the command needs, at the versions in the lockfile.
 RUN npm ci --ignore-scripts --include=dev --no-audit --no-fund \
   && node_modules/.bin/tsc -b packages/cli \
+  && node scripts/bundle/main.ts \
   && node_modules/.bin/vite build packages/explorer/ui --logLevel error \
   && rm -rf node_modules packages/*/node_modules \
   && plugins=$(node -p "Object.keys(require('./packages/cli/package.json').peerDependencies).map((name) => '--workspace=' + name).join(' ')") \
   && npm ci --workspace packages/cli $plugins --omit=dev --ignore-scripts --no-audit --no-fund \
   && find packages -mindepth 2 -maxdepth 2 \
     ! -name package.json ! -name bin ! -name dist ! -name templates ! -name node_modules -exec rm -rf {} + \
-  && find node_modules packages -type f \( -name '*.map' -o -name '*.d.ts' \) -delete \
+  && find node_modules packages -type f \( -name '*.map' -o -name '*.d.ts' \) ! -path 'packages/*/dist/bundle-*' -delete \
   && mkdir /out && mv node_modules packages LICENSE /out && chmod -R a+rX /out docker
 
 FROM ${BASE}

@@ -29,7 +29,7 @@ export default {
         'bench/gateway/smallbank/start.mjs',
         'charts/heddle/files/rollout.mjs',
         'scripts/{create,nightly,stage-release,*-docs}.ts',
-        'scripts/image/main.ts',
+        'scripts/{bundle,image}/main.ts',
         'test/system/{histories,support/killing}/chaincode.ts',
         'test/system/fabric/{chaincode-server,lots}.ts',
         'test/system/flood/main.ts',

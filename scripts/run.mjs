@@ -305,6 +305,7 @@ function build(only) {
   const projects = references.map(({ path }) => path).filter((path) => only === undefined || dirname(path) === only)
   run('node_modules/typescript/bin/tsc', '-b', ...(only === undefined ? [root] : projects))
   for (const project of projects) removeStaleOutput(join(root, project))
+  run('scripts/bundle/main.ts')
   for (const folder of pageFolders(only)) {
     // Vite has no incremental build, so it runs only if a source or a library has changed.
     const sources = [folder, join(folder, '../src')]

@@ -41,6 +41,7 @@ it('removes the compiled files of a source that no longer exists, and nothing el
       'tsconfig.json': JSON.stringify({ references: [{ path: 'packages/one' }] }),
       'npm.mjs': '',
       'node_modules/typescript/bin/tsc': '',
+      'scripts/bundle/main.ts': '',
       'examples/none/README.md': '',
       'packages/one/src/deep/kept.ts': '',
       ...Object.fromEntries(

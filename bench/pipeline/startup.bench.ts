@@ -1,65 +1,73 @@
-// Measures the time from nothing to the first committed transaction, for an in-memory network as a test creates it.
+// Measures from outside how long a new process takes to commit in a test's network, and how long `heddle dev` takes to be ready.
 
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import process from 'node:process'
-import { percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
+import { parseArgs } from 'node:util'
+import { runBenchmark } from '@heddle/testkit/benchmark'
 import { Child } from '../../packages/testkit/src/child.ts'
+import { compare, optionChecks, type Subject } from '../gateway/comparison.ts'
+import { CLI, THIS_CHECKOUT } from '../gateway/network-of-processes.ts'
 
-const RUNS = 7
+const USAGE = `usage: npm run bench -- startup [OPTION...]
+  --against CHECKOUT  the built checkout to compare with (default: an empty program)
+  --rounds N          the number of starts of each program (default: 11)
+  --json              print one JSON object`
 
-/** The program of a fresh process: import, create, submit. It prints the durations in milliseconds. */
-const PROGRAM = `
-const from = performance.now()
-const { createNetwork } = await import('@heddle/sdk')
-const { default: solo } = await import('@heddle/consensus-solo')
-const imported = performance.now()
-const network = await createNetwork({
-  organizations: ['Org1', 'Org2'],
-  ordering: { use: solo },
-  chaincodes: { kv: { chaincode: { async invoke(stub) { await stub.putState('a', Buffer.from('1')) } }, endorsement: "AND('Org1MSP.peer', 'Org2MSP.peer')" } },
-})
-const created = performance.now()
+const FILES = {
+  'package.json': '{ "name": "kv", "version": "1.0.0", "type": "module", "main": "kv.js" }',
+  'empty.js': "console.log('ready')",
+  'kv.js': `import { defineChaincode } from '@heddle/sdk'
+export default defineChaincode({ put: (stub) => stub.putState('a', '1') })`,
+  'test.ts': `import { createNetwork } from '@heddle/sdk'
+import chaincode from './kv.js'
+await using network = await createNetwork({ organizations: ['Org1', 'Org2'], chaincodes: { kv: { chaincode } } })
 await network.gateway('Org1').contract('kv').submit('put')
-const first = performance.now()
-await network.stop()
-console.log(JSON.stringify({ imports: imported - from, created: created - imported, first: first - imported, total: first - from }))
-`
+console.log('ready')`,
+}
 
-const evaluate = (code: string, ...execArgv: string[]): Promise<string> =>
-  new Child('node', process.execPath, [...execArgv, '-e', code], { cwd: import.meta.dirname }).output()
+/** Returns the milliseconds until a program says that it is ready. */
+async function timeOf(cwd: string, script: string, ...args: string[]): Promise<number> {
+  const from = performance.now()
+  await using child = Child.node(script, script, args, { cwd })
+  await child.waitForLine((line) => line === 'ready' || line.includes('"event":"ready"'))
+  return performance.now() - from
+}
 
-await runBenchmark('startup', async (log) => {
-  const samples: { imports: number; created: number; first: number; total: number }[] = []
-  for (let run = 0; run < RUNS; run++) {
-    log(`process ${run + 1} of ${RUNS}`)
-    samples.push(JSON.parse(await evaluate(PROGRAM, '--input-type=module')))
+/** The project is inside the checkout, so that it imports that checkout's packages. */
+function subject({ name, checkout }: { name: string; checkout: string }): Subject {
+  mkdirSync(join(checkout, '.cache'), { recursive: true })
+  const folder = mkdtempSync(join(checkout, '.cache', 'startup-'))
+  process.once('exit', () => rmSync(folder, { recursive: true }))
+  for (const [file, text] of Object.entries(FILES)) writeFileSync(join(folder, file), text)
+  return {
+    name,
+    async measure(say) {
+      const times = {
+        'first-commit': await timeOf(folder, 'test.ts'),
+        'dev-ready': await timeOf(folder, join(checkout, CLI), 'dev', '--any-ports', '--json'),
+        'empty-program': await timeOf(folder, 'empty.js'),
+      }
+      say(`${Object.values(times).map(Math.round).join(', ')} ms`)
+      return Object.entries(times).map(([metric, value]) => ({ metric, unit: 'ms', value }))
+    },
   }
-  const bare = await evaluate('console.log(performance.now())')
-  const node = { name: 'Node itself, until the first line of an empty program', value: Number(bare) }
-  const median = (pick: (sample: (typeof samples)[number]) => number): number => percentile(samples.map(pick), 0.5)
-  return [
-    row(
-      'first-commit',
-      'ms',
-      median(({ first }) => first),
-      node,
-    ),
-    row(
-      'created',
-      'ms',
-      median(({ created }) => created),
-      node,
-    ),
-    row(
-      'imports',
-      'ms',
-      median(({ imports }) => imports),
-      node,
-    ),
-    row(
-      'process',
-      'ms',
-      median(({ total }) => total),
-      node,
-    ),
-  ]
+}
+
+const { values: options } = parseArgs({
+  options: {
+    against: { type: 'string' },
+    rounds: { type: 'string', default: '11' },
+    json: { type: 'boolean' },
+    help: { type: 'boolean' },
+  },
 })
+const check = optionChecks(USAGE, options.help)
+const rounds = check.count('rounds', options.rounds)
+const reference = options.against === undefined ? undefined : subject(check.checkout(options.against))
+await runBenchmark('startup', (say) =>
+  compare(subject({ name: 'this checkout', checkout: THIS_CHECKOUT }), reference, rounds, say, {
+    'first-commit': 'empty-program',
+    'dev-ready': 'empty-program',
+  }),
+)

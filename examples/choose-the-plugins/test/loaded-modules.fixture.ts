@@ -2,7 +2,7 @@
 // importing the SDK and in all. Its arguments
 // are a network file, or `code` for a network in memory, and the plugins to replace with forks, as JSON. A fork is a second copy of a
 // built-in plugin. It stands in for a third party's plugin, because it shares no module of its package with the original.
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { registerHooks } from 'node:module'
 import process from 'node:process'
 import { fileURLToPath } from 'node:url'
@@ -16,6 +16,10 @@ registerHooks({
   },
   load(url, context, next) {
     loaded.push(url)
+    // A bundle counts as the modules in it, which its source map lists.
+    if (/\/dist\/bundle-\w+-\d+\.js$/.test(url))
+      for (const source of JSON.parse(readFileSync(new URL(`${url}.map`), 'utf8')).sources as string[])
+        loaded.push(new URL(source.replace(/^\.\.\/src\/(.*)\.ts$/, '$1.js'), url).href)
     return next(url, context)
   },
 })

@@ -26,6 +26,7 @@ function compile({ file, find, replace }: NonNullable<Mutant['also']>): string {
 }
 
 if (process.env.HEDDLE_SIM_MUTANT !== undefined) {
+  await import('./unbundle.ts')
   const mutant = JSON.parse(process.env.HEDDLE_SIM_MUTANT) as Mutant
   for (const change of [mutant, mutant.also ?? []].flat()) {
     const target = pathToFileURL(join(root, change.file.replace(/\/src\/(.*)\.ts$/, '/dist/$1.js'))).href

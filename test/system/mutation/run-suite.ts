@@ -1,5 +1,6 @@
 // Loads a reference implementation or a mutant of it, and runs its rules, as the parent asks.
 import { registerHooks, stripTypeScriptTypes } from 'node:module'
+import '../../../packages/testkit/sim/unbundle.ts'
 import { REFERENCES, urlOf } from './references.ts'
 
 /** The title of a rule to run, or the source to load in place of a file. */

@@ -1,3 +1,5 @@
+import './source-frames.ts'
+
 /**
  * What the receiver of an error should do about it.
  *

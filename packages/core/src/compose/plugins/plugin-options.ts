@@ -3,7 +3,7 @@ import { pathText } from '@heddle/api/internal/config/check-shape'
 import { suggestion } from '@heddle/api/internal/config/nearest'
 import { PluginError } from '@heddle/api/internal/ports/network-errors'
 import type { OptionsSchema } from '@heddle/api/utilities'
-import type { ErrorObject } from 'ajv'
+import type { Ajv, ErrorObject } from 'ajv'
 import { applicableSchemas, expandVariables, isPlainObject } from '../../config/variables.ts'
 
 type Options = Readonly<Record<string, unknown>>
@@ -14,6 +14,9 @@ const KEYWORDS_ACCEPTING_EMPTY = new Set(
     ' ',
   ),
 )
+
+/** Shared, because a validator takes 50 ms to compile the schema of schemas. It keeps nothing of those that it checks. */
+let schemaChecker: Pick<Ajv, 'validateSchema'> | undefined
 
 /**
  * Checks options against the plugin's JSON Schema (draft 2020-12). The validator is loaded only when there is something to check.
@@ -33,9 +36,12 @@ export async function checkOptions(plugin: Plugin<PluginKind, never>, options: O
   }
   if (Object.keys(given).length === 0 && Object.keys(schema).every((keyword) => KEYWORDS_ACCEPTING_EMPTY.has(keyword))) return
   const { Ajv2020 } = await import('ajv/dist/2020.js')
-  const ajv = new Ajv2020({ allErrors: true, strict: false, verbose: true, logger: false })
+  const settings = { allErrors: true, strict: false, verbose: true, logger: false } as const
+  schemaChecker ??= new Ajv2020(settings)
+  const ajv = new Ajv2020({ ...settings, validateSchema: false })
   let errors: readonly ErrorObject[]
   try {
+    void schemaChecker.validateSchema(schema, true)
     const valid = ajv.validate(schema, options)
     errors = valid ? [] : (ajv.errors ?? [])
   } catch (cause) {

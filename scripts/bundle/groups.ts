@@ -1,0 +1,85 @@
+// Decides which modules share a file. Node spends most of a program's start on finding and linking modules, not on their code.
+
+/** The packages that every network loads. Their tsconfig.json sends the compiler's JavaScript to `.compiled`. */
+export const BUNDLED = ['api', 'client', 'core', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node', 'sdk']
+
+const NETWORK = [
+  'sdk/index',
+  'sdk/network/open-network',
+  'core/node/peer/dissemination/plugin',
+  'consensus-kit/index',
+  'storage/entries/files',
+  'storage/block-store/block-file-store',
+  'chaincode-node/debug/debugged-chaincode',
+]
+const STORED_NETWORK = [
+  ...NETWORK,
+  'sdk/compose/plugins/ordering-record',
+  'sdk/network/health/health-monitor',
+  'sdk/network/identities/node-renewal',
+  'sdk/nodes/found-on',
+  'sdk/pki/cluster-key',
+  'sdk/pki/external-organization',
+  'sdk/pki/organization-folder',
+  'sdk/pki/stored-genesis',
+  'core/flow/scrub/peer-scrub',
+  'core/flow/scrub/scrubber',
+  'storage/block-store/level-index',
+  'storage/disk/file-disk',
+  'storage/history/level-history',
+]
+
+/**
+ * Programs that must load quickly, and must load nothing that they do not import. Each lists its entry modules as `PACKAGE/MODULE`.
+ * Any other importer of a bundled module also loads the rest of its bundle.
+ */
+const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
+  client: ['client/index'],
+  stub: ['chaincode-node/entries/stub'],
+  signer: ['identity-x509/signature-pool/worker'],
+  worker: ['chaincode-node/runtimes/worker/worker'],
+  sdk: ['sdk/index'],
+  network: NETWORK,
+  // A default plugin that a network replaces is not loaded.
+  x509: ['identity-x509/index'],
+  stored: STORED_NETWORK,
+  command: [...NETWORK, 'sdk/entries/host', 'sdk/entries/admin', 'storage/index', 'chaincode-node/index'],
+}
+
+/** These stay files of their own. */
+const SEPARATE = [
+  // Bundlers replace it for browsers.
+  'api/model/sha256',
+  // They must link against any version of the API.
+  'sdk/entries/version-check',
+  'sdk/package-versions',
+  // They run when they are imported.
+  ...PROGRAMS.signer!,
+  ...PROGRAMS.worker!,
+]
+
+/**
+ * Names the bundle of each module that a program imports. Modules share one if they are in the same package and the same programs import
+ * them. So bundles form no cycle: whatever a module imports has at least its programs.
+ *
+ * @param importsOf Returns the modules that a module imports statically.
+ * @returns A map from modules to bundles, both as `PACKAGE/MODULE`. A bundle is named after its first program and numbered.
+ */
+export function bundlesOf(importsOf: (module: string) => readonly string[]): Map<string, string> {
+  const programsOf = new Map<string, string[]>()
+  for (const [program, entries] of Object.entries(PROGRAMS)) {
+    const reached = new Set(entries)
+    for (const module of reached) for (const imported of importsOf(module)) reached.add(imported)
+    for (const module of reached) programsOf.set(module, [...(programsOf.get(module) ?? []), program])
+  }
+  const modules = [...programsOf.keys()].filter((module) => !SEPARATE.includes(module))
+  const packageOf = (module: string) => module.split('/')[0]!
+  const groups = [...Map.groupBy(modules, (module) => `${packageOf(module)} ${programsOf.get(module)}`).values()]
+  return new Map(
+    groups
+      .filter((group) => group.length > 1)
+      .flatMap((group, number) =>
+        group.map((module) => [module, `${packageOf(module)}/bundle-${programsOf.get(module)![0]}-${number}`] as const),
+      ),
+  )
+}
