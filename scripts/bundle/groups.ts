@@ -1,7 +1,9 @@
 // Decides which modules share a file. Node spends most of a program's start on finding and linking modules, not on their code.
 
-/** The packages that every network loads. Their tsconfig.json sends the compiler's JavaScript to `.compiled`. */
-export const BUNDLED = ['api', 'client', 'core', 'consensus-kit', 'storage', 'identity-x509', 'chaincode-node', 'sdk']
+import config from './tsconfig.json' with { type: 'json' }
+
+/** The packages that every network loads. Their own tsconfig.json emits only declarations. */
+export const BUNDLED = config.include.map((folder) => folder.split('/').at(-2)!)
 
 const NETWORK = [
   'sdk/index',

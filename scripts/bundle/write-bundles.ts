@@ -10,7 +10,7 @@ import { BUNDLED, bundlesOf } from './groups.ts'
 const packages = join(import.meta.dirname, '../../packages')
 
 // Modules are named `PACKAGE/MODULE`, such as `api/model/block`.
-const compiledFile = (module: string): string => join(packages, `${module.replace('/', '/.compiled/')}.js`)
+const compiledFile = (module: string): string => join(packages, `../.cache/modules/${module.replace('/', '/src/')}.js`)
 const distFile = (module: string): string => `${module.replace('/', '/dist/')}.js`
 /** Bundles are at the top of `dist`. */
 const pathFromBundle = (module: string): string => `./${module.slice(module.indexOf('/') + 1)}.js`
@@ -79,6 +79,13 @@ function writeChunk({ fileName, code, map, isEntry }: OutputChunk): void {
   }
 }
 
+function copyModule(module: string): void {
+  const path = join(packages, distFile(module))
+  copyFileSync(compiledFile(module), path)
+  const sources = [posix.relative(posix.dirname(distFile(module)), `${module.replace('/', '/src/')}.ts`)]
+  writeFileSync(`${path}.map`, JSON.stringify({ ...JSON.parse(readFileSync(`${compiledFile(module)}.map`, 'utf8')), sources }))
+}
+
 /** Replaces the JavaScript in the `dist` folders of the packages in `BUNDLED`. */
 export async function writeBundles(): Promise<void> {
   const compiled = new Map<string, Compiled>()
@@ -109,8 +116,7 @@ export async function writeBundles(): Promise<void> {
     for (const file of globSync('**/*.js{,.map}', { cwd: dist })) rmSync(join(dist, file))
     for (const file of globSync('**/*.d.ts', { cwd: dist })) {
       const module = `${name}/${file.replaceAll(sep, '/').replace(/\.d\.ts$/, '')}`
-      if (bundles.has(module)) continue
-      for (const suffix of ['', '.map']) copyFileSync(compiledFile(module) + suffix, join(packages, distFile(module)) + suffix)
+      if (!bundles.has(module)) copyModule(module)
     }
   }
   for (const chunk of output) if (chunk.type === 'chunk') writeChunk(chunk)

@@ -9,7 +9,7 @@ registerHooks({
   load(url, context, next) {
     const loaded = next(url, context)
     const [, name, path] = (url.startsWith(packages) && /^([\w-]+)\/dist\/(.*)/.exec(url.slice(packages.length))) || []
-    const compiled = name === undefined ? undefined : new URL(`${name}/.compiled/${path}`, packages)
+    const compiled = name === undefined ? undefined : new URL(`../.cache/modules/${name}/src/${path}`, packages)
     return compiled !== undefined && existsSync(compiled) ? { ...loaded, source: readFileSync(compiled, 'utf8') } : loaded
   },
 })
