@@ -11,8 +11,9 @@ const FLAGS = [
   // Much of a node's memory is outside the V8 heap. Unless it counts toward the heap limit, every 64 MB of it triggers a
   // full collection.
   '--external-memory-accounted-in-global-limit',
-  // By default the old generation may grow to four times its live objects before it is collected.
-  '--heap-growing-percent=75',
+  // By default the old generation may grow to four times its live objects before it is collected. When memory is short, the overload
+  // monitor collects earlier.
+  '--heap-growing-percent=150',
   // Most code runs once per transaction, and Maglev compiles it well enough. At the default of 3,000 calls, TurboFan
   // would compile all of it again just when a new node is slowest.
   '--invocation-count-for-turbofan=30000',
@@ -43,6 +44,8 @@ export function setUpEngine(): void {
   if (!isNode24OrLater()) return
   for (const flag of FLAGS) if (!isGiven(flag)) setFlagsFromString(flag)
   if (process.execArgv.includes(SEMI_SPACE) || !isGiven(SEMI_SPACE)) setFlagsFromString(WORKER_SEMI_SPACE)
+  // The first detached buffer makes V8 discard all optimized code that uses buffers. Packing a block file would do that under load.
+  new ArrayBuffer(0).transfer()
 }
 
 /**

@@ -16,6 +16,7 @@ const PIECE_BYTES = 128 << 10
 const LEVEL = 1
 const PREFIX = Buffer.concat([BLOCK_FILE_FORMAT.magic, Buffer.of(0, 0, 0, PACKED_VERSION)])
 const TRAILER_BYTES = 10
+const PIECES_PER_WRITE = 16
 
 export type ReadableFile = Pick<DiskFile, 'size' | 'read'>
 
@@ -24,12 +25,12 @@ export async function isPacked(file: ReadableFile): Promise<boolean> {
 }
 
 /** Yields the packed form of a file. */
-export async function* pack(file: ReadableFile): AsyncGenerator<Uint8Array> {
+export async function* pack(file: ReadableFile): AsyncGenerator<readonly Uint8Array[]> {
   const count = Math.ceil(file.size / PIECE_BYTES)
   const table = Buffer.alloc(4 * count + TRAILER_BYTES)
   // Buffers count toward the heap's limit, so a file's worth of them would cause several full garbage collections.
   const scratch = Buffer.allocUnsafeSlow(PIECE_BYTES)
-  yield PREFIX
+  const pieces = [PREFIX] as Buffer[]
   for (let i = 0; i < count; i++) {
     const original = await file.read(i * PIECE_BYTES, Math.min(PIECE_BYTES, file.size - i * PIECE_BYTES), scratch)
     // This takes 0.15 ms. The asynchronous call costs several times as much, since its megabytes of tables are freed only as garbage.
@@ -43,11 +44,11 @@ export async function* pack(file: ReadableFile): AsyncGenerator<Uint8Array> {
     // This frees the memory at once. The buffer is too large to be a part of Node's shared pool.
     if (copy.buffer.byteLength === PIECE_BYTES + 1) (copy.buffer as ArrayBuffer).transfer(0)
     table.writeUInt32BE(piece.length, 4 * i)
-    yield piece
+    if (pieces.push(piece) === PIECES_PER_WRITE) yield pieces.splice(0)
   }
   table.writeUIntBE(file.size, 4 * count, 6)
   table.writeUInt32BE(crc32(table.subarray(0, -4)), table.length - 4)
-  yield table
+  yield [...pieces, table]
 }
 
 /** Returns the original content of a file, which need not be packed. What is damaged reads as zeros, which no checksum of a frame accepts. */

@@ -81,8 +81,8 @@ export async function replaceFile(
   commit = (rename: () => Promise<void>) => rename(),
   signal?: AbortSignal,
 ): Promise<void> {
-  async function* plain(): AsyncGenerator<Uint8Array> {
-    for (let at = 0; at < content.size; at += COPY_BYTES) yield await content.read(at, Math.min(COPY_BYTES, content.size - at))
+  async function* plain(): AsyncGenerator<readonly Uint8Array[]> {
+    for (let at = 0; at < content.size; at += COPY_BYTES) yield [await content.read(at, Math.min(COPY_BYTES, content.size - at))]
   }
   // One name for all files, so that a crash leaves nothing behind for long.
   const temporary = temporaryPath(`${folder}/blocks`)
@@ -90,9 +90,9 @@ export async function replaceFile(
     await disk.remove(temporary)
     const output = await disk.open(temporary, { create: true })
     try {
-      for await (const chunk of compress ? pack(content) : plain()) {
+      for await (const chunks of compress ? pack(content) : plain()) {
         signal?.throwIfAborted()
-        await output.append([chunk])
+        await output.append(chunks)
       }
       await output.datasync()
     } finally {

@@ -45,7 +45,8 @@ export function findConflict(
 
 function* staleReads({ namespaces }: TxRwSet, state: BlockState, updates: UpdateBatch): Steps<ReadConflict | undefined> {
   for (const nsRwSet of namespaces) {
-    const conflict = (yield* staleRead(nsRwSet, state, updates)) ?? (yield* staleHashedRead(nsRwSet, state, updates))
+    let conflict = yield* staleRead(nsRwSet, state, updates)
+    if (nsRwSet.collections.length > 0) conflict ??= yield* staleHashedRead(nsRwSet, state, updates)
     if (conflict !== undefined) return conflict
   }
   return undefined
