@@ -115,7 +115,7 @@ const ANSWERS = {
   'rotate certificates': 'guides/manage-certificates.html',
   'set up TLS': 'guides/manage-certificates.html#set-up-tls',
   'multiple channels': 'guides/configure-a-network.html#use-multiple-channels',
-  'user permissions': 'guides/write-a-contract.html#check-',
+  'user permissions': 'guides/write-a-contract.html#check-a-users-permissions',
   'unit testing contracts': 'guides/test-chaincode.html',
   pagination: 'guides/query-the-state.html#page-through-results',
   'docker compose': 'guides/run-in-containers.html',
