@@ -6,7 +6,7 @@ import {
   ConfigEnvelope,
   type ConfigGroup,
   Envelope,
-  IdemixMSPConfig,
+  FabricMSPConfig,
   MSPConfig,
   Payload,
   sha256Hex,
@@ -204,7 +204,8 @@ it.each<[string, string, RegExp, () => void]>([
       editGenesis(
         ({ groups }) =>
           void Object.assign(groups.get('Org2Group')!.values.get('MSP')!, {
-            value: MSPConfig.encode({ type: 1, config: IdemixMSPConfig.encode({ name: 'Org2MSP' }) }),
+            // The name is field 1 in the configs of both types.
+            value: MSPConfig.encode({ type: 1, config: FabricMSPConfig.encode({ name: 'Org2MSP' }) }),
           }),
       ),
   ],

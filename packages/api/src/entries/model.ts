@@ -10,7 +10,6 @@ export { EnvelopeView } from '../model/envelope-view.ts'
 export { encodeProposalResponsePayload, encodeTransactionPayload, type ProposalBytes } from '../model/hot-encoder.ts'
 export { ApplicationPolicy } from '../model/messages/application-policy.ts'
 export {
-  CDSData,
   ChaincodeAdditionalParams,
   ChaincodeData,
   ChaincodeDeploymentSpec,
@@ -19,7 +18,6 @@ export {
   ChaincodeInvocationSpec,
   ChaincodeSpec,
   ChaincodeSpecType,
-  LifecycleEvent,
 } from '../model/messages/chaincode.ts'
 export { ChaincodeEndorsementInfo, ChaincodeValidationInfo } from '../model/messages/chaincode-definition.ts'
 export { ChaincodeEvent } from '../model/messages/chaincode-event.ts'
@@ -104,13 +102,7 @@ export {
   DiscoveryResult,
   SignedDiscoveryRequest,
 } from '../model/messages/discovery.ts'
-export {
-  EtcdRaftBlockMetadata,
-  EtcdRaftClusterMetadata,
-  EtcdRaftConfigMetadata,
-  EtcdRaftConsenter,
-  EtcdRaftOptions,
-} from '../model/messages/etcdraft.ts'
+export { EtcdRaftBlockMetadata, EtcdRaftConfigMetadata, EtcdRaftConsenter, EtcdRaftOptions } from '../model/messages/etcdraft.ts'
 export {
   FilteredBlock,
   FilteredChaincodeAction,
@@ -146,15 +138,7 @@ export {
   PeerTime,
   StateInfo,
 } from '../model/messages/gossip.ts'
-export { SerializedIdemixIdentity, SerializedIdentity } from '../model/messages/identities.ts'
-export {
-  KafkaMessage,
-  KafkaMessageConnect,
-  KafkaMessageRegular,
-  KafkaMessageRegularClass,
-  KafkaMessageTimeToCut,
-  KafkaMetadata,
-} from '../model/messages/kafka.ts'
+export { SerializedIdentity } from '../model/messages/identities.ts'
 export {
   HashedRWSet,
   KVMetadataEntry,
@@ -212,8 +196,6 @@ export {
   FabricMSPConfig,
   FabricNodeOUs,
   FabricOUIdentifier,
-  IdemixMSPConfig,
-  IdemixMSPSignerConfig,
   KeyInfo,
   MSPConfig,
   SigningIdentityInfo,

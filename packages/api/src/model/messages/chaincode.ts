@@ -39,17 +39,6 @@ export const ChaincodeInvocationSpec = message('protos.ChaincodeInvocationSpec',
 })
 export type ChaincodeInvocationSpec = Infer<typeof ChaincodeInvocationSpec>
 
-export const LifecycleEvent = message('protos.LifecycleEvent', {
-  chaincodeName: string(1),
-})
-export type LifecycleEvent = Infer<typeof LifecycleEvent>
-
-export const CDSData = message('protos.CDSData', {
-  hash: bytes(1),
-  metadatahash: bytes(2),
-})
-export type CDSData = Infer<typeof CDSData>
-
 export const ChaincodeData = message('protos.ChaincodeData', {
   name: string(1),
   version: string(2),

@@ -31,8 +31,3 @@ export const EtcdRaftBlockMetadata = message('etcdraft.BlockMetadata', {
   raftIndex: uint64(3),
 })
 export type EtcdRaftBlockMetadata = Infer<typeof EtcdRaftBlockMetadata>
-
-export const EtcdRaftClusterMetadata = message('etcdraft.ClusterMetadata', {
-  activeNodes: repeated(uint64(1)),
-})
-export type EtcdRaftClusterMetadata = Infer<typeof EtcdRaftClusterMetadata>

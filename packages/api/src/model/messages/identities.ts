@@ -10,15 +10,6 @@ export const SerializedIdentity = message('msp.SerializedIdentity', {
 })
 export type SerializedIdentity = Infer<typeof SerializedIdentity>
 
-export const SerializedIdemixIdentity = message('msp.SerializedIdemixIdentity', {
-  nymX: bytes(1),
-  nymY: bytes(2),
-  ou: bytes(3),
-  role: bytes(4),
-  proof: bytes(5),
-})
-export type SerializedIdemixIdentity = Infer<typeof SerializedIdemixIdentity>
-
 /** Encodes an MSP ID and a PEM certificate as an msp.SerializedIdentity, the form used for creators and endorsers. */
 export function serializeIdentity(mspId: string, certificate: string): Uint8Array {
   return SerializedIdentity.encode({ mspid: mspId, idBytes: utf8Bytes(certificate) })

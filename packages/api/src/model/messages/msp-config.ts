@@ -1,5 +1,5 @@
 // Messages of msp/msp_config.proto.
-import { bool, bytes, embed, int32, int64, repeated, string } from '../protobuf/field.ts'
+import { bool, bytes, embed, int32, repeated, string } from '../protobuf/field.ts'
 import { type Infer, message } from '../protobuf/message.ts'
 
 export const MSPConfig = message('msp.MSPConfig', {
@@ -55,22 +55,3 @@ export const FabricMSPConfig = message('msp.FabricMSPConfig', {
   fabricNodeOus: embed(11, FabricNodeOUs),
 })
 export type FabricMSPConfig = Infer<typeof FabricMSPConfig>
-
-export const IdemixMSPSignerConfig = message('msp.IdemixMSPSignerConfig', {
-  cred: bytes(1),
-  sk: bytes(2),
-  organizationalUnitIdentifier: string(3),
-  role: int32(4),
-  enrollmentId: string(5),
-  credentialRevocationInformation: bytes(6),
-})
-export type IdemixMSPSignerConfig = Infer<typeof IdemixMSPSignerConfig>
-
-export const IdemixMSPConfig = message('msp.IdemixMSPConfig', {
-  name: string(1),
-  ipk: bytes(2),
-  signer: embed(3, IdemixMSPSignerConfig),
-  revocationPk: bytes(4),
-  epoch: int64(5),
-})
-export type IdemixMSPConfig = Infer<typeof IdemixMSPConfig>

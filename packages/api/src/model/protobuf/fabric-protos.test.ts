@@ -95,21 +95,14 @@ function getJs(key: string, field: Field<unknown>, message: JsMessage): unknown 
   return one(call(message, `get${key}${suffix}`))
 }
 
-/** Messages that fabric-protos does not carry. */
-const absent = new Set(
-  ['KafkaMessage', 'KafkaMessageRegular', 'KafkaMessageTimeToCut', 'KafkaMessageConnect', 'KafkaMetadata'].map(
-    (name) => `orderer.${name}`,
-  ),
-)
-
 describe('against @hyperledger/fabric-protos', () => {
-  it('every declared message but those of Kafka has a counterpart', () => {
+  it('every declared message has a counterpart', () => {
     const missing = declared.filter((type) => jsClass(type) === undefined).map(({ name }) => name)
-    expect(new Set(missing)).toEqual(absent)
+    expect(missing).toEqual([])
     expect(declared.length).toBeGreaterThan(120)
   })
 
-  for (const type of declared.filter(({ name }) => !absent.has(name))) {
+  for (const type of declared) {
     it(`${type.name}: both encode the same bytes, and each reads the other's`, () => {
       fc.assert(
         fc.property(arbitraryValue(type, { safeIntegers: true, asciiKeys: true }), (value) => {
