@@ -1,7 +1,9 @@
 // Measures a network as users run it: two peers and a Raft orderer, each started by `heddle node start` with the default
 // settings, under load from another process through Fabric's services over TLS. Every round starts a new network.
+
 import { parseArgs } from 'node:util'
-import { measureCryptoCeiling, runBenchmark } from '@heddle/testkit/benchmark'
+import { runBenchmark } from '@heddle/testkit/benchmark'
+import { measureCryptoCeiling } from '../signatures/crypto-ceiling.ts'
 import { compare, optionChecks, type Subject } from './comparison.ts'
 import type { ProcessLayout } from './network-of-processes.ts'
 import { measureRound } from './processes-round.ts'

@@ -1,6 +1,8 @@
 // Measures transactions per second through the whole flow, relative to the machine's signature throughput.
+
 import process from 'node:process'
-import { measureCryptoCeiling, percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
+import { percentile, row, runBenchmark } from '@heddle/testkit/benchmark'
+import { measureCryptoCeiling } from '../signatures/crypto-ceiling.ts'
 import { inFlight, settled, twoOrganizations } from './two-organizations.ts'
 
 const SIGNATURES = 4

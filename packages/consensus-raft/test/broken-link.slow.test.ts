@@ -1,5 +1,5 @@
-import { measureLinkCut } from '@heddle/testkit/simulator'
 import { expect, it } from 'vitest'
+import { measureLinkCut } from '../../testkit/test/link-cut.fixture.ts'
 import subject from '../sim/subject.ts'
 import { DEFAULTS } from '../src/options.ts'
 

@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os'
 import process from 'node:process'
 import { parseArgs } from 'node:util'
-import type { CustomSimulation } from '@heddle/testkit/simulator'
+import type { CustomSimulation } from '../../testkit/sim/subjects.ts'
 import { type CaseParams, runCases } from './cases.ts'
 import type { ScenarioProgress, ScenarioReport } from './scenario.ts'
 

@@ -1,11 +1,11 @@
 /** `npm run sim`: tests ordering plugins in the deterministic simulator; see `--help`. The exit status is 1 on a failure. */
 import { readFileSync } from 'node:fs'
 import process from 'node:process'
-import { isCustomSimulation, type Plan, runSimulation, type SimulationRun } from '@heddle/testkit/simulator'
+import { type Plan, runSimulation, type SimulationRun } from '@heddle/testkit/simulator'
 import { mutations } from './mutations.ts'
 import { pluginArgument, type SimOptions, simOptions, usage } from './options.ts'
 import { runScenario, scenarioNames } from './scenarios.ts'
-import { loadSubject, subjectNames, subjectUrl } from './subjects.ts'
+import { isCustomSimulation, loadSubject, subjectNames, subjectUrl } from './subjects.ts'
 
 const out = (text: string): boolean => process.stdout.write(text)
 const log = (text: string): boolean => process.stderr.write(`sim: ${text}\n`)

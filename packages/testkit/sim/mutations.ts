@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import process from 'node:process'
-import { isCustomSimulation, type Mutant, runSeeds, type SeedRequest } from '@heddle/testkit/simulator'
+import { type Mutant, runSeeds, type SeedRequest } from '@heddle/testkit/simulator'
 import type { SimOptions } from './options.ts'
-import { loadSubject, root, subjectNames, subjectUrl } from './subjects.ts'
+import { isCustomSimulation, loadSubject, root, subjectNames, subjectUrl } from './subjects.ts'
 
 /** The default number of seeds within which a mutant must be detected. */
 const DEFAULT_SEEDS = 400

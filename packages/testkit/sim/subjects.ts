@@ -3,7 +3,24 @@ import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import type { Subject } from '@heddle/testkit/simulator'
+import type { OrderingSubject } from '@heddle/testkit/simulator'
+
+/**
+ * A subject that runs its own simulation. `simulate` receives the arguments other than `--plugin NAME` and returns the
+ * exit status.
+ */
+export interface CustomSimulation {
+  readonly name: string
+  simulate(args: readonly string[]): Promise<number>
+}
+
+/** What the simulator tests: an ordering plugin, or a simulation that runs itself. */
+type Subject = OrderingSubject | CustomSimulation
+
+/** Whether a subject runs its own simulation. */
+export function isCustomSimulation(subject: Subject): subject is CustomSimulation {
+  return 'simulate' in subject
+}
 
 /** The repository root. */
 export const root = resolve(fileURLToPath(new URL('../../..', import.meta.url)))

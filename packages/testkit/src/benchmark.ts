@@ -1,6 +1,5 @@
-// The entry point `@heddle/testkit/benchmark`: benchmark reports, and the baseline for signature throughput.
+// The entry point `@heddle/testkit/benchmark`: benchmark reports.
 
-export { type CryptoCeiling, measureCryptoCeiling } from './benchmark/crypto-ceiling.ts'
 export {
   type BenchmarkReport,
   type BenchmarkRow,

@@ -16,10 +16,6 @@ export { recordDiagram } from './simulator/diagram/recorder.ts'
 export type { EnvelopeRecord } from './simulator/envelope.ts'
 export type { MessagePosition, Phase, SubjectHooks, World } from './simulator/hooks.ts'
 export {
-  type LinkCutOptions,
-  measureLinkCut,
-} from './simulator/link-cut.ts'
-export {
   type Experiment,
   MEASURED_FAULTS,
   type MeasuredFault,
@@ -49,10 +45,4 @@ export { type ShrinkResult, shrink } from './simulator/shrink.ts'
 export type { MessageProbe } from './simulator/sim-network.ts'
 export type { SimNode } from './simulator/sim-node.ts'
 export { type Outcome, planOf, simulate } from './simulator/simulate.ts'
-export {
-  type CustomSimulation,
-  isCustomSimulation,
-  type Mutant,
-  type OrderingSubject,
-  type Subject,
-} from './simulator/subject.ts'
+export type { Mutant, OrderingSubject } from './simulator/subject.ts'

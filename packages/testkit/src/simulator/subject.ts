@@ -46,20 +46,3 @@ export interface OrderingSubject {
   readonly behaviors?: Behaviors
   readonly mutants?: readonly Mutant[]
 }
-
-/**
- * A subject that runs its own simulation. `simulate` receives the arguments other than `--plugin NAME` and returns the
- * exit status.
- */
-export interface CustomSimulation {
-  readonly name: string
-  simulate(args: readonly string[]): Promise<number>
-}
-
-/** What the simulator tests: an ordering plugin, or a simulation that runs itself. */
-export type Subject = OrderingSubject | CustomSimulation
-
-/** Whether a subject runs its own simulation. */
-export function isCustomSimulation(subject: Subject): subject is CustomSimulation {
-  return 'simulate' in subject
-}

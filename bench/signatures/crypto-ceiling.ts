@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
 
 /** The signature throughput of all cores together, with OpenSSL alone. */
-export interface CryptoCeiling {
+interface CryptoCeiling {
   /** Groups of `signatures` plus `verifications` per second, summed over all cores. */
   readonly perSecond: number
   readonly cores: number

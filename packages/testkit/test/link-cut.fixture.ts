@@ -1,12 +1,12 @@
-import type { EnvelopeRecord } from './envelope.ts'
-import { faultFreePlan } from './measure/fault-free-plan.ts'
-import { Rng } from './rng.ts'
-import { Scheduler } from './scheduler.ts'
-import type { OrderingSubject } from './subject.ts'
-import { SimWorld } from './world.ts'
+import type { EnvelopeRecord } from '../src/simulator/envelope.ts'
+import { faultFreePlan } from '../src/simulator/measure/fault-free-plan.ts'
+import { Rng } from '../src/simulator/rng.ts'
+import { Scheduler } from '../src/simulator/scheduler.ts'
+import type { OrderingSubject } from '../src/simulator/subject.ts'
+import { SimWorld } from '../src/simulator/world.ts'
 
 /** A cluster without random faults, and the link to cut. */
-export interface LinkCutOptions {
+interface LinkCutOptions {
   /** The plugin's options. */
   readonly options: unknown
   /** The number of orderers. Default: 3. */
