@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import type { AuthorityAddress, AuthorityClient, RenewalRequest } from '@heddle/api/certificate-authority'
+import { readAtMost } from '@heddle/api/utilities'
 import { presentedCertificate, readSigningRequest, signerOfKey } from '@heddle/identity-x509'
 import { CaServiceError } from './errors.ts'
 import { createToken, tokenPayload } from './identity/token.ts'
@@ -74,7 +75,7 @@ export class AuthorityOverHttps implements AuthorityClient {
         call.end(bytes)
       })
       status = response.statusCode ?? 0
-      text = await readText(response)
+      text = String(await readAtMost(response, CLIENT_MAX_RESPONSE_BYTES, () => new Error('the response is too large')))
     } catch (cause) {
       const message = `${this.name} is unreachable: ${(cause as Error).message}`
       throw new CaServiceError('CA_SERVICE_UNAVAILABLE', message, { host, port }, { cause })
@@ -105,15 +106,4 @@ interface Envelope {
   readonly success?: boolean
   readonly result?: unknown
   readonly errors?: readonly { readonly code?: number; readonly message?: string }[]
-}
-
-async function readText(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = []
-  let size = 0
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    size += chunk.length
-    if (size > CLIENT_MAX_RESPONSE_BYTES) throw new Error('the response is too large')
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks).toString('utf8')
 }

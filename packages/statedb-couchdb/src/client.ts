@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import http from 'node:http'
 import https from 'node:https'
 import { STATE_PAGE_BYTES, StateError } from '@heddle/api/state-db'
+import { readAtMost } from '@heddle/api/utilities'
 import { ConnectionShare, isTlsFailure, type StateServer } from '@heddle/storage'
 
 /** A response whose status is a success, or one that the caller expects. */
@@ -128,7 +129,7 @@ export class CouchClient {
       request.on('error', reject).end(content)
     })
     const { socket: connection, statusCode: status = 0 } = response
-    const bytes = await readBody(response, maxBytes)
+    const bytes = await readAtMost(response, maxBytes, () => new ResponseTooLarge())
     if (status < 300 && response.headers['content-type'] === 'application/octet-stream')
       return { status, body: bytes as T, connection }
     const text = bytes.toString()
@@ -150,17 +151,6 @@ export class CouchClient {
 /** Returns the `error` field of a response if it is a name. After a crash it is an Erlang term, which may hold a document. */
 export function errorName(error: unknown): string {
   return typeof error === 'string' && /^[\w -]{1,60}$/.test(error) ? error : 'unknown_error'
-}
-
-async function readBody(response: AsyncIterable<Buffer>, maxBytes: number): Promise<Buffer> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of response) {
-    bytes += chunk.length
-    if (bytes > maxBytes) throw new ResponseTooLarge()
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks)
 }
 
 function parseBody(text: string): { readonly error?: unknown } {

@@ -33,6 +33,7 @@ export {
   scanFrames,
   type TailState,
 } from '../files/frame-scanner.ts'
+export { readAtMost } from '../files/read-at-most.ts'
 export {
   createSegmentFile,
   displayPath,

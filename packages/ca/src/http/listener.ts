@@ -12,6 +12,7 @@ import {
   type Logger,
   type Metrics,
   RequestBudget,
+  readAtMost,
   scaledToMemory,
 } from '@heddle/api/utilities'
 import { createScreenedServer } from '@heddle/identity-x509/tls'
@@ -244,20 +245,12 @@ async function write(
 async function readBody(request: IncomingMessage, limit: number, onGrown: (bytes: number) => void): Promise<Uint8Array> {
   const tooLarge = () => new Failure(413, Code.READING_BODY, `Failed reading request body: it has more than ${limit} bytes`)
   if (Number(request.headers['content-length'] ?? 0) > limit) throw tooLarge()
-  const chunks: Buffer[] = []
-  let size = 0
   try {
-    for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-      size += chunk.length
-      if (size > limit) throw tooLarge()
-      chunks.push(chunk)
-      onGrown(size)
-    }
+    return await readAtMost(request.iterator({ destroyOnReturn: false }), limit, tooLarge, onGrown)
   } catch (error) {
     if (error instanceof Failure) throw error
     throw new Failure(400, Code.READING_BODY, 'Failed reading request body')
   }
-  return Buffer.concat(chunks)
 }
 
 function parseUrl(uri: string): URL | undefined {

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { request as httpsRequest } from 'node:https'
 import type { TLSSocket } from 'node:tls'
+import { readAtMost } from '@heddle/api/utilities'
 import { createToken } from '@heddle/ca'
 import { presentedCertificate, signerOfKey } from '@heddle/identity-x509'
 import { CommandError } from '../errors.ts'
@@ -60,7 +61,7 @@ export async function callService(
       })
       call.end(bytes)
     })
-    text = await textOf(response)
+    text = String(await readAtMost(response, CA_MAX_RESPONSE_BYTES, () => new Error('the response is too large')))
   } catch (cause) {
     if (cause instanceof CommandError) throw cause
     throw new CommandError('COMMAND_UNREACHABLE', `${service.url}: ${(cause as Error).message}`, {}, { cause })
@@ -110,15 +111,4 @@ function authorizationOf(
     throw new CommandError('COMMAND_BAD_ARGUMENT', '--identity is required: the MSP folder of a registrar')
   const sign = signerOfKey(identity.key)
   return createToken(identity.certificate, { method, uri: `${url.pathname}${url.search}`, body }, sign)
-}
-
-async function textOf(response: IncomingMessage): Promise<string> {
-  const chunks: Buffer[] = []
-  let size = 0
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    size += chunk.length
-    if (size > CA_MAX_RESPONSE_BYTES) throw new Error('the response is too large')
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks).toString('utf8')
 }

@@ -1,30 +1,9 @@
 import type { IncomingMessage } from 'node:http'
+import { readAtMost } from '@heddle/api/utilities'
 import { HttpError } from './http-response.ts'
 
 /** Maximum size of a request body. Matches Fabric's default for ChannelParticipation.MaxRequestBodySize. */
 export const MAX_BODY_BYTES = 1024 * 1024
-
-/**
- * Reads the request body, up to the limit.
- *
- * @throws HttpError
- */
-async function bodyOf(request: IncomingMessage): Promise<Uint8Array> {
-  const chunks: Buffer[] = []
-  let size = 0
-  try {
-    // Keep the socket open, so that a client that sends too much still gets a response before the connection closes.
-    for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-      size += chunk.length
-      if (size > MAX_BODY_BYTES) throw new HttpError(400, 'cannot read form from request body: http: request body too large')
-      chunks.push(chunk)
-    }
-  } catch (error) {
-    if (error instanceof HttpError) throw error
-    throw new HttpError(400, `cannot read form from request body: ${(error as Error).message}`)
-  }
-  return Buffer.concat(chunks)
-}
 
 /**
  * Returns the only file of a multipart/form-data request, whose part must have the given name.
@@ -38,9 +17,11 @@ export async function fileOf(request: IncomingMessage, name: string): Promise<Ui
     request.resume()
     throw new HttpError(400, `unsupported Content-Type: [${type}]`)
   }
-  const body = await bodyOf(request)
   let form: FormData
   try {
+    // Keep the socket open, so that a client that sends too much still gets a response before the connection closes.
+    const chunks = request.iterator({ destroyOnReturn: false })
+    const body = await readAtMost(chunks, MAX_BODY_BYTES, () => new Error('http: request body too large'))
     form = await new Response(body as Uint8Array<ArrayBuffer>, { headers: { 'content-type': type } }).formData()
   } catch (error) {
     throw new HttpError(400, `cannot read form from request body: ${(error as Error).message}`)

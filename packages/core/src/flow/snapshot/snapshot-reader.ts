@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { IdentityProvider } from '@heddle/api'
 import { HeddleError } from '@heddle/api'
 import { Config, ConfigEnvelope, DecodeError, decoded, sha256Hex } from '@heddle/api/model'
-import { messageOf } from '@heddle/api/utilities'
+import { messageOf, readAtMost } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { listsIn, type NodeLists, withEarlierLists } from '../../channel/config/listed-nodes.ts'
 import { channelConfigFrom } from '../../channel/config/load-config.ts'
@@ -221,15 +221,8 @@ async function* readFile(source: SnapshotSource, name: string): AsyncIterable<Ui
   }
 }
 
-async function readAll(source: SnapshotSource, name: string, maxBytes: number): Promise<Buffer> {
-  const chunks: Uint8Array[] = []
-  let bytes = 0
-  for await (const chunk of readFile(source, name)) {
-    chunks.push(chunk)
-    bytes += chunk.length
-    if (bytes > maxBytes) throw damaged(source, name, 'is too large')
-  }
-  return Buffer.concat(chunks)
+function readAll(source: SnapshotSource, name: string, maxBytes: number): Promise<Buffer> {
+  return readAtMost(readFile(source, name), maxBytes, () => damaged(source, name, 'is too large'))
 }
 
 /** Returns the object in a metadata file, and the file's hash. */
