@@ -1,4 +1,4 @@
-import { type Disk, type Environment, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
+import { type Disk, type Environment, SEGMENT_HEADER_BYTES, Waiters } from '@heddle/api/utilities'
 import { LogError, type LogRecord, type Position } from '@heddle/consensus-kit'
 import { encodeFrame, FRAME_HEADER_BYTES, positionOf, readPosition } from './frame.ts'
 import { createFile, endOf, type LogFile, openFiles, readRecords } from './log-file.ts'
@@ -47,7 +47,7 @@ export class EmbeddedLog {
   /** The most recent frames by offset, oldest first. */
   private readonly tail = new Map<number, CachedFrame>()
   private tailBytes = 0
-  private readonly waiting = new Set<() => void>()
+  private readonly readers = new Waiters()
 
   constructor(
     disk: Disk,
@@ -74,7 +74,7 @@ export class EmbeddedLog {
     this.closed = true
     const error = new LogError('LOG_UNAVAILABLE', 'the ordered log was closed')
     for (const { reject } of this.queue.splice(0)) reject(error)
-    this.wake()
+    this.readers.wakeAll()
     await this.writing
     for (const { file } of this.files) await file.close()
   }
@@ -100,7 +100,7 @@ export class EmbeddedLog {
     }
     while (!signal.aborted && !this.closed) {
       if (this.failure !== undefined && offset >= this.durable) throw this.failure
-      if (offset >= this.durable) await this.waitForAppend(signal)
+      if (offset >= this.durable) await this.readers.wait(signal)
       else {
         const file = this.fileAt(offset)
         // Skip the file header.
@@ -193,7 +193,7 @@ export class EmbeddedLog {
       last += own.length
       resolve(written[last]!.position)
     }
-    this.wake()
+    this.readers.wakeAll()
   }
 
   private fail(group: readonly Append[], cause: unknown): void {
@@ -206,7 +206,7 @@ export class EmbeddedLog {
     if (full) return
     this.failure = error
     for (const { reject } of this.queue.splice(0)) reject(error)
-    this.wake()
+    this.readers.wakeAll()
   }
 
   private cacheFrame(offset: number, frame: CachedFrame): void {
@@ -217,21 +217,5 @@ export class EmbeddedLog {
       this.tail.delete(oldest)
       this.tailBytes -= bytes
     }
-  }
-
-  private wake(): void {
-    for (const each of [...this.waiting]) each()
-  }
-
-  private waitForAppend(signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const done = (): void => {
-        this.waiting.delete(done)
-        signal.removeEventListener('abort', done)
-        resolve()
-      }
-      this.waiting.add(done)
-      signal.addEventListener('abort', done)
-    })
   }
 }

@@ -1,5 +1,6 @@
 import type { DeliverEndpoint } from '@heddle/api/dissemination'
 import type { Block } from '@heddle/api/ledger'
+import { Waiters } from '@heddle/api/utilities'
 
 /** How an orderer handles one deliver request. */
 export type OrdererBehavior =
@@ -28,7 +29,7 @@ export class FakeOrderer implements DeliverEndpoint {
   open = 0
   /** The number of blocks delivered over all requests. */
   given = 0
-  private readonly waiting = new Set<() => void>()
+  private readonly readers = new Waiters()
 
   constructor(name: string, chain: readonly Block[], behaviors: readonly OrdererBehavior[] = []) {
     this.name = name
@@ -38,7 +39,7 @@ export class FakeOrderer implements DeliverEndpoint {
 
   append(...blocks: readonly Block[]): void {
     this.chain.push(...blocks)
-    for (const wake of [...this.waiting]) wake()
+    this.readers.wakeAll()
   }
 
   async *deliver(from: number, signal: AbortSignal): AsyncGenerator<Block> {
@@ -53,7 +54,7 @@ export class FakeOrderer implements DeliverEndpoint {
           if (behavior.kind === 'ends') return
           throw new Error(`${this.name} fails after ${behavior.after} blocks`)
         }
-        while (number >= chain.length && !signal.aborted) await this.more(signal)
+        while (number >= chain.length && !signal.aborted) await this.readers.wait(signal)
         if (signal.aborted) return
         this.given++
         yield chain[number]!
@@ -61,17 +62,5 @@ export class FakeOrderer implements DeliverEndpoint {
     } finally {
       this.open--
     }
-  }
-
-  private more(signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        this.waiting.delete(wake)
-        signal.removeEventListener('abort', wake)
-        resolve()
-      }
-      this.waiting.add(wake)
-      signal.addEventListener('abort', wake, { once: true })
-    })
   }
 }

@@ -1,4 +1,4 @@
-import type { Random } from '@heddle/api/utilities'
+import { type Random, Waiters } from '@heddle/api/utilities'
 import { LogError, type LogRecord, type OrderedLog, type OrderedLogProvider, type Position } from '@heddle/consensus-kit'
 
 /** The faults that a log may show within its contract. Probabilities are per append, from 0 to 1. */
@@ -22,7 +22,7 @@ interface ChannelLog {
   /** The number of records that were removed from the front. */
   truncated: number
   last: number
-  readonly waiting: Set<() => void>
+  readonly readers: Waiters
 }
 
 /** The maximum number of records in one batch of a read. */
@@ -66,7 +66,7 @@ export class MemoryLogs {
   private channelLog(key: string): ChannelLog {
     let channelLog = this.channels.get(key)
     if (channelLog === undefined) {
-      channelLog = { records: [], visible: 0, truncated: 0, last: 0, waiting: new Set() }
+      channelLog = { records: [], visible: 0, truncated: 0, last: 0, readers: new Waiters() }
       this.channels.set(key, channelLog)
     }
     return channelLog
@@ -104,7 +104,7 @@ export class MemoryLogs {
     const turns = Math.floor(this.random.float() * (this.faults.lateTurns + 1))
     for (let i = 0; i < turns; i++) await turn()
     channelLog.visible = Math.max(channelLog.visible, end - channelLog.truncated)
-    for (const wake of [...channelLog.waiting]) wake()
+    channelLog.readers.wakeAll()
   }
 
   private happens(chance: number): boolean {
@@ -131,20 +131,8 @@ async function* read(
     if (next < end) {
       yield channelLog.records.slice(next - channelLog.truncated, end - channelLog.truncated)
       next = end
-    } else await change(channelLog, signal)
+    } else await channelLog.readers.wait(signal)
   }
-}
-
-function change(channelLog: ChannelLog, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const done = (): void => {
-      channelLog.waiting.delete(done)
-      signal.removeEventListener('abort', done)
-      resolve()
-    }
-    channelLog.waiting.add(done)
-    signal.addEventListener('abort', done)
-  })
 }
 
 function positionOf(number: number): Position {

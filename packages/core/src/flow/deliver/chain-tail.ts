@@ -2,7 +2,7 @@ import { type BlockStore, PrunedError } from '@heddle/api/block-store'
 import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
 import type { Block } from '@heddle/api/ledger'
 import type { Tenant } from '@heddle/api/utilities'
-import { FairPool, type Lease, scaledToMemory } from '@heddle/api/utilities'
+import { FairPool, type Lease, scaledToMemory, Waiters } from '@heddle/api/utilities'
 import { type BlockHold, HeldBlocks } from './held-blocks.ts'
 import {
   MAX_CACHED_BLOCKS,
@@ -35,7 +35,7 @@ export class ChainTail {
    */
   private decoded = 0
   private readonly readers = new Set<{ next: number }>()
-  private readonly waiters = new Set<() => void>()
+  private readonly waiters = new Waiters()
   private readonly streamed = new FairPool(MAX_STREAMED_BYTES)
   private readonly replayed = new FairPool(MAX_REPLAYED_BYTES)
   private readonly held = new HeldBlocks(scaledToMemory(MAX_HELD_BYTES))
@@ -74,13 +74,13 @@ export class ChainTail {
       const index = recent.length - this.decoded
       recent[index] = recent[index]!.undecoded()
     }
-    this.wake()
+    this.waiters.wakeAll()
   }
 
   /** Marks the end of the chain. Readers finish the remaining blocks and then stop, or throw `error` if one is given. */
   close(error: Error | undefined): void {
     this.closeReason = error ?? CLOSED
-    this.wake()
+    this.waiters.wakeAll()
   }
 
   /** Like `close`, but readers get no further block, because the stored ones must not spread. */
@@ -122,7 +122,7 @@ export class ChainTail {
         while (number >= this.height || this.isWithdrawn) {
           if (signal?.aborted === true || this.closeReason === CLOSED) return
           if (this.closeReason !== undefined) throw this.closeReason
-          await this.nextChange(signal)
+          await this.waiters.wait(signal)
         }
         const reserving = tenant && this.reserve(this.recentBlock(number), tenant, signal)
         if (reserving !== undefined) lease = await reserving
@@ -181,22 +181,6 @@ export class ChainTail {
 
   private dropOldest(): void {
     this.recentBytes -= this.recent.shift()!.dataBytes
-  }
-
-  private nextChange(signal: AbortSignal | undefined): Promise<void> {
-    return new Promise((resolve) => {
-      const done = (): void => {
-        this.waiters.delete(done)
-        signal?.removeEventListener('abort', done)
-        resolve()
-      }
-      this.waiters.add(done)
-      signal?.addEventListener('abort', done)
-    })
-  }
-
-  private wake(): void {
-    for (const done of [...this.waiters]) done()
   }
 }
 

@@ -1,5 +1,5 @@
 import { Deadlines } from '@heddle/api/internal/concurrency/deadlines'
-import type { Clock } from '@heddle/api/utilities'
+import { type Clock, Waiters } from '@heddle/api/utilities'
 import { SETTLE_TIMEOUT_MS } from '../limits.ts'
 
 export interface ProgressSource {
@@ -15,7 +15,7 @@ export class ChannelProgress {
   private offered = 0
   /** The height including the last postponed block. */
   private postponed = 0
-  private waiters = new Set<() => void>()
+  private readonly waiters = new Waiters()
   private readonly deadlines: Deadlines
 
   constructor(channel: ProgressSource, clock: Clock) {
@@ -56,15 +56,7 @@ export class ChannelProgress {
 
   /** Resolves at the next call of `wake`, or when the signal aborts. */
   changed(signal?: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const done = (): void => {
-        this.waiters.delete(done)
-        signal?.removeEventListener('abort', done)
-        resolve()
-      }
-      this.waiters.add(done)
-      signal?.addEventListener('abort', done, { once: true })
-    })
+    return this.waiters.wait(signal)
   }
 
   /** The number of waiters. */
@@ -73,9 +65,7 @@ export class ChannelProgress {
   }
 
   wake(): void {
-    const { waiters } = this
-    this.waiters = new Set()
-    for (const resolve of waiters) resolve()
+    this.waiters.wakeAll()
   }
 
   private settled(height: number): Promise<void> {
