@@ -1,4 +1,5 @@
 import { constants } from 'node:crypto'
+import { once } from 'node:events'
 import net, { type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { type Admitted, type Credentials, TransportError } from '@heddle/api/transport'
@@ -70,29 +71,25 @@ export class Listener {
    * @throws TransportError TRANSPORT_LISTEN_FAILED
    */
   start(): Promise<Endpoint> {
-    const { host, port } = this.deps.at
-    const started = new Promise<Endpoint>((resolve, reject) => {
-      const failed = (cause: Error): void =>
-        reject(
-          new TransportError(
-            'TRANSPORT_LISTEN_FAILED',
-            `${this.deps.self} cannot listen on ${host}:${port}: ${cause.message}`,
-            { node: this.deps.self, host, port },
-            { cause },
-          ),
-        )
-      this.server.once('error', failed)
-      this.server.listen({ host, port, backlog: 511 }, () => {
-        this.server.off('error', failed)
-        this.server.on('error', () => {})
-        resolve({ host, port: (this.server.address() as net.AddressInfo).port })
-      })
-    })
+    const started = this.listen()
     this.starting = started.then(
       () => {},
       () => {},
     )
     return started
+  }
+
+  private async listen(): Promise<Endpoint> {
+    const { self: node, at } = this.deps
+    const { host, port } = at
+    try {
+      await once(this.server.listen({ host, port, backlog: 511 }), 'listening')
+    } catch (cause) {
+      const message = `${node} cannot listen on ${host}:${port}: ${(cause as Error).message}`
+      throw new TransportError('TRANSPORT_LISTEN_FAILED', message, { node, host, port }, { cause })
+    }
+    this.server.on('error', () => {})
+    return { host, port: (this.server.address() as net.AddressInfo).port }
   }
 
   /** Uses these credentials for new connections. */

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, type Server } from 'node:https'
 import type { AddressInfo, Socket } from 'node:net'
@@ -90,17 +91,14 @@ export class Listener {
   static async listen({ host, port }: AuthorityEndpoint, tls: ListenerTls, deps: ListenerDeps): Promise<Listener> {
     const listener = new Listener(deps, tls)
     const { server } = listener
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject)
-      server.listen(port, host, () => {
-        server.off('error', reject)
-        resolve()
-      })
-    }).catch((cause: NodeJS.ErrnoException) => {
+    try {
+      await once(server.listen(port, host), 'listening')
+    } catch (error) {
+      const cause = error as NodeJS.ErrnoException
       const address = `${host}:${port}`
       const message = `${deps.name} cannot listen on ${address}: ${cause.message}`
       throw new CaServiceError('CA_SERVICE_LISTEN_FAILED', message, { address, reason: cause.code }, { cause })
-    })
+    }
     server.on('error', (error) => deps.logger.error({ err: error }, 'the listener failed'))
     return listener
   }

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import {
   createSecureServer,
   createServer,
@@ -136,13 +137,10 @@ export class GrpcServer {
   static async listen(options: GrpcServerOptions): Promise<GrpcServer> {
     const grpc = new GrpcServer(options)
     const { server } = grpc
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject)
-      server.listen(options.port, options.host, () => {
-        server.off('error', reject)
-        resolve()
-      })
-    }).catch((cause: NodeJS.ErrnoException) => {
+    try {
+      await once(server.listen(options.port, options.host), 'listening')
+    } catch (error) {
+      const cause = error as NodeJS.ErrnoException
       const address = `${options.host}:${options.port}`
       throw new ServiceError(
         'SERVICE_LISTEN_FAILED',
@@ -150,7 +148,7 @@ export class GrpcServer {
         { address, reason: cause.code },
         { cause },
       )
-    })
+    }
     server.on('error', (error) => grpc.logger.error({ err: error }, 'listener failed'))
     return grpc
   }

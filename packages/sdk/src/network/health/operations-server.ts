@@ -1,5 +1,6 @@
+import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { isLoopbackAddress } from '@heddle/api/internal/model/address'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import { requestScheduler } from '@heddle/api/transport'
@@ -82,7 +83,13 @@ export async function serveOperations(
     },
   )
   ConnectionLimit.of(server, OPERATIONS_MAX_CONNECTIONS)
-  await listen(server, port, host)
+  try {
+    // The operations endpoint alone does not keep the process alive.
+    await once(server.listen(port, host).unref(), 'listening')
+  } catch (cause) {
+    const message = `cannot listen on ${host}:${port}: ${(cause as Error).message}`
+    throw new NetworkError('NETWORK_PORT_UNAVAILABLE', message, { host, port }, { cause })
+  }
   server.on('error', (error) => deps.logger.error({ err: error }, 'the operations listener failed'))
   const address = server.address()
   return {
@@ -189,22 +196,6 @@ interface HttpResponse {
 
 function json(code: number, value: unknown): HttpResponse {
   return { code, type: 'application/json', body: `${JSON.stringify(value)}\n` }
-}
-
-function listen(server: Server, port: number, host: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const failed = (cause: Error): void => {
-      const message = `cannot listen on ${host}:${port}: ${cause.message}`
-      reject(new NetworkError('NETWORK_PORT_UNAVAILABLE', message, { host, port }, { cause }))
-    }
-    server.once('error', failed)
-    server.listen(port, host, () => {
-      server.off('error', failed)
-      resolve()
-    })
-    // The operations endpoint alone does not keep the process alive.
-    server.unref()
-  })
 }
 
 /** Returns a problem in the format of Fabric's health checks. */
