@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { PassThrough } from 'node:stream'
-import { FairPool, type Tenant } from '@heddle/api/utilities'
+import { FairPool } from '@heddle/api/utilities'
 import { HeddleError } from '@heddle/sdk'
 import type { FastifyReply } from 'fastify'
 import { overloaded, type Payer } from './budgets.ts'
@@ -15,7 +15,7 @@ type Message = readonly [id: string, data: () => object]
 
 /** The open event streams of a server. */
 export class EventStreams {
-  private readonly callers = new Map<AbortController, Tenant>()
+  private readonly streams = new Set<AbortController>()
   private readonly slots = new FairPool(MAX_STREAMS)
   private readonly report: (error: unknown) => void
 
@@ -34,8 +34,7 @@ export class EventStreams {
     read: (signal: AbortSignal, reached: (id: string) => void) => AsyncIterable<Message>,
   ): FastifyReply {
     const { tenant } = caller
-    const own = [...this.callers.values()].filter(({ mspId, id }) => mspId === tenant.mspId && id === tenant.id).length
-    const slot = own < MAX_STREAMS_PER_CALLER ? this.slots.take(tenant) : undefined
+    const slot = this.slots.usedByIdentity(tenant) < MAX_STREAMS_PER_CALLER ? this.slots.take(tenant) : undefined
     if (slot === undefined)
       throw overloaded(
         caller,
@@ -44,21 +43,21 @@ export class EventStreams {
       )
     const ended = new AbortController()
     const body = new PassThrough()
-    this.callers.set(ended, tenant)
+    this.streams.add(ended)
     body.once('close', () => ended.abort())
     const reached = (id: string) => body.writableNeedDrain || body.write(`id: ${id}\n\n`)
     body.write(start === undefined ? ':\n\n' : `id: ${start}\n\n`)
     const heartbeat = setInterval(() => body.writableNeedDrain || body.write(':\n\n'), HEARTBEAT_INTERVAL_MS).unref()
     void this.pump(read(ended.signal, reached), body, ended.signal).finally(() => {
       clearInterval(heartbeat)
-      this.callers.delete(ended)
+      this.streams.delete(ended)
       slot.release()
     })
     return reply.type('text/event-stream').header('x-accel-buffering', 'no').send(body)
   }
 
   close(): void {
-    for (const ended of this.callers.keys()) ended.abort()
+    for (const ended of this.streams) ended.abort()
   }
 
   private async pump(messages: AsyncIterable<Message>, body: PassThrough, signal: AbortSignal): Promise<void> {

@@ -66,6 +66,11 @@ export class FairPool<T = void> {
     return this.organizations.get(mspId)?.used ?? 0
   }
 
+  /** Returns the total weight of one identity's leases. */
+  usedByIdentity({ mspId, id }: Tenant): number {
+    return this.organizations.get(mspId)?.parts.get(id)?.used ?? 0
+  }
+
   /** Returns whether the weight fits within the limit or within the tenant's share. */
   admits({ mspId, id }: Tenant, weight = 1): boolean {
     const { limit, total, organizations } = this

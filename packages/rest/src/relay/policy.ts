@@ -1,4 +1,5 @@
 import { verify, X509Certificate } from 'node:crypto'
+import type { SignedData } from '@heddle/api/identity'
 import { EnvelopeView } from '@heddle/api/ledger'
 import {
   ChaincodeHeaderExtension,
@@ -137,18 +138,11 @@ export function ownerOf(identity: Uint8Array): string | undefined {
   }
 }
 
-/** A request with the serialized identity that it names. */
-export interface Signed {
-  readonly identity: Uint8Array
-  readonly data: Uint8Array
-  readonly signature: Uint8Array
-}
-
 /**
  * Returns a text for the key that has signed a request, or undefined without a P-256 signature by the identity's key. It does not say that
  * the identity is a member's, but nobody can act under another person's key.
  */
-export function keyOf({ identity, data, signature }: Signed): string | undefined {
+export function keyOf({ identity, data, signature }: SignedData): string | undefined {
   try {
     const { publicKey } = new X509Certificate(SerializedIdentity.decode(identity).idBytes)
     // Browsers sign with P-256. A stranger's key of another kind could be slow to use.

@@ -1,5 +1,6 @@
 // The client's end of this protocol is `RelayConnection` in @heddle/client.
 
+import type { SignedData } from '@heddle/api/identity'
 import {
   ChaincodeEventsRequest,
   CommitStatusRequest,
@@ -14,7 +15,7 @@ import {
   type SignedProposal,
   SubmitRequest,
 } from '@heddle/api/model'
-import { anonymous } from '@heddle/api/utilities'
+import { anonymous, FairPool } from '@heddle/api/utilities'
 import { checkSubmittable, DEFAULT_TIMEOUTS, EXACT_ERROR_DATA } from '@heddle/client/protocol'
 import { HeddleError, type PeerHost } from '@heddle/sdk'
 import { Cancellation } from '@heddle/sdk/host'
@@ -25,7 +26,7 @@ import { EventStreams } from '../event-streams.ts'
 import { MAX_CALL_ITEMS, MAX_STREAMS_PER_CALLER } from '../limits.ts'
 import { sendProblem } from '../problem.ts'
 import { onResponseEnd } from '../response-end.ts'
-import { keyOf, ownerOf, type RelayPolicy, type Signed } from './policy.ts'
+import { keyOf, ownerOf, type RelayPolicy } from './policy.ts'
 
 /** Where a relay sends the requests. */
 export interface Upstream {
@@ -95,28 +96,26 @@ export function relayRoutes(
   })
 
   /** Behind a proxy, all callers have one address, so what lasts long is also counted by person, or for a remote peer by key. */
-  const personOf = async (ip: string, channel: string, signed: Signed) => {
+  const personOf = async (ip: string, channel: string, signed: SignedData) => {
     await peer?.authenticate(channel, signed)
     const person = peer === undefined ? keyOf(signed) : ownerOf(signed.identity)
     return { tenant: anonymous(`${ip} ${person ?? 'others'}`), peer }
   }
-  const waits = new Map<string, number>()
+  const waits = new FairPool(Number.POSITIVE_INFINITY)
 
   unary('status', async ({ body, ip }, cancellation) => {
     const { request, signature } = SignedCommitStatusRequest.decode(body, LIMITS)
     const { channelId: channel, transactionId, identity } = CommitStatusRequest.decode(request)
     policy.channel(channel)
     const person = await personOf(ip, channel, { identity, data: request, signature })
-    const { id } = person.tenant
-    const count = waits.get(id) ?? 0
+    const count = waits.usedByIdentity(person.tenant)
     if (count >= MAX_STREAMS_PER_CALLER) throw overloaded(person, 'streams', `the caller already waits for ${count} transactions`)
-    waits.set(id, count + 1)
+    const wait = waits.add(person.tenant, 1)
     try {
       const { code, blockNumber } = await connection.commitStatus({ channel, transactionId, identity, signature }, cancellation)
       return CommitStatusResponse.encode({ result: code, blockNumber })
     } finally {
-      if (waits.get(id) === 1) waits.delete(id)
-      else waits.set(id, waits.get(id)! - 1)
+      wait.release()
     }
   })
 
