@@ -8,8 +8,6 @@ const NONE = new Uint8Array(0)
 /** Checks the batches that a protocol commits against the rules of `LeaderHost.commit`, and makes their blocks. */
 export class BatchSequence {
   position: BatchPosition
-  /** Resolves when the blocks up to the position are durable. */
-  chainDurable: Promise<void> = Promise.resolve()
   private readonly pipeline: LeaderPipeline
   private readonly isRecorded: boolean
   /** The last index that the protocol has reported since it started. */
@@ -55,7 +53,7 @@ export class BatchSequence {
     // The protocol may reuse its buffer. A leader's block is made of the envelopes that it has proposed.
     const envelopes = term === leading ? batch.envelopes : batch.envelopes.map((envelope) => Buffer.from(envelope))
     const consenterMetadata = this.isRecorded ? metadataOf(this.position) : NONE
-    this.chainDurable = pipeline.commit(term, { batch: { envelopes, isConfig }, consenterMetadata })!.durable
+    pipeline.commit(term, { batch: { envelopes, isConfig }, consenterMetadata })
     return false
   }
 

@@ -133,8 +133,7 @@ export class ProtocolDriver implements LeaderDriver {
     else this.handle(from, message)
   }
 
-  adopted(tip: Tip, durable: Promise<void>): void {
-    this.sequence.chainDurable = durable
+  adopted(tip: Tip): void {
     const position = positionOf(tip)
     if (position.index > this.sequence.position.index) this.skipTo(position)
   }
@@ -187,7 +186,7 @@ export class ProtocolDriver implements LeaderDriver {
     const message = `${by} has recovered ${this.host.channel} without this orderer; restart it to follow the chain`
     const halt = () => this.pipeline.fail(new OrderError('ORDER_MEMBER_EXCLUDED', message, { by }))
     this.state = 'stopped'
-    this.store.save({ isExcluded: true }, this.sequence.chainDurable).then(halt, halt)
+    this.store.save({ isExcluded: true }, this.pipeline.chainDurable()).then(halt, halt)
   }
 
   private async completeBootstrap(admitted: BootstrapResult): Promise<void> {
@@ -286,8 +285,8 @@ export class ProtocolDriver implements LeaderDriver {
 
   /** Only durable blocks can be fetched. */
   private reportPosition(to: string): void {
-    const { position, chainDurable } = this.sequence
-    chainDurable.then(
+    const { position } = this.sequence
+    this.pipeline.chainDurable().then(
       () => this.send(to, { kind: 'position', position }),
       // The chain has halted.
       () => {},
@@ -314,8 +313,8 @@ export class ProtocolDriver implements LeaderDriver {
 
   /** It never rejects, so that a protocol need not handle what halts the channel anyway. */
   private save(change: Parameters<ProtocolStore['save']>[0]): Promise<void> {
-    const { position, chainDurable } = this.sequence
-    const saved = this.store.save({ ...change, position }, chainDurable)
+    const { position } = this.sequence
+    const saved = this.store.save({ ...change, position }, this.pipeline.chainDurable())
     return new Promise((resolve) => {
       saved.then(
         () => (this.isStopped ? undefined : resolve()),

@@ -40,6 +40,8 @@ export interface LeaderPipeline {
    * @throws OrderError as `ChannelHost.decide` does; ORDER_PROTOCOL_VIOLATION
    */
   commit(term: number, decision?: Decision): Decided | undefined
+  /** Resolves when the last block that was committed or fetched since the start is durable. */
+  chainDurable(): Promise<void>
   /** Retries what `propose` or `admitConfig` has deferred, without waiting for the next heartbeat. */
   resume(): void
   /** Reports that this node takes no part in consensus any more. It then follows the chain. */

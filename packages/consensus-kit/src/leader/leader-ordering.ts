@@ -30,6 +30,7 @@ export class LeaderOrdering implements OrderingService {
   private readonly follower: BlockFollower
   private readonly router: EnvelopeRouter
   private readonly driver: LeaderDriver
+  private chainDurable = Promise.resolve()
   private isLeaving = false
   private isAwaitingLeader = false
   private stopped: Promise<unknown> | undefined
@@ -54,6 +55,7 @@ export class LeaderOrdering implements OrderingService {
       follower: this.follower,
       setLeader: (leader, term) => this.setLeader(leader, term),
       commit: (term, decision) => this.commit(term, decision),
+      chainDurable: () => this.chainDurable,
       resume: () => this.router.resume(),
       leave: (reason) => this.leave(reason),
       receive: (from, message) => this.handle(from, message),
@@ -87,6 +89,7 @@ export class LeaderOrdering implements OrderingService {
   }
 
   adopted(tip: Tip, block: Block, durable: Promise<void>): void {
+    this.chainDurable = durable
     this.router.decided(block.data, block.number, durable)
     this.driver.adopted(tip, durable)
     this.router.recheckConfigs()
@@ -156,6 +159,7 @@ export class LeaderOrdering implements OrderingService {
     const { router } = this
     const envelopes = router.viewsOf(term, batch.envelopes)
     const decided = this.host.decide({ batch: { envelopes, isConfig: batch.isConfig }, consenterMetadata })
+    this.chainDurable = decided.durable
     router.decided(envelopes, decided.number, decided.durable)
     if (!batch.isConfig) return decided
     this.driver.configured?.()

@@ -76,8 +76,6 @@ export class RaftOrdering implements LeaderDriver {
   private role: RoleState = NO_LEADER
   /** Why this node does not participate although it is configured, and under which id. */
   private silent: { readonly reason: RetirementReason; readonly id: number } | undefined
-  /** Resolves when the last fetched block is durable. */
-  private lastAdopted = Promise.resolve()
   private joining: Promise<void> | undefined
   private state: 'new' | 'serving' | 'leaving' | 'stopped' = 'new'
 
@@ -177,7 +175,6 @@ export class RaftOrdering implements LeaderDriver {
   }
 
   adopted(tip: Tip, durable: Promise<void>): void {
-    this.lastAdopted = durable
     const metadata = readBlockMetadata(tip)
     if (metadata !== undefined) this.running?.adopted(metadata.raftIndex, durable)
     const wasRetired = this.silent?.id === this.ownId && this.ownId !== 0
@@ -314,7 +311,7 @@ export class RaftOrdering implements LeaderDriver {
       options: this.options,
       consenters: () => this.consenters,
       own: () => this.own,
-      chainDurable: () => this.lastAdopted,
+      chainDurable: () => this.pipeline.chainDurable(),
     })
     this.pipeline.follower.follow()
     const stored = await this.recovery.run(this.stopping.signal)
