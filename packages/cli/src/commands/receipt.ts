@@ -16,7 +16,10 @@ export function receiptCommands(program: Command, output: Output): void {
       '--at <date>',
       'accept certificates that have expired since this date, by which you already had the receipt (default: now)',
     )
-    .option('--committed-by <date>', 'the same for the peers that executed the transaction, if you know its date (default: --at)')
+    .option(
+      '--committed-by <date>',
+      'accept certificates of the executing peers that have expired since this date, by which the transaction was committed (default: --at)',
+    )
     .option(...IDENTITY)
     .option('--json', 'print one JSON object, with the arguments and the result in base64')
     .addHelpText(

@@ -120,27 +120,29 @@ export async function verifyReceipt(
 /** Returns one valid peer of each organization that has endorsed a transaction, and why other endorsements do not count. */
 async function executorsOf({ action }: EndorsedCall, membership: Membership, provider: IdentityProvider, at: Date) {
   const [peers, reasons] = [new Map<string, Identity>(), [] as string[]]
+  // One bad endorsement does not refuse the receipt, so the message is only the reason.
+  const skip: typeof refused = (_, why) => new VerifyError('VERIFY_RECEIPT_REFUSED', why)
   for (const endorsement of action.endorsements.slice(0, MAX_ENDORSERS)) {
     try {
-      const peer = peerOf(endorsement.endorser, membership, at)
-      await checkSignature(provider, peer, endorsement, action.proposalResponsePayload)
+      const peer = peerOf(endorsement.endorser, membership, at, skip)
+      await checkSignature(provider, peer, endorsement, action.proposalResponsePayload, skip)
       peers.set(peer.mspId, peer)
     } catch (error) {
       if (!(error instanceof VerifyError)) throw error
-      reasons.push(error.message.replace('the receipt is refused: ', ''))
+      reasons.push(error.message)
     }
   }
   return { peers: [...peers.values()], reasons }
 }
 
-function peerOf(serialized: Uint8Array, membership: Membership, at: Date): Identity {
+function peerOf(serialized: Uint8Array, membership: Membership, at: Date, refuse = refused): Identity {
   let peer: Identity
   try {
     membership.screen?.(serialized, 'ledger')
     peer = membership.identity(serialized)
   } catch (cause) {
     if (!(cause instanceof HeddleError)) throw cause
-    throw refused(
+    throw refuse(
       cause.code === 'IDENTITY_REVOKED' ? 'revoked' : 'endorser',
       `the trust file does not accept a signer: ${cause.message}`,
       cause,
@@ -148,13 +150,13 @@ function peerOf(serialized: Uint8Array, membership: Membership, at: Date): Ident
   }
   const { mspId, validity: { from, until } = { from: Number.NEGATIVE_INFINITY, until: peer.expiresAt } } = peer
   if (!membership.satisfies(peer, rolePrincipal(mspId, MSPRoleType.PEER)))
-    throw refused('not-a-peer', `the signer of ${mspId} is not a peer (${partyOf(serialized).subject})`)
+    throw refuse('not-a-peer', `the signer of ${mspId} is not a peer (${partyOf(serialized).subject})`)
   const certificate = `the certificate of the peer of ${mspId}`
   // Otherwise a mistyped year would turn the check off.
-  if (at.getTime() < from) throw refused('expired', `${certificate} was not yet valid on ${at.toISOString()}`)
+  if (at.getTime() < from) throw refuse('expired', `${certificate} was not yet valid on ${at.toISOString()}`)
   if (at.getTime() < until) return peer
   const advice = 'if you know that the signature is older, verify the receipt as of that time'
-  throw refused('expired', `${certificate}, or that of its CA, expired on ${new Date(until).toISOString()}; ${advice}`)
+  throw refuse('expired', `${certificate}, or that of its CA, expired on ${new Date(until).toISOString()}; ${advice}`)
 }
 
 /** An identity plugin's own format encloses an ordinary signature of the same key, so it counts whether or not the channel has enabled it. */
@@ -163,6 +165,7 @@ async function checkSignature(
   peer: Identity,
   { endorser, signature }: Endorsement,
   payload: Uint8Array,
+  refuse = refused,
 ) {
   const verifier = provider.signatureFormat?.().verifier(provider) ?? provider
   const [isValid] = await verifier.verifyAll([{ key: peer.publicKey, data: Buffer.concat([payload, endorser]), signature }])
@@ -170,7 +173,7 @@ async function checkSignature(
     signature.length > MAX_PLAIN_SIGNATURE_BYTES
       ? '; if the network batches signatures, give the verifier its identity plugin'
       : ''
-  if (isValid !== true) throw refused('altered', `the signature of ${peer.mspId} does not match its content${hint}`)
+  if (isValid !== true) throw refuse('altered', `the signature of ${peer.mspId} does not match its content${hint}`)
 }
 
 function statementOf(
