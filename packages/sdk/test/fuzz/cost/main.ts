@@ -52,7 +52,7 @@ else {
     `${report.inputs} inputs in ${seconds} s (seed ${seed}), ${report.violations.length} violations`,
     ...report.violations.map((each) => `violation: ${line(each)}`),
     ...report.aboveTarget.map((each) => `above the target, within its allowance: ${line(each)}`),
-    `costliest accepted ${line(report.worst)}`,
+    report.worst === undefined ? 'no transaction was accepted' : `costliest accepted ${line(report.worst)}`,
   ]
   if (report.violations.length > 0)
     lines.push(

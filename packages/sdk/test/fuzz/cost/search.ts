@@ -18,8 +18,8 @@ export interface Report {
   readonly violations: readonly (Finding & { readonly input: Input })[]
   /** The slowest step of each kind that stayed within its allowance, but used more than `BOUND.maxCpuMs`. They were measured only once. */
   readonly aboveTarget: readonly Finding[]
-  /** The accepted transaction that used the most CPU time. A single one is measured again. */
-  readonly worst: Finding
+  /** The accepted transaction that used the most CPU time. A single one is measured again. A short search may have accepted none. */
+  readonly worst: Finding | undefined
   /** The largest share of its bound that any kept input used, by kind of request or step. A step may exceed 1 with prepaid work. */
   readonly shareOfBound: Readonly<Record<string, number>>
   readonly slowdown: number
@@ -238,19 +238,17 @@ export class Search {
   private async report(): Promise<Report> {
     const kept = [...this.best.values()]
     const isAccepted = (finding: Finding): boolean => finding.kind === 'transaction' && finding.isAccepted
-    const slowest = kept
-      .filter(({ finding }) => isAccepted(finding))
-      .reduce((a, b) => (b.finding.cpuMs > a.finding.cpuMs ? b : a))
+    const [slowest] = kept.filter(({ finding }) => isAccepted(finding)).sort((a, b) => b.finding.cpuMs - a.finding.cpuMs)
     await this.runner.reset()
-    const again = slowest.input.kind === 'sequence' ? [slowest.finding] : await this.runner.execute(slowest.input)
-    const measured = [...again, ...this.violations].filter(isAccepted)
+    const again = slowest && (slowest.input.kind === 'sequence' ? [slowest.finding] : await this.runner.execute(slowest.input))
+    const measured = [...(again ?? []), ...this.violations].filter(isAccepted)
     const shareOfBound: Record<string, number> = {}
     for (const { finding } of kept)
       shareOfBound[nameOf(finding)] = Math.max(shareOfBound[nameOf(finding)] ?? 0, excess(finding, this.speed))
     const aboveTarget = [...this.best].flatMap(([niche, { score, finding }]) =>
       finding.step && niche.endsWith(' time') && score > BOUND.maxCpuMs ? [finding] : [],
     )
-    const worst = measured.sort((a, b) => b.cpuMs - a.cpuMs)[0] ?? slowest.finding
+    const worst = measured.sort((a, b) => b.cpuMs - a.cpuMs)[0] ?? slowest?.finding
     return {
       inputs: this.inputs,
       sequences: this.sequences,
