@@ -112,8 +112,11 @@ export class PrivateFileStore implements PrivateDataStore {
       const { intact, doubtful } = await salvageFrames(await readFile(this.disk, this.pathOf(base)))
       const setsIn = (body?: Uint8Array) => (body && decoded(() => WriteSets.decode(body).sets)) ?? []
       const offer = async (number: number, sets: readonly BlockWriteSet[]): Promise<boolean> => {
-        if (baseOf(number) !== base || (await sift(number, sets)).length === 0) return false
-        intact.set(number, WriteSets.encode({ sets: [...(await sift(number, [...setsIn(intact.get(number)), ...sets]))] }))
+        const genuine = baseOf(number) === base ? await sift(number, sets) : []
+        if (genuine.length === 0) return false
+        // Sifting also merges the write sets of one transaction and collection.
+        const all = intact.has(number) ? await sift(number, [...setsIn(intact.get(number)), ...genuine]) : genuine
+        intact.set(number, WriteSets.encode({ sets: [...all] }))
         return true
       }
       const strays: BlockWriteSet[] = []
