@@ -59,11 +59,22 @@ export class ByteWriter {
 /** Reads the output of {@link ByteWriter} and throws MalformedError for anything else. Byte strings are views. */
 export class ByteReader {
   private readonly source: Uint8Array
-  private at: number
+  private at = 0
 
-  constructor(bytes: Uint8Array, at = 0) {
+  constructor(bytes: Uint8Array) {
     this.source = bytes
-    this.at = at
+  }
+
+  /** Returns what `read` makes of the bytes, or undefined if it throws MalformedError or leaves bytes unread. */
+  static parse<T>(bytes: Uint8Array, read: (reader: ByteReader) => T): T | undefined {
+    try {
+      const reader = new ByteReader(bytes)
+      const value = read(reader)
+      return reader.at === bytes.length ? value : undefined
+    } catch (error) {
+      if (error instanceof MalformedError) return undefined
+      throw error
+    }
   }
 
   u8(): number {

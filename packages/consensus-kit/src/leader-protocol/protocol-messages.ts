@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
+import { ByteReader, ByteWriter } from '@heddle/api/utilities'
 import { type PipelineMessage, pipelineMessages } from '../leader/pipeline-messages.ts'
 import { readPlainData, writePlainData } from '../plain-data.ts'
 import { MAX_NAME_BYTES } from './member-list.ts'
@@ -62,17 +62,11 @@ export function encodeMessage(genesisHash: Uint8Array, message: ProtocolMessage)
 
 /** Returns undefined if the bytes are not a message of this chain. */
 export function decodeMessage(genesisHash: Uint8Array, bytes: Uint8Array): ProtocolMessage | undefined {
-  try {
-    const reader = new ByteReader(bytes)
+  return ByteReader.parse(bytes, (reader) => {
     if (reader.u8() !== VERSION) return undefined
     if (Buffer.compare(reader.raw(CHAIN_ID_BYTES), genesisHash.subarray(0, CHAIN_ID_BYTES)) !== 0) return undefined
-    const message = read(KINDS[reader.u8()], reader)
-    reader.end()
-    return message
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined
-    throw error
-  }
+    return read(KINDS[reader.u8()], reader)
+  })
 }
 
 function read(kind: ProtocolMessage['kind'] | undefined, reader: ByteReader): ProtocolMessage | undefined {

@@ -1,5 +1,5 @@
 import { isMembership } from './membership.ts'
-import type { Entry, MemberId, Message, MessageType, Snapshot } from './types.ts'
+import { type Entry, MESSAGE_TYPES, type MemberId, type Message, type MessageType, type Snapshot } from './types.ts'
 
 const NO_ENTRIES: readonly Entry[] = Object.freeze([])
 
@@ -86,23 +86,7 @@ export const appendAccepted = (sender: Sender, to: MemberId, index: number): Mes
 
 const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0
 
-const TYPES: ReadonlySet<string> = new Set<MessageType>([
-  'append',
-  'append-result',
-  'heartbeat',
-  'heartbeat-result',
-  'snapshot',
-  'pre-vote',
-  'pre-vote-result',
-  'vote',
-  'vote-result',
-  'timeout-now',
-  'bootstrap-probe',
-  'bootstrap-probe-result',
-  'disown',
-  'restart-probe',
-  'restart-probe-result',
-])
+const TYPES: ReadonlySet<string> = new Set(MESSAGE_TYPES)
 /** Message types that may have term 0, because they can precede the first election. */
 const TERMLESS_TYPES: ReadonlySet<string> = new Set<MessageType>([
   'bootstrap-probe',

@@ -82,6 +82,24 @@ export interface HardState {
   readonly commit: number
 }
 
+export const MESSAGE_TYPES = [
+  'append',
+  'append-result',
+  'heartbeat',
+  'heartbeat-result',
+  'snapshot',
+  'pre-vote',
+  'pre-vote-result',
+  'vote',
+  'vote-result',
+  'timeout-now',
+  'bootstrap-probe',
+  'bootstrap-probe-result',
+  'disown',
+  'restart-probe',
+  'restart-probe-result',
+] as const
+
 /**
  * | type | sender | fields used, besides from, to, term and incarnation |
  * | --- | --- | --- |
@@ -99,22 +117,7 @@ export interface HardState {
  * | `restart-probe-result` | any | `commit`; `index`: the receiver's match index, from a leader; `hint`, `logTerm` of its last entry |
  * | `disown` | any | `context`: the receiver's incarnation, which is rejected because its id belongs to another log |
  */
-export type MessageType =
-  | 'append'
-  | 'append-result'
-  | 'heartbeat'
-  | 'heartbeat-result'
-  | 'snapshot'
-  | 'pre-vote'
-  | 'pre-vote-result'
-  | 'vote'
-  | 'vote-result'
-  | 'timeout-now'
-  | 'bootstrap-probe'
-  | 'bootstrap-probe-result'
-  | 'disown'
-  | 'restart-probe'
-  | 'restart-probe-result'
+export type MessageType = (typeof MESSAGE_TYPES)[number]
 
 /**
  * An immutable message between two cores. Every field is always present (0, false, empty or undefined if unused), so

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
+import { ByteReader, ByteWriter } from '@heddle/api/utilities'
 
 /*
  * Payloads of log entries. A `normal` entry holds the envelopes of one block. A `config` entry holds the config
@@ -50,14 +50,5 @@ export function decodeConfig(payload: Uint8Array): ConfigPayload | undefined {
 }
 
 function decodePayload<T>(payload: Uint8Array, read: (reader: ByteReader) => T | undefined): T | undefined {
-  try {
-    const reader = new ByteReader(payload)
-    if (reader.u8() !== VERSION) return undefined
-    const value = read(reader)
-    reader.end()
-    return value
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined
-    throw error
-  }
+  return ByteReader.parse(payload, (reader) => (reader.u8() === VERSION ? read(reader) : undefined))
 }

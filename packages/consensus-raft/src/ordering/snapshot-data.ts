@@ -1,5 +1,5 @@
 import { sha256 } from '@heddle/api/model'
-import { ByteReader, ByteWriter, MalformedError } from '@heddle/api/utilities'
+import { ByteReader, ByteWriter } from '@heddle/api/utilities'
 import type { ConsenterIds } from './entry-payload.ts'
 
 /** The chain position stored in a snapshot. The blocks themselves are pulled separately. */
@@ -26,14 +26,8 @@ export function fingerprintOf({ headerHash }: Pick<SnapshotData, 'headerHash'>, 
 
 /** Returns undefined if the bytes are malformed. */
 export function decodeSnapshotData(bytes: Uint8Array): SnapshotData | undefined {
-  try {
-    const reader = new ByteReader(bytes)
+  return ByteReader.parse(bytes, (reader) => {
     if (reader.u8() !== VERSION) return undefined
-    const data = { number: reader.varint(), headerHash: reader.bytes(), consenterMetadata: reader.bytes() }
-    reader.end()
-    return data
-  } catch (error) {
-    if (error instanceof MalformedError) return undefined
-    throw error
-  }
+    return { number: reader.varint(), headerHash: reader.bytes(), consenterMetadata: reader.bytes() }
+  })
 }
