@@ -304,7 +304,7 @@ export {
 export { type DecodeLimits, defaultDecodeLimits, requestDecodeLimits } from '../model/protobuf/limits.ts'
 export { type Field, type FieldKind, type Infer, type Input, type MessageType, message } from '../model/protobuf/message.ts'
 export { type Long, plainBytes } from '../model/protobuf/reader.ts'
-export { varint } from '../model/protobuf/varint.ts'
+export { varint, writeVarint } from '../model/protobuf/varint.ts'
 export { decodeTxRwSet } from '../model/rwset-view.ts'
 export { sha256, sha256Hex } from '../model/sha256.ts'
 export { decodeTrace } from '../model/trace.ts'

@@ -1,6 +1,7 @@
+import { writeVarint } from '@heddle/api/model'
 import { ResponseError } from './failures.ts'
 import { type Compression, encodeBatch } from './record-batch.ts'
-import { Cursor, writeUnsigned } from './varint.ts'
+import { Cursor } from './varint.ts'
 
 export const PRODUCE = { key: 0, version: 9 } as const
 export const FETCH = { key: 1, version: 13 } as const
@@ -28,11 +29,11 @@ export function encodeProduce(
   at = head.writeInt16BE(ACKS_ALL, at)
   at = head.writeInt32BE(timeout, at)
   head[at++] = 2 // one topic
-  at = writeUnsigned(head, at, name.length + 1)
+  at = writeVarint(head, at, name.length + 1)
   at += name.copy(head, at)
   head[at++] = 2 // one partition
   at = head.writeInt32BE(0, at)
-  at = writeUnsigned(head, at, bytes.length - headroom - PRODUCE_TAIL_BYTES + 1)
+  at = writeVarint(head, at, bytes.length - headroom - PRODUCE_TAIL_BYTES + 1)
   const start = headroom - at
   head.copy(bytes, start, 0, at)
   bytes.fill(0, bytes.length - PRODUCE_TAIL_BYTES)

@@ -1,3 +1,5 @@
+import { writeVarint as writeUnsigned } from '@heddle/api/model'
+
 /** Returns the encoded size of a non-negative zigzag varint, as used in the record format. */
 export function sizeOfVarint(value: number): number {
   const zigzag = value * 2
@@ -10,18 +12,6 @@ export function sizeOfVarint(value: number): number {
 /** Writes a non-negative zigzag varint and returns the offset after it. */
 export function writeVarint(bytes: Buffer, at: number, value: number): number {
   return writeUnsigned(bytes, at, value * 2)
-}
-
-/** Writes an unsigned varint, as used in requests, and returns the offset after it. */
-export function writeUnsigned(bytes: Buffer, at: number, value: number): number {
-  let rest = value
-  let offset = at
-  while (rest >= 0x80) {
-    bytes[offset++] = (rest % 0x80) | 0x80
-    rest = Math.floor(rest / 0x80)
-  }
-  bytes[offset++] = rest
-  return offset
 }
 
 /** Reads the protocol's fields in sequence. Reading past the end throws RangeError. */

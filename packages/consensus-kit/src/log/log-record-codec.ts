@@ -1,4 +1,5 @@
 import { LogError } from '@heddle/api/internal/ordering/errors'
+import { writeVarint } from '@heddle/api/model'
 import { LogRecordMessage, RECORD_VERSION } from './log-record.ts'
 
 /*
@@ -70,17 +71,6 @@ function writeBytes(bytes: Buffer, start: number, tag: number, value: Uint8Array
   const at = writeVarint(bytes, start + 1, value.length)
   bytes.set(value, at)
   return at + value.length
-}
-
-function writeVarint(bytes: Buffer, start: number, value: number): number {
-  let at = start
-  let rest = value
-  while (rest >= 0x80) {
-    bytes[at++] = (rest % 0x80) | 0x80
-    rest = Math.floor(rest / 0x80)
-  }
-  bytes[at++] = rest
-  return at
 }
 
 /** A reusable record decoder. Its fields describe the record that was read last. */

@@ -5,3 +5,12 @@ export function varint(value: number): Uint8Array {
   for (; rest > 0x7f; rest = Math.floor(rest / 0x80)) bytes.push((rest % 0x80) | 0x80)
   return Uint8Array.of(...bytes, rest)
 }
+
+/** Writes a varint into `bytes`, which must have room for it, and returns the offset after it. */
+export function writeVarint(bytes: Uint8Array, offset: number, value: number): number {
+  let at = offset
+  let rest = value
+  for (; rest > 0x7f; rest = Math.floor(rest / 0x80)) bytes[at++] = (rest % 0x80) | 0x80
+  bytes[at++] = rest
+  return at
+}

@@ -1,3 +1,4 @@
+import { writeVarint } from '@heddle/api/model'
 import type { Height, VersionedValue } from '@heddle/api/state-db'
 import { StateError } from '@heddle/api/state-db'
 import { valueChecksum } from '../value-checksum.ts'
@@ -83,17 +84,6 @@ export function encodeSavePoint(height: Height): Buffer {
 
 export function decodeSavePoint(bytes: Buffer): Height {
   return decodeValue('', SAVE_POINT_KEY, bytes).version
-}
-
-function writeVarint(bytes: Uint8Array, position: number, value: number): number {
-  let at = position
-  let rest = value
-  while (rest >= 0x80) {
-    bytes[at++] = (rest % 0x80) | 0x80
-    rest = Math.floor(rest / 0x80)
-  }
-  bytes[at++] = rest
-  return at
 }
 
 function readVarint(bytes: Uint8Array, cursor: { at: number }): number {
