@@ -1,3 +1,5 @@
+import { partitionPoint } from '../partition-point.ts'
+
 /** The unit of allocation. Allocating for each small append would cost more than the append. */
 const SLAB_BYTES = 128 * 1024
 /** From this length on, looking up a stored copy is cheaper than copying again. */
@@ -99,14 +101,7 @@ export class MemoryContent {
 
   /** Returns the number of extents that start before an offset. */
   private extentsBefore(offset: number): number {
-    let low = 0
-    let high = this.extents.length
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if (this.extents[middle]!.start < offset) low = middle + 1
-      else high = middle
-    }
-    return low
+    return partitionPoint(this.extents, ({ start }) => start < offset)
   }
 }
 

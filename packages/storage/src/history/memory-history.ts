@@ -1,5 +1,6 @@
 import type { HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
 import { type Height, isAbove } from '@heddle/api/state-db'
+import { partitionPoint } from '../partition-point.ts'
 
 /** In-memory key history, for networks whose blocks are in memory too. */
 export class MemoryHistory implements HistoryStore {
@@ -55,11 +56,5 @@ export class MemoryHistory implements HistoryStore {
 }
 
 function countBelow(heights: readonly Height[], limit: Height): number {
-  let [low, high] = [0, heights.length]
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (isAbove(limit, heights[middle]!)) low = middle + 1
-    else high = middle
-  }
-  return low
+  return partitionPoint(heights, (height) => isAbove(limit, height))
 }

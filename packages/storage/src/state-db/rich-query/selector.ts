@@ -1,4 +1,5 @@
 import { malformed } from '@heddle/api/internal/ports/query-errors'
+import { partitionPoint } from '../../partition-point.ts'
 import { type FieldPath, fieldAt, isPresent, MISSING, parseField } from './field-path.ts'
 import { canonicalJson, isObject, type Json } from './json.ts'
 import { MAX_SELECTOR_DEPTH } from './limits.ts'
@@ -235,13 +236,8 @@ function isIn(name: string, argument: Json, meter: StepMeter): Predicate {
   const list: readonly Json[] = [...argument].sort(meter.compare)
   const contains = (value: Json): boolean => {
     meter.spend(TEST_STEPS)
-    let low = 0
-    for (let high = list.length; low < high; ) {
-      const middle = (low + high) >>> 1
-      if (meter.compare(list[middle]!, value) < 0) low = middle + 1
-      else high = middle
-    }
-    return low < list.length && meter.compare(list[low]!, value) === 0
+    const at = partitionPoint(list, (each) => meter.compare(each, value) < 0)
+    return at < list.length && meter.compare(list[at]!, value) === 0
   }
   return (value) => (Array.isArray(value) ? value.some(contains) : contains(value))
 }

@@ -1,3 +1,4 @@
+import { partitionPoint } from '../../partition-point.ts'
 import { MAX_PASS_BYTES } from './limits.ts'
 
 /**
@@ -22,13 +23,8 @@ export class Smallest<T> {
   add(item: T): void {
     if (this.dropped !== undefined && this.compare(item, this.dropped) >= 0) return
     const items = this.items
-    let low = 0
-    for (let high = items.length; low < high; ) {
-      const middle = (low + high) >>> 1
-      if (this.compare(items[middle]!, item) < 0) low = middle + 1
-      else high = middle
-    }
-    items.splice(low, 0, item)
+    const at = partitionPoint(items, (each) => this.compare(each, item) < 0)
+    items.splice(at, 0, item)
     this.bytes += this.bytesOf(item)
     while (items.length > this.limit || (this.bytes > MAX_PASS_BYTES && items.length > 1)) {
       this.dropped = items.pop()!

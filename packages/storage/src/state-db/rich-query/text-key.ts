@@ -11,6 +11,7 @@
  * lexicographic.
  */
 
+import { partitionPoint } from '../../partition-point.ts'
 import { collated, compareJson } from './collation.ts'
 
 /** A text or JSON value as bytes. If `a` sorts before `b`, its bytes are not greater. No key is a prefix of another. */
@@ -119,13 +120,7 @@ export function textKey(original: string): SortKey {
 
 /** Returns the greatest letter that can follow `prefix` without passing `text`. */
 function nextLetter(letters: readonly Letter[], prefix: string, text: string): Letter | undefined {
-  let low = 0
-  for (let high = letters.length; low < high; ) {
-    const middle = (low + high) >>> 1
-    if (comparePrimary(prefix + letters[middle]!.lower, text) <= 0) low = middle + 1
-    else high = middle
-  }
-  return letters[low - 1]
+  return letters[partitionPoint(letters, ({ lower }) => comparePrimary(prefix + lower, text) <= 0) - 1]
 }
 
 /** Appends the greatest capitalization of `floor` that does not sort after `text`, and how the text compares to it. */
