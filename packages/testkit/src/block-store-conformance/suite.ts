@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import type { BlockStore, ChainStart } from '@heddle/api/block-store'
 import { Block } from '@heddle/api/ledger'
 import { cutWrite, lateWrite, storeSubject } from '../faults/store-rules.ts'
+import { hasCode } from '../has-code.ts'
 import { needs, type Rules, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { progress } from '../wait.ts'
 import { longChain, sampleChain } from './chain.ts'
@@ -22,11 +23,6 @@ const sameBlock = (actual: Block | undefined, expected: Block): void => {
   assert.ok(actual, `block ${expected.number} is missing`)
   assert.equal(hex(actual.encode()), hex(expected.encode()))
 }
-const hasCode =
-  (code: string) =>
-  (error: { code?: string }): boolean =>
-    error.code === code
-
 /** Checks a block, and each of its envelopes if the store can read them alone. */
 async function assertStored(store: BlockStore, block: Block): Promise<void> {
   const { number, data } = block

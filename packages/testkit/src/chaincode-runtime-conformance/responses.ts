@@ -1,18 +1,12 @@
 import assert from 'node:assert/strict'
 import type { ChaincodeResponse, ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import { SerializedIdentity } from '@heddle/api/model'
+import { hasCode } from '../has-code.ts'
 import { needs, type Rules } from '../test-api.ts'
 import { FakeLedger } from './fake-ledger.ts'
 import type { Harness } from './harness.ts'
 
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
-const hasCode =
-  (...codes: readonly string[]) =>
-  (error: unknown): boolean => {
-    const { code } = error as { code?: unknown }
-    assert.ok(codes.includes(code as string), `expected code ${codes.join(' or ')}, got ${String(code)}: ${String(error)}`)
-    return true
-  }
 
 function assertSuccess(response: ChaincodeResponse, payload: string): void {
   assert.deepEqual([response.status, response.message, text(response.payload)], [200, '', payload])

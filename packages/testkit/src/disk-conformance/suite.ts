@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { chmodSync, statSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import type { Disk } from '@heddle/api/utilities'
+import { hasCode } from '../has-code.ts'
 import { registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 
 /** A disk under test. */
@@ -19,11 +20,6 @@ export interface DiskSuite extends SuiteOptions {
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const string = (data: Uint8Array): string => new TextDecoder().decode(data)
-const hasCode =
-  (code: string) =>
-  (error: { code?: string }): boolean =>
-    error.code === code
-
 const tests: Record<string, (subject: DiskSubject) => Promise<void>> = {
   'creates a file and its folders only with the create option': async ({ disk }) => {
     await assert.rejects(async () => disk.open('a/b/file'), hasCode('DISK_NOT_FOUND'))

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import type { Identity, Membership, Principal, Role } from '@heddle/api/identity'
 import { CombinedPrincipal, MSPPrincipalClassification, MSPRole, MSPRoleType, SerializedIdentity } from '@heddle/api/model'
 import { boundHooks } from '../backend.ts'
+import { hasCode } from '../has-code.ts'
 import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { changeRules } from './changes.ts'
 import { costRules } from './cost-rules.ts'
@@ -20,14 +21,6 @@ export interface IdentitySuite extends SuiteOptions {
 
 const DATA = Uint8Array.from(Buffer.from('what was signed'))
 const ROLES: readonly Role[] = ['member', 'admin', 'client', 'peer', 'orderer']
-
-const hasCode =
-  (...codes: readonly string[]) =>
-  (error: unknown): boolean => {
-    const { code } = error as { code?: unknown }
-    assert.ok(codes.includes(code as string), `expected code ${codes.join(' or ')}, got ${String(code)}`)
-    return true
-  }
 
 const fullMembership = ({ provider, organizations }: IdentitySubject): Membership =>
   provider.createMembership(organizations.map(({ mspConfig }) => mspConfig))

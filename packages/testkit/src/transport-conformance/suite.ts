@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import type { RemoteNode } from '@heddle/api/transport'
 import { HeddleError } from '@heddle/api/utilities'
 import { OrderError } from '@heddle/consensus-kit'
+import { hasCode } from '../has-code.ts'
 import { NotTested, registerSuite, type SuiteOptions, type TestApi } from '../test-api.ts'
 import { awaiting } from '../wait.ts'
 import { enduranceRules } from './endurance.ts'
@@ -20,11 +21,6 @@ export interface TransportSuite extends SuiteOptions {
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 const string = (data: Uint8Array): string => new TextDecoder().decode(data)
 const route = { to: 'b', service: 'echo', channel: 'c' }
-const hasCode =
-  (...codes: string[]) =>
-  (error: { code?: string }): boolean =>
-    codes.includes(error.code ?? '')
-
 async function drain(stream: AsyncIterable<Uint8Array>): Promise<string[]> {
   const all: string[] = []
   for await (const message of stream) all.push(string(message))
