@@ -1,11 +1,12 @@
 // The files and environment variables that the network file refers to. Each container gets those that its process reads.
 
 import { existsSync, realpathSync, statSync } from 'node:fs'
-import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path'
+import { basename, dirname, isAbsolute, join, resolve } from 'node:path'
 import type { PluginKind } from '@heddle/api/utilities'
 import type { NetworkConfig } from '@heddle/sdk'
 import { isLoopbackAddress, parseAddress, pluginSpecifiers, variablesIn } from '@heddle/sdk/host'
 import type { PluginReference } from '@heddle/sdk/types'
+import { isWithin } from '../is-within.ts'
 import { isPlugin, PRIVATE_FOLDER, type Project } from './project.ts'
 
 /** The options in which Heddle's plugins take the path of a file or an MSP folder. */
@@ -25,7 +26,7 @@ export function addInputs(project: Project, config: NetworkConfig, deployers: re
   /** A folder above the data would give a container the keys of all others. */
   const holdsKeys = (path: string): boolean => {
     const real = realpathSync(resolve(project.folder, path))
-    return protectedFolders.some((each) => isWithin(each, real))
+    return protectedFolders.some((each) => isWithin(real, each))
   }
   const exists = (path: string): boolean => existsSync(resolve(project.folder, path))
   const mount = (readers: readonly string[], path: string): void => {
@@ -108,7 +109,7 @@ export function addInputs(project: Project, config: NetworkConfig, deployers: re
 /** Returns the folders that contain a path, from the nearest up, in the form of that path. A folder contains itself. */
 function foldersAround(path: string, base: string): string[] {
   const folders = statSync(resolve(base, path)).isDirectory() ? [path] : []
-  for (let folder = dirname(path); !isWithin(base, resolve(base, folder)) && dirname(folder) !== folder; folder = dirname(folder))
+  for (let folder = dirname(path); !isWithin(resolve(base, folder), base) && dirname(folder) !== folder; folder = dirname(folder))
     folders.push(folder)
   return folders
 }
@@ -120,9 +121,4 @@ function realPathOf(path: string): string {
 
 function isPath(specifier: string): boolean {
   return specifier.startsWith('.') || isAbsolute(specifier)
-}
-
-export function isWithin(path: string, folder: string): boolean {
-  const way = relative(folder, path)
-  return way.split(sep)[0] !== '..' && !isAbsolute(way)
 }

@@ -6,6 +6,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, extname, isAbsolute, join, relative, resolve, sep } from 'node:path'
 import { goModuleOf, isJavaOutput } from '../chaincode/project.ts'
+import { isWithin } from '../is-within.ts'
 import { MAX_HASHED_INPUT_BYTES } from '../limits.ts'
 import type { ChaincodeProject } from './project.ts'
 
@@ -187,12 +188,6 @@ function manifestOf(folder: string): { main?: unknown; imports?: unknown; script
     // The build reports this.
     return {}
   }
-}
-
-/** Returns whether a path is a folder or lies below it. */
-export function isWithin(folder: string, path: string): boolean {
-  const way = relative(folder, path)
-  return way.split(sep)[0] !== '..' && !isAbsolute(way)
 }
 
 function isFile(path: string): boolean {

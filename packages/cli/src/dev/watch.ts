@@ -2,9 +2,10 @@ import { type FSWatcher, fstatSync, readdirSync, statSync, unwatchFile, watch, w
 import { join, relative, sep } from 'node:path'
 import { Mutex } from '@heddle/api/utilities'
 import { goModuleOf, isJavaOutput } from '../chaincode/project.ts'
+import { isWithin } from '../is-within.ts'
 import { MAX_WATCH_DELAY_MS, WATCH_DEBOUNCE_MS, WATCH_POLL_INTERVAL_MS } from '../limits.ts'
 import { collectionsFile } from './deployment.ts'
-import { digestOf, IGNORED, inputsOf, isWithin } from './inputs.ts'
+import { digestOf, IGNORED, inputsOf } from './inputs.ts'
 import type { ChaincodeProject } from './project.ts'
 
 /**

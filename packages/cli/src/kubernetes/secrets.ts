@@ -3,10 +3,10 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, join, posix, resolve } from 'node:path'
 import { DataFolder, organizationPath, readTlsPair } from '@heddle/sdk/host'
-import { isWithin } from '../compose/inputs.ts'
 import { type Project, WORKING_FOLDER } from '../compose/project.ts'
 import { withoutCredentials } from '../credentials.ts'
 import { CommandError } from '../errors.ts'
+import { isWithin } from '../is-within.ts'
 
 /** By path, with `/` between its parts. */
 export type Files = Map<string, Buffer>
@@ -56,7 +56,7 @@ export function inputFiles({ folder, services, notes }: Project, node: string): 
   return new Map(
     services[node]!.volumes.flatMap(({ source, target }) => {
       if (basename(source) === 'node_modules') notes.add('node_modules is left out; build an image that has it in /srv/heddle')
-      else if (!isWithin(target, WORKING_FOLDER))
+      else if (!isWithin(WORKING_FOLDER, target))
         notes.add(`${source} is not beside the network file; mount it at ${target} with pod.volumes`)
       else return [...filesBelow(resolve(folder), undefined, posix.relative(WORKING_FOLDER, target))]
       return []
