@@ -6,7 +6,7 @@ import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
 import { readTlsPair } from './adopted-folder.ts'
 import { readCertificate } from './existing-material.ts'
-import { readText } from './organization-folder.ts'
+import { readText } from './optional-file.ts'
 import { memberPath, type OrganizationKind, organizationPath } from './organization-path.ts'
 import { hasTlsAuthority, openTlsAuthority } from './tls-authority.ts'
 

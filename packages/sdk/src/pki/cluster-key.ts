@@ -10,7 +10,7 @@ import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { isBuiltInKeyType, keyTypeOf } from '@heddle/identity-x509/internal/crypto/key-types'
 import { writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
 import { readTlsPair } from './adopted-folder.ts'
-import { readText } from './organization-folder.ts'
+import { readText } from './optional-file.ts'
 import { memberPath, organizationPath } from './organization-path.ts'
 
 const pathOf = (folder: string, node: string): string => join(new DataFolder(folder).tls(node), 'cluster.key')

@@ -1,5 +1,4 @@
 import { existsSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
@@ -22,6 +21,7 @@ import { writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
 import { checkMspOwner, findMspMaterial, hasForeignCaKey, listFolder, readCertificate } from './existing-material.ts'
 import { type KeyEnvironment, type Member, OrganizationIdentities } from './identities.ts'
 import { type LocalMsp, readMspFolder, replaceMspIdentity, writeMspFolder } from './msp-folder.ts'
+import { readJson, readText } from './optional-file.ts'
 import { memberPath, type OrganizationKind, organizationPath } from './organization-path.ts'
 
 /** The CRL of the organization's CA service. It is stored where readers of the MSP folder find it. */
@@ -324,28 +324,4 @@ export function checkKeyPair(
 /** Returns the fields of a member for the key (PKCS#8 DER) in its MSP folder, or for an external key if the folder has none. */
 export function memberKey(privateKey: Uint8Array | undefined): Pick<Member, 'privateKey' | 'isKeyExternal'> {
   return privateKey === undefined ? { privateKey: '', isKeyExternal: true } : { privateKey: encodePem('PRIVATE KEY', privateKey) }
-}
-
-/**
- * Returns undefined if the file does not exist.
- *
- * @throws DiskError
- */
-export async function readText(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8')
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw diskError(error, 'read', path)
-  }
-}
-
-export async function readJson<T>(path: string): Promise<T | undefined> {
-  const text = await readText(path)
-  if (text === undefined) return undefined
-  try {
-    return JSON.parse(text) as T
-  } catch (cause) {
-    throw new NetworkError('NETWORK_DATA_CORRUPT', `${path} is not JSON`, { path }, { cause })
-  }
 }

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path'
 import { RENEWED_FOLDER } from '@heddle/api/internal/files/data-folder'
 import { isReadOnly } from '@heddle/storage/internal/disk/private-folder'
 import { writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
-import { readJson } from './organization-folder.ts'
+import { readJson } from './optional-file.ts'
 
 /** A certificate and its key, in PEM. */
 export interface RenewedPair {

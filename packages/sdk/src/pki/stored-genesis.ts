@@ -1,13 +1,13 @@
-import { readdir, readFile } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DataFolder, LEDGERS_FOLDER } from '@heddle/api/internal/files/data-folder'
-import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import { Block } from '@heddle/api/ledger'
 import { ConfigEnvelope } from '@heddle/api/model'
 import { mspIdsIn } from '@heddle/core/internal/channel/config/msp-ids'
 import { createFileAtomic, writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
 import { openLedgerFolder } from '../ledger-tools/offline/ledger-folder.ts'
+import { readBytes } from './optional-file.ts'
 
 /**
  * Returns a channel's stored genesis block, or creates and stores one. A missing file is recovered from a node's ledger
@@ -58,13 +58,8 @@ export async function readGenesis(path: string): Promise<Block | undefined> {
 }
 
 async function readBlock(path: string): Promise<Block | undefined> {
-  let bytes: Uint8Array
-  try {
-    bytes = await readFile(path)
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw diskError(error, 'read', path)
-  }
+  const bytes = await readBytes(path)
+  if (bytes === undefined) return undefined
   try {
     const block = Block.decode(new Uint8Array(bytes))
     if (block.hasDataHash()) return block

@@ -8,7 +8,7 @@ import type { AuthorityRecord } from '@heddle/identity-x509/internal/ca/certific
 import { createFileAtomic, writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
 import { listFolder } from './existing-material.ts'
 import { authorityName } from './identities.ts'
-import { readJson } from './organization-folder.ts'
+import { readJson } from './optional-file.ts'
 import { type OrganizationKind, organizationPath } from './organization-path.ts'
 
 /** The format version of `tlsca/authority.json`. */

@@ -4,11 +4,10 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DataFolder, ORDERING_OPTIONS_FILE } from '@heddle/api/internal/files/data-folder'
-import { diskError } from '@heddle/api/internal/ports/disk-errors'
-import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { PluginReference } from '@heddle/core/internal/config/definition'
 import { isReadOnly } from '@heddle/storage/internal/disk/private-folder'
 import { writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
+import { readJson } from '../../pki/optional-file.ts'
 import type { OrderingSetup } from './ordering-setup.ts'
 
 type RecordedSetup = Omit<OrderingSetup, 'reference'> & { readonly use: string }
@@ -87,15 +86,4 @@ export function storable(options: unknown): unknown {
 async function writeJson(path: string, value: unknown, mode?: number): Promise<void> {
   const text = `${JSON.stringify(value, undefined, 2)}\n`
   if ((await readFile(path, 'utf8').catch(() => undefined)) !== text) await writeFileAtomic(path, text, mode)
-}
-
-async function readJson<T>(path: string): Promise<T | undefined> {
-  try {
-    return JSON.parse(await readFile(path, 'utf8')) as T
-  } catch (cause) {
-    if (cause instanceof SyntaxError)
-      throw new NetworkError('NETWORK_DATA_CORRUPT', `${path} is not valid JSON`, { path }, { cause })
-    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw diskError(cause, 'read', path)
-  }
 }
