@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { chmod } from 'node:fs/promises'
 import type { AuthorityHost, AuthorityServer } from '@heddle/api/certificate-authority'
-import type { Timer } from '@heddle/api/utilities'
+import { readFile, type Timer } from '@heddle/api/utilities'
 import { type IssuedCertificate, isRenewalDue, presentedCertificate } from '@heddle/identity-x509'
 import { Authorities } from './authorities.ts'
 import { CrlPublisher } from './crl-publisher.ts'
@@ -137,16 +137,7 @@ async function writeSecret(disk: AuthorityHost['environment']['disk'], secret: s
 
 async function readSecret(disk: AuthorityHost['environment']['disk']): Promise<string | undefined> {
   if (!(await disk.exists(SECRET_FILE))) return undefined
-  const file = await disk.open(SECRET_FILE)
-  try {
-    return (
-      Buffer.from(await file.read(0, file.size))
-        .toString()
-        .trim() || undefined
-    )
-  } finally {
-    await file.close()
-  }
+  return (await readFile(disk, SECRET_FILE)).toString().trim() || undefined
 }
 
 /** Makes a file accessible only to its owner, if the disk is a real file system. */

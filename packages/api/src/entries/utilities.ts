@@ -35,6 +35,7 @@ export {
   type TailState,
 } from '../files/frame-scanner.ts'
 export { readAtMost } from '../files/read-at-most.ts'
+export { readFile } from '../files/read-file.ts'
 export {
   createSegmentFile,
   displayPath,

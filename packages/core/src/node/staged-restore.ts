@@ -2,9 +2,8 @@
 // the staging folder commits the restore. Moving its entries into place can then be repeated after a crash.
 
 import { OWNER_FILE, RENEWED_FOLDER } from '@heddle/api/internal/files/data-folder'
-import { readFile } from '@heddle/api/internal/files/read-file'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
-import type { Disk } from '@heddle/api/utilities'
+import { type Disk, readFile } from '@heddle/api/utilities'
 import { NodeError } from './errors.ts'
 
 export const RESTORE_STAGING = 'restore.partial'

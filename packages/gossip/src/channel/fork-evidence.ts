@@ -1,5 +1,5 @@
 import { Block } from '@heddle/api/ledger'
-import type { Disk } from '@heddle/api/utilities'
+import { type Disk, readFile } from '@heddle/api/utilities'
 import { GOSSIP_FOLDER } from '../folder.ts'
 
 /** Two conflicting blocks, both signed by the orderers. */
@@ -35,13 +35,7 @@ export async function loadFork(disk: Disk, channel: string): Promise<Fork | unde
   const names = await disk.list(folder)
   const read = async (suffix: string): Promise<Block | undefined> => {
     const name = names.find((each) => each.endsWith(suffix))
-    if (name === undefined) return undefined
-    const file = await disk.open(`${folder}/${name}`)
-    try {
-      return Block.decode(await file.read(0, file.size))
-    } finally {
-      await file.close()
-    }
+    return name === undefined ? undefined : Block.decode(await readFile(disk, `${folder}/${name}`))
   }
   const [held, other] = [await read('-held.block'), await read('-other.block')]
   return held === undefined || other === undefined ? undefined : { held, other }

@@ -1,11 +1,10 @@
 import { crc32 } from 'node:zlib'
 import type { ChainStart } from '@heddle/api/block-store'
 import { BlockStoreError } from '@heddle/api/block-store'
-import { readFile } from '@heddle/api/internal/files/read-file'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import { Block } from '@heddle/api/ledger'
 import type { Disk } from '@heddle/api/utilities'
-import { displayPath, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
+import { displayPath, readFile, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 
 /** The start of a chain, with the position of its first block in the block files. */
 export interface StoredStart extends ChainStart {

@@ -2,11 +2,10 @@
 // Their new places are recorded before the file is replaced, and the next start applies them to the index if the replacement has happened.
 
 import { crc32 } from 'node:zlib'
-import { readFile } from '@heddle/api/internal/files/read-file'
 import { encodeSegmentHeader, newSalt } from '@heddle/api/internal/files/segment-file'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import type { Block } from '@heddle/api/ledger'
-import { type Disk, durableMarkPath, type Random, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
+import { type Disk, durableMarkPath, type Random, readFile, SEGMENT_HEADER_BYTES } from '@heddle/api/utilities'
 import type { BlockIndex } from './block-index.ts'
 import type { BlockReader } from './block-reader.ts'
 import type { StoredStart } from './chain-start.ts'

@@ -1,5 +1,4 @@
 import { folderOf, temporaryPath } from '@heddle/api/internal/files/path'
-import { readFile } from '@heddle/api/internal/files/read-file'
 import type { BlockWriteSet, PrivateDataStore } from '@heddle/api/internal/ports/private-data'
 import { bytes, decoded, embed, message, repeated, string, uint32 } from '@heddle/api/model'
 import type { Disk, Random } from '@heddle/api/utilities'
@@ -10,6 +9,7 @@ import {
   Mutex,
   messageOf,
   openSegmentFile,
+  readFile,
   readFrame,
   repairTail,
   SEGMENT_HEADER_BYTES,

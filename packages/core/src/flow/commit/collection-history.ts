@@ -4,6 +4,7 @@ import { decoded, LifecycleStateData } from '@heddle/api/model'
 import type { Namespace, StateReader, StateWrite } from '@heddle/api/state-db'
 import { collectionsKey, LEGACY_LIFECYCLE_NAMESPACE, staticCollections } from '../lifecycle/definitions.ts'
 import { fieldKey, NAMESPACES } from '../lifecycle/state-layout.ts'
+import { entriesIn } from '../state-scan.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
 
 /**
@@ -30,12 +31,7 @@ export interface CollectionRecord {
 /** Yields the collections of every definition that a chaincode has had, newest first. */
 export async function* pastCollections(state: StateReader, chaincode: string): AsyncGenerator<StaticCollectionConfig[]> {
   const iterator = state.range(COLLECTION_HISTORY_NAMESPACE, collectionsKey(chaincode), `${collectionsKey(chaincode)}~`)
-  try {
-    for (let page = await iterator.next(PAGE_ENTRIES); page.length > 0; page = await iterator.next(PAGE_ENTRIES))
-      for (const { value } of page) yield staticCollections(value)
-  } finally {
-    await iterator.close()
-  }
+  for await (const { value } of entriesIn(iterator, PAGE_ENTRIES)) yield staticCollections(value)
 }
 
 /**
@@ -44,19 +40,13 @@ export async function* pastCollections(state: StateReader, chaincode: string): A
  */
 export async function chaincodeWithoutHistory(state: StateReader): Promise<string | undefined> {
   const iterator = state.range(LIFECYCLE_NAMESPACE, `${NAMESPACES}/fields/`, `${NAMESPACES}/fields0`)
-  try {
-    for (let page = await iterator.next(PAGE_ENTRIES); page.length > 0; page = await iterator.next(PAGE_ENTRIES)) {
-      for (const { key, value, version } of page) {
-        const chaincode = COLLECTIONS_KEY.exec(key)?.[1]
-        if (chaincode === undefined || !fieldBytes(value)?.length) continue
-        if ((await state.get(COLLECTION_HISTORY_NAMESPACE, historyKey(chaincode, version.blockNumber))) === undefined)
-          return chaincode
-      }
-    }
-    return undefined
-  } finally {
-    await iterator.close()
+  for await (const { key, value, version } of entriesIn(iterator, PAGE_ENTRIES)) {
+    const chaincode = COLLECTIONS_KEY.exec(key)?.[1]
+    if (chaincode === undefined || !fieldBytes(value)?.length) continue
+    if ((await state.get(COLLECTION_HISTORY_NAMESPACE, historyKey(chaincode, version.blockNumber))) === undefined)
+      return chaincode
   }
+  return undefined
 }
 
 /** Whether a block's updates may define a chaincode. */

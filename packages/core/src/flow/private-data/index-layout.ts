@@ -11,6 +11,7 @@
 import type { Steps } from '@heddle/api/internal/model/steps'
 import { privateNamespace } from '@heddle/api/ledger'
 import type { Height, KeyedValue, StateReader, StateWrite } from '@heddle/api/state-db'
+import { firstPage } from '../state-scan.ts'
 
 export const INDEX_NAMESPACE = '\u0000private'
 
@@ -53,7 +54,6 @@ export const writtenEntry = {
 export const missingEntry = {
   all: join('missing'),
   prefix: ({ namespace, collection }: CollectionName): string => join('missing', namespace, collection),
-  setPrefix: (set: CollectionName & Height): string => missingEntry.prefix(set) + join(set.blockNumber, set.txNumber),
   key: (ref: WriteRef): string => join('missing', ref.namespace, ref.collection, ref.blockNumber, ref.txNumber, ref.keyHash),
   parse(key: string): WriteRef {
     const [, namespace, collection, block, tx, keyHash] = key.split('\u0000')
@@ -148,13 +148,7 @@ export async function* scanIndex(
   pageSize = PAGE_ENTRIES,
 ): AsyncGenerator<KeyedValue, void> {
   for (let from = start; ; ) {
-    const iterator = state.range(INDEX_NAMESPACE, from, after(prefix))
-    let page: readonly KeyedValue[]
-    try {
-      page = await iterator.next(pageSize)
-    } finally {
-      await iterator.close()
-    }
+    const page = await firstPage(state.range(INDEX_NAMESPACE, from, after(prefix)), pageSize)
     if (page.length === 0) return
     yield* page
     from = `${page.at(-1)!.key}\u0000`

@@ -4,6 +4,7 @@ import { sha256 } from '@heddle/api/model'
 import type { KeyedValue, StateReader, VersionedValue } from '@heddle/api/state-db'
 import { EXPIRY_NAMESPACE } from '../commit/private-expiry.ts'
 import { keysKey, keysNamespace } from '../private-data/index-layout.ts'
+import { firstPage } from '../state-scan.ts'
 import { storeDamaged } from './errors.ts'
 
 const PAGE_KEYS = 500
@@ -71,13 +72,8 @@ export async function checkValuesExist(state: StateReader, hashes: string, keyHa
       throw storeDamaged('state', `it lacks a value of collection ${collection} of ${namespace}`)
 }
 
-async function page(state: StateReader, namespace: string, start: string): Promise<readonly KeyedValue[]> {
-  const entries = state.range(namespace, start, '')
-  try {
-    return await entries.next(PAGE_KEYS)
-  } finally {
-    await entries.close()
-  }
+function page(state: StateReader, namespace: string, start: string): Promise<readonly KeyedValue[]> {
+  return firstPage(state.range(namespace, start, ''), PAGE_KEYS)
 }
 
 type Entry = Omit<VersionedValue, 'metadata'> & Partial<VersionedValue>

@@ -12,6 +12,7 @@ import { EXPIRY_NAMESPACE } from '../commit/private-expiry.ts'
 import { StateWriter } from '../commit/state-writer.ts'
 import { restoreState } from '../snapshot/restore-state.ts'
 import type { SnapshotReader } from '../snapshot/snapshot-reader.ts'
+import { firstPage } from '../state-scan.ts'
 import { BlockValidator } from '../validate/block-validator.ts'
 import { CONFIG_KEY, CONFIG_NAMESPACE } from '../validate/config-state.ts'
 import type { UpdateBatch } from '../validate/update-batch.ts'
@@ -116,12 +117,7 @@ export class ReferenceState {
   }
 
   private async firstKey(namespace: string, start: string): Promise<string | undefined> {
-    const entries = this.state.range(namespace, start, '')
-    try {
-      return (await entries.next(1))[0]?.key
-    } finally {
-      await entries.close()
-    }
+    return (await firstPage(this.state.range(namespace, start, ''), 1))[0]?.key
   }
 
   private async loadConfig(): Promise<ChannelConfig> {

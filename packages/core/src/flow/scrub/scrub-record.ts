@@ -1,8 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
-import { readFile } from '@heddle/api/internal/files/read-file'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
-import { type Disk, type Logger, Mutex } from '@heddle/api/utilities'
+import { type Disk, type Logger, Mutex, readFile } from '@heddle/api/utilities'
 import type { DerivedStore } from './errors.ts'
 
 /** A pass lists this many findings. */

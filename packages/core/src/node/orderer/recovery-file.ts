@@ -1,9 +1,8 @@
 import { FOUNDED_FOLDER } from '@heddle/api/internal/files/data-folder'
-import { readFile } from '@heddle/api/internal/files/read-file'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Disk } from '@heddle/api/utilities'
-import { displayPath } from '@heddle/api/utilities'
+import { displayPath, readFile } from '@heddle/api/utilities'
 import type { ImportRecord, RecoveryOptions, RecoveryRecord } from '../../flow/order/recovery/channel-recovery.ts'
 
 const FOLDER = 'recovery'

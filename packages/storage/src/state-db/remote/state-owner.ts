@@ -1,8 +1,8 @@
 import { createHash, randomUUID } from 'node:crypto'
 import type { PluginContext } from '@heddle/api'
-import { readFile } from '@heddle/api/internal/files/read-file'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import { StateError } from '@heddle/api/state-db'
+import { readFile } from '@heddle/api/utilities'
 
 const ID_FILE = 'state-owner'
 /** PostgreSQL's limit is 63 bytes. The rest is for a suffix. */

@@ -1,6 +1,6 @@
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import { sha256Hex } from '@heddle/api/model'
-import type { Disk } from '@heddle/api/utilities'
+import { type Disk, readFile } from '@heddle/api/utilities'
 
 const FOLDER = 'chaincodes'
 const SUFFIX = '.tar.gz'
@@ -28,12 +28,7 @@ export class PackageStore {
   async get(hash: string): Promise<Uint8Array | undefined> {
     const path = `${FOLDER}/${hash}${SUFFIX}`
     if (!(await this.disk.exists(path))) return undefined
-    const file = await this.disk.open(path)
-    try {
-      const bytes = await file.read(0, file.size)
-      return sha256Hex(bytes) === hash ? bytes : undefined
-    } finally {
-      await file.close()
-    }
+    const bytes = await readFile(this.disk, path)
+    return sha256Hex(bytes) === hash ? bytes : undefined
   }
 }

@@ -1,6 +1,5 @@
 import { ledgerFolder } from '@heddle/api/internal/files/data-folder'
-import { readFile } from '@heddle/api/internal/files/read-file'
-import type { Disk } from '@heddle/api/utilities'
+import { type Disk, readFile } from '@heddle/api/utilities'
 import { MAX_DEATHS_AT_BLOCK } from '../../limits.ts'
 
 const FORMAT = 1

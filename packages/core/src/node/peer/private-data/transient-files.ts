@@ -1,9 +1,8 @@
 import { crc32 } from 'node:zlib'
 import { folderOf } from '@heddle/api/internal/files/path'
-import { readFile } from '@heddle/api/internal/files/read-file'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import type { Disk, DiskFile, Logger } from '@heddle/api/utilities'
-import { Mutex } from '@heddle/api/utilities'
+import { Mutex, readFile } from '@heddle/api/utilities'
 import { PrivateDataError } from './errors.ts'
 
 // A segment is the format line followed by records:  length u32  crc32 (of the length and the body) u32  body.

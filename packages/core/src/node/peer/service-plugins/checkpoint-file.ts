@@ -1,7 +1,6 @@
-import { readFile } from '@heddle/api/internal/files/read-file'
 import { writeAtomic } from '@heddle/api/internal/files/write-atomic'
 import type { Block } from '@heddle/api/ledger'
-import type { Disk } from '@heddle/api/utilities'
+import { type Disk, readFile } from '@heddle/api/utilities'
 import type { LedgerReader } from '../ledger-reader.ts'
 
 const VERSION = 1
