@@ -1,4 +1,4 @@
-import type { Clock, Environment, Logger, LogLevel, Random } from '@heddle/api/utilities'
+import { type Clock, type Environment, type Logger, type LogLevel, noMetrics, seededRandom } from '@heddle/api/utilities'
 
 export interface LogLine {
   readonly level: LogLevel
@@ -27,22 +27,6 @@ export class InstantClock implements Clock {
       task()
     })
     return { cancel: () => clearImmediate(timer) }
-  }
-}
-
-function random(seed: number): Random {
-  let state = seed >>> 0
-  const next = (): number => {
-    // Mulberry32 is good enough to spread a few peers over a few orderers.
-    state = (state + 0x6d2b79f5) >>> 0
-    let mixed = Math.imul(state ^ (state >>> 15), state | 1)
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61)
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32
-  }
-  return {
-    bytes: (length) => Uint8Array.from({ length }, () => Math.floor(next() * 256)),
-    float: next,
-    fork: (label) => random([...label].reduce((sum, character) => Math.imul(sum, 31) + character.charCodeAt(0), seed)),
   }
 }
 
@@ -75,12 +59,11 @@ export function instantEnvironment(
 ): { readonly environment: Environment; readonly clock: InstantClock; readonly log: readonly LogLine[] } {
   const clock = new InstantClock()
   const log: LogLine[] = []
-  const instrument = { add: () => {}, set: () => {}, observe: () => {} }
   const environment: Environment = {
     clock,
-    random: random(seed),
+    random: seededRandom(seed),
     logger: logger(log),
-    metrics: { counter: () => instrument, gauge: () => instrument, histogram: () => instrument },
+    metrics: noMetrics,
     get disk() {
       return given.disk ?? absent('disk')
     },
