@@ -39,8 +39,4 @@ export class Authorities {
   find(name: string): Authority | undefined {
     return [this.members, this.tls].find((each) => each.name === name || each.name.replaceAll('.', '-') === name)
   }
-
-  ofKey(aki: string): Authority | undefined {
-    return [this.members, this.tls].find((each) => each.aki === aki)
-  }
 }

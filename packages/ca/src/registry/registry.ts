@@ -107,11 +107,6 @@ export class Registry {
     return this.revoked
   }
 
-  /** Whether a write has failed, so that no more changes are accepted. */
-  get hasFailed(): boolean {
-    return this.writeError !== undefined
-  }
-
   /**
    * Applies changes atomically and resolves when they are durable.
    *

@@ -131,14 +131,6 @@ export class DialPlan {
     return entry.source === 'bootstrap' && entry.failures === DIAL_FAILURES_BEFORE_WARNING
   }
 
-  /** Clears the backoff of an address that is known to be listening. */
-  refresh(address: string): void {
-    const entry = this.known.get(address)
-    if (entry === undefined) return
-    entry.failures = 0
-    entry.backoffUntil = Number.NEGATIVE_INFINITY
-  }
-
   /** Records that an address is this peer's own. */
   markSelf(address: string): void {
     this.inFlight.delete(address)

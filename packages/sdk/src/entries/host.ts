@@ -81,7 +81,7 @@ export {
 export { openLedgerFolder } from '../ledger-tools/offline/ledger-folder.ts'
 export { openSnapshotFolder } from '../ledger-tools/snapshot-folder.ts'
 export { storedConfigBlock } from '../ledger-tools/stored-config.ts'
-export { applicationOrganizationOf, genesisNodesOf, ordererOrganizationOf } from '../network/channels/bundle-definitions.ts'
+export { applicationOrganizationOf, ordererOrganizationOf } from '../network/channels/bundle-definitions.ts'
 export { blockSignerProblems, withOrderersAsBlockSigners } from '../network/channels/review-block-signers.ts'
 export { listMspMembers } from '../network/consortium/adopt-msp-folder.ts'
 export { checkServable } from '../network/consortium/check-fabric-channel.ts'

@@ -1,8 +1,8 @@
 import { Block } from '@heddle/api/ledger'
-import { MSPPrincipalClassification } from '@heddle/api/model'
+import { MSPPrincipalClassification, SerializedIdentity } from '@heddle/api/model'
 import { addConsenter, removeConsenter } from '@heddle/consensus-raft'
 import { configEdits, foundChannel, inspectConfigBlock, joinChannel } from '@heddle/sdk/admin'
-import { applicationOrganizationOf, genesisNodesOf, ordererOrganizationOf } from '@heddle/sdk/host'
+import { applicationOrganizationOf, ordererOrganizationOf } from '@heddle/sdk/host'
 import type { ListedNode } from '@heddle/sdk/types'
 import { expect, it } from 'vitest'
 import { text } from '../support/network/asset.fixture.ts'
@@ -75,7 +75,15 @@ it('an organization takes over the ordering, and one that slept through it or re
   )
   await joinChannel(second.config, consortium.genesis, { configBlock: admitted })
   await second.start()
-  await consortium.update((config) => addConsenter(config, genesisNodesOf(bundle)[0]!), [first, second], buyer)
+  const { name, address, certificate } = ordererOrganizationOf(bundle).nodes![0]!
+  const { mspId } = bundle.msp
+  const consenter = {
+    name,
+    mspId,
+    address,
+    identity: SerializedIdentity.encode({ mspid: mspId, idBytes: Buffer.from(certificate) }),
+  }
+  await consortium.update((config) => addConsenter(config, consenter), [first, second], buyer)
   await consortium.update((config) => removeConsenter(config, first.nodes.get('orderer0')!), [first, second], buyer)
   await consortium.update((config) => configEdits.removeOrganization(config, 'orderer', 'First'), [second, first], buyer)
   await first.stop()

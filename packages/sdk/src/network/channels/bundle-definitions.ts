@@ -1,8 +1,6 @@
 // What a channel config says about an organization that is known by its bundle.
 
 import { parseAddress } from '@heddle/api/internal/model/address'
-import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
-import type { GenesisNode } from '@heddle/api/internal/ports/plugin'
 import type { ListedNode } from '@heddle/core/internal/channel/config/channel-config'
 import type {
   ApplicationOrganizationDefinition,
@@ -19,17 +17,6 @@ export function applicationOrganizationOf(bundle: OrganizationBundle): Applicati
 /** Returns an organization's entry in the Orderer section. */
 export function ordererOrganizationOf(bundle: OrganizationBundle): OrdererOrganizationDefinition {
   return { name: bundle.group, mspConfig: mspConfig(bundle.msp), nodes: nodesOf(bundle, 'orderer') }
-}
-
-/** Returns an organization's orderers in the form from which consenters are made. */
-export function genesisNodesOf(bundle: OrganizationBundle): readonly GenesisNode[] {
-  const { mspId } = bundle.msp
-  return nodesOf(bundle, 'orderer').map(({ name, address, certificate }) => ({
-    name,
-    mspId,
-    identity: serializeIdentity(mspId, certificate),
-    address,
-  }))
 }
 
 function nodesOf({ nodes }: OrganizationBundle, wanted: BundleNode['role']): readonly ListedNode[] {
