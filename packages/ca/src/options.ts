@@ -77,17 +77,7 @@ const DEFAULT_LIMITS: Limits = {
 const DAY_MS = 24 * 3600 * 1000
 
 /** The options with all defaults applied. */
-export interface Settings {
-  readonly passwordAttempts: number
-  readonly maxEnrollments: number
-  readonly removeIdentities: boolean
-  readonly removeAffiliations: boolean
-  readonly reenrollExpired: boolean
-  readonly legacyTokens: boolean
-  readonly affiliations: readonly string[]
-  readonly registrar: string
-  readonly identities: readonly BootstrapIdentity[]
-  readonly mutualTls: boolean
+export interface Settings extends Required<Options> {
   /** In milliseconds. */
   readonly lifetimes: { readonly member: number; readonly tls: number; readonly authority: number; readonly list: number }
   readonly limits: Limits

@@ -110,7 +110,7 @@ function approvalMissing(details: unknown): string | undefined {
   return undefined
 }
 
-interface HintInput {
+export interface HintInput {
   readonly code: string
   readonly duty: string
   readonly message?: string

@@ -27,7 +27,7 @@ import { transactCommands } from './commands/transact.ts'
 import { upCommands } from './commands/up.ts'
 import { verifyCommand } from './commands/verify.ts'
 import { EXIT_MEANINGS, Exit, statusOf } from './exit.ts'
-import { hintOf } from './hints.ts'
+import { type HintInput, hintOf } from './hints.ts'
 import type { Output } from './output.ts'
 
 /** Defines all commands. Their actions are imported only when they run. */
@@ -107,12 +107,8 @@ const FILE_ERROR_CODES: ReadonlySet<string> = new Set(
   'EACCES EPERM EROFS ENOSPC EDQUOT EFBIG EIO EMFILE ENOENT ENOTDIR EISDIR ENAMETOOLONG ELOOP'.split(' '),
 )
 
-interface ErrorLike {
-  readonly code: string
-  readonly duty: string
+interface ErrorLike extends HintInput {
   readonly message: string
-  readonly meaning?: string | undefined
-  readonly data?: Readonly<Record<string, unknown>>
   toJSON(): object
 }
 

@@ -311,12 +311,7 @@ export interface OrdererOrganizationConfig {
 }
 
 /** Batch limits, with defaults filled in. */
-export interface BatchConfig {
-  readonly maxMessageCount: number
-  readonly preferredMaxBytes: number
-  readonly absoluteMaxBytes: number
-  readonly timeout: number
-}
+export type BatchConfig = Required<BatchDefinition>
 
 /** A channel, with defaults filled in. */
 export interface ChannelMembers {
@@ -452,26 +447,11 @@ export interface NetworkConfig {
   readonly seed: string | undefined
   readonly log: { readonly level: LogLevelName; readonly subsystems: Readonly<Record<string, LogLevelName>> }
   readonly operations: Listener | undefined
-  readonly limits: {
-    readonly concurrentEndorsements: number
-    readonly concurrentSimulations: number
-    readonly heldProposals: number
-    readonly holdLease: number
-    readonly concurrentGatewayCalls: number
-    readonly concurrentDeliverStreams: number
-    readonly pendingBlocks: number
-    readonly privateDataTimeout: number
-    readonly transientStoreBytes: number
+  readonly limits: Required<Omit<NonNullable<NetworkDefinition['limits']>, 'readWriteSetBytes' | 'valueBytes'>> & {
     /** Undefined if the limit follows the channel. */
     readonly readWriteSetBytes: number | undefined
     /** Undefined if the limit follows the channel. */
     readonly valueBytes: number | undefined
-    readonly responseBytes: number
-    readonly readBytes: number
-    readonly stateCacheBytes: number
-    readonly scrubPercent: number
-    readonly scrubInterval: number
-    readonly proposalTimeWindow: number
   }
 }
 

@@ -1,4 +1,4 @@
-import type { CertificateSubjects } from '@heddle/api/certificate-authority'
+import { type AuthorityKeys, type CertificateSubjects } from '@heddle/api/certificate-authority'
 import type { ExternalKeys } from '@heddle/api/identity'
 import type { Clock, Random } from '@heddle/api/utilities'
 import type { CryptoChoice } from '../crypto/providers.ts'
@@ -107,19 +107,10 @@ export interface IssuedCertificate {
 }
 
 /** The persistent state of a root CA, including its private key. */
-export interface AuthorityRecord {
-  readonly commonName: string
-  readonly organization?: string | undefined
-  readonly subjects?: CertificateSubjects | undefined
-  /** PEM. */
-  readonly certificate: string
-  /** PKCS#8 PEM, or empty for an external key. */
-  readonly privateKey: string
+export interface AuthorityRecord extends AuthorityKeys {
   /** The enrollment IDs of issued certificates, by serial number. */
   readonly issued: Readonly<Record<string, string>>
   /** Revocation times in milliseconds since 1970, by serial number. */
   readonly revoked: Readonly<Record<string, number>>
   readonly listNumber: number
-  /** The expiry of the CA's previous certificate, in milliseconds since 1970. */
-  readonly formerEnd?: number | undefined
 }

@@ -3,8 +3,8 @@ import type { Membership } from '@heddle/api/identity'
 import { parsePeerAt } from '@heddle/api/internal/model/address'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { RemoteTransport, TransportProvider } from '@heddle/api/transport'
-import type { Clock, Logger, Metrics, Random } from '@heddle/api/utilities'
-import { wrapPort } from '@heddle/api/utilities'
+import type { Clock } from '@heddle/api/utilities'
+import { type Environment, wrapPort } from '@heddle/api/utilities'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { MspAdmission } from '@heddle/identity-x509/internal/admission/msp-admission'
 import { sharesPort } from '../config/listeners.ts'
@@ -14,12 +14,7 @@ import { LOCAL_RULES, type Member, type OrganizationIdentities } from '../pki/id
 import { BridgeRoutes } from './bridge-routes.ts'
 
 /** The services that a transport needs from its node's environment. */
-export interface WireEnvironment {
-  readonly clock: Clock
-  readonly random: Random
-  readonly metrics: Metrics
-  readonly logger: Logger
-}
+export type WireEnvironment = Pick<Environment, 'clock' | 'random' | 'metrics' | 'logger'>
 
 /** Connects the nodes of a network through its transport plugin. The directory determines their addresses and which connections are admitted. */
 export class Wire {

@@ -21,14 +21,8 @@ export interface ProposedDefinition extends DefinitionParameters {
   readonly sequence: number
 }
 
-interface DefinitionArguments {
+interface DefinitionArguments extends DefinitionParameters {
   readonly sequence: number | bigint
-  readonly version: string
-  readonly endorsementPlugin: string
-  readonly validationPlugin: string
-  readonly validationParameter: Uint8Array
-  readonly collections: CollectionConfigPackage | undefined
-  readonly initRequired: boolean
 }
 
 /** Completes a proposed definition with Fabric's defaults: escc, vscc and the channel's endorsement policy. */
