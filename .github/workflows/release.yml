@@ -1,6 +1,6 @@
 name: Release
 
-# A tag such as v0.4.0 attaches the packages, the image and the chart to a draft release, and publishes the packages to npm.
+# A tag such as v0.5.0 attaches the packages, the image and the chart to a draft release, and publishes the packages to npm.
 # A manual run only packs them.
 on:
   push:

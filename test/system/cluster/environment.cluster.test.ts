@@ -75,7 +75,7 @@ it("runs a CronJob's job from the previous image", async () => {
   await create('batch/v1', 'CronJob', 'version', { schedule: '@yearly', jobTemplate: { spec: { template: { spec } } } })
   await kubectl('create', 'job', 'version', '--from=cronjob/version')
   await kubectl('wait', 'job/version', '--for=condition=Complete', '--timeout=2m')
-  expect(await kubectl('logs', 'job/version')).toContain('0.4.')
+  expect(await kubectl('logs', 'job/version')).toContain('0.5.')
 })
 
 it('evicts a pod only within its disruption budget, and gives the next one its volume', async () => {

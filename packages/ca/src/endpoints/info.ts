@@ -3,7 +3,7 @@ import type { Call } from './call.ts'
 import type { Reply } from './reply.ts'
 
 /** The server version reported to clients. */
-const VERSION = 'heddle-0.4.0'
+const VERSION = 'heddle-0.5.0'
 
 /** GET or POST cainfo: needs no authentication. */
 export function caInfo(call: Call): Reply {

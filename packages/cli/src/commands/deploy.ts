@@ -30,6 +30,6 @@ export function deployCommand(program: Command, output: Output, image: string): 
     .option('--image <name>', 'image of the nodes', image)
     .option('--force', 'overwrite files that this command did not write')
     .option('--json', 'print one JSON object')
-    .addHelpText('after', example('heddle deploy kubernetes --image registry.example.com/heddle:0.4.0'))
+    .addHelpText('after', example('heddle deploy kubernetes --image registry.example.com/heddle:0.5.0'))
     .action(async (options: KubernetesOptions) => (await import('../actions/kubernetes.ts')).kubernetes(options, output))
 }

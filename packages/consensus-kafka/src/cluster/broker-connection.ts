@@ -25,7 +25,7 @@ export interface Address {
 /** The client library's options, with timeouts in milliseconds. */
 export type BrokerOptions = ConnectionOptions & { readonly connectTimeout: number; readonly requestTimeout: number }
 
-const CLIENT_SOFTWARE = ['heddle', '0.4.0'] as const
+const CLIENT_SOFTWARE = ['heddle', '0.5.0'] as const
 
 /** The required requests, each in one version that all brokers since Kafka 3.1 support. */
 const REQUIRED_APIS = [PRODUCE, FETCH, ...[metadataV12, listOffsetsV7, createTopicsV7, describeConfigsV4].map(({ api }) => api)]
