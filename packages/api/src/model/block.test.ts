@@ -1,8 +1,11 @@
 import { createHash } from 'node:crypto'
+import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Block } from './block.ts'
 import { blockHeaderBytes } from './block-header.ts'
-import { BlockMessage } from './messages/common.ts'
+import { concatBytes } from './bytes.ts'
+import { BlockHeader, BlockMessage } from './messages/common.ts'
+import { varint } from './protobuf/varint.ts'
 
 const bytes = (...values: number[]) => Uint8Array.from(values)
 const hex = (value: Uint8Array) => Buffer.from(value).toString('hex')
@@ -91,6 +94,41 @@ describe('Block', () => {
     expect(Buffer.from(full.encode()).equals(expected)).toBe(true)
     const again = Block.decode(full.encode())
     expect([again.header, again.data, again.metadata]).toEqual([full.header, full.data, full.metadata])
+  })
+
+  it('keeps one copy of its envelopes, whether it was encoded here or has arrived', () => {
+    const large = Block.create(7, bytes(1), [new Uint8Array(2 << 20).fill(5), bytes(3)])
+    expect(large.encodedParts()[0].buffer).toBe(large.encode().buffer)
+    const received = Block.decode(large.encode()).withMetadata({ 2: bytes(0, 11) })
+    expect(received.encodedParts()[0].buffer).toBe(large.encode().buffer)
+    expect(Block.decode(received.encode()).metadata).toEqual(received.metadata)
+    expect(Block.decode(received.encode()).hasDataHash()).toBe(true)
+  })
+
+  it('is encoded the same way, however its sender has encoded it', () => {
+    /** A padded length takes one byte more than it needs. */
+    const field = (tag: number, content: Uint8Array, isPadded = false): Uint8Array => {
+      const length = varint(content.length)
+      if (isPadded) length[length.length - 1]! |= 0x80
+      return concatBytes([tag], length, isPadded ? [0] : [], content)
+    }
+    const rarely = fc.constantFrom(false, false, false, true)
+    const unknown = fc.constantFrom(bytes(), bytes(), bytes(0x78, 1), bytes(0x7a, 1, 0))
+    const envelope = fc.tuple(unknown, fc.uint8Array({ maxLength: 200, size: 'max' }), rarely)
+    const data = fc.tuple(fc.array(envelope, { maxLength: 3 }), unknown, rarely).map(([envelopes, after, isPadded]) => {
+      const content = envelopes.flatMap(([before, each, isPadded]) => [before, field(0x0a, each, isPadded)])
+      return field(0x12, concatBytes(...content, after), isPadded)
+    })
+    const header = fc.tuple(fc.nat(1), rarely).map(([number, isPadded]) => field(0x0a, BlockHeader.encode({ number }), isPadded))
+    const further = fc.array(fc.oneof(header, data, unknown), { maxLength: 2 })
+    fc.assert(
+      fc.property(header, data, further, rarely, (first, second, rest, isSwapped) => {
+        const decoded = Block.decode(concatBytes(...(isSwapped ? [second, first] : [first, second]), ...rest))
+        const expected = BlockMessage.encode({ header: decoded.header, data: { data: decoded.data }, metadata: {} })
+        expect(hex(decoded.encode())).toBe(hex(expected))
+      }),
+      { numRuns: 2_000 },
+    )
   })
 
   it('rejects bytes without a header and numbers that are not safe integers', () => {

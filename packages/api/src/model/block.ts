@@ -1,9 +1,12 @@
 import { blockHeaderBytes } from './block-header.ts'
 import { joinBytes } from './byte-slab.ts'
+import { equalBytes } from './bytes.ts'
 import { EnvelopeView } from './envelope-view.ts'
 import { BlockHeader as BlockHeaderMessage, BlockMessage } from './messages/common.ts'
 import { DecodeError } from './protobuf/errors.ts'
 import type { DecodeLimits } from './protobuf/limits.ts'
+import { plainBytes } from './protobuf/reader.ts'
+import { varintSize } from './protobuf/varint.ts'
 import { Writer } from './protobuf/writer.ts'
 import { sha256, sha256OfList } from './sha256.ts'
 
@@ -24,7 +27,7 @@ interface Memo {
   hasDataHash?: boolean
   dataBytes?: number
   /** The serialized header and data. */
-  front?: Uint8Array
+  front?: Uint8Array | undefined
   readonly envelopes: (EnvelopeView | undefined)[]
 }
 
@@ -81,7 +84,9 @@ export class Block {
     if (header === undefined) throw new DecodeError('DECODE_BAD_VALUE', 'block without a header')
     const { number, previousHash, dataHash } = header
     if (typeof number !== 'number') throw new DecodeError('DECODE_BAD_VALUE', `block number ${number}`, { number: `${number}` })
-    return Block.of({ number, previousHash, dataHash }, data?.data ?? [], metadata?.metadata ?? [])
+    const block = Block.of({ number, previousHash, dataHash }, data?.data ?? [], metadata?.metadata ?? [])
+    block.memo.front = frontWithin(plainBytes(bytes), block)
+    return block
   }
 
   get number(): number {
@@ -163,7 +168,12 @@ export class Block {
 
   /** Encodes the block as common.Block. The result is cached. */
   encode(): Uint8Array {
-    this.encoded ??= joinBytes(this.encodedFront(), this.encodedMetadata())
+    if (this.encoded === undefined) {
+      const { memo } = this
+      const metadata = this.encodedMetadata()
+      this.encoded = memo.front === undefined ? writeBlock(this, metadata) : joinBytes(memo.front, metadata)
+      memo.front ??= this.encoded.subarray(0, this.encoded.length - metadata.length)
+    }
     return this.encoded
   }
 
@@ -173,40 +183,63 @@ export class Block {
    * process.
    */
   encodedParts(): readonly [front: Uint8Array, metadata: Uint8Array] {
-    return [this.encodedFront(), this.encodedMetadata()]
-  }
-
-  private encodedFront(): Uint8Array {
-    this.memo.front ??= writeFront(this.header, this.data)
-    return this.memo.front
+    if (this.memo.front === undefined) this.encode()
+    return [this.memo.front!, this.encodedMetadata()]
   }
 
   private encodedMetadata(): Uint8Array {
     const writer = new Writer()
-    writeList(writer, this.metadata, 0x1a)
+    writeList(writer, this.metadata)
+    writer.close(0, 0x1a)
     return writer.finish()
   }
 }
 
-function writeFront(header: BlockHeaderFields, data: readonly Uint8Array[]): Uint8Array {
+function writeBlock({ header, data }: Block, metadata: Uint8Array): Uint8Array {
+  const dataLength = listLength(data)
+  const prefix = dataPrefix(header, dataLength)
+  const writer = new Writer(prefix.length + dataLength + metadata.length)
+  writer.raw(metadata)
+  writeList(writer, data)
+  writer.raw(prefix)
+  return writer.finish()
+}
+
+/**
+ * Returns the part of a serialized block that `encodedParts` would encode again, or undefined if the sender encoded it differently. If the
+ * prefix is the same and the last envelope ends where it should, then the envelopes leave no room for another field or a padded length.
+ */
+function frontWithin(bytes: Uint8Array, { header, data }: Block): Uint8Array | undefined {
+  const last = data.at(-1)
+  if (last === undefined) return undefined
+  const dataLength = listLength(data)
+  const prefix = dataPrefix(header, dataLength)
+  const end = prefix.length + dataLength
+  const isSame = last.byteOffset + last.length === bytes.byteOffset + end && equalBytes(prefix, bytes.subarray(0, prefix.length))
+  return isSame ? bytes.subarray(0, end) : undefined
+}
+
+/** Encodes what precedes the envelopes: the header, and the tag and length of the data. */
+function dataPrefix(header: BlockHeaderFields, dataLength: number): Uint8Array {
   const headerBytes = BlockHeaderMessage.encode(header)
-  let size = 1024
-  for (let i = 0; i < data.length; i++) size += data[i]!.length + 6
-  const writer = new Writer(size)
-  writeList(writer, data, 0x12)
+  const writer = new Writer()
+  writer.varint32(dataLength)
+  writer.varint32(0x12)
   writer.byteString(headerBytes)
   writer.varint32(0x0a)
   return writer.finish()
 }
 
-/** Writes an embedded message whose only field, number 1, is a list of byte strings. */
-function writeList(writer: Writer, list: readonly Uint8Array[], tag: number): void {
-  const before = writer.written
+/** Writes the content of a message whose only field, number 1, is a list of byte strings. */
+function writeList(writer: Writer, list: readonly Uint8Array[]): void {
   for (let i = list.length - 1; i >= 0; i--) {
     writer.byteString(list[i]!)
     writer.varint32(0x0a)
   }
-  writer.close(before, tag)
+}
+
+function listLength(list: readonly Uint8Array[]): number {
+  return list.reduce((sum, { length }) => sum + 1 + varintSize(length) + length, 0)
 }
 
 /** Returns the SHA-256 of the concatenated envelopes. */

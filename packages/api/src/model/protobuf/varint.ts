@@ -14,3 +14,8 @@ export function writeVarint(bytes: Uint8Array, offset: number, value: number): n
   bytes[at++] = rest
   return at
 }
+
+/** Returns the number of bytes in the varint of a 32-bit value. */
+export function varintSize(value: number): number {
+  return Math.ceil((32 - Math.clz32(value | 1)) / 7)
+}
