@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib'
-import { EnvelopeView } from '../model/envelope-view.ts'
+import type { EnvelopeView } from '../model/envelope-view.ts'
 import { decoded } from '../model/protobuf/errors.ts'
+import { Reader, WIRE_BYTES } from '../model/protobuf/reader.ts'
 
 /** A key is hot from this many writes in a row. Two happen by chance. */
 const HOT_WRITES = 3
@@ -8,7 +9,7 @@ const HOT_WRITES = 3
 const MAX_ENVELOPE_BYTES = 16 * 1024
 const MAX_WRITES = 32
 /** More than a lengthened batch can write, so that a member cannot push another's hot key out. */
-const MAX_KEYS = 8_192
+const MAX_KEYS = 16_384
 
 /** Notices keys that are written again and again. It is only a hint: a false claim or a collision of hashes merely shortens a block. */
 export class RecentWrites {
@@ -26,7 +27,7 @@ export class RecentWrites {
   /** Records an envelope's writes, and returns whether others may be waiting for its block. */
   add({ bytes }: EnvelopeView, now: number): boolean {
     if (bytes.length > MAX_ENVELOPE_BYTES) return true
-    const hashes = decoded(() => writtenKeys(bytes)) ?? []
+    const hashes = decoded(() => collectKeys(new Reader(bytes), ENVELOPE, [])) ?? []
     if (hashes.length > MAX_WRITES) return true
     const age = now - this.windowStart
     if (age >= this.windowMs || this.current.size >= MAX_KEYS) {
@@ -44,12 +45,29 @@ export class RecentWrites {
   }
 }
 
-function writtenKeys(envelope: Uint8Array): number[] {
-  const hashes: number[] = []
-  // The batch's own view would keep what is decoded here.
-  for (const { kv, collections } of new EnvelopeView(envelope).transaction.actions[0]?.rwset().namespaces ?? []) {
-    for (const { key } of kv.writes) hashes.push(crc32(key))
-    for (const { hashed } of collections) for (const { keyHash } of hashed.hashedWrites) hashes.push(crc32(keyHash))
+/** By field number, the embedded messages that lead to written keys. */
+type Route = { readonly [field: number]: Route | 'key' }
+
+const WRITE: Route = { 1: 'key' }
+/** An NsReadWriteSet has public writes in its KVRWSet, and hashed ones in the HashedRWSet of each collection. */
+const NAMESPACE: Route = { 2: { 3: WRITE }, 3: { 2: { 2: WRITE } } }
+/** The fields `extension`, `results` and `ns_rwset`. */
+const RESPONSE_PAYLOAD: Route = { 2: { 1: { 2: NAMESPACE } } }
+/** The fields `payload`, `data`, `actions`, `payload`, `action` and `proposal_response_payload`. */
+const ENVELOPE: Route = { 1: { 2: { 1: { 2: { 2: { 1: RESPONSE_PAYLOAD } } } } } }
+
+/** Adds the hashes of the written keys to a list. Decoding the transaction instead would allocate 6 kB. */
+function collectKeys(reader: Reader, route: Route, hashes: number[]): number[] {
+  while (reader.pos < reader.end) {
+    const tag = reader.tag()
+    const next = tag % 8 === WIRE_BYTES ? route[tag >>> 3] : undefined
+    if (next === undefined) reader.skip(tag)
+    else if (next === 'key') hashes.push(crc32(reader.byteString()))
+    else {
+      const outer = reader.enter()
+      collectKeys(reader, next, hashes)
+      reader.leave(outer)
+    }
   }
   return hashes
 }
