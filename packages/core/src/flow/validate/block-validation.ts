@@ -253,7 +253,7 @@ export class BlockValidation {
       const rwset = namespaceOf(endorsed.rwset, name)
       const code = yield* this.chaincodeCode(name, rwset, endorsers, definitions, state, changes)
       if (code !== Code.VALID) return code
-      if (rwset !== undefined) yield* changes.record(rwset)
+      if (rwset !== undefined && !isSimple(rwset)) yield* changes.record(rwset)
     }
     return Code.VALID
   }

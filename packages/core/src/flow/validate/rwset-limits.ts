@@ -23,6 +23,11 @@ export function* exceededRwSetLimit({ namespace, kv, collections }: NsRwSet): St
   return undefined
 }
 
+/** Whether a namespace has anything that `exceededRwSetLimit` could object to. Most do not, and starting a generator has a cost. */
+export function mayExceedLimits({ namespace, kv, collections }: NsRwSet): boolean {
+  return namespace.length > MAX_RWSET_NAME_CHARS || kv.metadataWrites.length + collections.length > 0
+}
+
 function* some<T>(items: readonly T[], test: (item: T) => boolean): Steps<boolean> {
   for (const item of items) {
     if (test(item)) return true

@@ -4,7 +4,7 @@ import type { ActionView, EnvelopeView, NsRwSet, TxRwSet } from '@heddle/api/led
 import { TxValidationCode } from '@heddle/api/ledger'
 import { DecodeError, HeaderType, proposalHash, transactionId } from '@heddle/api/model'
 import { limitBehind } from './errors.ts'
-import { exceededRwSetLimit } from './rwset-limits.ts'
+import { exceededRwSetLimit, mayExceedLimits } from './rwset-limits.ts'
 
 /**
  * The result of the checks that need only a transaction's bytes. Each check runs only if the previous ones passed; the
@@ -52,7 +52,7 @@ export function checkStructure(view: EnvelopeView): TransactionStructure {
 
 /** Like {@link checkStructure}, for a caller that must not block the event loop. Only the result for a small transaction is cached. */
 export function* checkStructureInSteps(view: EnvelopeView): Steps<TransactionStructure> {
-  const structure = view.bytes.length <= SMALL_TRANSACTION_BYTES ? checkStructure(view) : yield* structureWithLimit(view)
+  const structure = view.bytes.length <= SMALL_TRANSACTION_BYTES ? checkStructure(view) : yield* structureOf(view)
   yield view.bytes.length / CHECKED_BYTES_PER_STEP
   return structure
 }
@@ -61,36 +61,24 @@ const SMALL_TRANSACTION_BYTES = 64 * 1024
 /** An ordinary transaction is faster, and one that consists of tiny elements is about ten times slower. */
 const CHECKED_BYTES_PER_STEP = 256
 
-const finishedStructure = (view: EnvelopeView): TransactionStructure => finish(structureWithLimit(view))
+const finishedStructure = (view: EnvelopeView): TransactionStructure => finish(structureOf(view))
 
 /** The limit that the checks of the current transaction have reached. They stop at the first failure, and never pause after it. */
 let reachedLimit: string | undefined
 
-function* structureWithLimit(view: EnvelopeView): Steps<TransactionStructure> {
+function* structureOf(view: EnvelopeView): Steps<TransactionStructure> {
   reachedLimit = undefined
-  const structure = yield* structureOf(view)
+  const header = decoded(Code.INVALID_OTHER_REASON, () => void view.payload) ?? headerCode(view)
+  const body = header === undefined ? bodyCode(view) : undefined
+  const isConfig = header === undefined && view.type === HeaderType.CONFIG
+  const endorsed = header === undefined && body === undefined && !isConfig ? yield* checkResults(view) : undefined
+  const structure = { view, header, body, isConfig, endorsed }
   return reachedLimit === undefined ? structure : { ...structure, limit: reachedLimit }
 }
 
-function* structureOf(view: EnvelopeView): Steps<TransactionStructure> {
-  const header = decoded(Code.INVALID_OTHER_REASON, () => void view.payload) ?? headerCode(view)
-  if (header !== undefined) return { view, header, body: undefined, isConfig: false, endorsed: undefined }
-  switch (view.type) {
-    case HeaderType.CONFIG:
-      return {
-        view,
-        header,
-        body: view.data.length === 0 ? Code.INVALID_CONFIG_TRANSACTION : undefined,
-        isConfig: true,
-        endorsed: undefined,
-      }
-    case HeaderType.ENDORSER_TRANSACTION: {
-      const body = endorserCode(view)
-      return { view, header, body, isConfig: false, endorsed: body === undefined ? yield* checkResults(view) : undefined }
-    }
-    default:
-      return { view, header, body: Code.UNSUPPORTED_TX_PAYLOAD, isConfig: false, endorsed: undefined }
-  }
+function bodyCode(view: EnvelopeView): TxValidationCode | undefined {
+  if (view.type === HeaderType.CONFIG) return view.data.length === 0 ? Code.INVALID_CONFIG_TRANSACTION : undefined
+  return view.type === HeaderType.ENDORSER_TRANSACTION ? endorserCode(view) : Code.UNSUPPORTED_TX_PAYLOAD
 }
 
 function headerCode(view: EnvelopeView): TxValidationCode | undefined {
@@ -158,7 +146,7 @@ function* checkResults(view: EnvelopeView): Steps<EndorsedTransaction> {
 function* rwsetFault(action: ActionView): Steps<{ readonly limit: string | undefined } | undefined> {
   try {
     for (const namespace of (yield* action.rwsetInSteps()).namespaces) {
-      const limit = yield* exceededRwSetLimit(namespace)
+      const limit = mayExceedLimits(namespace) ? yield* exceededRwSetLimit(namespace) : undefined
       if (limit !== undefined) return { limit }
     }
     return undefined

@@ -3,7 +3,7 @@ import type { Steps } from '@heddle/api/internal/model/steps'
 import type { NsRwSet, TxRwSet } from '@heddle/api/ledger'
 import { type KVMetadataEntry, KVMetadataWrite } from '@heddle/api/model'
 import type { Height, Namespace } from '@heddle/api/state-db'
-import { type BlockState, keyOfHash } from './block-state.ts'
+import { type BlockState, isSimple, keyOfHash } from './block-state.ts'
 import { repeatedWrites } from './repeated-keys.ts'
 import type { UpdateBatch } from './update-batch.ts'
 
@@ -37,7 +37,13 @@ const HASH_OF_NOTHING = Buffer.from('e3b0c44298fc1c149afbf4c8996fb92427ae41e4649
  *
  * Fabric: core/ledger/kvledger/txmgmt/validation/tx_ops.go.
  */
-export function* applyWrites(rwset: TxRwSet, version: Height, state: BlockState, updates: UpdateBatch): Steps {
+export function applyWrites(rwset: TxRwSet, version: Height, state: BlockState, updates: UpdateBatch): Steps {
+  return rwset.namespaces.every(isSimple)
+    ? applyValues(rwset.namespaces, version, state, updates)
+    : applyAnyWrites(rwset, version, state, updates)
+}
+
+function* applyAnyWrites(rwset: TxRwSet, version: Height, state: BlockState, updates: UpdateBatch): Steps {
   if (yield* writesOnlyValues(rwset)) return yield* applyValues(rwset.namespaces, version, state, updates)
   for (const [namespace, keys] of yield* collect(rwset)) {
     for (const [key, operation] of keys) {
