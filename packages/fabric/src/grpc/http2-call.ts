@@ -14,9 +14,16 @@ const { NGHTTP2_NO_ERROR, NGHTTP2_CANCEL } = constants
 const RESPONSE_OPTIONS = { waitForTrailers: true, sendDate: false }
 const OK_TRAILERS: Record<string, string> = { 'grpc-status': '0' }
 
+/**
+ * A stream refers to its call by this property until it closes. Node keeps streams in a Map, whose discarded tables carry every one of them
+ * into the old generation (see `InFlightMap`). With closures as listeners, a stream would take its call and its request along.
+ */
+const CALL = Symbol('call')
+type CallStream = ServerHttp2Stream & { [CALL]?: Http2Call | undefined }
+
 /** A call on an HTTP/2 stream of its own, as gRPC defines it. */
 export class Http2Call extends ServerCall implements SessionStream {
-  private readonly stream: ServerHttp2Stream
+  private readonly stream: CallStream
   /** Undefined once the call takes no more messages, so that an incomplete one is freed. */
   private reader: FrameReader | undefined
   private receiver: StreamReceiver | undefined
@@ -26,7 +33,25 @@ export class Http2Call extends ServerCall implements SessionStream {
   private responded = false
   /** The size of the messages sent since the stream last waited for its turn. */
   private sentBytes = 0
-  private readonly waiting = new Set<() => void>()
+  private waiting: Set<() => void> | undefined
+  private trailers = OK_TRAILERS
+
+  private static readonly listeners = Object.entries({
+    data(this: CallStream, chunk: Buffer) {
+      this[CALL]?.received(chunk)
+    },
+    end(this: CallStream) {
+      this[CALL]?.halfClose()
+    },
+    wantTrailers(this: CallStream) {
+      this[CALL]?.sendTrailers()
+    },
+    // The 'close' event that follows handles the failure. Without a listener, the error would crash the process.
+    error() {},
+    close(this: CallStream) {
+      this[CALL]?.closed()
+    },
+  })
 
   constructor(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, method: Method, context: CallContext) {
     const path = headers[':path'] ?? ''
@@ -37,16 +62,8 @@ export class Http2Call extends ServerCall implements SessionStream {
       this.incompleteBytes = bytes
       this.countMemory()
     })
-    stream.on('data', (chunk: Buffer) => this.received(chunk))
-    stream.on('end', () => this.halfClose())
-    // The 'close' event that follows handles the failure. Without a listener, the error would crash the process.
-    stream.on('error', () => {})
-    stream.on('close', () => {
-      this.reader = undefined
-      clearTimeout(this.linger)
-      this.close(stream.rstCode === NGHTTP2_CANCEL)
-      this.wake()
-    })
+    this.stream[CALL] = this
+    for (const [event, listener] of Http2Call.listeners) stream.on(event, listener)
     if (method.kind !== 'unary') stream.on('drain', () => this.wake())
     try {
       this.begin(timeoutOf(headers['grpc-timeout'] as string | undefined))
@@ -88,7 +105,7 @@ export class Http2Call extends ServerCall implements SessionStream {
 
   async flushed(): Promise<void> {
     if (this.ended || this.isDisconnected || !this.stream.writableNeedDrain) return
-    await new Promise<void>((resolve) => this.waiting.add(resolve))
+    await new Promise<void>((resolve) => this.wakeLater(resolve))
     this.countMemory()
   }
 
@@ -99,10 +116,10 @@ export class Http2Call extends ServerCall implements SessionStream {
     this.sentBytes = 0
     const { promise, resolve } = Promise.withResolvers<void>()
     // The turn never comes if the call ends first.
-    this.waiting.add(resolve)
+    this.wakeLater(resolve)
     this.inTurn(0, resolve, bytes)
     await promise
-    this.waiting.delete(resolve)
+    this.waiting?.delete(resolve)
   }
 
   pause(): void {
@@ -135,7 +152,6 @@ export class Http2Call extends ServerCall implements SessionStream {
 
   protected sendResponse(message: Uint8Array): void {
     this.respond()
-    this.stream.on('wantTrailers', () => this.sendTrailers(OK_TRAILERS))
     this.stream.end(this.lastChunkOf(message))
   }
 
@@ -145,7 +161,7 @@ export class Http2Call extends ServerCall implements SessionStream {
     if (details !== undefined) trailers['grpc-status-details-bin'] = Buffer.from(details).toString('base64')
     if (exactError !== undefined && this.wantsExactError) trailers[EXACT_ERROR] = Buffer.from(exactError).toString('base64')
     if (this.responded) {
-      this.stream.on('wantTrailers', () => this.sendTrailers(trailers))
+      this.trailers = trailers
       this.stream.end()
       // The status waits behind the messages. A client that never reads them could keep an evicted stream and its buffer.
       if (status !== Status.OK) this.linger = setTimeout(() => this.reset(), this.context.limits.request).unref()
@@ -192,9 +208,9 @@ export class Http2Call extends ServerCall implements SessionStream {
     this.stream.respond({ ':status': 200, 'content-type': CONTENT_TYPE }, RESPONSE_OPTIONS)
   }
 
-  private sendTrailers(trailers: Record<string, string>): void {
+  private sendTrailers(): void {
     if (this.isDisconnected) return
-    this.stream.sendTrailers(trailers)
+    this.stream.sendTrailers(this.trailers)
     this.release()
   }
 
@@ -211,9 +227,23 @@ export class Http2Call extends ServerCall implements SessionStream {
     else if (this.reader !== undefined) this.end(new GrpcStatus(Status.INVALID_ARGUMENT, 'a unary call needs a message'))
   }
 
+  private closed(): void {
+    this.stream[CALL] = undefined
+    this.reader = undefined
+    clearTimeout(this.linger)
+    this.close(this.stream.rstCode === NGHTTP2_CANCEL)
+    this.wake()
+  }
+
+  private wakeLater(resolve: () => void): void {
+    this.waiting ??= new Set()
+    this.waiting.add(resolve)
+  }
+
   private wake(): void {
+    if (this.waiting === undefined) return
     for (const resolve of this.waiting) resolve()
-    this.waiting.clear()
+    this.waiting = undefined
   }
 }
 
