@@ -1,3 +1,4 @@
+import { microtask } from '@heddle/api/internal/concurrency/microtask'
 import { yieldToEventLoop } from '@heddle/api/internal/concurrency/yield'
 
 /** How long the thread works before it sends its replies and reads new messages. An ordinary step takes well under a millisecond. */
@@ -47,7 +48,7 @@ export class Inbox {
       const startedAt = performance.now()
       next.steps.shift()!()
       // Each invocation goes as far as it can before the next. In lockstep, all of them would hold their responses at the same time.
-      await new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)))
+      await new Promise((resolve) => microtask(() => process.nextTick(resolve)))
       next.lastMs = performance.now() - startedAt
       next.dueMs += next.lastMs
       this.sliceMs += next.lastMs

@@ -12,6 +12,7 @@ const invocations = fc.record({
   args: fc.array(bytes),
   isInit: fc.boolean(),
   isCalled: fc.boolean(),
+  isTraced: fc.boolean(),
   maxValueBytes: fc.nat(),
   creator: bytes,
   nonce: bytes,

@@ -74,7 +74,7 @@ export function unpackInvocation(packed: PackedInvocation): Invocation {
     chaincode,
     isInit,
     isCalled,
-    ...(isTraced && { isTraced }),
+    isTraced,
     maxValueBytes,
     timestamp: { seconds, nanos },
     signedProposal: next(),
