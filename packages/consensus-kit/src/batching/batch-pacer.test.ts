@@ -183,7 +183,9 @@ describe('under saturation', () => {
   const total = (sizes: number[]) => sizes.reduce((a, b) => a + b)
 
   it('joins the bursts of many clients', async () => {
-    expect(median(await run(setup(), 200, 10))).toBe(70)
+    expect(median(await run(setup(), 400, 20))).toBe(140)
+    // Slower clients reach the saturated delay before the target.
+    expect(median(await run(setup(), 200, 10))).toBe(100)
   })
 
   it.each([

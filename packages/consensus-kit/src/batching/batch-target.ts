@@ -8,8 +8,8 @@ const SATURATED_BURST = 4
 const PROBE_BURST = 9
 /** The weight of a burst in the moving averages. */
 const BURST_WEIGHT = 1 / 8
-/** A block costs a network about as much as four transactions, so a larger target would save little. */
-const MAX_TARGET = 64
+/** A block costs a network about as much as five transactions, so a larger target would save less than 2%. */
+const MAX_TARGET = 128
 /** The clients count as waiting for the batch after this many times the mean interval between bursts. */
 const SILENT_INTERVALS = 4
 /** The part of those clients that later batches wait for. The others keep the rest of the pipeline busy. */
