@@ -46,5 +46,5 @@ it('a node on Linux gets fixed thresholds for the allocator, whatever its option
     'data:text/javascript,console.log(process.env.MALLOC_MMAP_THRESHOLD_)',
   ]
   const output = await Child.node('heddle', MAIN, ['node', 'start', '--help'], { execArgv }).output()
-  expect(/^262144$/m.test(output)).toBe(process.platform === 'linux')
+  expect(/^1048576$/m.test(output)).toBe(process.platform === 'linux')
 })

@@ -25,8 +25,9 @@ const WORKER_SEMI_SPACE = '--max-semi-space-size=4'
 /**
  * Once a large buffer has been freed, glibc by default takes buffers of up to 32 MiB from heaps that it can rarely shrink (mallopt(3)). A
  * few large blocks then leave a peer at twice the size that it needs. With fixed thresholds, large buffers go back to the system.
+ * A lower threshold would also map and fault in the pages of every ordinary block and of zstd's tables, which takes 3% of a node's CPU time.
  */
-const ALLOCATOR = { MALLOC_MMAP_THRESHOLD_: `${256 * 1024}`, MALLOC_TRIM_THRESHOLD_: `${4 * 1024 * 1024}` }
+const ALLOCATOR = { MALLOC_MMAP_THRESHOLD_: `${1024 * 1024}`, MALLOC_TRIM_THRESHOLD_: `${8 * 1024 * 1024}` }
 
 /** Node takes this locale as `en-US`. */
 const LOCALE = 'C.UTF-8'
