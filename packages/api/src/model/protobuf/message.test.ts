@@ -213,4 +213,8 @@ describe('encoding', () => {
     const data = new Uint8Array(3_000_000).fill(7)
     expect(Buffer.from(Sample.decode(Sample.encode({ data, text: 'after' })).data).equals(data)).toBe(true)
   })
+  it('does not reuse the buffer of a large message, which is the result itself', () => {
+    const [first] = [7, 8].map((byte) => Sample.encode({ data: new Uint8Array(3_000_000).fill(byte) }))
+    expect(Sample.decode(first!).data.every((byte) => byte === 7)).toBe(true)
+  })
 })

@@ -32,8 +32,8 @@ export class Writer {
   }
 
   finish(): Uint8Array {
-    // A buffer that is too large for the pool is not reused, so it can be the result if the message fills it.
-    if (this.pos === 0 && this.buffer.length > MAX_POOLED_BYTES) return this.buffer
+    // A buffer that is too large for the pool is not reused. A copy of a message that nearly fills it would only double the memory.
+    if (this.buffer.length > MAX_POOLED_BYTES && this.pos <= this.buffer.length / 8) return this.buffer.subarray(this.pos)
     const result = this.pos === this.buffer.length ? new Uint8Array(0) : copyBytes(this.buffer.subarray(this.pos))
     this.release()
     return result
