@@ -1,4 +1,4 @@
-// Configures knip, which finds unused files, exports and dependencies. test/unused.test.ts runs it, and so does `npx knip`.
+// Configures knip, which finds unused files, exports and dependencies. test/unused.slow.test.ts runs it, and so does `npx knip`.
 // It finds tests and the entries of each package.json by itself. `entry` adds the files that no import reaches: workers and programs, which
 // are started by path, and chaincode, which a configuration names. A line here that is no longer needed fails the test too.
 import type { KnipConfig } from 'knip'
