@@ -20,6 +20,20 @@ const sharingTests = globSync(
     exclude: ['packages/sdk/test/e2e/{data-privacy,debugging,load-plugin,plugins,private-values-in-blocks,test-networks}.*'],
   },
 ).map((path) => path.replaceAll('\\', '/'))
+/** These fast files share a second process. Fabric's client libraries are loaded there, but no other version of its messages. */
+const serviceTests = globSync(
+  ['packages/*/test/**/*.test.ts', 'examples/*/test/**/*.test.ts', 'test/{*,batched-signatures/*}.test.ts'],
+  {
+    cwd: import.meta.dirname,
+    exclude: [
+      '**/node_modules/**',
+      '**/*.*.test.ts',
+      'packages/{sdk,consensus-raft,consensus-bft}/**',
+      // These measure their process or list what it has loaded, or they replace its timers, its environment or its working directory.
+      '**/{add,idle-collection,load-package,reference-pages,relay,settings,signer,waiting-requests}.test.ts',
+    ],
+  },
+).map((path) => path.replaceAll('\\', '/'))
 /** Files that take more than a few seconds. `npm run test:slow` runs these, and `npm test` runs all others. */
 const slowTests = ['{packages,examples}/*/{src,test}/**/*.slow.test.ts', 'test/**/*.slow.test.ts']
 /** Files that need registries or toolchains. `npm run test:chaincode` runs these. */
@@ -90,6 +104,7 @@ export default defineConfig({
         extends: true,
         test: { name: 'units', include: [...unitTests, ...sharingTests], exclude: [...withFabric, ...slowTests], isolate: false },
       },
+      { extends: true, test: { name: 'services', include: serviceTests, isolate: false } },
       {
         extends: true,
         test: {
@@ -97,6 +112,7 @@ export default defineConfig({
           include: [...withFabric, 'packages/*/test/**/*.test.ts', 'examples/*/test/**/*.test.ts', 'test/**/*.test.ts'],
           exclude: [
             ...sharingTests,
+            ...serviceTests,
             ...slowTests,
             ...chaincodeTests,
             ...browserTests,
@@ -123,6 +139,7 @@ export default defineConfig({
     tags: [{ name: 'extended', description: 'A long scenario, which `.ci/run` runs only with --extended or --full.' }],
     // Tests often wait for disks, timers and other processes, so they use every core. The default leaves one idle.
     maxWorkers: '100%',
+    fsModuleCache: true,
     sequence: { sequencer: LongTestsFirst },
     // These timeouts only catch hangs: a busy machine can be twenty times slower than an idle one.
     testTimeout: 400_000,

@@ -82,7 +82,11 @@ const tasks = {
       ['node_modules/oxlint/bin/oxlint', ['.'], { quiet: true, log: 'check for dropped promises' }],
       ['node_modules/typescript/bin/tsc', ['-p', 'tsconfig.test.json'], { log: 'type-check the tests' }],
       ...pageFolders().map((folder) => ['node_modules/typescript/bin/tsc', ['-p', folder]]),
-      ['node_modules/vitest/vitest.mjs', ['run', '--project=units', '--project=isolated', ...args], { log: 'tests', cwd: root }],
+      [
+        'node_modules/vitest/vitest.mjs',
+        ['run', '--project=units', '--project=services', '--project=isolated', ...args],
+        { log: 'tests', cwd: root },
+      ],
     ],
   },
   lint: {
