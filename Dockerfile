@@ -16,7 +16,7 @@ RUN npm ci --ignore-scripts --include=dev --no-audit --no-fund \
   && npm ci --workspace packages/cli $plugins --omit=dev --ignore-scripts --no-audit --no-fund \
   && find packages -mindepth 2 -maxdepth 2 \
     ! -name package.json ! -name bin ! -name dist ! -name templates ! -name node_modules -exec rm -rf {} + \
-  && find node_modules packages -type f \( -name '*.map' -o -name '*.d.ts' \) ! -path 'packages/*/dist/bundle-*' -delete \
+  && find node_modules packages -type f \( -name '*.map' -o -name '*.d.ts' \) ! -path 'packages/*/dist/heddle-bundle-*' -delete \
   && mkdir /out && mv node_modules packages LICENSE /out && chmod -R a+rX /out docker
 
 FROM ${BASE}

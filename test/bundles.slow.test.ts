@@ -1,9 +1,10 @@
 // The build joins modules into bundles (scripts/bundle). These tests run it in processes of their own, as a user does.
-import { globSync, readFileSync } from 'node:fs'
+import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { describe, expect, it } from 'vitest'
+import { type BuildOptions, build, type Plugin } from 'esbuild'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { Child } from '../packages/testkit/src/child.ts'
 import { BUNDLED } from '../scripts/bundle/groups.ts'
 import { root } from './source-tree.ts'
@@ -12,6 +13,13 @@ const UNBUNDLED = ['--import', new URL('../packages/testkit/sim/unbundle.ts', im
 const text = (path: string): string => readFileSync(resolve(root, path), 'utf8')
 const built = (pattern: string): string[] => BUNDLED.flatMap((name) => globSync(join(root, 'packages', name, 'dist', pattern)))
 const sourcesOf = (map: string): string[] => JSON.parse(text(map)).sources.map((source: string) => join(map, '..', source))
+
+/** Does for the sources what the package's `browser` field does for the build. */
+const browserSha256: Plugin = {
+  name: 'browser-sha256',
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /\/sha256\.ts$/ }, () => ({ path: join(root, 'packages/api/src/model/sha256.browser.ts') })),
+}
 
 /** Runs the body of an async function in a new process, and returns its result. */
 async function evaluate<T>(body: string, ...execArgv: string[]): Promise<T> {
@@ -28,7 +36,7 @@ it('has the code of each source file once, so that no class exists twice', () =>
 })
 
 it('keeps the path and the exports of each bundled module, and the names of its classes and functions', async () => {
-  const sources = built('bundle-*.js.map').flatMap(sourcesOf)
+  const sources = built('heddle-bundle-*.js.map').flatMap(sourcesOf)
   expect(sources.length).toBeGreaterThan(700)
   const urls = sources.map((source) =>
     pathToFileURL(source).href.replace(/(.*\/packages\/[\w-]+)\/src\/(.*)\.ts$/, '$1/dist/$2.js'),
@@ -42,7 +50,7 @@ it('keeps the path and the exports of each bundled module, and the names of its 
 })
 
 it('imports only the packages that each package depends on', () => {
-  const undeclared = built('bundle-*.js').flatMap((bundle) => {
+  const undeclared = built('heddle-bundle-*.js').flatMap((bundle) => {
     const { dependencies } = JSON.parse(text(join(bundle, '../../package.json')))
     const imported = text(bundle).match(/(?<=^import (?:.* from )?")(?:@[\w-]+\/[\w-]+|\.\.)(?=[/"])/gm) ?? []
     return imported.filter((name) => !(name in dependencies)).map((name) => `${bundle} imports ${name}`)
@@ -60,6 +68,45 @@ it('loads at most 100 of its files for a first commit, where the separate module
     return count`
   expect(await evaluate(body)).toBeLessThanOrEqual(100)
   expect(await evaluate(body, ...UNBUNDLED)).toBeGreaterThan(800)
+})
+
+describe("an application's own bundler", () => {
+  const bundle = async (contents: string, options: BuildOptions): Promise<string> => {
+    const stdin = { contents, resolveDir: root }
+    return (await build({ stdin, bundle: true, write: false, logLevel: 'silent', ...options })).outputFiles![0]!.text
+  }
+
+  it("can take every entry of the API to a browser whose own modules do not import Node's", async () => {
+    const entries = globSync('*.ts', { cwd: join(root, 'packages/api/src/entries') }).map((file) => `entries/${file}`)
+    const portable = async (path: (entry: string) => string): Promise<string[]> => {
+      const browser: BuildOptions = { platform: 'browser', format: 'esm', plugins: [browserSha256] }
+      const tried = ['index.ts', ...entries].map((entry) =>
+        bundle(`export * from './packages/api/${path(entry)}'`, browser).then(
+          () => [entry],
+          () => [],
+        ),
+      )
+      return (await Promise.all(tried)).flat()
+    }
+    const separate = await portable((entry) => `src/${entry}`)
+    expect(separate).toEqual(expect.arrayContaining(['index.ts', 'entries/model.ts']))
+    expect(await portable((entry) => `dist/${entry.replace(/ts$/, 'js')}`)).toEqual(separate)
+  })
+
+  it('can turn a whole network into CommonJS, where modules have no URL', async () => {
+    const program = `const { createNetwork, defineChaincode } = require('@heddle/sdk')
+      const chaincode = defineChaincode({ put: (stub) => stub.putState('a', '1') })
+      module.exports = async () => {
+        await using network = await createNetwork({ organizations: ['Org1'], chaincodes: { kv: { chaincode } } })
+        const { height } = network.channel('main')
+        await network.gateway('Org1').contract('kv').submit('put')
+        return network.channel('main').height - height
+      }`
+    const file = join(root, '.cache', `application-${process.pid}.cjs`)
+    onTestFinished(() => rmSync(file))
+    writeFileSync(file, await bundle(program, { platform: 'node', external: ['classic-level'] }))
+    expect(await evaluate(`return (await import(${JSON.stringify(pathToFileURL(file))})).default()`)).toBe(1)
+  })
 })
 
 describe('a stack trace', () => {
@@ -87,10 +134,21 @@ describe('a stack trace', () => {
     expect(await evaluate(`Error.prepareStackTrace = (_, sites) => [sites.length > 2]; ${THROWN}`)).toEqual([true])
   })
 
-  it('names the bundle if its map cannot be read', async () => {
-    const breakReading = `process.getBuiltinModule('fs').readFileSync = () => { throw new Error('EMFILE') }`
-    expect(await evaluate(`await import('@heddle/api/model'); ${breakReading}; ${THROWN}`)).toMatch(
-      /\/dist\/bundle-[\w-]+\.js:\d/,
-    )
+  it('names the bundle while its map cannot be read, and the source again afterward', async () => {
+    const body = `await import('@heddle/api/model')
+      const trace = async () => { ${THROWN} }
+      const fs = process.getBuiltinModule('fs'), { readFileSync } = fs
+      fs.readFileSync = () => { throw Object.assign(new Error('too many open files'), { code: 'EMFILE' }) }
+      const during = await trace()
+      fs.readFileSync = readFileSync
+      return [during, await trace()]`
+    const traces = await evaluate<string[]>(body)
+    expect(traces.map((trace) => /heddle-bundle-[\w-]+\.js:\d/.test(trace))).toEqual([true, false])
+  })
+
+  it('can be read if a later formatter passes other call sites', async () => {
+    const wrap = `await import('@heddle/api'); const inner = Error.prepareStackTrace
+      Error.prepareStackTrace = (error, sites) => inner(error, sites.map(() => ({ toString: () => 'somewhere' })))`
+    expect(await evaluate(`${wrap}; ${THROWN}`)).toContain('at somewhere')
   })
 })

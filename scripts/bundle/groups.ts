@@ -1,10 +1,13 @@
 // Decides which modules share a file. Node spends most of a program's start on finding and linking modules, not on their code.
 
+import { hash } from 'node:crypto'
 import config from './tsconfig.json' with { type: 'json' }
 
 /** The packages that every network loads. Their own tsconfig.json emits only declarations. */
 export const BUNDLED = config.include.map((folder) => folder.split('/').at(-2)!)
 
+/** The entries of the API that import nothing of Node. */
+const PORTABLE = 'block-store certificate-authority chaincode-runtime identity model ordering-service service state-db'
 const NETWORK = [
   'sdk/index',
   'sdk/network/open-network',
@@ -36,6 +39,9 @@ const STORED_NETWORK = [
  * Any other importer of a bundled module also loads the rest of its bundle.
  */
 const PROGRAMS: Readonly<Record<string, readonly string[]>> = {
+  // These run in a browser too.
+  api: ['api/index'],
+  portable: PORTABLE.split(' ').map((entry) => `api/entries/${entry}`),
   client: ['client/index'],
   stub: ['chaincode-node/entries/stub'],
   signer: ['identity-x509/signature-pool/worker'],
@@ -65,7 +71,8 @@ const SEPARATE = [
  * them. So bundles form no cycle: whatever a module imports has at least its programs.
  *
  * @param importsOf Returns the modules that a module imports statically.
- * @returns A map from modules to bundles, both as `PACKAGE/MODULE`. A bundle is named after its first program and numbered.
+ * @returns A map from modules to bundles, both as `PACKAGE/MODULE`. A bundle's name follows from its programs alone, so that it
+ *   outlasts changes to other bundles, and mixed versions get as far as their check.
  */
 export function bundlesOf(importsOf: (module: string) => readonly string[]): Map<string, string> {
   const programsOf = new Map<string, string[]>()
@@ -76,12 +83,11 @@ export function bundlesOf(importsOf: (module: string) => readonly string[]): Map
   }
   const modules = [...programsOf.keys()].filter((module) => !SEPARATE.includes(module))
   const packageOf = (module: string) => module.split('/')[0]!
-  const groups = [...Map.groupBy(modules, (module) => `${packageOf(module)} ${programsOf.get(module)}`).values()]
+  const nameOf = (module: string): string => {
+    const programs = programsOf.get(module)!
+    return `${packageOf(module)}/heddle-bundle-${programs[0]}-${hash('sha256', programs.join()).slice(0, 6)}`
+  }
   return new Map(
-    groups
-      .filter((group) => group.length > 1)
-      .flatMap((group, number) =>
-        group.map((module) => [module, `${packageOf(module)}/bundle-${programsOf.get(module)![0]}-${number}`] as const),
-      ),
+    [...Map.groupBy(modules, nameOf)].flatMap(([name, group]) => (group.length > 1 ? group.map((module) => [module, name]) : [])),
   )
 }

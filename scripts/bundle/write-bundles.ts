@@ -32,11 +32,12 @@ interface Compiled {
 function readCompiled(module: string): Compiled {
   let code = readFileSync(compiledFile(module), 'utf8')
   const { staticImports, staticExports, importMetas } = parseSync('module.js', code).module
-  // A module finds other files, such as a worker's, from its own URL.
+  // A module finds other files, such as a worker's, from its own URL. It has none if an application is bundled as CommonJS.
   for (const { start, end } of importMetas.toReversed()) {
     if (code.startsWith('.resolve', end)) continue
     if (!code.startsWith('.url', end)) throw new Error(`${module} is bundled, so it can locate itself only with import.meta.url`)
-    code = `${code.slice(0, start)}new URL('${pathFromBundle(module)}', import.meta.url).href${code.slice(end + '.url'.length)}`
+    const url = `(import.meta.url && new URL('${pathFromBundle(module)}', import.meta.url).href)`
+    code = code.slice(0, start) + url + code.slice(end + '.url'.length)
   }
   const imports = [...staticImports, ...staticExports.flatMap(({ entries }) => entries)].flatMap(
     ({ moduleRequest }) => (moduleRequest && moduleNamed(moduleRequest.value, module)) ?? [],
@@ -69,7 +70,7 @@ function withLinesOnly(mappings: string): string {
 function writeChunk({ fileName, code, map, isEntry }: OutputChunk): void {
   const relative = (module: string) => posix.relative(posix.dirname(fileName), distFile(module)).replace(/^(?!\.)/, './')
   const linked = code
-    .replace(/"(?:\.\.\/)+([\w-]+)\/dist\/(bundle-[\w-]+)\.js"/g, '"@heddle/$1/internal/$2"')
+    .replace(/"(?:\.\.\/)+([\w-]+)\/dist\/(heddle-bundle-[\w-]+)\.js"/g, '"@heddle/$1/internal/$2"')
     .replace(/"heddle:([\w./-]+)"/g, (_, module: string) => `"${relative(module)}"`)
   const path = join(packages, fileName)
   if (isEntry || map === null) writeFileSync(path, linked)
@@ -103,7 +104,7 @@ export async function writeBundles(): Promise<void> {
     dir: packages,
     entryFileNames: '[name]',
     // The one chunk without a package holds rolldown's helper for `keepNames`.
-    chunkFileNames: ({ name }) => distFile(name.includes('/') ? name : 'api/bundle-names'),
+    chunkFileNames: ({ name }) => distFile(name.includes('/') ? name : 'api/heddle-bundle-names'),
     codeSplitting: { includeDependenciesRecursively: false, groups: [{ debugName: 'programs', name: bundleOf }] },
     keepNames: true,
     minifyInternalExports: false,

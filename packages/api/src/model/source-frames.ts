@@ -3,8 +3,8 @@
 
 import type { SourceMap } from 'node:module'
 
-const BUNDLE = /^file:.*\/dist\/bundle-[\w-]+\.js$/
-/** The maps of the bundles that have appeared in a trace, or nothing for one whose map cannot be read. */
+const BUNDLE = /^file:.*\/dist\/heddle-bundle-[\w-]+\.js$/
+/** The maps of the bundles that have appeared in a trace, or nothing for one whose map is missing, forbidden or malformed. */
 const maps = new Map<string, SourceMap | undefined>()
 
 function mapOf(bundle: string): SourceMap | undefined {
@@ -12,8 +12,10 @@ function mapOf(bundle: string): SourceMap | undefined {
     try {
       const text = process.getBuiltinModule('node:fs').readFileSync(new URL(`${bundle}.map`), 'utf8')
       maps.set(bundle, new (process.getBuiltinModule('node:module').SourceMap)(JSON.parse(text)))
-    } catch {
-      maps.set(bundle, undefined)
+    } catch (error) {
+      // Any other failure may pass. A node's first error can be that it has no file descriptors left.
+      if (error instanceof SyntaxError || /^(ENOENT|EACCES|ERR_ACCESS_DENIED)$/.test((error as { code?: string }).code ?? ''))
+        maps.set(bundle, undefined)
     }
   }
   return maps.get(bundle)
@@ -38,7 +40,12 @@ function withSourcePositions(trace: string, sites: readonly NodeJS.CallSite[]): 
 const format = Error.prepareStackTrace
 if (typeof format === 'function' && typeof globalThis.process?.getBuiltinModule === 'function') {
   Reflect.set(Error, 'prepareStackTrace', (error: Error, sites: NodeJS.CallSite[]): unknown => {
-    const trace: unknown = format(error, sites)
-    return typeof trace === 'string' ? withSourcePositions(trace, sites) : trace
+    const trace: unknown = format.call(Error, error, sites)
+    try {
+      return typeof trace === 'string' ? withSourcePositions(trace, sites) : trace
+    } catch {
+      // Reading `stack` must never throw, whatever another formatter passes as call sites.
+      return trace
+    }
   })
 }

@@ -7,8 +7,8 @@ export interface CallSite {
 
 /** Enough to get past the stub and a contract library. */
 const CAPTURED_FRAMES = 20
-/** The folder that holds Heddle's packages. It is not below `node_modules` if they are linked. */
-const PACKAGES = fileURLToPath(new URL('../../../', import.meta.url))
+/** The folder that holds Heddle's packages. It is not below `node_modules` if they are linked. A CommonJS bundle has no such folder. */
+const PACKAGES = import.meta.url ? fileURLToPath(new URL('../../../', import.meta.url)) : undefined
 
 export function captureSite(): CallSite {
   const site = {}
@@ -22,7 +22,10 @@ export function captureSite(): CallSite {
 /** Whether a path or URL, which may end with a position, is part of the user's code and not of Node, Heddle or another library. */
 export function isUserFile(location: string): boolean {
   const path = location.startsWith('file:') && URL.canParse(location) ? fileURLToPath(location) : location
-  const isHeddle = path.startsWith(PACKAGES) && /^[\w-]+[\\/](src|dist)[\\/](?!.*\.test\.)/.test(path.slice(PACKAGES.length))
+  const isHeddle =
+    PACKAGES !== undefined &&
+    path.startsWith(PACKAGES) &&
+    /^[\w-]+[\\/](src|dist)[\\/](?!.*\.test\.)/.test(path.slice(PACKAGES.length))
   return !isHeddle && !/^node:|node_modules[\\/]/.test(path)
 }
 
