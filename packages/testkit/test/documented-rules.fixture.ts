@@ -101,6 +101,7 @@ export const ASSERTED_INPUTS: Readonly<Record<string, readonly string[]>> = {
     'BlockStoreProvider.truncate(height)',
   ],
   'if it has startAt, continues': ['ChainStart.first', 'ChainStart.previousHash'],
+  'if it has startAt, prunes': ['BlockStore.startAt(start)', 'ChainStart.configBlock'],
   'every read of a snapshot matches the model': ['StateSnapshot.getMany(keys)'],
   'the bookmarks of a query': ['StateSnapshot.query(page).size'],
   'erase keeps the current values': ['StateDB.erase(namespaces)', 'StateDB.erase(values)'],
