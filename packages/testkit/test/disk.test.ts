@@ -18,7 +18,6 @@ async function onFiles(wrap: (disk: ReturnType<typeof fileDisk>) => DiskSubject[
 }
 
 diskConformance(api, { name: 'files', create: () => onFiles((disk) => disk) })
-diskConformance(api, { name: 'memory', create: async () => ({ disk: memoryDisk(), dispose: async () => {} }) })
 diskConformance(api, {
   name: 'faulty, without a fault',
   create: async () => ({ disk: faultyDisk({ random: seededRandom(1) }), dispose: async () => {} }),

@@ -37,5 +37,5 @@ async function level(cacheBytes: number): Promise<StateDbSubject> {
   }
 }
 
-stateDbConformance({ describe, it }, { name: 'LevelDB', create: () => level(1 << 20) })
+// conformance.slow.test.ts runs the same rules with the default cache.
 stateDbConformance({ describe, it }, { name: 'LevelDB with a tiny cache', create: () => level(2000) })
