@@ -1,5 +1,7 @@
+import { readFileSync } from 'node:fs'
 import type { Runtime } from 'node:inspector'
 import { Session } from 'node:inspector/promises'
+import { SourceMap, type SourceMapping } from 'node:module'
 
 /** Components with a smaller share of the time are reported together. */
 const MIN_SHARE = 0.015
@@ -32,10 +34,21 @@ export async function profileByComponent(work: () => Promise<void>): Promise<(re
   return [...large, ['rest', large.reduce((left, [, share]) => left - share, 1)]]
 }
 
-function componentOf({ functionName, url }: Runtime.CallFrame): string | undefined {
+const maps = new Map<string, SourceMap>()
+
+/** Returns the URL of a frame's file, and for a bundle that of the source. */
+function sourceOf({ url, lineNumber, columnNumber }: Runtime.CallFrame): string {
+  if (!/\/dist\/heddle-bundle-\w+-/.test(url)) return url
+  if (!maps.has(url)) maps.set(url, new SourceMap(JSON.parse(readFileSync(new URL(`${url}.map`), 'utf8'))))
+  const { originalSource = '' } = maps.get(url)!.findEntry(lineNumber, columnNumber) as Partial<SourceMapping>
+  return new URL(originalSource, url).href
+}
+
+function componentOf(frame: Runtime.CallFrame): string | undefined {
+  const [{ functionName }, url] = [frame, sourceOf(frame)]
   if (functionName === '(garbage collector)') return 'garbage-collection'
   if (url === 'node:internal/crypto/hash' || url === 'node:zlib') return 'sha256-crc32'
   if (url.startsWith(new URL('.', import.meta.url).href)) return 'benchmark'
-  const [, name, folder] = /\/packages\/([\w-]+)\/dist\/((?:flow\/)?[\w-]+)/.exec(url) ?? []
+  const [, name, folder] = /\/packages\/([\w-]+)\/(?:dist|src)\/((?:flow\/)?[\w-]+)/.exec(url) ?? []
   return ['api', 'core', 'storage'].includes(name!) ? folder?.replace('/', '-') : name
 }
