@@ -32,7 +32,7 @@ export async function comparePlugins(words: readonly string[], given: CompareCom
   const { compare, formatPage, formatTables } = await loadPackage<typeof Compare>('@heddle/compare', workingDirectory())
   const comparison = await compare(options as Compare.CompareOptions)
   if (given.json) output.json(comparison)
-  else output.print(formatTables(comparison).trimEnd())
+  else output.print(formatTables(comparison))
   if (html === undefined) return
   writeFileSync(html, formatPage(comparison))
   output.log(`wrote ${html}`)
