@@ -37,8 +37,9 @@ function withSourcePositions(trace: string, sites: readonly NodeJS.CallSite[]): 
 }
 
 // Browsers and the sandbox have no such function. Whatever formats traces so far, such as a test runner, keeps doing so.
+// Bun's function cannot be wrapped: it throws for a plain object, which any library may pass to Error.captureStackTrace.
 const format = Error.prepareStackTrace
-if (typeof format === 'function' && typeof globalThis.process?.getBuiltinModule === 'function') {
+if (typeof format === 'function' && typeof globalThis.process?.getBuiltinModule === 'function' && !('bun' in process.versions)) {
   Reflect.set(Error, 'prepareStackTrace', (error: Error, sites: NodeJS.CallSite[]): unknown => {
     const trace: unknown = format.call(Error, error, sites)
     try {
