@@ -118,7 +118,6 @@ class DeadlineRace<T> implements Expiring {
   private readonly resolve: (value: T) => void
   private readonly reject: (error: unknown) => void
   private readonly deadline: Deadline
-  private readonly aborted: (() => void) | undefined
 
   constructor(
     deadlines: Deadlines,
@@ -133,13 +132,13 @@ class DeadlineRace<T> implements Expiring {
     this.resolve = resolve
     this.reject = reject
     this.deadline = deadlines.set(this)
-    if (signal !== undefined) {
-      this.aborted = () => {
-        deadlines.cancel(this.deadline)
-        reject(late(signal.reason))
-      }
-      signal.addEventListener('abort', this.aborted, { once: true })
-    }
+    signal?.addEventListener('abort', this, { once: true })
+  }
+
+  /** Called when the signal aborts. */
+  handleEvent(): void {
+    this.deadlines.cancel(this.deadline)
+    this.reject(this.late(this.signal?.reason))
   }
 
   expire(): void {
@@ -160,7 +159,7 @@ class DeadlineRace<T> implements Expiring {
   }
 
   private removeAbortListener(): void {
-    if (this.aborted !== undefined) this.signal?.removeEventListener('abort', this.aborted)
+    this.signal?.removeEventListener('abort', this)
   }
 }
 

@@ -56,7 +56,9 @@ export class ChaincodeStub {
   /** @param mspId the organization of the peer that runs the chaincode */
   constructor(invocation: Invocation, ledger: LedgerAccess, mspId: string) {
     const context: StubContext = { invocation, ledger, mspId }
-    this[CONTEXT] = () => context
+    // V8 would allocate the function in the old generation if it were assigned directly, and the invocation would follow it there.
+    const getContext = (): StubContext => context
+    this[CONTEXT] = getContext
     this.txId = invocation.txId
     this.channel_id = invocation.channelId
   }

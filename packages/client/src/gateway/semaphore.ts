@@ -100,7 +100,6 @@ class Waiter implements Expiring {
   private readonly dequeue: () => void
   private readonly resolve: () => void
   private readonly reject: (error: Error) => void
-  private readonly aborted: (() => void) | undefined
   private seen: number
   private deadline: Deadline
 
@@ -118,10 +117,12 @@ class Waiter implements Expiring {
     this.reject = reject
     this.seen = answered()
     this.deadline = options.deadlines.set(this)
-    const { signal } = options
-    if (signal === undefined) return
-    this.aborted = () => this.fail(signal.reason)
-    signal.addEventListener('abort', this.aborted, { once: true })
+    options.signal?.addEventListener('abort', this, { once: true })
+  }
+
+  /** Called when the signal aborts. */
+  handleEvent(): void {
+    this.fail(this.options.signal?.reason)
   }
 
   grant(): void {
@@ -151,7 +152,7 @@ class Waiter implements Expiring {
   private cleanUp(): void {
     this.dequeue()
     this.options.deadlines.cancel(this.deadline)
-    if (this.aborted !== undefined) this.options.signal?.removeEventListener('abort', this.aborted)
+    this.options.signal?.removeEventListener('abort', this)
   }
 }
 

@@ -196,15 +196,18 @@ function* addRead(rwsets: Iterable<TxRwSet>, pending: PendingKeys<KeyInfo>): Ste
   }
 }
 
-/** Visits the keys whose committed values the transactions may retain. */
-function* visitRetained(rwsets: Iterable<TxRwSet>, visit: (namespace: Namespace, key: string) => unknown): Steps {
-  function* visitAll<T>(namespace: Namespace, items: Iterable<T>, keyOf: (item: T) => string | undefined): Steps {
-    for (const item of items) {
-      const key = keyOf(item)
-      if (key !== undefined) visit(namespace, key)
-      yield 1
-    }
+type Visit = (namespace: Namespace, key: string) => unknown
+
+function* visitAll<T>(visit: Visit, namespace: Namespace, items: Iterable<T>, keyOf: (item: T) => string | undefined): Steps {
+  for (const item of items) {
+    const key = keyOf(item)
+    if (key !== undefined) visit(namespace, key)
+    yield 1
   }
+}
+
+/** Visits the keys whose committed values the transactions may retain. */
+function* visitRetained(rwsets: Iterable<TxRwSet>, visit: Visit): Steps {
   for (const nsRwSet of publicNamespaces(rwsets)) {
     if (isSimple(nsRwSet)) continue
     const { namespace, kv, collections } = nsRwSet
@@ -216,16 +219,16 @@ function* visitRetained(rwsets: Iterable<TxRwSet>, visit: (namespace: Namespace,
         yield 1
       }
       const again = yield* repeatedKeys(kv.metadataWrites, publicKey)
-      yield* visitAll(namespace, kv.metadataWrites, ({ key }) => (!written.has(key) || again.has(key) ? key : undefined))
+      yield* visitAll(visit, namespace, kv.metadataWrites, ({ key }) => (!written.has(key) || again.has(key) ? key : undefined))
     }
-    yield* visitAll(namespace, yield* repeatedWrites(kv), String)
+    yield* visitAll(visit, namespace, yield* repeatedWrites(kv), String)
     const twice = collections.length > 1 ? yield* repeatedKeys(collections, ({ name }) => name) : NONE
     for (const { name, hashed } of collections) {
       const inCollection = hashedNamespace(namespace, name)
-      yield* visitAll(inCollection, hashed.metadataWrites, hashedKey)
+      yield* visitAll(visit, inCollection, hashed.metadataWrites, hashedKey)
       // If a collection occurs twice, treat all its keys as retained; their values are only hashes.
-      if (twice.has(name)) yield* visitAll(inCollection, hashed.hashedWrites, hashedKey)
-      else yield* visitAll(inCollection, yield* repeatedKeys(hashed.hashedWrites, hashedKey), String)
+      if (twice.has(name)) yield* visitAll(visit, inCollection, hashed.hashedWrites, hashedKey)
+      else yield* visitAll(visit, inCollection, yield* repeatedKeys(hashed.hashedWrites, hashedKey), String)
     }
   }
 }

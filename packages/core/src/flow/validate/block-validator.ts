@@ -1,4 +1,5 @@
 import type { IdentityProvider } from '@heddle/api'
+import type { SignatureVerifier } from '@heddle/api/identity'
 import { handled } from '@heddle/api/internal/concurrency/handled'
 import { inSlices } from '@heddle/api/internal/concurrency/work-slices'
 import type { Steps } from '@heddle/api/internal/model/steps'
@@ -48,20 +49,13 @@ export class BlockValidator {
 
   /** Decodes the transactions and starts verifying all signatures. It may be called before the previous block is committed. */
   prepare(block: Block): PreparedBlock {
-    const structures: TransactionStructure[] = new Array(block.data.length)
-    const signatures: SignatureSlots[] = new Array(block.data.length)
+    const { length } = block.data
+    const decoded: DecodedBlock = { block, structures: new Array(length), signatures: new Array(length) }
     const checks = new SignatureChecks(this.provider, this.own)
     // An earlier block may yet change the config, so `validate` checks this guess.
     const verifier = transactionVerifier(this.provider, this.policies?.config)
-    function* decode(): Steps<Promise<SignatureVerdicts>> {
-      for (let i = 0; i < structures.length; i++) {
-        structures[i] = yield* checkStructureInSteps(block.envelope(i))
-        signatures[i] = yield* checks.add(structures[i]!)
-      }
-      return checks.verify(verifier)
-    }
     // The caller may discard a prepared block without awaiting the verdicts.
-    return { block, structures, signatures, verdicts: handled(Promise.resolve(inSlices(decode()))) }
+    return { ...decoded, verdicts: handled(Promise.resolve(inSlices(decode(decoded, checks, verifier)))) }
   }
 
   /**
@@ -96,4 +90,23 @@ export class BlockValidator {
     if (this.policies?.config !== config) this.policies = { config, endorsement: new EndorsementPolicies(config) }
     return this.policies.endorsement
   }
+}
+
+interface DecodedBlock {
+  readonly block: Block
+  readonly structures: TransactionStructure[]
+  readonly signatures: SignatureSlots[]
+}
+
+/** Fills in the lists of a block, and then starts to verify its signatures. */
+function* decode(
+  { block, structures, signatures }: DecodedBlock,
+  checks: SignatureChecks,
+  verifier: SignatureVerifier,
+): Steps<Promise<SignatureVerdicts>> {
+  for (let i = 0; i < structures.length; i++) {
+    structures[i] = yield* checkStructureInSteps(block.envelope(i))
+    signatures[i] = yield* checks.add(structures[i]!)
+  }
+  return checks.verify(verifier)
 }

@@ -42,7 +42,7 @@ export class StateView implements StoreReader {
     this.generation = generation
     this.epoch = epoch
     this.onRelease = onRelease
-    if (generation.reader.query !== undefined) this.query = (...args) => this.openQuery(...args)
+    if (generation.reader.query !== undefined) this.query = this.openQuery.bind(this)
   }
 
   get(namespace: string, key: string): Awaitable<VersionedValue | undefined> {
