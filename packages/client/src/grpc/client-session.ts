@@ -1,5 +1,6 @@
 import { type ClientDuplexStream, Metadata, type ServiceError, status as statusNames } from '@grpc/grpc-js'
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
+import { InFlightMap } from '@heddle/api/internal/concurrency/in-flight'
 import { messageOf } from '@heddle/api/internal/model/errors'
 import { MAX_TIMER_MS } from '@heddle/api/internal/ports/clock'
 import { MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES } from '../protocol/limits.ts'
@@ -42,7 +43,7 @@ export class ClientSession {
   nonce: Uint8Array = new Uint8Array(0)
   /** By channel, whether the peer has accepted the client's proof of identity, or the promise of that. */
   readonly proofs = new Map<string, true | Promise<boolean>>()
-  private readonly pending = new Map<number, PendingCall>()
+  private readonly pending = new InFlightMap<number, PendingCall>()
   private readonly settle: () => void
   private outbox: Partial<RequestRecord>[] = []
   private maxCalls = 0

@@ -136,7 +136,7 @@ export class Failover {
       const attempt = { peer: peer.endpoint, link, cancellation: new Cancellation(), timeLeft, isCall: true, onSlow, onBehind }
       attempts.push(attempt)
       if (cancellation?.canceled === true) cancelAll()
-      link.enter(attempt)
+      const entered = link.enter(attempt)
       try {
         return { peer, value: await send(attempt) }
       } catch (cause) {
@@ -154,7 +154,7 @@ export class Failover {
         if (isRepeat) throw error
         return await tryAt(peer, tryNext, true)
       } finally {
-        link.leave(attempt)
+        link.leave(entered)
       }
     }
 
@@ -213,15 +213,15 @@ export class Failover {
       const stream = { channel, peer, moved: new AbortController(), isCall: false, onSlow() {} }
       const ended = AbortSignal.any([signal, link.abandoned.signal, stream.moved.signal])
       const lagCheck = nodes.length > 1 ? this.checkForLag(channel, peer, heightOf) : undefined
+      const entered = link.enter(stream)
       const leave = (): void => {
         clearInterval(lagCheck)
         this.streams.delete(stream)
-        link.leave(stream)
+        link.leave(entered)
       }
       // A reader that has stopped reading does not run the end of this generator.
       using _ = addAbortListener(signal, leave)
       this.streams.add(stream)
-      link.enter(stream)
       let hasBegun = false
       try {
         for await (const item of open(link, ended)) {

@@ -1,5 +1,6 @@
 import { backoffDelay } from '@heddle/api/internal/concurrency/backoff'
 import type { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
+import { type InFlightHandle, InFlightSet } from '@heddle/api/internal/concurrency/in-flight'
 import { HEARTBEAT_INTERVAL_MS } from '../protocol/limits.ts'
 import { ALLOW_CONFLICTS, IDENTIFY, SESSION, type SessionCall } from '../protocol/session.ts'
 import { Status } from '../protocol/status.ts'
@@ -84,7 +85,7 @@ export class PeerLink {
   isRetired = false
   /** The number of times that the peer was heard. */
   timesHeard = 0
-  private readonly users = new Set<LinkUser>()
+  private readonly users = new InFlightSet<LinkUser>()
   private readonly createdAt = performance.now()
   private timer: NodeJS.Timeout | undefined
   private retirement: NodeJS.Timeout | undefined
@@ -110,15 +111,16 @@ export class PeerLink {
   }
 
   /** Adds a user, which keeps the link open and the process alive until `leave`. */
-  enter(user: LinkUser): void {
+  enter(user: LinkUser): InFlightHandle<LinkUser> {
     this.timer ??= setInterval(() => this.tick(), TICK_MS)
-    if (this.users.add(user).size === 1) this.timer.ref()
+    if (this.users.size === 0) this.timer.ref()
     if (user.isCall) this.calls++
+    return this.users.add(user)
   }
 
-  leave(user: LinkUser): void {
-    if (!this.users.delete(user)) return
-    if (user.isCall) this.calls--
+  leave(entered: InFlightHandle<LinkUser>): void {
+    if (!this.users.delete(entered)) return
+    if (entered.entry.isCall) this.calls--
     if (this.users.size === 0) this.rest()
   }
 
@@ -210,7 +212,7 @@ export class PeerLink {
     // Another peer must not take over from one that is known to work.
     if (unansweredMs < (this.answersElsewhere ? ABANDON_AFTER_MS : SLOW_PEER_MS)) return
     const problem = `no answer to a heartbeat for ${unansweredMs} ms${this.channel.route}`
-    for (const user of this.users) user.onSlow(problem)
+    for (const user of this.users.all()) user.onSlow(problem)
     if (unansweredMs < ABANDON_AFTER_MS) return
     this.retire()
     this.abandoned.abort(new Error(problem))
