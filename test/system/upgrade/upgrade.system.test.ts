@@ -57,6 +57,14 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
     await load.progress()
   }
 
+  async function migrateToBft(): Promise<void> {
+    const [author, ...signers] = [...upgraded, nextOrderer()]
+    await consortium.run(author!, 'channel migrate --to bft --output ../migration.yaml')
+    for (const signer of signers)
+      await consortium.run(signer, 'channel migrate --file ../migration.yaml --output ../migration.yaml --yes')
+    await consortium.run(author!, 'channel migrate --file ../migration.yaml --yes')
+  }
+
   step('the last release founds the channel and commits', async () => {
     await consortium.found()
     // The changelog asks for clients to be upgraded first, so these are of this checkout.
@@ -85,7 +93,15 @@ describe.each(['raft', 'bft'] as const)(`a consortium on %s is upgraded from ${L
   step('two more orderers are upgraded, the second after a kill', async () => {
     await upgradeOrderer(nextOrderer(), 'SIGTERM')
     // BFT consenters of 0.4 do not count the votes of later ones, so neither release has a quorum until the next upgrade.
-    if (ordering === 'raft') await recovered(...upgraded)
+    if (ordering === 'bft')
+      await eventually('status explains the pause', () =>
+        expect(consortium.run(peerOf('Buyer'), 'status')).rejects.toThrow(/can commit: no.*another release/s),
+      )
+    else {
+      await recovered(...upgraded)
+      await expect(migrateToBft()).rejects.toThrow('finish the upgrade first')
+      await load.progress()
+    }
     await upgradeOrderer(nextOrderer(), 'SIGKILL')
     await recovered(...upgraded)
   })

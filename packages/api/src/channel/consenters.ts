@@ -26,6 +26,12 @@ export function bftQuorum(n: number): { readonly faults: number; readonly quorum
 }
 
 /**
+ * The version of the votes of `orderingFromQuorum`. Consenters count only votes of their own version, so nodes tell each other theirs. Release
+ * 0.4 tells none, which reads as 0.
+ */
+export const VOTE_VERSION = 1
+
+/**
  * Returns the consenter mapping for a list of orderers, with consecutive ids. As in Raft's metadata, a node's signing
  * certificate is also its TLS certificate, because nodes authenticate to each other with it.
  */

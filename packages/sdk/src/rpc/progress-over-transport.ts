@@ -1,4 +1,5 @@
 import { HeddleError } from '@heddle/api'
+import { VOTE_VERSION } from '@heddle/api/internal/channel/consenters'
 import { bool, bytes, decoded, embed, type Infer, message, repeated, SerializedIdentity, string, uint64 } from '@heddle/api/model'
 import type { RemoteNode, Transport } from '@heddle/api/transport'
 import { MAX_REASON_CHARS, MAX_REPORTED_NAMES } from '@heddle/core/internal/node/limits'
@@ -35,6 +36,7 @@ const Details = message('heddle.NodeDetails', {
   scrubbedAt: uint64(11),
   scrubFindings: string(12),
   conflict: embed(13, message('heddle.ChainConflict', { block: uint64(1), nodes: repeated(string(2)) })),
+  voteVersion: uint64(14),
 })
 const Progress = message('heddle.NodeProgress', {
   height: uint64(1),
@@ -73,6 +75,7 @@ function shortened({
   const list = (names: readonly string[]): string[] => names.slice(0, MAX_REPORTED_NAMES).map(short)
   return {
     ...rest,
+    voteVersion: VOTE_VERSION,
     reason: reason.slice(0, MAX_REASON_CHARS),
     scrubFindings: scrubFindings.slice(0, MAX_REASON_CHARS),
     round: unreachable && { unreachable: list(unreachable) },
@@ -129,11 +132,13 @@ function detailsOf({
   round,
   recovery,
   conflict,
+  voteVersion,
   ...rest
 }: Infer<typeof Details>): NodeProgress['details'] {
   return {
     ...rest,
     time: safe(time),
+    hasOtherVotes: voteVersion !== VOTE_VERSION,
     scrubbedAt: safe(scrubbedAt),
     timeWindow: safe(timeWindow),
     unreachable: round?.unreachable,

@@ -161,6 +161,8 @@ function stepsFor(
       return restartAfter('check its log for refused connections or blocks')
     case 'no_orderer':
       return 'restore its connection to the orderers; its log says whether they refuse it'
+    case 'other_release':
+      return `BFT consenters count only the votes of their own release, so give all of them that of ${observer}`
     case 'height_claimed':
       return "ask that node's operator for its height; if it has these blocks, the orderer must get them before it orders"
     case 'orderers_behind':

@@ -91,7 +91,7 @@ export interface MessageScope {
 export const UNSIGNED: Uint8Array = new Uint8Array(0)
 
 const VERSION = 1
-/** Release 0.4 understands seals and heartbeats, so during an upgrade each side follows the blocks that the other decides. */
+/** Release 0.4 understands seals and heartbeats, so during an upgrade each side follows the blocks that the other decides. See VOTE_VERSION. */
 const CODES = {
   seal: 3,
   heartbeat: 6,

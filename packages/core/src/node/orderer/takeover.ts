@@ -1,4 +1,5 @@
 import type { IdentityProvider } from '@heddle/api'
+import { VOTE_VERSION } from '@heddle/api/internal/channel/consenters'
 import { bool, bytes, message, string, uint64 } from '@heddle/api/model'
 import type { Consenter } from '@heddle/api/ordering-service'
 import { OrderError } from '@heddle/api/ordering-service'
@@ -24,6 +25,7 @@ const Response = message('heddle.TakeoverResponse', {
   epoch: uint64(3),
   isJustHandedOver: bool(4),
   recovering: string(5),
+  voteVersion: uint64(6),
 })
 
 export interface LocalTakeoverDeps {
@@ -89,7 +91,7 @@ export class LocalTakeover implements TakeoverEndpoint {
     transport.onRequest(SERVICE, host.channel, async (from, request, signal) => {
       this.authorize(host.config, from.identity, ORDERER_READERS)
       const { next, preflight } = Request.decode(request)
-      if (next.length === 0) return Response.encode(await this.status())
+      if (next.length === 0) return Response.encode({ ...(await this.status()), voteVersion: VOTE_VERSION })
       await this.check(next, preflight, signal)
       return Response.encode({})
     })
@@ -108,8 +110,8 @@ export function remoteTakeover(transport: Transport, to: string, channel: string
   const route = { to, service: SERVICE, channel }
   return {
     async status(signal) {
-      const { height, epoch, ...rest } = Response.decode(await transport.request(route, Request.encode({}), signal))
-      return { height: Number(height), epoch: Number(epoch), ...rest }
+      const { height, epoch, voteVersion, ...rest } = Response.decode(await transport.request(route, Request.encode({}), signal))
+      return { height: Number(height), epoch: Number(epoch), hasOtherVotes: voteVersion !== VOTE_VERSION, ...rest }
     },
     async check(next, preflight, signal) {
       await transport.request(route, Request.encode({ next, preflight }), signal)

@@ -37,6 +37,8 @@ export interface NodeDetails {
   readonly hasLostState?: boolean | undefined
   /** Whether an orderer builds its blocks from a log in another system, such as Kafka. */
   readonly hasExternalLog?: boolean | undefined
+  /** Whether it runs a release whose BFT consenters do not count the votes of the observer's release. */
+  readonly hasOtherVotes?: boolean | undefined
   /** The channel capability of the signature format that its identity plugin provides. */
   readonly pluginCapability?: string | undefined
   /** Whether its settings say that the channel also has nodes of Fabric. */
@@ -168,6 +170,7 @@ export type FindingKind =
   | 'no_orderer'
   | 'recovering'
   | 'height_claimed'
+  | 'other_release'
   | 'orderers_behind'
   | 'state_lost'
   | 'cannot_endorse'
