@@ -1,7 +1,7 @@
 // @module-tag extended
 
 import { expect, it } from 'vitest'
-import { checkWork } from '../bench/gateway/cost-round.ts'
+import { checkWork, measureCost } from '../bench/gateway/cost-round.ts'
 import { Child } from '../packages/testkit/src/child.ts'
 import { isFull } from './system/support/settings.ts'
 
@@ -64,4 +64,10 @@ it('the `cost` benchmark refuses a build whose peers have committed other transa
   const check = (after: Record<number, number>) => () => checkWork({}, [{ 0: 3 }, { 0: 3 }], [{ 0: 13 }, after], 10)
   expect(check({ 0: 13 })).not.toThrow()
   for (const after of [{ 0: 12 }, { 0: 14 }, { 0: 13, 9: 1 }]) expect(check(after)).toThrow('cannot be compared')
+})
+
+it('the `cost` benchmark refuses a build whose transactions are valid but store nothing', async () => {
+  const layout = { processes: 'each', ordering: '@heddle/consensus-raft', chaincode: 'export default { invoke() {} }' } as const
+  const load = { route: 'direct', warmUpTurns: 0, turns: 1, transactionsPerTurn: 10, inFlight: 10 } as const
+  await expect(measureCost([layout], load)).rejects.toThrow(/cannot be compared.*the value of measured-0-/)
 })

@@ -42,7 +42,10 @@ export function optionChecks(usage: string, help: boolean | undefined) {
     checkout(against: string): { name: string; checkout: string } {
       const checkout = resolve(against)
       if (!existsSync(join(checkout, CLI))) refuse(`--against ${against}: not a built checkout; run \`npm run build\` there`)
-      const commit = spawnSync('git', ['rev-parse', '--short=8', 'HEAD'], { cwd: checkout, encoding: 'utf8' })
+      const commit = spawnSync('git', ['describe', '--always', '--dirty', '--abbrev=8', '--exclude=*'], {
+        cwd: checkout,
+        encoding: 'utf8',
+      })
       return { name: commit.status === 0 ? `commit ${commit.stdout.trim()}` : against, checkout }
     },
   }

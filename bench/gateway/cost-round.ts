@@ -1,6 +1,7 @@
 // One round of `bench cost`: two new networks run side by side and get the same load in short turns, so that a change in the machine's speed
 // affects both alike.
 
+import { randomInt } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import type { Figure } from './comparison.ts'
 import { instruct, runLoad, startClient, startLoad } from './load-control.ts'
@@ -30,7 +31,7 @@ const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b
 /**
  * Returns what a transaction costs in each of the networks.
  *
- * @throws Error unless every peer of every network has committed exactly the transactions of the load
+ * @throws Error unless every peer of every network has committed exactly the transactions of the load, and has stored their values
  */
 export async function measureCost(layouts: readonly ProcessLayout[], load: CostLoad): Promise<Figure[][]> {
   await using started = new AsyncDisposableStack()
@@ -48,8 +49,11 @@ export async function measureCost(layouts: readonly ProcessLayout[], load: CostL
   const meters = sides.map(startMeter)
   await inTurns('measured', turns)
   const figures = meters.map((read) => read(turns * count))
-  for (const [i, { network }] of sides.entries())
+  const samples = Array.from({ length: turns }, (_, turn) => `measured-${turn}-${randomInt(count)}`)
+  for (const [i, { network }] of sides.entries()) {
     checkWork(layouts[i]!, before[i]!, await census(network, 'after'), (warmUpTurns + turns) * count + 1)
+    await checkValues(layouts[i]!, network, samples)
+  }
   return figures
 }
 
@@ -109,8 +113,21 @@ export function checkWork(
 ): void {
   const expected = before.map((counts) => ({ ...counts, 0: counts[0]! + transactions }))
   if (!isDeepStrictEqual(after, expected))
-    throw new Error(
-      `the builds cannot be compared, because ${checkout ?? 'this checkout'} did other work than the load asked for. ` +
-        `By validation code, its peers should have committed ${JSON.stringify(expected)} transactions, but have ${JSON.stringify(after)}`,
+    throw otherWork(
+      checkout,
+      `By validation code, its peers should have committed ${JSON.stringify(expected)} transactions, but have ${JSON.stringify(after)}`,
     )
+}
+
+/** A build that drops its writes commits as many valid transactions as any other. */
+async function checkValues({ checkout }: ProcessLayout, { plan }: NetworkOfProcesses, keys: readonly string[]): Promise<void> {
+  await using reader = await startLoad({ plan, throughGateway: false })
+  const missing = await reader.ask({ read: keys }, (answer) => (answer as { missing?: string[] }).missing)
+  if (missing.length > 0) throw otherWork(checkout, `A peer does not return the value of ${missing.join(', ')}`)
+}
+
+function otherWork(checkout: string | undefined, difference: string): Error {
+  return new Error(
+    `the builds cannot be compared, because ${checkout ?? 'this checkout'} did other work than the load asked for. ${difference}`,
+  )
 }

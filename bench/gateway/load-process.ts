@@ -57,6 +57,8 @@ export type LoadRequest =
   | { readonly plan: LoadPlan; readonly throughGateway: boolean }
   | { readonly order: LoadCommand }
   | { readonly exclude: number }
+  /** Asks which of these keys some peer has no value of the load for. */
+  | { readonly read: readonly string[] }
 
 /** A way to get a transaction committed. */
 interface Route {
@@ -73,6 +75,7 @@ const SUCCESS = 200
 const RETRY_MS = 100
 const VALID = 0
 const PUT = Buffer.from('put')
+const GET = Buffer.from('get')
 
 /** Fails the current run. */
 let fail: (message: string) => void = () => {}
@@ -111,6 +114,14 @@ class DirectRoute implements Route {
   /** Stops sending to an orderer that is about to be killed. */
   exclude(orderer: number): void {
     this.orderers.splice(orderer, 1)
+  }
+
+  /** Returns whether every peer's chaincode answers with a value of the load's size. */
+  async hasValue({ bytes }: SignedProposal): Promise<boolean> {
+    const ask = (peer: Http2Client) =>
+      new Promise<Buffer | undefined>((resolve) => peer.call('/protos.Endorser/ProcessProposal', bytes, resolve))
+    const answers = await Promise.all(this.peers.map(ask))
+    return answers.every((answer) => answer !== undefined && readEndorsement(answer).result.length === VALUE_BYTES)
   }
 
   private openBroadcast(orderer: Http2Client): Broadcast {
@@ -219,6 +230,13 @@ process.on('message', async (request: LoadRequest) => {
   try {
     if ('order' in request) {
       process.send!({ result: await run(route, propose, request.order) })
+      return
+    }
+    if ('read' in request) {
+      const missing: string[] = []
+      for (const key of request.read)
+        if (!(await (route as DirectRoute).hasValue(propose(GET, Buffer.from(key), Buffer.alloc(0))))) missing.push(key)
+      process.send!({ missing })
       return
     }
     if ('exclude' in request) (route as DirectRoute).exclude(request.exclude)

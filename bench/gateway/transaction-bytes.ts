@@ -129,6 +129,8 @@ export function seek(channel: string, from: number, { creator, key }: Member): B
 export interface Endorsed {
   readonly status: number
   readonly message: string
+  /** What the chaincode has returned. */
+  readonly result: Buffer
   readonly payload: Buffer
   /** The encoded protos.Endorsement. */
   readonly endorsement: Buffer
@@ -137,12 +139,13 @@ export interface Endorsed {
 const EMPTY = Buffer.alloc(0)
 
 export function readEndorsement(bytes: Buffer): Endorsed {
-  const read = { status: 0, message: '', payload: EMPTY as Buffer, endorsement: EMPTY as Buffer }
+  const read = { status: 0, message: '', result: EMPTY as Buffer, payload: EMPTY as Buffer, endorsement: EMPTY as Buffer }
   fields(bytes, (tag, value) => {
     if (tag === 4)
       fields(value as Buffer, (inner, each) => {
         if (inner === 1) read.status = each as number
         else if (inner === 2) read.message = String(each)
+        else if (inner === 3) read.result = each as Buffer
       })
     else if (tag === 5) read.payload = value as Buffer
     else if (tag === 6) read.endorsement = value as Buffer
