@@ -26,7 +26,9 @@ const SYNONYMS = new Map(
     'page paging pagination paginate',
     'revoke revocation',
     'renew rotate rotation',
-    'delete remove erase',
+    'delete remove erase gdpr',
+    'started quickstart',
+    'upgrade downgrade rollback',
   ].flatMap((group) => group.split(' ').map((word, _, [first]) => [word, first!] as const)),
 )
 
