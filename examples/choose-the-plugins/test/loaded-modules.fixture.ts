@@ -17,7 +17,7 @@ registerHooks({
   load(url, context, next) {
     loaded.push(url)
     // A bundle counts as the modules in it, which its source map lists.
-    if (/\/dist\/bundle-\w+-\d+\.js$/.test(url))
+    if (/\/dist\/heddle-bundle-\w+-\w+\.js$/.test(url))
       for (const source of JSON.parse(readFileSync(new URL(`${url}.map`), 'utf8')).sources as string[])
         loaded.push(new URL(source.replace(/^\.\.\/src\/(.*)\.ts$/, '$1.js'), url).href)
     return next(url, context)
