@@ -129,8 +129,6 @@ export function seek(channel: string, from: number, { creator, key }: Member): B
 export interface Endorsed {
   readonly status: number
   readonly message: string
-  /** What the chaincode has returned. */
-  readonly result: Buffer
   readonly payload: Buffer
   /** The encoded protos.Endorsement. */
   readonly endorsement: Buffer
@@ -138,7 +136,7 @@ export interface Endorsed {
 
 const EMPTY = Buffer.alloc(0)
 
-export function readEndorsement(bytes: Buffer): Endorsed {
+export function readEndorsement(bytes: Buffer): Endorsed & { readonly result: Buffer } {
   const read = { status: 0, message: '', result: EMPTY as Buffer, payload: EMPTY as Buffer, endorsement: EMPTY as Buffer }
   fields(bytes, (tag, value) => {
     if (tag === 4)
