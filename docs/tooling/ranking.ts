@@ -28,7 +28,7 @@ const SYNONYMS = new Map(
     'renew rotate rotation',
     'delete remove erase gdpr',
     'started quickstart',
-    'upgrade downgrade rollback',
+    'downgrade rollback',
   ].flatMap((group) => group.split(' ').map((word, _, [first]) => [word, first!] as const)),
 )
 
