@@ -57,7 +57,7 @@ export type LoadRequest =
   | { readonly plan: LoadPlan; readonly throughGateway: boolean }
   | { readonly order: LoadCommand }
   | { readonly exclude: number }
-  /** Asks which of these keys some peer has no value of the load for. */
+  /** Reads these keys on every peer. The answer lists those whose value is missing on any peer. */
   | { readonly read: readonly string[] }
 
 /** A way to get a transaction committed. */

@@ -138,7 +138,7 @@ function detailsOf({
   return {
     ...rest,
     time: safe(time),
-    hasOtherVotes: voteVersion !== VOTE_VERSION,
+    hasOtherVoteVersion: voteVersion !== VOTE_VERSION,
     scrubbedAt: safe(scrubbedAt),
     timeWindow: safe(timeWindow),
     unreachable: round?.unreachable,

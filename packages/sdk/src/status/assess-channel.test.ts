@@ -79,10 +79,10 @@ describe('whether a channel can commit', () => {
     { others: 3, down: 0, canCommit: true },
   ])('needs a BFT quorum of one release, and names those of another: %j', ({ others, down, canCommit }) => {
     const changes = Object.fromEntries([
-      ...ORDERERS.slice(0, others).map((name) => [name, { hasOtherVotes: true }]),
+      ...ORDERERS.slice(0, others).map((name) => [name, { hasOtherVoteVersion: true }]),
       ...ORDERERS.slice(4 - down).map((name) => [name, DOWN]),
     ])
-    const status = assess({ ...changes, 'peer0.a': { hasOtherVotes: true } }, BFT)
+    const status = assess({ ...changes, 'peer0.a': { hasOtherVoteVersion: true } }, BFT)
     expect(status.canCommit).toBe(canCommit)
     expect(status.findings.find(({ kind }) => kind === 'other_release')?.nodes).toEqual(ORDERERS.slice(0, others))
     expect(assess(changes).findings.map(({ kind }) => kind)).not.toContain('other_release')

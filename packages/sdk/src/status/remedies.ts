@@ -162,7 +162,7 @@ function stepsFor(
     case 'no_orderer':
       return 'restore its connection to the orderers; its log says whether they refuse it'
     case 'other_release':
-      return `BFT consenters count only the votes of their own release, so give all of them that of ${observer}`
+      return `BFT consenters count only the votes of their own release, so run the same release as ${observer} on all of them`
     case 'height_claimed':
       return "ask that node's operator for its height; if it has these blocks, the orderer must get them before it orders"
     case 'orderers_behind':

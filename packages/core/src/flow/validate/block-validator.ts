@@ -98,7 +98,10 @@ interface DecodedBlock {
   readonly signatures: SignatureSlots[]
 }
 
-/** Fills in the lists of a block, and then starts to verify its signatures. */
+/**
+ * Decodes each transaction into `structures` and `signatures`, and then starts to verify the signatures. If this generator were nested in
+ * `prepare`, V8 would move every decoded block to the old generation.
+ */
 function* decode(
   { block, structures, signatures }: DecodedBlock,
   checks: SignatureChecks,

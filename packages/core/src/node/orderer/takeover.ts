@@ -111,7 +111,7 @@ export function remoteTakeover(transport: Transport, to: string, channel: string
   return {
     async status(signal) {
       const { height, epoch, voteVersion, ...rest } = Response.decode(await transport.request(route, Request.encode({}), signal))
-      return { height: Number(height), epoch: Number(epoch), hasOtherVotes: voteVersion !== VOTE_VERSION, ...rest }
+      return { height: Number(height), epoch: Number(epoch), hasOtherVoteVersion: voteVersion !== VOTE_VERSION, ...rest }
     },
     async check(next, preflight, signal) {
       await transport.request(route, Request.encode({ next, preflight }), signal)

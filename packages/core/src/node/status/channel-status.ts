@@ -38,7 +38,7 @@ export interface NodeDetails {
   /** Whether an orderer builds its blocks from a log in another system, such as Kafka. */
   readonly hasExternalLog?: boolean | undefined
   /** Whether it runs a release whose BFT consenters do not count the votes of the observer's release. */
-  readonly hasOtherVotes?: boolean | undefined
+  readonly hasOtherVoteVersion?: boolean | undefined
   /** The channel capability of the signature format that its identity plugin provides. */
   readonly pluginCapability?: string | undefined
   /** Whether its settings say that the channel also has nodes of Fabric. */

@@ -109,7 +109,7 @@ export function knownDetails(details: NodeDetails, isOwn: boolean, known: Readon
     conflict: conflict && { block: conflict.block, nodes: list(conflict.nodes, holderOf) },
     hasLostState,
     hasExternalLog,
-    hasOtherVotes: details.hasOtherVotes,
+    hasOtherVoteVersion: details.hasOtherVoteVersion,
     isSharedWithFabric: details.isSharedWithFabric,
     pluginCapability: details.pluginCapability && isPlainWord(details.pluginCapability) ? details.pluginCapability : undefined,
   }

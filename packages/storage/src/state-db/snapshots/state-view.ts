@@ -42,6 +42,7 @@ export class StateView implements StoreReader {
     this.generation = generation
     this.epoch = epoch
     this.onRelease = onRelease
+    // V8 would allocate an arrow function here in the old generation, and the view would follow it there.
     if (generation.reader.query !== undefined) this.query = this.openQuery.bind(this)
   }
 

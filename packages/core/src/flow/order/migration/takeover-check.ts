@@ -17,7 +17,7 @@ export interface OrdererChainStatus {
   /** Why it is still recovering, or empty. After a handover it would need witnesses of the next plugin, which may not start without it. */
   readonly recovering: string
   /** Whether it runs a release whose BFT consenters do not count the votes of this one. */
-  readonly hasOtherVotes?: boolean
+  readonly hasOtherVoteVersion?: boolean
 }
 
 /** What a migration asks of one orderer about one channel. */
@@ -51,7 +51,7 @@ export async function checkTakeover(
       `no orderer of channel ${channel} is configured to run ${ordering.consensusType}`,
     )
   const checkOne = async (endpoint: TakeoverEndpoint, signal: AbortSignal): Promise<void> => {
-    if (ordering.quorum > 0 && (await endpoint.status(signal)).hasOtherVotes)
+    if (ordering.quorum > 0 && (await endpoint.status(signal)).hasOtherVoteVersion)
       throw new Error(
         "it runs another release, and BFT consenters count only their own release's votes; finish the upgrade first",
       )
