@@ -1,6 +1,7 @@
 // Checks what other tests assume about the cluster, so that a fault of the cluster is not taken for one of Heddle.
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { LAST_RELEASE } from '../support/last-release.ts'
 import { type Cluster, openCluster } from './cluster.ts'
 
 const NAMESPACE = `heddle-environment-${randomUUID().slice(0, 8)}`
@@ -75,7 +76,7 @@ it("runs a CronJob's job from the previous image", async () => {
   await create('batch/v1', 'CronJob', 'version', { schedule: '@yearly', jobTemplate: { spec: { template: { spec } } } })
   await kubectl('create', 'job', 'version', '--from=cronjob/version')
   await kubectl('wait', 'job/version', '--for=condition=Complete', '--timeout=2m')
-  expect(await kubectl('logs', 'job/version')).toContain('0.5.')
+  expect(await kubectl('logs', 'job/version')).toContain(`heddle ${LAST_RELEASE.version} `)
 })
 
 it('evicts a pod only within its disruption budget, and gives the next one its volume', async () => {
