@@ -1,3 +1,5 @@
+import { VOTE_VERSION } from '@heddle/api/internal/channel/consenters'
+import { sha256Hex } from '@heddle/api/internal/model/sha256'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { QuorumMessage, VoteMessage } from './messages.ts'
@@ -88,4 +90,15 @@ it('seals and heartbeats have the bytes of release 0.4, which therefore follows 
   expect(base64({ type: 'seal', height: 300, value, nonce: signature, signature })).toBe(
     'AQUFBQUFBQUFBgOsAqurq6urq6urq6urq6urq6urq6urq6urq6urq6urq6urAwECAQICAQI=',
   )
+})
+
+it('a vote and what it signs keep their bytes until VOTE_VERSION is raised, by which a node finds consenters that cannot count it', () => {
+  const [value, signature] = [quorumWire.toValue({ digest: 'ab'.repeat(32), proposer: 3, isConfig: true }), Uint8Array.of(1, 2)]
+  const signed = { step: 'proposal', round: 2, value, lockRound: 1, signature }
+  const ids = [quorumWire.idOf(signature)]
+  const vote = encode({ ...signed, type: 'vote', height: 300, proof: [{ ...signed, step: 'prepare', signer: 4 }], ids })
+  expect([VOTE_VERSION, sha256Hex(vote, quorumWire.statementOf(300, signed))]).toEqual([
+    1,
+    'd6c8259e1ad53d553f2aa619605c766daf8ddc54ca1e58270ee4578427b26c10',
+  ])
 })
