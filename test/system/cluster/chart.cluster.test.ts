@@ -202,6 +202,10 @@ describe('two organizations in namespaces of their own, under load', () => {
         await expect.poll(() => buyer.kubectl(`exec ${node}-0 -- true`), SLOWLY).toBe('')
         await buyer.kubectl(`exec ${node}-0 -- sh -c`, 'heddle restore /backups/*.tar')
       }
+      // The second channel has only its genesis block, and nodes that are all empty prove nothing to a restored orderer.
+      await buyer.kubectl(
+        'exec orderer1-buyer-0 -- heddle channel recover --channel second --node orderer1.buyer --peer-height 1 --yes',
+      )
       await buyer.install()
       await buyer.ready(5)
     }),
