@@ -29,6 +29,7 @@ const SYNONYMS = new Map(
     'delete remove erase gdpr',
     'started quickstart',
     'downgrade rollback',
+    'authenticate login',
   ].flatMap((group) => group.split(' ').map((word, _, [first]) => [word, first!] as const)),
 )
 

@@ -113,6 +113,8 @@ const ANSWERS = {
   quickstart: 'getting-started.html',
   'quick start': 'getting-started.html',
   downgrade: 'guides/change-a-network.html#upgrade-heddle',
+  'register user': 'guides/manage-certificates.html#register-and-enroll-a-user',
+  'release notes': 'changelog.html',
   GDPR: 'guides/use-private-data.html#expire-and-erase-values',
   backup: 'guides/back-up-and-recover.html',
   'how do I add an organization': 'guides/change-a-network.html#add-an-organization',
