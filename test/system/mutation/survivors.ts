@@ -37,10 +37,9 @@ export const EQUIVALENT: Readonly<Record<string, Readonly<Record<string, string>
   },
   'certificate-authority': {
     "revocations: if (identity === undefined) yield { t: 'identity', v: { ...identity, maxEnrolments: 0 } }": OWN_API,
-    "readText: if (false && size > CLIENT_MAX_RESPONSE_BYTES) throw new Error('the response is too large')": BAD_SERVER,
-    'post: ...(own.signer !== undefined ? { cert: own.certificate, key: own.privateKey } : {}),':
+    'post: ...(own.signer !== undefined && presentedCertificate(own.certificate).suitsTls':
       'mutual TLS is an option of this plugin, and is off',
-    'reenroll: if (false && issued.commonName !== presentedCertificate(certificate).commonName)': BAD_SERVER,
+    'reenroll: if (false && !names.includes(issued.commonName))': BAD_SERVER,
     'additions: if (false && known !== undefined) continue': OWN_API,
   },
   service: {
@@ -56,10 +55,8 @@ export const EQUIVALENT: Readonly<Record<string, Readonly<Record<string, string>
     'identity: if (error instanceof IdentityError && serialized.length < MAX_IDENTITY_BYTES) {': CACHE,
     'identity: without this.verdicts.set(serialized, identity)': CACHE,
     'identity: if (false && known !== undefined) throw new IdentityError(known.code, known.message, known.data)': CACHE,
-    'satisfies: if (false && !(identity instanceof X509Identity)) return false':
-      'the host passes only identities from this provider',
-    'satisfies: if (false && msp === undefined) return false':
-      'the port does not define the result for an identity from another membership',
-    'identity: if (error instanceof IdentityError || serialized.length <= MAX_IDENTITY_BYTES) {': CACHE,
+    'screen: if (serialized.length < MAX_SCREENED_BYTES) this.cheap.set(serialized, true)': CACHE,
+    "constructor: throw badConfig('', `MSP type ${type}${type !== 1 ? ' (Idemix)' : ''} is not supported, only X.509 (0)`)":
+      'it changes only the text of an error',
   },
 }
