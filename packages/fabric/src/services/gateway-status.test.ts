@@ -8,6 +8,7 @@ const proposal = { channel: 'main', chaincode: 'vault', transactionId: 'id', has
 
 it.each([
   ['PRIVATE_DATA_PEER_BEHIND', 'UNAVAILABLE'],
+  ['PRIVATE_DATA_PEER_BUSY', 'UNAVAILABLE'],
   ['NODE_CATCHING_UP', 'UNAVAILABLE'],
   ['TRANSIENT_STORE_FULL', 'UNAVAILABLE'],
   ['PRIVATE_DATA_NOT_DISTRIBUTED', 'ABORTED'],

@@ -56,7 +56,7 @@ export function lacksChaincode(error: unknown): boolean {
 }
 
 export function isUndistributed(error: unknown): boolean {
-  return error instanceof HeddleError && ['PRIVATE_DATA_NOT_DISTRIBUTED', 'PRIVATE_DATA_PEER_BEHIND'].includes(error.code)
+  return error instanceof HeddleError && /^PRIVATE_DATA_(NOT_DISTRIBUTED|PEER_BEHIND|PEER_BUSY)$/.test(error.code)
 }
 
 const CANNOT_RUN: ReadonlySet<string> = new Set(['CHAINCODE_NOT_INSTALLED', 'CHAINCODE_NOT_APPROVED'])

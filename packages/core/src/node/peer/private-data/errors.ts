@@ -22,7 +22,11 @@ export class PrivateDataError extends errorFamily('PrivateDataError', {
     meaning:
       "The fingerprint to accept is not that of an MSP in the channel's latest config. The MSP may have changed again: check the new change in the status of the channel.",
   },
-  PRIVATE_DATA_PEER_BUSY: { duty: 'retry', meaning: 'Too many requests for private data are in flight between two peers.' },
+  PRIVATE_DATA_PEER_BUSY: {
+    duty: 'retry',
+    meaning:
+      'A peer has no capacity for more private data, or for requests for it. If that kept a proposal from reaching `requiredPeerCount` peers, it was not endorsed.',
+  },
   PRIVATE_DATA_TIMEOUT: {
     duty: 'retry',
     meaning: 'A peer did not answer a request for private data within `limits.privateDataTimeout`.',

@@ -82,7 +82,7 @@ export class PeerExchange implements PrivateDataExchange {
     return exchange
   }
 
-  /** @throws PrivateDataError TRANSIENT_STORE_FULL, PRIVATE_DATA_NOT_DISTRIBUTED */
+  /** @throws PrivateDataError TRANSIENT_STORE_FULL, PRIVATE_DATA_NOT_DISTRIBUTED, PRIVATE_DATA_PEER_BUSY */
   async distribute(txId: string, sets: readonly PrivateWriteSet[], creator: string): Promise<void> {
     await Promise.all(
       sets.map(async ({ namespace, collection, rwset }) => {

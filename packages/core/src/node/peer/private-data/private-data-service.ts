@@ -69,7 +69,7 @@ export class PrivateDataService {
    * Distributes the private writes of an endorsement. A peer that is behind its caller may not know who was removed from a collection,
    * so it catches up first.
    *
-   * @throws PrivateDataError TRANSIENT_STORE_FULL, PRIVATE_DATA_PEER_BEHIND, PRIVATE_DATA_NOT_DISTRIBUTED
+   * @throws PrivateDataError TRANSIENT_STORE_FULL, PRIVATE_DATA_PEER_BEHIND, PRIVATE_DATA_PEER_BUSY, PRIVATE_DATA_NOT_DISTRIBUTED
    */
   async distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string, height: number): Promise<void> {
     const { committer } = this

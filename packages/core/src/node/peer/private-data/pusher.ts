@@ -1,3 +1,4 @@
+import { HeddleError } from '@heddle/api'
 import { messageOf } from '@heddle/api/utilities'
 import type { Collection } from '../../../flow/private-data/collections.ts'
 import { PrivateDataError } from './errors.ts'
@@ -6,15 +7,21 @@ import { type ReferenceInput, Status } from './protocol.ts'
 import type { RemotePeers } from './remote-peers.ts'
 import type { WriteSetId } from './transient-store.ts'
 
-interface Offer {
-  readonly reference: ReferenceInput
-  /** Receives undefined if the peer stored the write set, and otherwise the reason why it did not. */
-  readonly done: (failure: string | undefined) => void
+/** Why a peer did not store a write set, and whether that was for lack of time or room. */
+interface Failure {
+  readonly reason: string
+  readonly isBusy?: boolean
 }
 
-const FAILURES: Readonly<Record<number, string>> = {
-  [Status.NOT_A_MEMBER]: 'it is not a member of the collection in its copy of the ledger',
-  [Status.STORE_FULL]: 'its transient store is full',
+interface Offer {
+  readonly reference: ReferenceInput
+  /** Receives undefined if the peer stored the write set. */
+  readonly done: (failure: Failure | undefined) => void
+}
+
+const FAILURES: Readonly<Record<number, Failure>> = {
+  [Status.NOT_A_MEMBER]: { reason: 'it is not a member of the collection in its copy of the ledger' },
+  [Status.STORE_FULL]: { reason: 'its transient store is full', isBusy: true },
 }
 
 /** Pushes write sets to members of their collections. Each peer has one request in flight, and the offers behind it form the next. */
@@ -31,7 +38,7 @@ export class Pusher {
    * Offers a write set of the transient store to `maxPeerCount` members, replacing each that fails with another. Resolves as soon as
    * `requiredPeerCount` of them have it on disk; the other offers continue in the background.
    *
-   * @throws PrivateDataError PRIVATE_DATA_NOT_DISTRIBUTED
+   * @throws PrivateDataError PRIVATE_DATA_NOT_DISTRIBUTED, or PRIVATE_DATA_PEER_BUSY if a member that failed was overloaded
    */
   push(reference: WriteSetId & { readonly creator: string }, collection: Collection): Promise<void> {
     const { requiredPeerCount: required, maxPeerCount } = collection
@@ -40,17 +47,19 @@ export class Pusher {
       const failures: string[] = []
       let stored = 0
       let next = 0
-      const fail = (reason: string): void => reject(this.notDistributed(reference, reason, required, stored))
+      let isBusy = false
+      const fail = (reason: string): void => reject(this.notDistributed(reference, { reason, isBusy }, required, stored))
       const offerNext = (): void => {
         const node = candidates[next++]
         if (node !== undefined) this.enqueue(node, { reference, done: (failure) => answered(node, failure) })
       }
-      const answered = (node: string, failure: string | undefined): void => {
+      const answered = (node: string, failure: Failure | undefined): void => {
         if (failure === undefined) {
           if (++stored === required) resolve()
           return
         }
-        failures.push(`${node}: ${failure}`)
+        failures.push(`${node}: ${failure.reason}`)
+        isBusy ||= failure.isBusy === true
         if (candidates.length - failures.length >= required) offerNext()
         else fail(`fewer than ${required} other peers stored it (${failures.join('; ')})`)
       }
@@ -66,7 +75,7 @@ export class Pusher {
     const queue = this.queues.get(node)
     if (queue === undefined) void this.drain(node, [offer])
     else if (queue.length < MAX_QUEUED_OFFERS) queue.push(offer)
-    else offer.done('too many write sets are waiting for it')
+    else offer.done({ reason: 'too many write sets are waiting for it', isBusy: true })
   }
 
   private async drain(node: string, queue: Offer[]): Promise<void> {
@@ -80,18 +89,20 @@ export class Pusher {
         )
         for (const [index, { done }] of batch.entries()) {
           const status = answers[index]?.status ?? Status.MISSING
-          done(status === Status.OK ? undefined : (FAILURES[status] ?? 'it could not fetch the write set'))
+          done(status === Status.OK ? undefined : (FAILURES[status] ?? { reason: 'it could not fetch the write set' }))
         }
       } catch (error) {
+        const isBusy = error instanceof HeddleError && /_(TIMEOUT|BUSY|OVERLOADED)$/.test(error.code)
         // The waiting offers would each sit through the same timeout.
-        for (const { done } of [...batch, ...queue.splice(0)]) done(messageOf(error))
+        for (const { done } of [...batch, ...queue.splice(0)]) done({ reason: messageOf(error), isBusy })
       }
     }
     this.queues.delete(node)
   }
 
-  private notDistributed({ txId, namespace, collection }: WriteSetId, reason: string, required: number, stored: number): Error {
-    const message = `failed to distribute private collection, txID ${txId}, channel ${this.channel}: collection ${collection} of chaincode ${namespace}: ${reason}`
-    return new PrivateDataError('PRIVATE_DATA_NOT_DISTRIBUTED', message, { txId, namespace, collection, required, stored })
+  private notDistributed({ txId, namespace, collection }: WriteSetId, failure: Failure, required: number, stored: number): Error {
+    const message = `failed to distribute private collection, txID ${txId}, channel ${this.channel}: collection ${collection} of chaincode ${namespace}: ${failure.reason}`
+    const code = failure.isBusy ? 'PRIVATE_DATA_PEER_BUSY' : 'PRIVATE_DATA_NOT_DISTRIBUTED'
+    return new PrivateDataError(code, message, { txId, namespace, collection, required, stored })
   }
 }
