@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import type { Identity, Membership, Principal, Role } from '@heddle/api/identity'
-import { MAX_MESSAGE_BYTES } from '@heddle/api/internal/model/protocol-limits'
 import { CombinedPrincipal, MSPPrincipalClassification, MSPRole, MSPRoleType, SerializedIdentity } from '@heddle/api/model'
 import { boundHooks } from '../backend.ts'
 import { hasCode } from '../has-code.ts'
@@ -179,7 +178,8 @@ const tests: Record<string, (subject: IdentitySubject) => Promise<void> | void> 
       { principalClassification: MSPPrincipalClassification.ROLE, principal: Uint8Array.of(0xff, 0xff) },
       { principalClassification: MSPPrincipalClassification.IDENTITY, principal: Uint8Array.of(0xff) },
       { principalClassification: MSPPrincipalClassification.COMBINED, principal: Uint8Array.of(0xff) },
-      { principalClassification: MSPPrincipalClassification.ROLE, principal: new Uint8Array(MAX_MESSAGE_BYTES + 1) },
+      // This is more than any message may have.
+      { principalClassification: MSPPrincipalClassification.ROLE, principal: new Uint8Array(101 << 20) },
       { principalClassification: 77, principal: new Uint8Array(0) },
       { principalClassification: -1, principal: identity.bytes },
       role('', 'member'),
