@@ -178,7 +178,7 @@ const tests: Record<string, (subject: IdentitySubject) => Promise<void> | void> 
       { principalClassification: MSPPrincipalClassification.ROLE, principal: Uint8Array.of(0xff, 0xff) },
       { principalClassification: MSPPrincipalClassification.IDENTITY, principal: Uint8Array.of(0xff) },
       { principalClassification: MSPPrincipalClassification.COMBINED, principal: Uint8Array.of(0xff) },
-      // This is more than any message may have.
+      // This principal is above the protocol's limit of 100 MiB for a message.
       { principalClassification: MSPPrincipalClassification.ROLE, principal: new Uint8Array(101 << 20) },
       { principalClassification: 77, principal: new Uint8Array(0) },
       { principalClassification: -1, principal: identity.bytes },

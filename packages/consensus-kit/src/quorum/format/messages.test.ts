@@ -92,7 +92,7 @@ it('seals and heartbeats have the bytes of release 0.4, which therefore follows 
   )
 })
 
-it('a vote and what it signs keep their bytes until VOTE_VERSION is raised, by which a node finds consenters that cannot count it', () => {
+it('the encoding of a vote and its signed bytes change only together with VOTE_VERSION', () => {
   const [value, signature] = [quorumWire.toValue({ digest: 'ab'.repeat(32), proposer: 3, isConfig: true }), Uint8Array.of(1, 2)]
   const signed = { step: 'proposal', round: 2, value, lockRound: 1, signature }
   const ids = [quorumWire.idOf(signature)]

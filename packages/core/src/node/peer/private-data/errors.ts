@@ -25,7 +25,7 @@ export class PrivateDataError extends errorFamily('PrivateDataError', {
   PRIVATE_DATA_PEER_BUSY: {
     duty: 'retry',
     meaning:
-      'A peer has no capacity for more private data, or for requests for it. If that kept a proposal from reaching `requiredPeerCount` peers, it was not endorsed.',
+      'A peer is too busy to store or serve private data, or did not answer an offer in time. If fewer than `requiredPeerCount` peers stored the data as a result, the proposal was not endorsed.',
   },
   PRIVATE_DATA_TIMEOUT: {
     duty: 'retry',

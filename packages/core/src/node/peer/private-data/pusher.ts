@@ -44,11 +44,11 @@ export class Pusher {
     const { requiredPeerCount: required, maxPeerCount } = collection
     const candidates = maxPeerCount === 0 ? [] : this.peers.of(collection.members)
     return new Promise((resolve, reject) => {
-      const failures: string[] = []
+      const failures: Failure[] = []
       let stored = 0
       let next = 0
-      let isBusy = false
-      const fail = (reason: string): void => reject(this.notDistributed(reference, { reason, isBusy }, required, stored))
+      const fail = (reason: string): void =>
+        reject(this.notDistributed(reference, { reason, isBusy: failures.some(({ isBusy }) => isBusy) }, required, stored))
       const offerNext = (): void => {
         const node = candidates[next++]
         if (node !== undefined) this.enqueue(node, { reference, done: (failure) => answered(node, failure) })
@@ -58,10 +58,9 @@ export class Pusher {
           if (++stored === required) resolve()
           return
         }
-        failures.push(`${node}: ${failure.reason}`)
-        isBusy ||= failure.isBusy === true
+        failures.push({ ...failure, reason: `${node}: ${failure.reason}` })
         if (candidates.length - failures.length >= required) offerNext()
-        else fail(`fewer than ${required} other peers stored it (${failures.join('; ')})`)
+        else fail(`fewer than ${required} other peers stored it (${failures.map(({ reason }) => reason).join('; ')})`)
       }
       // Fabric's wording, which clients look for.
       if (candidates.length < required)
