@@ -12,7 +12,7 @@ import { freePortRange } from '../support/ports.ts'
 
 /** Each has a peer and an orderer. Notary has the fourth orderer. */
 export const MEMBERS = ['Buyer', 'Seller', 'Bank'] as const
-const ORGANIZATIONS = [...MEMBERS, 'Notary']
+export const ORGANIZATIONS = [...MEMBERS, 'Notary']
 export const COLLECTIONS: Record<string, readonly string[]> = { everyone: MEMBERS, traders: ['Buyer', 'Seller'] }
 /** `org init` takes three for an orderer and two for a peer. */
 const PORTS_PER_ORGANIZATION = 5
@@ -33,7 +33,7 @@ const CHAINCODES = {
 }
 
 export const peerOf = (organization: string): string => `peer0.${organization.toLowerCase()}`
-const ordererOf = (organization: string): string => `orderer0.${organization.toLowerCase()}`
+export const ordererOf = (organization: string): string => `orderer0.${organization.toLowerCase()}`
 
 /**
  * A consortium that the last release has founded. Each node has a folder of its own, as on its own machine, whose `node_modules` is a link to
@@ -131,7 +131,7 @@ export class UpgradingConsortium extends NodeProcesses {
     return { heddle: this.path(name, HEDDLE), config: this.configOf(name) }
   }
 
-  private path(...parts: readonly string[]): string {
+  path(...parts: readonly string[]): string {
     return join(this.folder, ...parts)
   }
 }

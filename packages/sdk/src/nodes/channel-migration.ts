@@ -55,6 +55,11 @@ export class ChannelMigration implements MigrationSupport {
     )
   }
 
+  async hasOtherVoteVersion(node: string, signal: AbortSignal): Promise<boolean> {
+    const endpoint = remoteTakeover(this.deps.environment.transport, node, this.deps.channel)
+    return (await endpoint.status(signal).catch(() => undefined))?.hasOtherVoteVersion === true
+  }
+
   async checkTakeover(next: ChannelConfig): Promise<void> {
     const { node: self, channel, setups, environment, takeover } = this.deps
     const to = next.ordering.consensusType

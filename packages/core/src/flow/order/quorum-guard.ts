@@ -10,6 +10,7 @@ import { canSignBlocks } from '../../channel/block/block-signers.ts'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { memberOf } from '../../channel/policy/signed-data.ts'
 import { fetchBlocks } from './catch-up.ts'
+import type { MigrationSupport } from './migration/epoch.ts'
 
 export interface QuorumGuardDeps {
   readonly environment: Environment
@@ -18,7 +19,7 @@ export interface QuorumGuardDeps {
   readonly members: () => readonly string[]
   readonly identityOf: (node: string) => Uint8Array | undefined
   readonly capabilitiesOf?: (consensusType: string) => OrderingCapabilities | undefined
-  readonly migration?: { runs(consensusType: string): boolean }
+  readonly migration?: Pick<MigrationSupport, 'runs' | 'hasOtherVoteVersion'>
 }
 
 /** The consenters of a configuration. */
@@ -44,7 +45,7 @@ export async function checkQuorumRemains(deps: QuorumGuardDeps, current: Channel
   const [before, after] = [current, next].map((config) => votersOf(deps, capabilities, config, current)) as [Voters, Voters]
   const keeps = (list: 'nodes' | 'signers'): boolean => before[list].every((node) => after[list].includes(node))
   if (after.quorum <= before.quorum && keeps('nodes') && keeps('signers')) return
-  const responding = await respondingAmong(deps.environment, current.channel, [...new Set([...before.nodes, ...after.nodes])])
+  const responding = await respondingAmong(deps, current, [...new Set([...before.nodes, ...after.nodes])])
   const active = (nodes: readonly string[]): string[] => nodes.filter((node) => responding.includes(node))
   if (active(after.nodes).length > 0 && active(after.signers).length === 0 && !keeps('signers')) {
     const message = `the update would stop channel ${current.channel}: BlockValidation would accept no block of ${active(after.nodes).join(', ')}; correct the policy, or force the update`
@@ -57,7 +58,7 @@ export async function checkQuorumRemains(deps: QuorumGuardDeps, current: Channel
   const message =
     `the update would stop channel ${current.channel}: it would need ${after.quorum} of ${after.count} consenters, and ` +
     `${after.quorum - shortfall(after)} would be active, too few to order anything; ` +
-    `${silent.length > 0 ? `start ${silent.join(', ')} first` : 'add other consenters first'}, or force the update`
+    `${silent.length > 0 ? `start or upgrade ${silent.join(', ')} first` : 'add other consenters first'}, or force the update`
   throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOSES_QUORUM', quorum: after.quorum, silent })
 }
 
@@ -87,8 +88,9 @@ function votersOf(
   return { count, nodes, signers: nodes.filter((node) => canSignBlocks(config, [identityOf(node)!])), quorum }
 }
 
-/** Asks for a block that cannot exist, because orderers of every release answer that. */
-async function respondingAmong({ transport, clock }: Environment, channel: string, nodes: readonly string[]): Promise<string[]> {
+/** Asks for a block that cannot exist, because orderers of every release answer that. Under BFT, their votes must count here too. */
+async function respondingAmong(deps: QuorumGuardDeps, { channel, ordering }: ChannelConfig, nodes: string[]): Promise<string[]> {
+  const { transport, clock } = deps.environment
   const beyond = { channel, from: Number.MAX_SAFE_INTEGER, to: Number.MAX_SAFE_INTEGER }
   const responds = async (node: string, signal: AbortSignal): Promise<boolean> =>
     node === transport.self ||
@@ -96,7 +98,10 @@ async function respondingAmong({ transport, clock }: Environment, channel: strin
       .next()
       .then(
         () => false,
-        (error: unknown) => error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND',
+        async (error: unknown) =>
+          error instanceof HeddleError &&
+          error.code === 'ORDER_BLOCK_NOT_FOUND' &&
+          !(ordering.quorum > 0 && (await deps.migration?.hasOtherVoteVersion?.(node, signal))),
       )
   const askAll = (signal: AbortSignal) => Promise.all(nodes.map((node) => responds(node, signal)))
   const answers = await withTimeout(clock, CONSENTER_RESPONSE_TIMEOUT_MS, askAll, { hold: true })

@@ -43,6 +43,8 @@ export interface MigrationSupport {
   isOrderer(node: string, consensusType: string): boolean
   /** Whether the network has other plugins too, and this orderer runs none of them. */
   isNewcomer(consensusType: string): boolean
+  /** Whether another orderer reports a release whose BFT votes this one does not count. False if it gives no report. */
+  hasOtherVoteVersion?(node: string, signal: AbortSignal): Promise<boolean>
   /**
    * Checks that the orderers of the plugin that `next` names can take over.
    *
