@@ -55,22 +55,20 @@ export class ChannelMigration implements MigrationSupport {
     )
   }
 
-  async hasOtherVoteVersion(node: string, signal: AbortSignal): Promise<boolean> {
-    const endpoint = remoteTakeover(this.deps.environment.transport, node, this.deps.channel)
-    return (await endpoint.status(signal).catch(() => undefined))?.hasOtherVoteVersion === true
+  takeoverOf(node: string): TakeoverEndpoint {
+    const { node: self, channel, environment, takeover } = this.deps
+    return (node === self ? takeover() : undefined) ?? remoteTakeover(environment.transport, node, channel)
   }
 
   async checkTakeover(next: ChannelConfig): Promise<void> {
-    const { node: self, channel, setups, environment, takeover } = this.deps
+    const { node: self, setups, environment } = this.deps
     const to = next.ordering.consensusType
     const setup = setups.get(to)
     if (setup === undefined) {
       const message = `${self} has no plugin for the consensus type ${to}; to change consensus, use \`heddle channel migrate\` or channel.migrate()`
       throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_FORBIDDEN', to })
     }
-    const endpointOf = (node: string): TakeoverEndpoint =>
-      (node === self ? takeover() : undefined) ?? remoteTakeover(environment.transport, node, channel)
-    const endpoints = new Map(this.takingOver(setup, next).map((node) => [node, endpointOf(node)]))
+    const endpoints = new Map(this.takingOver(setup, next).map((node) => [node, this.takeoverOf(node)]))
     await checkTakeover(next, endpoints, { clock: environment.clock, timeoutMs: TAKEOVER_CHECK_TIMEOUT_MS, preflight: false })
   }
 

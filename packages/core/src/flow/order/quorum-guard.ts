@@ -19,7 +19,7 @@ export interface QuorumGuardDeps {
   readonly members: () => readonly string[]
   readonly identityOf: (node: string) => Uint8Array | undefined
   readonly capabilitiesOf?: (consensusType: string) => OrderingCapabilities | undefined
-  readonly migration?: Pick<MigrationSupport, 'runs' | 'hasOtherVoteVersion'>
+  readonly migration?: Pick<MigrationSupport, 'runs' | 'takeoverOf'>
 }
 
 /** The consenters of a configuration. */
@@ -92,17 +92,14 @@ function votersOf(
 async function respondingAmong(deps: QuorumGuardDeps, { channel, ordering }: ChannelConfig, nodes: string[]): Promise<string[]> {
   const { transport, clock } = deps.environment
   const beyond = { channel, from: Number.MAX_SAFE_INTEGER, to: Number.MAX_SAFE_INTEGER }
-  const responds = async (node: string, signal: AbortSignal): Promise<boolean> =>
-    node === transport.self ||
-    fetchBlocks(transport, node, beyond, signal)
-      .next()
-      .then(
-        () => false,
-        async (error: unknown) =>
-          error instanceof HeddleError &&
-          error.code === 'ORDER_BLOCK_NOT_FOUND' &&
-          !(ordering.quorum > 0 && (await deps.migration?.hasOtherVoteVersion?.(node, signal))),
-      )
+  const responds = async (node: string, signal: AbortSignal): Promise<boolean> => {
+    if (node === transport.self) return true
+    const fetching = fetchBlocks(transport, node, beyond, signal).next()
+    const error = await fetching.catch((cause: unknown) => cause)
+    if (!(error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND')) return false
+    const asking = ordering.quorum > 0 ? deps.migration?.takeoverOf?.(node).status(signal) : undefined
+    return (await asking?.catch(() => undefined))?.hasOtherVoteVersion !== true
+  }
   const askAll = (signal: AbortSignal) => Promise.all(nodes.map((node) => responds(node, signal)))
   const answers = await withTimeout(clock, CONSENTER_RESPONSE_TIMEOUT_MS, askAll, { hold: true })
   return nodes.filter((_, i) => answers[i])
