@@ -263,6 +263,16 @@ describe('a node that cannot open its chain', () => {
   })
 })
 
+it('scrubs without filling the cache of blocks', async () => {
+  const site = await Site.create(PLAIN)
+  await site.put('a', ...many(20))
+  await site.expectEqualPeers()
+  using reads = vi.spyOn(BlockReader.prototype, 'get')
+  for (const node of [PEER, ordererOf(site)]) expect(await site.scrub(node)).toBe('')
+  expect(reads.mock.calls.length).toBeGreaterThan(40)
+  expect(reads.mock.calls.filter(([, use]) => use !== 'once')).toEqual([])
+})
+
 it('completes a repair that has ended between two files', async () => {
   const site = await Site.create(PLAIN)
   await site.put('a', ...many(40))

@@ -19,14 +19,20 @@ describe('a derived store', () => {
   it('is found to be sound under load, after pruning too', async () => {
     const site = await Site.create()
     let isLoaded = true
+    const found: string[] = []
+    const stages = () => site.network.peers.map((peer) => peer.status().channels[0]?.scrub?.progress?.stage)
+    const currentStage = (): string => `${found.length} ${stages()}`
     const load = (async () => {
-      for (let i = 0; isLoaded; i++) {
+      for (let i = 0, stage = '', since = 0; isLoaded; i++) {
+        // Each stage gets a limited load. Otherwise a slow pass would lengthen the chain, and so the next pass.
+        if (i - since >= 15) await vi.waitUntil(() => !isLoaded || currentStage() !== stage, { ...WAIT, interval: 1 })
+        if (currentStage() !== stage) [stage, since] = [currentStage(), i]
         await site.hide(`key ${i % 5}`, secret())
         await site.contract().submit(i % 3 === 0 ? 'purge' : 'add', `key ${i % 4}`)
       }
     })()
     await site.network.peer(PEER).reach('main', 20)
-    const found = [await site.scrub(PEER)]
+    found.push(await site.scrub(PEER))
     const snapshots = site.network.peer(PEER).snapshots('main')
     await snapshots.prune((await snapshots.create()).block)
     for (const node of [PEER, 'peer0.org1', PEER]) found.push(await site.scrub(node))

@@ -269,7 +269,9 @@ export class BlockFileStore implements BlockStore {
   async byHash(hash: Uint8Array): Promise<Block | undefined> {
     if (this.closed) throw closed()
     const number = this.index.numberOf(hash)
-    return number === undefined ? undefined : this.get(number)
+    if (number === undefined) return undefined
+    // The scrub looks up every hash, which would push the readers' blocks out of the cache and leave it full on an idle channel.
+    return this.has(number) ? this.reader.get(number, 'once') : this.get(number)
   }
 
   async transaction(txId: string): Promise<TransactionLocation | undefined> {

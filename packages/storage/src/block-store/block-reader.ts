@@ -50,16 +50,16 @@ export class BlockReader {
     return undefined
   }
 
-  get(number: number): Promise<Block> | Block {
+  get(number: number, use: 'keep' | 'once' = 'keep'): Promise<Block> | Block {
     const known = this.cache.get(number) ?? this.reading.get(number)
     if (known !== undefined) return known
-    const reading = this.read(number, false).finally(() => this.reading.delete(number))
+    const reading = this.read(number, use).finally(() => this.reading.delete(number))
     this.reading.set(number, reading)
     return reading
   }
 
   reread(number: number): Promise<Block> {
-    return this.read(number, true)
+    return this.read(number, 'scrub')
   }
 
   /** Returns null if the envelope is too long, and undefined if the whole block must be read. */
@@ -131,14 +131,14 @@ export class BlockReader {
     for (const opening of [...this.openSegments.values()]) await (await opening.catch(() => undefined))?.file.close()
   }
 
-  private async read(number: number, isScrub: boolean): Promise<Block> {
+  private async read(number: number, use: 'keep' | 'once' | 'scrub'): Promise<Block> {
     for (;;) {
       const { moved } = this
       await moved
       try {
-        const block = await this.load(number, isScrub)
-        if (isScrub) this.damaged.delete(number)
-        else this.cache.set(number, block.undecoded(), { size: this.deps.index.block(number)?.length ?? 1 })
+        const block = await this.load(number, use === 'scrub')
+        if (use === 'scrub') this.damaged.delete(number)
+        if (use === 'keep') this.cache.set(number, block.undecoded(), { size: this.deps.index.block(number)?.length ?? 1 })
         return block
       } catch (error) {
         if (this.moved === moved) throw this.failed(number, error)

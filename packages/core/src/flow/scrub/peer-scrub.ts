@@ -15,7 +15,7 @@ import type { Run } from './block-repair.ts'
 import { checkPrunedIds, hasUsedId } from './check-index.ts'
 import { replayCheckingReads } from './check-reads.ts'
 import { checkValuesExist, comparePage, compareValues, isHashes, keyDamaged } from './compare-states.ts'
-import { damagedStore, isBlockDamage, ScrubError, storeDamaged } from './errors.ts'
+import { damagedStore, ScrubError, storeDamaged } from './errors.ts'
 import { ReferenceState, type ScratchState } from './reference-state.ts'
 import type { ScrubRecord } from './scrub-record.ts'
 import type { LedgerScrub, Scrubber, ScrubStatus } from './scrubber.ts'
@@ -173,8 +173,10 @@ export class PeerScrub implements LedgerScrub {
     const validates = record.data.mustValidate !== undefined
     let position = record.data.position!
     if (position.stage === 'replay') {
-      while (reference.height < position.end) {
-        await this.advance(reference, scrubber, validates)
+      for (let last: Block | undefined; reference.height < position.end; ) {
+        const block = await this.nextBlock(reference, scrubber)
+        if (block !== undefined) await this.advance(reference, scrubber, block, validates, last)
+        last = block
         await this.checkCandidate(reference, scrubber.signal)
         yield { stage: validates ? 'validation' : 'replay', block: reference.height }
       }
@@ -247,19 +249,19 @@ export class PeerScrub implements LedgerScrub {
   private async nextBlock(reference: ReferenceState, scrubber: Scrubber): Promise<Block | undefined> {
     const { ledger } = this.deps
     if (reference.height <= (ledger.base?.block ?? -1)) await this.restart('the ledger was pruned')
-    const block = await ledger.blocks
-      .get(reference.height)
-      .catch((error) => (isBlockDamage(error) ? undefined : Promise.reject(error)))
+    const block = await scrubber.repairs.intact(reference.height)
     if (block === undefined) await this.repair(reference, scrubber)
     return block
   }
 
-  /** Checks the next block of the reference, and commits it there. */
-  private async advance(reference: ReferenceState, scrubber: Scrubber, validates: boolean): Promise<void> {
+  /**
+   * Checks the next block of the reference, and commits it there.
+   *
+   * @param last the block before it, if that was just read. Reading it with `get` would fill the block store's cache.
+   */
+  private async advance(reference: ReferenceState, scrubber: Scrubber, block: Block, validates: boolean, last?: Block) {
     const { ledger, record } = this.deps
     const number = reference.height
-    const block = await this.nextBlock(reference, scrubber)
-    if (block === undefined) return
     const stored = flagsOf(block)
     const updates =
       number === 0
@@ -268,7 +270,11 @@ export class PeerScrub implements LedgerScrub {
           ? undefined
           : await replayCheckingReads(block, reference.state)
     const outcome = updates === undefined ? await reference.validate(block) : { flags: stored, updates }
-    const previous = hashBefore(ledger, number, number > ledger.first ? await ledger.blocks.get(number - 1) : undefined)!
+    const previous = hashBefore(
+      ledger,
+      number,
+      number > ledger.first ? (last ?? (await ledger.blocks.get(number - 1))) : undefined,
+    )!
     const changed = outcome.flags.findIndex((code, i) => code !== stored[i])
     if (changed >= 0 || Buffer.compare(await hashAfter(previous, block, outcome), commitHashIn(block)) !== 0) {
       // It has worked with other values than the blocks give, so its state was damaged at that time.
