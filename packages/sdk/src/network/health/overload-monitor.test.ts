@@ -1,9 +1,10 @@
+import { GCProfiler, getHeapStatistics } from 'node:v8'
 import { overload } from '@heddle/api/internal/transport/overload'
 import { pacedReads } from '@heddle/api/internal/transport/paced-reads'
 import { silentLogger } from '@heddle/api/utilities'
 import { createNetwork, MemoryMetrics } from '@heddle/sdk'
 import { afterEach, expect, it, vi } from 'vitest'
-import { monitorOverload } from './overload-monitor.ts'
+import { garbageCollector, monitorOverload } from './overload-monitor.ts'
 
 afterEach(() => {
   vi.useRealTimers()
@@ -69,6 +70,22 @@ it('keeps the highest pressure only while the process grows', () => {
     pass(1, 50)
   }
   expect(overload.pressure.memory).toBe(2)
+})
+
+it('collects garbage once when buffers have grown much, however much memory is left', () => {
+  vi.stubEnv('HEDDLE_MEMORY_LIMIT', '1024GiB')
+  const pass = fakeLoop()
+  for (let i = 0; i < 2; i++) garbageCollector()!()
+  using _ = monitorOverload(silentLogger, new MemoryMetrics())
+  const collects = (): boolean => {
+    const profiler = new GCProfiler()
+    profiler.start()
+    pass(1, 50)
+    return profiler.stop().statistics.some(({ gcType }) => gcType === 'MarkSweepCompact')
+  }
+  expect(collects()).toBe(false)
+  const buffer = Buffer.allocUnsafeSlow((300 << 20) + 2 * getHeapStatistics().used_heap_size)
+  expect([collects(), collects(), buffer.length > 0]).toEqual([true, false, true])
 })
 
 it("does not measure an application's process", async () => {

@@ -37,6 +37,11 @@ const RECOVERY_FACTOR = 4
 const COLLECTION_THRESHOLD = 0.4
 const COLLECTION_GROWTH = 0.05
 const COLLECTION_INTERVAL_MS = 5_000
+/**
+ * V8 lets garbage reach three times the live data, so a flood that fills a budget would take four times that budget. Hence garbage is also
+ * collected, at any use, when buffers have grown by this much and by twice the heap, whose size determines what a collection costs.
+ */
+const COLLECTION_BUFFER_BYTES = 256 << 20
 const WARNING_INTERVAL_MS = 60_000
 
 /**
@@ -124,7 +129,8 @@ class ProcessMonitor implements OverloadMonitor {
     // Garbage first fills the allocator's free space. If only the process's size counted, each collection would come at a new peak.
     const hasGrown = Math.max(current.use - least.use, current.buffers - least.buffers) > COLLECTION_GROWTH
     const isOverdue = current.use > MEMORY_THRESHOLD && now - this.collectedAt > COLLECTION_INTERVAL_MS
-    if (isOverdue || (hasGrown && current.use > COLLECTION_THRESHOLD)) {
+    const isFlooded = current.buffers - least.buffers > Math.max(COLLECTION_BUFFER_BYTES / this.limit, 2 * current.heap)
+    if (isOverdue || isFlooded || (hasGrown && current.use > COLLECTION_THRESHOLD)) {
       garbageCollector()?.()
       // Another thread frees the buffers, and the next collection waits for it.
       garbageCollector()?.({ type: 'minor' })
@@ -139,10 +145,10 @@ class ProcessMonitor implements OverloadMonitor {
   }
 
   /** Returns fractions of the limit. `use` is that of the process's memory or of V8's heap, whichever is more. Exhausting either is fatal. */
-  private memoryUse(): { use: number; buffers: number } {
+  private memoryUse(): { use: number; buffers: number; heap: number } {
     const heap = getHeapStatistics()
     const use = Math.max(residentBytes() / this.limit, heap.used_heap_size / heap.heap_size_limit)
-    return { use, buffers: heap.external_memory / this.limit }
+    return { use, buffers: heap.external_memory / this.limit, heap: heap.used_heap_size / this.limit }
   }
 }
 
