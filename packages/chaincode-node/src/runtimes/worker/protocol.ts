@@ -9,6 +9,7 @@ export type ToWorker =
   | readonly ['invoke', id: number, invocation: PackedInvocation]
   | readonly ['answers', id: number, answers: readonly LedgerReply[]]
   | readonly ['ping']
+  | readonly ['collect']
 
 export type FromWorker =
   | readonly ['ready']

@@ -1,10 +1,11 @@
 import { GCProfiler, getHeapStatistics } from 'node:v8'
+import { garbageCollector } from '@heddle/api/internal/environment/garbage-collector'
 import { overload } from '@heddle/api/internal/transport/overload'
 import { pacedReads } from '@heddle/api/internal/transport/paced-reads'
 import { silentLogger } from '@heddle/api/utilities'
 import { createNetwork, MemoryMetrics } from '@heddle/sdk'
 import { afterEach, expect, it, vi } from 'vitest'
-import { garbageCollector, monitorOverload } from './overload-monitor.ts'
+import { monitorOverload } from './overload-monitor.ts'
 
 afterEach(() => {
   vi.useRealTimers()

@@ -1,7 +1,7 @@
 import { openSync, readSync } from 'node:fs'
-import { getHeapStatistics, setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
+import { getHeapStatistics } from 'node:v8'
 import { memoryLimit } from '@heddle/api/internal/config/memory-limit'
+import { garbageCollector } from '@heddle/api/internal/environment/garbage-collector'
 import { type OverloadMonitor, overload } from '@heddle/api/internal/transport/overload'
 import { pacedReads } from '@heddle/api/internal/transport/paced-reads'
 import { countRefusal } from '@heddle/api/transport'
@@ -167,17 +167,4 @@ function residentBytes(): number {
   statusFile ??= openSync('/proc/self/status', 'r')
   const text = statusBuffer.toString('latin1', 0, readSync(statusFile, statusBuffer, { position: 0 }))
   return 1024 * Number((/RssAnon:\s*(\d+)/.exec(text) ?? /VmRSS:\s*(\d+)/.exec(text))?.[1] ?? 0)
-}
-
-let collector: NodeJS.GCFunction | undefined
-
-/** Returns V8's `gc`, if it has one. The flag adds it to every new context, so it is cleared before chaincode can get one. */
-export function garbageCollector(): NodeJS.GCFunction | undefined {
-  // A flag that the user has set stays set.
-  collector ??= globalThis.gc
-  if (collector !== undefined) return collector
-  setFlagsFromString('--expose-gc')
-  collector = runInNewContext('globalThis.gc')
-  setFlagsFromString('--no-expose-gc')
-  return collector
 }
