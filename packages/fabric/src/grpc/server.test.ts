@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { connect, constants } from 'node:http2'
 import { connect as connectTcp } from 'node:net'
@@ -6,7 +7,7 @@ import { join } from 'node:path'
 import * as grpc from '@grpc/grpc-js'
 import { silentLogger } from '@heddle/api/utilities'
 import { SESSION, Status } from '@heddle/client/protocol'
-import { Cancellation } from '@heddle/sdk/host'
+import { Cancellation, garbageCollector } from '@heddle/sdk/host'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { ClientSession } from '../../../client/src/grpc/client-session.ts'
 import { TlsFolder } from '../tls/tls-folder.ts'
@@ -559,6 +560,34 @@ describe('clients that violate the protocol', () => {
     release(Buffer.from('kept'))
     expect(String(await member)).toBe('kept')
     for (const socket of [...idle, fresh]) socket.destroy()
+  })
+})
+
+describe('a connection', () => {
+  const listen = (limits: Partial<ServerLimits>) =>
+    GrpcServer.listen({ host: '127.0.0.1', port: 0, methods: echo, limits, logger: silentLogger })
+
+  it('is closed in an orderly way when it is idle', async () => {
+    server = await listen({ idle: 200 })
+    await once(connect(`http://127.0.0.1:${server.port}`), 'goaway')
+    await expect.poll(() => server!.load.connections).toBe(0)
+  })
+
+  it('leaves nothing in memory after it has closed', async () => {
+    server = await listen({})
+    const opened: WeakRef<object>[] = []
+    Reflect.get(server, 'server').on('session', (session: object) => opened.push(new WeakRef(session)))
+    for (let i = 0; i < 20; i++) {
+      const client = connect(`http://127.0.0.1:${server.port}`)
+      await once(client, 'remoteSettings')
+      client.destroy()
+    }
+    const kept = (): number => {
+      garbageCollector()!()
+      return opened.filter((each) => each.deref() !== undefined).length
+    }
+    expect(opened).toHaveLength(20)
+    await expect.poll(kept, { timeout: 10_000 }).toBe(0)
   })
 })
 

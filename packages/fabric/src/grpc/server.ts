@@ -213,7 +213,12 @@ export class GrpcServer {
     this.sockets.add(socket)
     const connection = this.connections.add(socket)
     socket.setNoDelay(true)
+    // Node does not clear the timeout of a session that it destroys, so that timer would keep every closed connection in memory for hours.
+    socket.setTimeout(this.limits.idle, () => {
+      for (const [session, context] of this.sessions) if (context.connection === connection) session.close()
+    })
     const forget = (): void => {
+      socket.setTimeout(0)
       this.sockets.delete(socket)
       connection.release()
       if (this.sockets.size === 0) this.onNoSockets?.()
@@ -256,7 +261,6 @@ export class GrpcServer {
       onInternalError: (path, error) => this.logger.error({ err: error, path }, 'call failed with an unexpected error'),
     })
     session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
-    session.setTimeout(this.limits.idle, () => session.close())
     session.on('error', () => {})
     session.on('close', () => this.sessions.delete(session))
   }

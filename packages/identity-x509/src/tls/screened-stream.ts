@@ -7,6 +7,7 @@ import { ContentType, type HandshakeKeys, HandshakeReader, RECORD_HEADER_BYTES }
 import { adaptToStream, closeOnError } from './socket-over-stream.ts'
 
 const CONTENT_TYPES: ReadonlySet<number> = new Set(Object.values(ContentType))
+const NOTHING = Buffer.alloc(0)
 
 /**
  * Stands between a TCP socket and its TLS socket, and checks the remote side's certificates before OpenSSL sees them.
@@ -27,7 +28,7 @@ export class ScreenedStream extends Duplex {
   /** The protocol version, once the handshake is complete. */
   private protocol: string | null = null
   /** The beginning of a record whose end has not arrived. */
-  private partial: Buffer = Buffer.alloc(0)
+  private partial: Buffer = NOTHING
 
   /**
    * @param remote the role of the other side
@@ -107,7 +108,8 @@ export class ScreenedStream extends Duplex {
       rest = rest.subarray(end)
     }
     const length = this.protocol === 'TLSv1.3' ? rest.length : 0
-    this.partial = rest.subarray(length)
+    // Even an empty view would keep the whole chunk in memory.
+    this.partial = length === rest.length ? NOTHING : rest.subarray(length)
     if (length > 0) this.pass(rest)
   }
 
