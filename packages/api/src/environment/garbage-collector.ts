@@ -13,3 +13,10 @@ export function garbageCollector(): NodeJS.GCFunction | undefined {
   setFlagsFromString('--no-expose-gc')
   return collector
 }
+
+/** Runs a full garbage collection in this thread, and returns when the unused buffers have been freed. */
+export function collectGarbage(): void {
+  garbageCollector()?.()
+  // Another thread frees the buffers, and the next collection waits for it.
+  garbageCollector()?.({ type: 'minor' })
+}

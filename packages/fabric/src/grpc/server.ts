@@ -213,7 +213,7 @@ export class GrpcServer {
     this.sockets.add(socket)
     const connection = this.connections.add(socket)
     socket.setNoDelay(true)
-    // Node does not clear the timeout of a session that it destroys, so that timer would keep every closed connection in memory for hours.
+    // The idle timeout is set on the socket, because Node does not clear that of a destroyed HTTP/2 session, which then stays in memory.
     socket.setTimeout(this.limits.idle, () => {
       for (const [session, context] of this.sessions) if (context.connection === connection) session.close()
     })

@@ -50,6 +50,7 @@ export class BlockReader {
     return undefined
   }
 
+  /** @param use with `once`, a block that is read from its file is not added to the cache */
   get(number: number, use: 'keep' | 'once' = 'keep'): Promise<Block> | Block {
     const known = this.cache.get(number) ?? this.reading.get(number)
     if (known !== undefined) return known

@@ -1,7 +1,7 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Invocation } from '@heddle/api/chaincode-runtime'
 import { InFlightMap } from '@heddle/api/internal/concurrency/in-flight'
-import { garbageCollector } from '@heddle/api/internal/environment/garbage-collector'
+import { collectGarbage } from '@heddle/api/internal/environment/garbage-collector'
 import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
 import { decoded } from '@heddle/api/internal/model/protobuf/errors'
 import type { LoadedChaincode } from '../../shim/chaincode.ts'
@@ -66,12 +66,6 @@ function receive(chaincode: LoadedChaincode, message: ToWorker): void {
     if (task !== undefined) inbox.add(task.mspId, () => task.ledger.receive(message[2]))
   } else if (message[0] === 'collect') collectGarbage()
   else inbox.add('', () => post(['pong']))
-}
-
-function collectGarbage(): void {
-  garbageCollector()?.()
-  // Another thread frees the buffers, and the next collection waits for it.
-  garbageCollector()?.({ type: 'minor' })
 }
 
 async function run(chaincode: LoadedChaincode, id: number, invocation: Invocation, mspId: string): Promise<void> {

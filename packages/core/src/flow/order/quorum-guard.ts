@@ -88,7 +88,10 @@ function votersOf(
   return { count, nodes, signers: nodes.filter((node) => canSignBlocks(config, [identityOf(node)!])), quorum }
 }
 
-/** Asks for a block that cannot exist, because orderers of every release answer that. Under BFT, their votes must count here too. */
+/**
+ * Returns the nodes that respond. It asks for a block that cannot exist, because orderers of every release answer that. Under BFT it
+ * leaves out a node that reports another vote version, because this release does not count its votes.
+ */
 async function respondingAmong(deps: QuorumGuardDeps, { channel, ordering }: ChannelConfig, nodes: string[]): Promise<string[]> {
   const { transport, clock } = deps.environment
   const beyond = { channel, from: Number.MAX_SAFE_INTEGER, to: Number.MAX_SAFE_INTEGER }

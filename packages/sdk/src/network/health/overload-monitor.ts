@@ -1,7 +1,7 @@
 import { openSync, readSync } from 'node:fs'
 import { getHeapStatistics } from 'node:v8'
 import { memoryLimit } from '@heddle/api/internal/config/memory-limit'
-import { garbageCollector } from '@heddle/api/internal/environment/garbage-collector'
+import { collectGarbage } from '@heddle/api/internal/environment/garbage-collector'
 import { type OverloadMonitor, overload } from '@heddle/api/internal/transport/overload'
 import { pacedReads } from '@heddle/api/internal/transport/paced-reads'
 import { countRefusal } from '@heddle/api/transport'
@@ -39,7 +39,7 @@ const COLLECTION_GROWTH = 0.05
 const COLLECTION_INTERVAL_MS = 5_000
 /**
  * V8 lets garbage reach three times the live data, so a flood that fills a budget would take four times that budget. Hence garbage is also
- * collected, at any use, when buffers have grown by this much and by twice the heap, whose size determines what a collection costs.
+ * collected, however much memory is free, when buffers have grown by this much and by twice the heap, whose size determines what a collection costs.
  */
 const COLLECTION_BUFFER_BYTES = 256 << 20
 const WARNING_INTERVAL_MS = 60_000
@@ -131,9 +131,7 @@ class ProcessMonitor implements OverloadMonitor {
     const isOverdue = current.use > MEMORY_THRESHOLD && now - this.collectedAt > COLLECTION_INTERVAL_MS
     const isFlooded = current.buffers - least.buffers > Math.max(COLLECTION_BUFFER_BYTES / this.limit, 2 * current.heap)
     if (isOverdue || isFlooded || (hasGrown && current.use > COLLECTION_THRESHOLD)) {
-      garbageCollector()?.()
-      // Another thread frees the buffers, and the next collection waits for it.
-      garbageCollector()?.({ type: 'minor' })
+      collectGarbage()
       this.collectedAt = now
       current = least = this.memoryUse()
     }
