@@ -13,6 +13,8 @@ import { HARD_LIMIT_FACTOR, MemoryMonitor } from './memory-monitor.ts'
 import { packInvocation } from './packed-invocation.ts'
 import {
   batching,
+  COLLECTION,
+  Collection,
   EXITED_BY,
   type FromWorker,
   IS_BLOCKED,
@@ -174,6 +176,11 @@ export class ChaincodeThread {
   ping(alive: () => void): void {
     this.pings.add(alive)
     this.post(['ping'])
+  }
+
+  /** Returns whether the thread has been collecting garbage since the last call. A thread in an endless loop never gets to do that. */
+  wasCollecting(): boolean {
+    return Atomics.compareExchange(this.progress, COLLECTION, Collection.FINISHED, Collection.NONE) !== Collection.NONE
   }
 
   /** Terminates the thread. Started invocations fail; the others are retried on another thread. */

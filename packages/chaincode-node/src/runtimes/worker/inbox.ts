@@ -25,9 +25,12 @@ export class Inbox {
   private sliceMs = 0
   private isDraining = false
   private readonly sendReplies: () => void
+  private readonly cleanUp: () => void
 
-  constructor(sendReplies: () => void) {
+  /** @param cleanUp runs after each step, at the expense of its organization */
+  constructor(sendReplies: () => void, cleanUp = () => {}) {
     this.sendReplies = sendReplies
+    this.cleanUp = cleanUp
   }
 
   /** @param step starts an invocation, or continues it after a reply from the ledger. It must not throw. */
@@ -49,6 +52,7 @@ export class Inbox {
       next.steps.shift()!()
       // Each invocation goes as far as it can before the next. In lockstep, all of them would hold their responses at the same time.
       await new Promise((resolve) => microtask(() => process.nextTick(resolve)))
+      this.cleanUp()
       next.lastMs = performance.now() - startedAt
       next.dueMs += next.lastMs
       this.sliceMs += next.lastMs

@@ -1,6 +1,5 @@
 import type { Worker } from 'node:worker_threads'
 import type { Clock, Timer } from '@heddle/api/utilities'
-import type { ToWorker } from './protocol.ts'
 
 /** The interval between checks. */
 const CHECK_INTERVAL_MS = 50
@@ -13,12 +12,7 @@ const MEGABYTE = 1024 * 1024
  */
 export const HARD_LIMIT_FACTOR = 4
 
-/**
- * V8 is slow to collect buffers that arrive in messages, so a caller's large reads would fill the thread with garbage until it is terminated.
- * The thread is asked to collect when its buffers have grown by this much and by the size of its heap, which determines the cost.
- */
-const COLLECTION_MB = 24
-/** The garbage in buffers that does not count against the limit. */
+/** The size of buffers that V8 lets accumulate before it collects them (kExternalAllocationSoftLimit). */
 const UNCOLLECTED_MB = 64
 
 /**
@@ -30,7 +24,6 @@ export class MemoryMonitor {
   private readonly limit: number
   private readonly clock: Clock
   private readonly exceeded: (megabytes: number) => void
-  private leastBuffersMb = 0
   private timer: Timer | undefined
   private isBusy = false
   private isChecking = false
@@ -64,11 +57,7 @@ export class MemoryMonitor {
     let used: number
     try {
       const { used_heap_size: heap, external_memory: buffers } = await this.worker.getHeapStatistics()
-      const [heapMb, buffersMb] = [heap / MEGABYTE, buffers / MEGABYTE]
-      used = Math.max(heapMb, buffersMb - UNCOLLECTED_MB)
-      const hasGrown = buffersMb - this.leastBuffersMb > Math.max(COLLECTION_MB, heapMb)
-      if (hasGrown) this.worker.postMessage([['collect']] satisfies ToWorker[])
-      if (hasGrown || buffersMb < this.leastBuffersMb) this.leastBuffersMb = buffersMb
+      used = Math.max(heap / MEGABYTE, buffers / MEGABYTE - UNCOLLECTED_MB)
     } catch {
       // The thread has exited, which its owner handles.
       return

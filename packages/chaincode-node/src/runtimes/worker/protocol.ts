@@ -9,7 +9,6 @@ export type ToWorker =
   | readonly ['invoke', id: number, invocation: PackedInvocation]
   | readonly ['answers', id: number, answers: readonly LedgerReply[]]
   | readonly ['ping']
-  | readonly ['collect']
 
 export type FromWorker =
   | readonly ['ready']
@@ -50,8 +49,11 @@ export function batching<T>(send: (messages: readonly T[]) => void, ready = () =
 export const EXITED_BY = 0
 /** The index in `progress` that is 1 while the thread waits for the host. */
 export const IS_BLOCKED = 1
+/** The index in `progress` that tells of the thread's garbage collections. The host resets FINISHED to NONE when it has seen it. */
+export const COLLECTION = 2
+export const Collection = { NONE: 0, RUNNING: 1, FINISHED: 2 } as const
 /** The rest of `progress` is a ring with the numbers of the invocations that have started, since they do not start in order. */
-const RING_START = 2
+const RING_START = 3
 const RING_SIZE = 4096
 export const PROGRESS_BYTES = 4 * (RING_START + RING_SIZE)
 

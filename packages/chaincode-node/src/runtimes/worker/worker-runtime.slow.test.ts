@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -126,6 +127,11 @@ describe('chaincode in a worker', () => {
     expect(calls).toBeLessThan(100)
   })
 
+  it('does not take the garbage of large reads for a leak', async () => {
+    peer.put('cc', { large: 'x'.repeat(1 << 20) })
+    for (let i = 0; i < 60; i++) expect((await invoke('readsOften', 'large')).response?.status).toBe(200)
+  })
+
   it('survives messages that chaincode forges', async () => {
     await expect(invoke('forges')).rejects.toMatchObject({ code: 'CHAINCODE_CRASHED' })
     expect(text((await invoke('get', 'a')).response?.payload)).toBe('1')
@@ -195,6 +201,17 @@ describe('a worker whose invocation times out', () => {
     await peer.invoke({ args: ['get', 'a'] })
     clock.advance(1_000)
     await expect(hanging).rejects.toMatchObject({ code: 'CHAINCODE_TIMEOUT' })
+    expect(Number(text((await peer.invoke({ args: ['counts'] })).response?.payload))).toBe(Number(first) + 1)
+  })
+
+  it('does not take a long garbage collection for an endless loop', async () => {
+    const first = text((await peer.invoke({ args: ['counts'] })).response?.payload)
+    const channel = new BroadcastChannel('gc')
+    const collecting = peer.invoke({ args: ['collectsSlowly'] })
+    await once(channel, 'message')
+    channel.close()
+    clock.advance(1_000)
+    await expect(collecting).rejects.toMatchObject({ code: 'CHAINCODE_TIMEOUT' })
     expect(Number(text((await peer.invoke({ args: ['counts'] })).response?.payload))).toBe(Number(first) + 1)
   })
 

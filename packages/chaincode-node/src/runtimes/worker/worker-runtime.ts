@@ -170,18 +170,16 @@ class WorkerPool implements ChaincodeInstance {
   private checkLiveness(thread: ChaincodeThread): void {
     if (this.pinged.has(thread)) return
     this.pinged.add(thread)
-    const timer = this.clock.setTimer(this.options.grace, () => {
+    const expired = (): void => {
+      if (!thread.isEnded && thread.wasCollecting()) {
+        timer = this.clock.setTimer(this.options.grace, expired)
+        return
+      }
       this.remove(thread)
-      void thread.terminate(
-        new ChaincodeError(
-          'CHAINCODE_CRASHED',
-          `the worker of chaincode ${this.setup.name} was in an endless loop and was terminated`,
-          {
-            chaincode: this.setup.name,
-          },
-        ),
-      )
-    })
+      const message = `the worker of chaincode ${this.setup.name} was in an endless loop and was terminated`
+      void thread.terminate(new ChaincodeError('CHAINCODE_CRASHED', message, { chaincode: this.setup.name }))
+    }
+    let timer = this.clock.setTimer(this.options.grace, expired)
     thread.ping(() => {
       timer.cancel()
       this.pinged.delete(thread)

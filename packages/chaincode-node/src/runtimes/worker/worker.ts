@@ -1,7 +1,6 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Invocation } from '@heddle/api/chaincode-runtime'
 import { InFlightMap } from '@heddle/api/internal/concurrency/in-flight'
-import { collectGarbage } from '@heddle/api/internal/environment/garbage-collector'
 import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
 import { decoded } from '@heddle/api/internal/model/protobuf/errors'
 import type { LoadedChaincode } from '../../shim/chaincode.ts'
@@ -10,6 +9,7 @@ import { loadChaincode } from '../../shim/load-module.ts'
 import { RemoteLedger } from '../../shim/remote-ledger.ts'
 import { runInvocation } from '../../shim/run-invocation.ts'
 import { StrayErrors } from '../../shim/stray-errors.ts'
+import { bufferCollector } from './buffer-collector.ts'
 import { Inbox } from './inbox.ts'
 import { unpackInvocation } from './packed-invocation.ts'
 import { batching, EXITED_BY, type FromWorker, IS_BLOCKED, markStarted, type ToWorker, type WorkerSetup } from './protocol.ts'
@@ -24,7 +24,7 @@ type Result = Extract<FromWorker, readonly ['operations' | 'done', ...unknown[]]
 const setup = workerData as WorkerSetup
 const port = parentPort!
 const post = (message: FromWorker): void => port.postMessage(message)
-const inbox: Inbox = new Inbox(() => postInBatch.flush())
+const inbox: Inbox = new Inbox(() => postInBatch.flush(), bufferCollector(setup.progress))
 const postInBatch = batching(postBatch, () => inbox.drained)
 const running = new InFlightMap<number, { readonly ledger: RemoteLedger; readonly mspId: string }>()
 const strays = new StrayErrors(setup.name)
@@ -64,8 +64,7 @@ function receive(chaincode: LoadedChaincode, message: ToWorker): void {
   } else if (message[0] === 'answers') {
     const task = running.get(message[1])
     if (task !== undefined) inbox.add(task.mspId, () => task.ledger.receive(message[2]))
-  } else if (message[0] === 'collect') collectGarbage()
-  else inbox.add('', () => post(['pong']))
+  } else inbox.add('', () => post(['pong']))
 }
 
 async function run(chaincode: LoadedChaincode, id: number, invocation: Invocation, mspId: string): Promise<void> {

@@ -74,6 +74,21 @@ export default defineChaincode({
   },
   /** Leaks 8 MB with each call, and returns the number of calls. */
   leaks: () => String(leaked.push(Buffer.alloc(8 << 20, 1))),
+  async readsOften(stub, key) {
+    for (let i = 0; i < 25; i++) await stub.getState(key!)
+  },
+  /** Causes a garbage collection that is as slow as that of a large heap, and announces it on the broadcast channel `gc`. */
+  async collectsSlowly(stub) {
+    const channel = new BroadcastChannel('gc')
+    globalThis.gc = (() => {
+      channel.postMessage('started')
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 250)
+    }) as NodeJS.GCFunction
+    leaked.push(Buffer.alloc(32 << 20))
+    await new Promise((resolve) => setTimeout(resolve, 20))
+    await stub.getState('a')
+    await new Promise(() => {})
+  },
   counts: () => String(++calls),
   async pagedThenWrite(stub) {
     await stub.getStateByRangeWithPagination('', '', 1)

@@ -1,0 +1,27 @@
+import { getHeapStatistics } from 'node:v8'
+import { collectGarbage } from '@heddle/api/internal/environment/garbage-collector'
+import { COLLECTION, Collection } from './protocol.ts'
+
+const CHECK_INTERVAL_MS = 10
+/** Garbage is collected when the buffers have grown by this much, and by a quarter of the heap, whose size determines the cost. */
+const GROWTH_BYTES = 24 << 20
+
+/**
+ * Returns a function for the thread to call between its steps. V8 is slow to collect buffers that arrive in messages, so a caller's large
+ * reads would otherwise fill the thread with garbage until it is terminated.
+ */
+export function bufferCollector(progress: Int32Array): () => void {
+  let checkedAt = 0
+  let least = 0
+  return () => {
+    if (performance.now() - checkedAt < CHECK_INTERVAL_MS) return
+    checkedAt = performance.now()
+    const { external_memory: buffers, used_heap_size: heap } = getHeapStatistics()
+    least = Math.min(least, buffers)
+    if (buffers - least <= Math.max(GROWTH_BYTES, heap / 4)) return
+    Atomics.store(progress, COLLECTION, Collection.RUNNING)
+    collectGarbage()
+    Atomics.store(progress, COLLECTION, Collection.FINISHED)
+    least = getHeapStatistics().external_memory
+  }
+}
