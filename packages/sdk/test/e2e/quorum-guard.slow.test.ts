@@ -23,7 +23,7 @@ it('refuses to add a BFT consenter while too few would respond, unless that is f
   for (const name of ['orderer3.orderer', 'orderer4.orderer']) await network.orderer(name).stop()
   await expect(channel.update(addAgain)).rejects.toMatchObject({
     ...LOSES_QUORUM,
-    message: expect.stringContaining('start or upgrade orderer3.orderer, orderer4.orderer first'),
+    message: expect.stringContaining('start orderer3.orderer, orderer4.orderer first'),
   })
   await channel.setBatchTimeout(300)
   await channel.update(addAgain, { force: true })

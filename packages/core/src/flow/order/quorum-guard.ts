@@ -45,21 +45,28 @@ export async function checkQuorumRemains(deps: QuorumGuardDeps, current: Channel
   const [before, after] = [current, next].map((config) => votersOf(deps, capabilities, config, current)) as [Voters, Voters]
   const keeps = (list: 'nodes' | 'signers'): boolean => before[list].every((node) => after[list].includes(node))
   if (after.quorum <= before.quorum && keeps('nodes') && keeps('signers')) return
-  const responding = await respondingAmong(deps, current, [...new Set([...before.nodes, ...after.nodes])])
-  const active = (nodes: readonly string[]): string[] => nodes.filter((node) => responding.includes(node))
+  const releases = await respondingAmong(deps, current, [...new Set([...before.nodes, ...after.nodes])])
+  const responding = releases.flat()
+  const active = (nodes: readonly string[], group = responding): string[] => nodes.filter((node) => group.includes(node))
   if (active(after.nodes).length > 0 && active(after.signers).length === 0 && !keeps('signers')) {
     const message = `the update would stop channel ${current.channel}: BlockValidation would accept no block of ${active(after.nodes).join(', ')}; correct the policy, or force the update`
     throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOCKS_OUT' })
   }
-  const shortfall = ({ nodes, quorum }: Voters): number => quorum - active(nodes).length
-  // If the channel works although it seems short already, the plugin does not count some consenters, such as those that never started.
-  if (shortfall(after) <= Math.max(0, shortfall(before))) return
-  const silent = after.nodes.filter((node) => !responding.includes(node))
-  const message =
-    `the update would stop channel ${current.channel}: it would need ${after.quorum} of ${after.count} consenters, and ` +
-    `${after.quorum - shortfall(after)} would be active, too few to order anything; ` +
-    `${silent.length > 0 ? `start or upgrade ${silent.join(', ')} first` : 'add other consenters first'}, or force the update`
-  throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOSES_QUORUM', quorum: after.quorum, silent })
+  // The channel must work once all consenters run one release, and until then with those of a single release.
+  for (const groups of [[responding], releases]) {
+    const voting = ({ nodes }: Voters): string[] =>
+      groups.map((group) => active(nodes, group)).reduce((most, each) => (each.length > most.length ? each : most))
+    const shortfall = (voters: Voters): number => voters.quorum - voting(voters).length
+    // If the channel works although it seems short already, the plugin does not count some consenters, such as those that never started.
+    if (shortfall(after) <= Math.max(0, shortfall(before))) continue
+    const silent = after.nodes.filter((node) => !(groups === releases ? releases[0] : responding).includes(node))
+    const remedy =
+      silent.length === 0 ? 'add other consenters' : `${groups === releases ? 'start or upgrade' : 'start'} ${silent.join(', ')}`
+    const message =
+      `the update would stop channel ${current.channel}: it would need ${after.quorum} of ${after.count} consenters, and ` +
+      `${voting(after).length} would be active, too few to order anything; ${remedy} first, or force the update`
+    throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOSES_QUORUM', quorum: after.quorum, silent })
+  }
 }
 
 function votersOf(
@@ -88,22 +95,23 @@ function votersOf(
   return { count, nodes, signers: nodes.filter((node) => canSignBlocks(config, [identityOf(node)!])), quorum }
 }
 
-/**
- * Returns the nodes that respond. It asks for a block that cannot exist, because orderers of every release answer that. Under BFT it
- * leaves out a node that reports another vote version, because this release does not count its votes.
- */
-async function respondingAmong(deps: QuorumGuardDeps, { channel, ordering }: ChannelConfig, nodes: string[]): Promise<string[]> {
+/** Returns the nodes that respond: first those that count this node's votes, and then the BFT consenters of another release, which do not. */
+async function respondingAmong(deps: QuorumGuardDeps, { channel, ordering }: ChannelConfig, nodes: string[]) {
   const { transport, clock } = deps.environment
   const beyond = { channel, from: Number.MAX_SAFE_INTEGER, to: Number.MAX_SAFE_INTEGER }
-  const responds = async (node: string, signal: AbortSignal): Promise<boolean> => {
-    if (node === transport.self) return true
-    const fetching = fetchBlocks(transport, node, beyond, signal).next()
-    const error = await fetching.catch((cause: unknown) => cause)
-    if (!(error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND')) return false
-    const asking = ordering.quorum > 0 ? deps.migration?.takeoverOf?.(node).status(signal) : undefined
-    return (await asking?.catch(() => undefined))?.hasOtherVoteVersion !== true
+  const releaseOf = async (node: string, signal: AbortSignal): Promise<'same' | 'other' | undefined> => {
+    if (node === transport.self) return 'same'
+    const takeover = ordering.quorum > 0 ? deps.migration?.takeoverOf?.(node) : undefined
+    try {
+      if (takeover !== undefined) return (await takeover.status(signal)).hasOtherVoteVersion ? 'other' : 'same'
+      // A block that cannot exist gets the shortest answer.
+      await fetchBlocks(transport, node, beyond, signal).next()
+    } catch (error) {
+      if (error instanceof HeddleError && error.code === 'ORDER_BLOCK_NOT_FOUND') return 'same'
+    }
+    return undefined
   }
-  const askAll = (signal: AbortSignal) => Promise.all(nodes.map((node) => responds(node, signal)))
-  const answers = await withTimeout(clock, CONSENTER_RESPONSE_TIMEOUT_MS, askAll, { hold: true })
-  return nodes.filter((_, i) => answers[i])
+  const askAll = (signal: AbortSignal) => Promise.all(nodes.map((node) => releaseOf(node, signal)))
+  const releases = await withTimeout(clock, CONSENTER_RESPONSE_TIMEOUT_MS, askAll, { hold: true })
+  return [nodes.filter((_, i) => releases[i] === 'same'), nodes.filter((_, i) => releases[i] === 'other')] as const
 }
