@@ -1,4 +1,5 @@
 import { buffer } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { manualClock } from '@heddle/api/utilities'
 import { MemoryMetrics } from '@heddle/sdk'
 import { expect, it, onTestFinished } from 'vitest'
@@ -42,6 +43,8 @@ async function world(slowSide: 'caller' | 'server', role: 'peer' | 'client' = 'p
     while (!condition()) {
       clock.advance(5)
       for (let i = 0; i < 3; i++) await turn()
+      // An idle link may be waiting for a timer of the kernel, such as a window probe. At full speed, its 200 ms would be a minute.
+      if (uplink.isIdle) await sleep(1)
     }
   }
   async function run<T>(task: Promise<T>): Promise<T> {

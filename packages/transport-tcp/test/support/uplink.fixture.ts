@@ -33,6 +33,11 @@ export class Uplink {
     this.clock = clock
   }
 
+  /** Whether no bytes wait for the link. */
+  get isIdle(): boolean {
+    return this.busy.size === 0
+  }
+
   /** Forwards what one socket receives to another. */
   carry(from: Socket, to: Socket): void {
     const direction: Direction = { from, to, queued: Buffer.alloc(0) }
