@@ -6,10 +6,11 @@ import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import { setFlagsFromString } from 'node:v8'
 import type { ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import { defaultSimulationLimits } from '@heddle/api/internal/endorsement/limits'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { rwsetOf, type TestPeer, testPeer } from '../../../../core/test/support/endorse/endorsement.fixture.ts'
 import { SystemClock } from '../../../test/support/chaincode/worker/system-clock.fixture.ts'
 import { WorkerRuntime } from './worker-runtime.ts'
@@ -128,6 +129,11 @@ describe('chaincode in a worker', () => {
   })
 
   it('does not take the garbage of large reads for a leak', async () => {
+    // The `heddle` command sets this flag, with which V8 lets far more buffers accumulate.
+    setFlagsFromString('--external-memory-accounted-in-global-limit')
+    onTestFinished(() => setFlagsFromString('--no-external-memory-accounted-in-global-limit'))
+    // It applies to new threads.
+    await expect(invoke('exits')).rejects.toMatchObject({ code: 'CHAINCODE_CRASHED' })
     peer.put('cc', { large: 'x'.repeat(1 << 20) })
     for (let i = 0; i < 60; i++) expect((await invoke('readsOften', 'large')).response?.status).toBe(200)
   })
