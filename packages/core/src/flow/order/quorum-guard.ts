@@ -45,26 +45,26 @@ export async function checkQuorumRemains(deps: QuorumGuardDeps, current: Channel
   const [before, after] = [current, next].map((config) => votersOf(deps, capabilities, config, current)) as [Voters, Voters]
   const keeps = (list: 'nodes' | 'signers'): boolean => before[list].every((node) => after[list].includes(node))
   if (after.quorum <= before.quorum && keeps('nodes') && keeps('signers')) return
-  const releases = await respondingAmong(deps, current, [...new Set([...before.nodes, ...after.nodes])])
-  const responding = releases.flat()
+  const [sameRelease, otherRelease] = await respondingAmong(deps, current, [...new Set([...before.nodes, ...after.nodes])])
+  const responding = [...sameRelease, ...otherRelease]
   const active = (nodes: readonly string[], group = responding): string[] => nodes.filter((node) => group.includes(node))
   if (active(after.nodes).length > 0 && active(after.signers).length === 0 && !keeps('signers')) {
     const message = `the update would stop channel ${current.channel}: BlockValidation would accept no block of ${active(after.nodes).join(', ')}; correct the policy, or force the update`
     throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOCKS_OUT' })
   }
-  // The channel must work once all consenters run one release, and until then with those of a single release.
-  for (const groups of [[responding], releases]) {
-    const voting = ({ nodes }: Voters): string[] =>
-      groups.map((group) => active(nodes, group)).reduce((most, each) => (each.length > most.length ? each : most))
-    const shortfall = (voters: Voters): number => voters.quorum - voting(voters).length
+  // The channel needs a quorum after an upgrade, when all consenters vote together, and during it, when each release votes apart.
+  for (const { groups, action } of [
+    { groups: [responding], action: 'start' },
+    { groups: [sameRelease, otherRelease], action: 'start or upgrade' },
+  ]) {
+    const shortfall = ({ nodes, quorum }: Voters) => quorum - Math.max(...groups.map((group) => active(nodes, group).length))
     // If the channel works although it seems short already, the plugin does not count some consenters, such as those that never started.
     if (shortfall(after) <= Math.max(0, shortfall(before))) continue
-    const silent = after.nodes.filter((node) => !(groups === releases ? releases[0] : responding).includes(node))
-    const remedy =
-      silent.length === 0 ? 'add other consenters' : `${groups === releases ? 'start or upgrade' : 'start'} ${silent.join(', ')}`
+    const silent = after.nodes.filter((node) => !groups[0]!.includes(node))
+    const remedy = silent.length === 0 ? 'add other consenters' : `${action} ${silent.join(', ')}`
     const message =
       `the update would stop channel ${current.channel}: it would need ${after.quorum} of ${after.count} consenters, and ` +
-      `${voting(after).length} would be active, too few to order anything; ${remedy} first, or force the update`
+      `${after.quorum - shortfall(after)} would be active, too few to order anything; ${remedy} first, or force the update`
     throw new OrderError('ORDER_CONFIG_REFUSED', message, { reason: 'CONFIG_UPDATE_LOSES_QUORUM', quorum: after.quorum, silent })
   }
 }
