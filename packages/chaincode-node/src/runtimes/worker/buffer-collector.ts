@@ -7,8 +7,8 @@ const CHECK_INTERVAL_MS = 10
 const GROWTH_BYTES = 24 << 20
 
 /**
- * Returns a function for the thread to call between its steps. V8 is slow to collect buffers that arrive in messages, so a caller's large
- * reads would otherwise fill the thread with garbage until it is terminated.
+ * Returns a function for the thread to call between its steps. With the V8 flags of the `heddle` command, unused buffers are collected late,
+ * so a caller's large reads would otherwise fill the thread with garbage until it is terminated.
  */
 export function bufferCollector(progress: Int32Array): () => void {
   let checkedAt = 0

@@ -12,7 +12,7 @@ const MEGABYTE = 1024 * 1024
  */
 export const HARD_LIMIT_FACTOR = 4
 
-/** The size of buffers that V8 lets accumulate before it collects them (kExternalAllocationSoftLimit). */
+/** This much of the buffers does not count against the limit, because it may be garbage that the thread has yet to collect. */
 const UNCOLLECTED_MB = 64
 
 /**

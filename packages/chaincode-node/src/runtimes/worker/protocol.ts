@@ -49,7 +49,7 @@ export function batching<T>(send: (messages: readonly T[]) => void, ready = () =
 export const EXITED_BY = 0
 /** The index in `progress` that is 1 while the thread waits for the host. */
 export const IS_BLOCKED = 1
-/** The index in `progress` that tells of the thread's garbage collections. The host resets FINISHED to NONE when it has seen it. */
+/** The index in `progress` of the state of the thread's last garbage collection. The host resets FINISHED to NONE when it has seen it. */
 export const COLLECTION = 2
 export const Collection = { NONE: 0, RUNNING: 1, FINISHED: 2 } as const
 /** The rest of `progress` is a ring with the numbers of the invocations that have started, since they do not start in order. */
