@@ -63,19 +63,21 @@ export interface ContractClient<
 > {
   /** Runs a read-only function on one peer. */
   readonly evaluate: {
-    readonly [N in keyof F as F[N] extends { readOnly: true } ? N : never]: (
+    readonly [N in keyof F as F[N] extends { callableBy: unknown } ? never : F[N] extends { readOnly: true } ? N : never]: (
       ...call: CallParameters<F[N], Options>
     ) => Promise<Output<Member<F[N], 'returns'>>>
   }
   /** Endorses and submits a transaction, and waits for its commit. */
   readonly submit: {
-    readonly [N in keyof F as F[N] extends { readOnly: true } ? never : N]: (
+    readonly [N in keyof F as F[N] extends { readOnly: true } | { callableBy: unknown } ? never : N]: (
       ...call: CallParameters<F[N], Options>
     ) => Promise<Output<Member<F[N], 'returns'>>>
   }
   /** Endorses and submits a transaction. Its result counts only if its status is successful. */
   readonly submitAsync: {
-    readonly [N in keyof F as F[N] extends { readOnly: true } ? never : N]: (...call: CallParameters<F[N], Options>) => Promise<
+    readonly [N in keyof F as F[N] extends { readOnly: true } | { callableBy: unknown } ? never : N]: (
+      ...call: CallParameters<F[N], Options>
+    ) => Promise<
       Pick<Awaited<ReturnType<H['raw']['submitAsync']>>, 'getTransactionId' | 'getStatus'> & {
         getResult(): Output<Member<F[N], 'returns'>>
       }
@@ -102,11 +104,14 @@ export interface ContractClient<
   events(options?: FeedOptions): AsyncIterableIterator<ContractEvent<Member<Types, 'events'>>>
   /**
    * Streams what each block did to the tables, with records in their current version. It reads blocks, so it does not call the contract. A
-   * client from `contractReference` cannot do that, since it lacks the schemas.
+   * client from `contractReference` cannot do that, since it lacks the schemas. With `events: true`, the events of each
+   * transaction follow its changes, so that one position serves both.
    *
    * @throws EventsError EVENTS_UNREADABLE for a record that does not fit its table, and the errors of the gateway's streams
    */
-  changes(options?: FeedOptions): AsyncIterableIterator<BlockChanges<Types>>
+  changes<HasEvents extends boolean = false>(
+    options?: FeedOptions & { readonly events?: HasEvents },
+  ): AsyncIterableIterator<BlockChanges<Types, HasEvents>>
   /**
    * Tests whether a call failed with a declared or built-in error, or with the named one, which `error.reason` then holds.
    * `error.refusedBy` is the MSP ID of the peer that says so.

@@ -1,12 +1,14 @@
 import type { Caller } from './caller.ts'
 import { type Counter, LedgerCounter, type ReadCounter } from './counter.ts'
-import { ContractError } from './errors.ts'
+import { type Definition, definitionOf } from './definition.ts'
+import { type BuiltInErrors, ContractError } from './errors.ts'
 import { type Events, type PayloadSchema, versionedEvent } from './events.ts'
 import { LedgerTable } from './ledger-table.ts'
-import type { Input, Member, Schemas } from './schema.ts'
+import type { Input, Member, Received, Schemas } from './schema.ts'
 import { dateOf, type Stub } from './stub.ts'
 import type { TableDefinition, TableOf } from './table.ts'
 import type { Transaction } from './transaction.ts'
+import type { Callee, Uses, WithCalleeErrors } from './uses.ts'
 import { encodeVersioned } from './versions.ts'
 
 /** What the functions of a contract share. */
@@ -16,9 +18,15 @@ export interface Model {
   readonly counters?: readonly string[]
   readonly events?: Events
   readonly errors?: Schemas
+  readonly uses?: Uses
 }
 
-/** What a read-only function receives. `M` is the type of an object with the contract's `tables`, `counters`, `events` and `errors`. */
+/** The data of each error that a function can meet: built in, declared, or passed on by a contract that it calls. */
+type ErrorsOf<M, Declared = WithCalleeErrors<Member<M, 'errors'>, Member<M, 'uses'>>> = BuiltInErrors & {
+  [N in keyof Declared]: Received<Declared[N]>
+}
+
+/** What a read-only function receives. `M` is the type of an object with the contract's `tables`, `counters`, `events`, `errors` and `uses`. */
 export interface ReadContext<M> {
   readonly tables: { readonly [N in keyof Member<M, 'tables'>]: TableOf<Member<M, 'tables'>[N], true> }
   readonly counters: {
@@ -26,53 +34,66 @@ export interface ReadContext<M> {
   }
   /** Creates a declared error, whose data the client receives. The call then fails with it, even if the function does not throw it. */
   readonly errors: { readonly [N in keyof Member<M, 'errors'>]: (data: Input<Member<M, 'errors'>[N]>) => ContractError }
-  /** Lets the call succeed although it has created an error, or caught one from a read. A failed write cannot be dismissed. */
+  /** Calls the contracts in `uses`, within the same transaction. A call that is refused leaves no write and no event. */
+  readonly contracts: { readonly [N in keyof Member<M, 'uses'>]: Callee<Member<M, 'uses'>[N], true> }
+  /** Tests whether a caught error has this name, and gives `error.reason.data` its type. */
+  isError<N extends keyof ErrorsOf<M>>(
+    error: unknown,
+    name: N,
+  ): error is Error & { readonly reason: { readonly name: N; readonly data: ErrorsOf<M>[N] } }
+  /** Lets the call succeed although it has created an error, or caught one from a read or a callee. A failed write cannot be dismissed. */
   dismiss(error: unknown): void
+  /** Makes orderers refuse the transaction after this time, however long the client has held it. The earliest deadline counts. */
+  setDeadline(time: Date): void
   readonly caller: Caller
   readonly transactionId: string
   /** The time that the client gave to the proposal. It is the same on every endorser, but only as exact as the peers require. */
   readonly time: Date
-  /** The raw stub. Its reads do not see the transaction's writes, and tables do not see its writes. */
+  /** Fabric's API. Its reads do not see the writes of the same call, which fails if it mixes the stub and a table on a key that it writes. */
   readonly stub: Stub
 }
 
 /** What a function receives. */
-export interface Context<M> extends Omit<ReadContext<M>, 'tables' | 'counters'> {
+export interface Context<M> extends Omit<ReadContext<M>, 'tables' | 'counters' | 'contracts'> {
+  readonly contracts: { readonly [N in keyof Member<M, 'uses'>]: Callee<Member<M, 'uses'>[N], false> }
   readonly counters: { readonly [N in keyof ReadContext<M>['counters']]: Counter }
   readonly tables: { readonly [N in keyof Member<M, 'tables'>]: TableOf<Member<M, 'tables'>[N], false> }
   /** Adds an event. Clients receive all events of a valid transaction, in order. */
   readonly emit: { readonly [N in keyof Member<M, 'events'>]: (payload: Input<PayloadSchema<Member<M, 'events'>[N]>>) => void }
 }
 
-const TRANSACTION = Symbol('transaction')
+const [TRANSACTION, MODEL] = [Symbol('transaction'), Symbol('model')]
 
-const getter = (read: (transaction: Transaction) => unknown): PropertyDescriptor => ({
+const getter = (read: (transaction: Transaction, model: Model) => unknown): PropertyDescriptor => ({
   enumerable: true,
-  get(this: { [TRANSACTION]: Transaction }) {
-    return read(this[TRANSACTION])
+  get(this: Record<symbol, never>) {
+    return read(this[TRANSACTION]!, this[MODEL]!)
   },
 })
 
 /** All contexts share these. V8 allocates the getters of a literal in the old generation, where they would keep each call's objects alive. */
 const GETTERS = {
-  stub: getter((transaction) => transaction.takeStub()),
+  stub: getter((transaction, model) => transaction.takeStub(model)),
   caller: getter((transaction) => transaction.caller),
   time: getter(({ stub }) => dateOf(stub.getTxTimestamp())),
 }
 
-export function createContext(
-  { tables, counters = [], events, errors }: Model,
-  transaction: Transaction,
-  transient: object,
-): object {
+const isError = (error: unknown, name: string): boolean => error instanceof ContractError && error.reason.name === name
+
+export function createContext(model: Model, transaction: Transaction, transient: object): object {
+  const { tables, counters = [], events, errors, uses } = model
   // A contract without indexes reads no catalog, so its endorsements equal those of release 0.4 during a rolling upgrade.
   const hasCatalog = Object.values(tables ?? {}).some(({ indexes, upgrades }) => indexes !== undefined || upgrades !== undefined)
   const context = {
     [TRANSACTION]: transaction,
+    [MODEL]: model,
     transient,
     transactionId: transaction.stub.getTxID(),
     tables: mapValues(tables, (table, name) => transaction.guard(new LedgerTable(transaction, name, table, hasCatalog))),
     errors: mapValues(errors, (_, name) => (data: unknown) => transaction.refuse(new ContractError(name, data))),
+    contracts: mapValues(uses, (callee) => transaction.guard(calleeOf(transaction, callee.name, definitionOf.get(callee)))),
+    isError,
+    setDeadline: (time: Date) => transaction.setDeadline(time),
     dismiss: (error: unknown) => void transaction.refusals.delete(error),
     counters: Object.fromEntries(counters.map((name) => [name, transaction.guard(new LedgerCounter(transaction, name))])),
     emit: mapValues(events, (event, name) => (payload: unknown) => {
@@ -83,6 +104,13 @@ export function createContext(
     }),
   }
   return Object.defineProperties(context, GETTERS)
+}
+
+/** Returns an object with a method of every name, because a reference does not know the functions. */
+function calleeOf(transaction: Transaction, chaincode: string, known: Definition | undefined): object {
+  const isFunction = (name: string | symbol): name is string => typeof name === 'string' && name !== 'then' && name !== 'toJSON'
+  const method = (name: string) => (args: unknown) => transaction.calls.typed(chaincode, name, args, known)
+  return new Proxy({}, { get: (_, name) => (isFunction(name) ? method(name) : undefined) })
 }
 
 function mapValues<T>(members: Readonly<Record<string, T>> | undefined, map: (member: T, name: string) => unknown): object {

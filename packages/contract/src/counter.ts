@@ -47,9 +47,11 @@ export class LedgerCounter {
       if (!Number.isSafeInteger(amount)) throw new RangeError(`counter ${this.name} takes only safe integers`)
       return stub.createCompositeKey(ADDITION, [...this.partsOf(id), stub.getTxID()])
     }
-    return transaction.write(check, (key) =>
-      transaction.store(key, jsonOf(amountIn(transaction.written().get(key)) + BigInt(amount))),
-    )
+    return transaction.write(check, async (key) => {
+      // Only this transaction can have written the key, so reading it causes no conflict.
+      const json = transaction.peer?.hasEarlierWrites ? await transaction.load(key) : transaction.written().get(key)
+      return transaction.store(key, jsonOf(amountIn(json) + BigInt(amount)))
+    })
   }
 
   get(id = ''): Promise<number> {

@@ -1,10 +1,18 @@
 import { type ContractReference, createClient } from './client.ts'
 import type { Model } from './context.ts'
-import { type ContractOptions, checkDefinition, type Definition, type Implementation, type Signature } from './definition.ts'
+import {
+  type ContractOptions,
+  checkDefinition,
+  type Definition,
+  definitionOf,
+  type Implementation,
+  type Signature,
+} from './definition.ts'
 import { dispatch } from './dispatch.ts'
 import type { Plain, Schemas } from './schema.ts'
 import type { Stub } from './stub.ts'
 import type { FieldRules } from './table.ts'
+import type { Uses, WithCalleeErrors } from './uses.ts'
 
 /** A contract. It is a chaincode for Heddle and for fabric-shim, and selects the typed client in `gateway.contract()`. */
 export interface TypedContract<Name extends string, Types> extends ContractReference<Name, Types> {
@@ -37,6 +45,7 @@ export function defineContract<
   Events extends NonNullable<Model['events']> = Record<never, never>,
   Errors extends Schemas = Record<never, never>,
   const Counters extends readonly string[] = [],
+  Callees extends Uses = Record<never, never>,
 >(
   definition: Plain<ContractOptions> & {
     /** The name of the chaincode that `gateway.contract(definition)` calls. */
@@ -45,15 +54,24 @@ export function defineContract<
     readonly counters?: Counters
     readonly events?: Events
     readonly errors?: Errors
+    /** The contracts that this one calls through `ctx.contracts`. */
+    readonly uses?: Callees
     // The compiler infers through the two mapped types before it checks `run`, which can therefore depend on the schemas beside it.
     readonly functions: {
       [N in keyof Functions]: { [K in keyof Functions[N]]: Functions[N][K] } & Signature &
-        NoInfer<Implementation<{ tables: Tables; counters: Counters; events: Events; errors: Errors }, Functions[N]>>
+        NoInfer<
+          Implementation<{ tables: Tables; counters: Counters; events: Events; errors: Errors; uses: Callees }, Functions[N]>
+        >
     }
   },
 ): TypedContract<
   Name,
-  { functions: { [N in keyof Functions]: Omit<Functions[N], 'run'> }; tables: Tables; events: Events; errors: Errors }
+  {
+    functions: { [N in keyof Functions]: Omit<Functions[N], 'run'> }
+    tables: Tables
+    events: Events
+    errors: WithCalleeErrors<Errors, Callees>
+  }
 > {
   const untyped = definition as unknown as Definition
   checkDefinition(untyped)
@@ -67,5 +85,6 @@ export function defineContract<
         .invoke(stub)
         .catch((thrown) => ({ status: 500, message: String(thrown?.message ?? thrown), payload: Buffer.alloc(0), thrown })),
   }
+  definitionOf.set(contract, untyped)
   return contract as never
 }

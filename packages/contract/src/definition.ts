@@ -16,6 +16,8 @@ export interface Signature {
   readonly returns?: Schema
   /** Marks a query: it cannot write or emit events, and clients evaluate it. */
   readonly readOnly?: boolean
+  /** The names under which the only contracts are deployed that may call it. No client can call it, and no other chaincode. */
+  readonly callableBy?: readonly string[]
 }
 
 // biome-ignore lint/suspicious/noConfusingVoidType: a function without `returns` may return the result of a write.
@@ -54,18 +56,20 @@ export interface Definition extends Model, ContractOptions {
   readonly functions: Readonly<Record<string, Signature & { run(ctx: object, args: unknown): unknown }>>
 }
 
+/** The definition of each contract, with which a caller that has it checks the results. */
+export const definitionOf = new WeakMap<object, Definition>()
+
+const isChaincodeName = (name: unknown): boolean => typeof name === 'string' && /^[A-Za-z0-9]+([-_][A-Za-z0-9]+)*$/.test(name)
+
 /**
  * Checks a definition, which may come from untyped JavaScript. With a misspelled `collection`, private records would be public.
  *
  * @throws TypeError
  */
 export function checkDefinition(definition: Definition): void {
-  const { name, tables, counters = [], events, errors, functions } = definition
-  checkKeys('the definition', definition, 'name version description toJsonSchema tables counters events errors functions')
-  check(
-    typeof name === 'string' && /^[A-Za-z0-9]+([-_][A-Za-z0-9]+)*$/.test(name),
-    'name must be a chaincode name, such as my-contract',
-  )
+  const { name, tables, counters = [], events, errors, uses, functions } = definition
+  checkKeys('the definition', definition, 'name version description toJsonSchema tables counters events errors uses functions')
+  check(isChaincodeName(name), 'name must be a chaincode name, such as my-contract')
   check(typeof functions === 'object', 'functions is missing')
   for (const [path, schema] of members('errors', errors)) checkSchema(path, schema)
   for (const [path, event] of members('events', events)) {
@@ -83,10 +87,20 @@ export function checkDefinition(definition: Definition): void {
     )
     for (const [indexPath, index] of members(`${path}.indexes`, table.indexes)) checkIndex(indexPath, index)
   }
+  for (const [path, callee] of members('uses', uses))
+    check(
+      isChaincodeName(callee?.name) && 'createClient' in callee,
+      `${path} must be a contract, or contractReference('NAME') with the name under which one is deployed`,
+    )
   check(Array.isArray(counters), 'counters must be a list of names')
   members('counters', Object.fromEntries(counters.map((each) => [each, each])))
   for (const [path, each] of members('functions', functions)) {
-    checkKeys(path, each, 'description args transient returns readOnly run')
+    checkKeys(path, each, 'description args transient returns readOnly callableBy run')
+    check(
+      !('callableBy' in each) ||
+        (Array.isArray(each.callableBy) && each.callableBy.length > 0 && each.callableBy.every(isChaincodeName)),
+      `${path}.callableBy must list the names of one or more chaincodes, such as ['trades']`,
+    )
     check(typeof each.run === 'function', `${path}.run must be a function`)
     for (const key of ['args', 'returns'] as const) if (key in each) checkSchema(`${path}.${key}`, each[key])
     check(

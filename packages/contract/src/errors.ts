@@ -14,12 +14,20 @@ export interface KeyDescription {
   readonly key: readonly string[]
 }
 
+/** The data of an error about one function. */
+interface AboutCall {
+  /** `CHAINCODE.FUNCTION`, if it is not the function that the client has called, but one of a callee. */
+  readonly call?: string
+}
+
 /** The errors that every contract has, with their data. */
 export interface BuiltInErrors {
-  UnknownFunction: { readonly functions: readonly string[] }
-  InvalidArguments: { readonly issues: readonly Issue[] }
+  UnknownFunction: AboutCall & { readonly functions: readonly string[] }
+  InvalidArguments: AboutCall & { readonly issues: readonly Issue[] }
   /** Each path starts with the transient key. */
-  InvalidTransient: { readonly issues: readonly Issue[] }
+  InvalidTransient: AboutCall & { readonly issues: readonly Issue[] }
+  /** The direct caller is not in the function's `callableBy`, or the peer cannot tell which chaincode that is. */
+  NotCallable: AboutCall & { readonly callableBy: readonly string[]; readonly isCallerUnknown?: true }
   /** A part of a key is neither a non-negative integer nor a non-empty string without U+0000 and U+10FFFF, or no index can hold a value. */
   InvalidKey: { readonly table: string; readonly field: string }
   /** The table's key is not the one with which its records were stored. */
@@ -38,12 +46,15 @@ export interface BuiltInErrors {
   NewerRecord: KeyDescription & { readonly version: number }
   /** The start of a page comes from another query. */
   InvalidPageToken: { readonly table: string }
+  /** The peer lacks the first blocks, because it has joined by a snapshot or has pruned them. */
+  IncompleteHistory: { readonly table: string }
 }
 
 export const BUILT_IN_ERRORS: readonly string[] = [
   'UnknownFunction',
   'InvalidArguments',
   'InvalidTransient',
+  'NotCallable',
   'InvalidKey',
   'KeyChanged',
   'InvalidRecord',
@@ -54,6 +65,7 @@ export const BUILT_IN_ERRORS: readonly string[] = [
   'IndexNotReady',
   'NewerRecord',
   'InvalidPageToken',
+  'IncompleteHistory',
 ] satisfies (keyof BuiltInErrors)[]
 
 /** A declared or built-in error inside a contract. Create one with `ctx.errors.NAME(data)`. */

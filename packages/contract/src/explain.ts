@@ -13,6 +13,8 @@ const SENTENCES: { readonly [N in keyof BuiltInErrors]: (data: BuiltInErrors[N],
   InvalidArguments: ({ issues }, call) => `the argument of '${call}' is invalid (${listIssues(issues)})`,
   InvalidTransient: ({ issues }, call) =>
     `the transient data of '${call}' is invalid (${listIssues(issues)}); pass it after the argument, as { transient: { ... } }`,
+  NotCallable: ({ callableBy, isCallerUnknown }, call) =>
+    `only the contract ${callableBy.join(' or ')} may call '${call}'; ${isCallerUnknown ? 'this peer cannot tell which one is calling, so use a peer of Heddle 0.6 or later' : 'call that contract instead'}`,
   InvalidKey: ({ table, field }) =>
     `the value of '${field}' cannot be part of a key or an index of table ${table}; use a non-empty string or a non-negative integer`,
   KeyChanged: ({ table }) => `the records of table ${table} were stored with another key; ${KEY_REMEDY}`,
@@ -27,6 +29,8 @@ const SENTENCES: { readonly [N in keyof BuiltInErrors]: (data: BuiltInErrors[N],
   IndexNotReady: ({ table, index, advice }) => `index ${index} of table ${table} does not cover all records yet; ${advice}`,
   NewerRecord: (data) => `${record(data)} was written by a later version of the contract; deploy that version again`,
   InvalidPageToken: ({ table }) => `the start of the page belongs to another query of table ${table}; begin at the first page`,
+  IncompleteHistory: ({ table }) =>
+    `the peer lacks the first blocks, and so a part of the history of table ${table}; ask a peer that has all blocks, or pass { acceptPartial: true } to history()`,
 }
 
 /** Replaces the JSON of a built-in error with a sentence, in the error's message and stack. Programs read `reason` instead. */
@@ -34,7 +38,7 @@ export function explain(error: Error & Pick<ContractError, 'reason'>, encoded: s
   const { name, data } = error.reason
   if (!Object.hasOwn(SENTENCES, name)) return
   try {
-    const sentence = `[${name}] ${SENTENCES[name as keyof BuiltInErrors](data as never, call)}`
+    const sentence = `[${name}] ${SENTENCES[name as keyof BuiltInErrors](data as never, (data as { call?: string }).call ?? call)}`
     // JSON had escaped the control characters, with which a peer could forge lines in the client's log.
     const reword = (text = '') => text.replace(encoded, () => sentence.replace(/\p{Cc}/gu, ' '))
     Object.assign(error, { stack: reword(error.stack), message: reword(error.message) })

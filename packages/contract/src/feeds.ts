@@ -56,13 +56,17 @@ export type ContractChange<M, Tables = Member<M, 'tables'>> = Positioned & {
       >
   )
 
+/** An event among the changes of its transaction. */
+export type EventChange<M> = ContractEvent<Member<M, 'events'>> &
+  Pick<ContractChange<M>, 'time' | 'caller'> & { readonly kind: 'event'; readonly table?: undefined }
+
 /** What one block did to a contract. */
-export interface BlockChanges<M> {
+export interface BlockChanges<M, HasEvents extends boolean = false> {
   readonly blockNumber: number
   /** The end of the block, or of its last change if the stream is about to end at a record that does not fit. */
   readonly position: string
-  /** In the order of the transactions, and within each in the order of the keys. It may be empty. */
-  readonly changes: readonly ContractChange<M>[]
+  /** In the order of the transactions, and within each in the order of the keys, followed by its events. It may be empty. */
+  readonly changes: readonly (ContractChange<M> | (true extends HasEvents ? EventChange<M> : never))[]
 }
 
 /** The option that a typed stream adds to those of the gateway. */
@@ -74,14 +78,17 @@ export interface UnreadableOption {
   readonly onUnreadable?: (error: Error & { readonly data: Positioned }) => void | Promise<void>
 }
 
-/** A write of a valid transaction, as a gateway gives it to a typed client. */
+/** A write or event of a valid transaction, as a gateway gives it to a typed client. */
 export type Write = Positioned & {
   readonly time: Date
   readonly creator: { readonly mspId: string; readonly certificate: Uint8Array }
 } & (
     | { readonly collection?: undefined; readonly key: string; readonly value: Uint8Array | undefined }
     | { readonly collection: string; readonly keyHash: string; readonly isDelete: boolean }
+    | { readonly event: StoredEvent }
   )
+
+type StoredEvent = { readonly name: string; readonly payload: unknown }
 
 /** The streams that a gateway gives to a typed client. */
 export interface FeedHost {
@@ -92,6 +99,11 @@ export interface FeedHost {
   ): AsyncIterable<T & Positioned>
   /** Streams the writes of each block's valid transactions to the chaincode. */
   writes(options?: object): AsyncIterable<{ blockNumber: number; position: string; writes: readonly Write[] }>
+  /** Like `writes`, with the parts of each transaction's event after its writes. */
+  writesAndEvents(
+    options: object | undefined,
+    split: (event: { eventName: string; payload: Uint8Array }) => StoredEvent[],
+  ): ReturnType<FeedHost['writes']>
   /** Creates the error EVENTS_UNREADABLE. */
   unreadable(message: string, at: Positioned): Error
 }
@@ -101,47 +113,67 @@ class Misfit extends Error {}
 
 /** @param model undefined for a reference, which takes every event of version 1 on trust */
 export function eventsOf(host: FeedHost, model: Model | undefined, { onUnreadable, ...options }: UnreadableOption = {}) {
-  const stream = host.events(options, ({ eventName, payload }) => unpackEvents({ name: eventName, json: textOf(payload) }))
-  return flatMapped(stream, async function* ({ name, payload, blockNumber, transactionId, position }) {
+  return flatMapped(host.events(options, split), async function* ({ blockNumber, transactionId, position, ...event }) {
     const at = { blockNumber, transactionId, position }
-    yield* await unlessMisfit(host, onUnreadable, `event ${JSON.stringify(name)}`, at, async () => {
-      const { events = {} } = model ?? {}
-      if (model !== undefined && !Object.hasOwn(events, name)) throw new Misfit('the contract does not declare it')
-      const kind = model === undefined ? ANY : versionedEvent(events[name]!)
-      // JSON has no `undefined`, so that is stored as null.
-      const orAbsent = async (error: unknown) => {
-        if (payload !== null || kind.upgrades !== undefined) throw error
-        return (await validate(kind.value, undefined, false, () => error as Error)) ?? null
-      }
-      return [{ name, payload: await decode(kind, payload).catch(orAbsent), ...at }]
-    })
+    yield* await unlessMisfit(host, onUnreadable, subjectOf({ event }), at, async () => [
+      { ...(await decodeEvent(model, event)), ...at },
+    ])
   })
 }
 
-export function changesOf(host: FeedHost, model: Model, { onUnreadable, ...options }: UnreadableOption = {}) {
-  return flatMapped(host.writes(options), async function* ({ blockNumber, position, writes }) {
-    const changes: Positioned[] = []
-    try {
-      for (const { creator, time, transactionId, position, ...write } of writes) {
-        const at = { blockNumber, transactionId, position }
-        const subject = write.collection === undefined ? `key ${JSON.stringify(write.key.split('\0').filter(Boolean))}` : ''
-        const by = { ...at, time, caller: callerOf({ mspid: creator.mspId, idBytes: creator.certificate }) }
-        for (const change of await unlessMisfit(host, onUnreadable, subject, at, () => changeOf(model, write)))
-          changes.push({ ...change, ...by })
+export function changesOf(
+  host: FeedHost,
+  model: Model,
+  { onUnreadable, events, ...options }: UnreadableOption & { readonly events?: boolean } = {},
+) {
+  return flatMapped(
+    events ? host.writesAndEvents(options, split) : host.writes(options),
+    async function* ({ blockNumber, position, writes }) {
+      const changes: Positioned[] = []
+      try {
+        for (const { creator, time, transactionId, position, ...write } of writes) {
+          const at = { blockNumber, transactionId, position }
+          const by = { ...at, time, caller: callerOf({ mspid: creator.mspId, idBytes: creator.certificate }) }
+          for (const change of await unlessMisfit(host, onUnreadable, subjectOf(write), at, () => changeOf(model, write)))
+            changes.push({ ...change, ...by })
+        }
+      } catch (error) {
+        // Whoever resumes after the error's position must have had everything before it.
+        if (changes.length > 0) yield { blockNumber, position: changes.at(-1)!.position, changes }
+        throw error
       }
-    } catch (error) {
-      // Whoever resumes after the error's position must have had everything before it.
-      if (changes.length > 0) yield { blockNumber, position: changes.at(-1)!.position, changes }
-      throw error
-    }
-    yield { blockNumber, position, changes }
-  })
+      yield { blockNumber, position, changes }
+    },
+  )
 }
 
 type Written = Write extends infer W ? (W extends unknown ? Omit<W, keyof Positioned | 'time' | 'creator'> : never) : never
 
+function split({ eventName, payload }: { eventName: string; payload: Uint8Array }): StoredEvent[] {
+  return unpackEvents({ name: eventName, json: textOf(payload) })
+}
+
+function subjectOf(write: Written): string {
+  if ('event' in write) return `event ${JSON.stringify(write.event.name)}`
+  return write.collection === undefined ? `key ${JSON.stringify(write.key.split('\0').filter(Boolean))}` : ''
+}
+
+async function decodeEvent(model: Model | undefined, { name, payload }: StoredEvent): Promise<StoredEvent> {
+  const { events = {} } = model ?? {}
+  if (model !== undefined && !Object.hasOwn(events, name)) throw new Misfit('the contract does not declare it')
+  const kind = model === undefined ? ANY : versionedEvent(events[name]!)
+  // JSON has no `undefined`, so that is stored as null.
+  const orAbsent = async (error: unknown) => {
+    if (payload !== null || kind.upgrades !== undefined) throw error
+    return (await validate(kind.value, undefined, false, () => error as Error)) ?? null
+  }
+  return { name, payload: await decode(kind, payload).catch(orAbsent) }
+}
+
 /** Returns nothing for the keys of indexes and of maintenance, and for the folding of a counter, which changes no sum. */
-async function changeOf({ tables = {} }: Model, write: Written): Promise<object[]> {
+async function changeOf(model: Model, write: Written): Promise<object[]> {
+  const { tables = {} } = model
+  if ('event' in write) return [{ kind: 'event', ...(await decodeEvent(model, write.event)) }]
   if (write.collection !== undefined) return [{ ...write, kind: 'private' }]
   const { key, value } = write
   if (key.startsWith('heddle/')) return []

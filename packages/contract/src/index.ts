@@ -14,7 +14,16 @@ export { defineContract, type TypedContract } from './define-contract.ts'
 export type { ContractOptions, Implementation, Signature } from './definition.ts'
 export { type BuiltInErrors, ContractError, type Issue, type KeyDescription } from './errors.ts'
 export type { Events, PayloadSchema } from './events.ts'
-export type { BlockChanges, ContractChange, ContractEvent, FeedHost, Positioned, UnreadableOption, Write } from './feeds.ts'
+export type {
+  BlockChanges,
+  ContractChange,
+  ContractEvent,
+  EventChange,
+  FeedHost,
+  Positioned,
+  UnreadableOption,
+  Write,
+} from './feeds.ts'
 export type { IndexValue } from './index-keys.ts'
 export { indexedKey, indexRange } from './index-reader.ts'
 export { canonicalJson } from './json.ts'
@@ -33,4 +42,5 @@ export type {
   TableOf,
   Where,
 } from './table.ts'
+export type { Callee, Uses, WithCalleeErrors } from './uses.ts'
 export type { Versioned } from './versions.ts'

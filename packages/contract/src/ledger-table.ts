@@ -1,4 +1,5 @@
 import { endorsementPolicy } from './endorsement-policy.ts'
+import { builtInError } from './errors.ts'
 import { canonicalJson, textOf } from './json.ts'
 import { checkPageSize, Records, sha256 } from './records.ts'
 import { collect, dateOf, type Entry, type Stub } from './stub.ts'
@@ -101,17 +102,23 @@ export class LedgerTable {
       throw transaction.error('InvalidPageToken', { table: records.table })
     return transaction.read(async () => {
       const query = this.stub.getStateByPartialCompositeKeyWithPagination(records.table, parts, size + 1, bookmark)
-      const values = await this.decodeAll(await collect(query))
+      const entries = await collect(query)
+      if (entries.length <= size) await transaction.checkWhole(entries)
+      const values = await this.decodeAll(entries)
       const [next] = values.splice(size) as Fields[]
       return { values, ...(next && { next: Object.fromEntries(records.definition.key.map((field) => [field, next[field]])) }) }
     })
   }
 
-  history(fields: Fields): Promise<Change<unknown>[]> {
+  history(fields: Fields, { acceptPartial = false } = {}): Promise<Change<unknown>[]> {
     const { records, transaction } = this
     this.requireKind('public', 'history')
     const key = records.keyOf(fields)
     return transaction.read(async () => {
+      const peer = await transaction.join()
+      const incomplete = () => transaction.fail(builtInError('IncompleteHistory', { table: records.table }))
+      if (!acceptPartial && peer?.hasWholeHistory === false) throw incomplete()
+      transaction.uncheckedRead ??= `the history of table ${records.table}`
       const changes: Change<unknown>[] = []
       for await (const { txId, timestamp, isDelete, value } of this.stub.getHistoryForKey(key))
         changes.push({
@@ -119,6 +126,9 @@ export class LedgerTable {
           time: dateOf(timestamp),
           value: await records.decode(key, isDelete ? '' : textOf(value), transaction.hasSecrets),
         })
+      await transaction.checkWhole(changes)
+      // Other peers do not say what they lack, but a record without any history shows it.
+      if (!acceptPartial && peer === undefined && changes.length === 0 && (await this.exists(key))) throw incomplete()
       return changes
     })
   }
@@ -149,15 +159,19 @@ export class LedgerTable {
   purge(fields: Fields): Promise<void> {
     return this.writeKey(fields, (key) => {
       this.requireKind('private', 'purge')
-      this.transaction.written(this.collection).set(key, '')
+      this.transaction.noteWrite(key, '', this.collection)
       return this.stub.purgePrivateData(this.collection!, key)
     })
   }
 
   setEndorsers(fields: Fields, mspIds: readonly string[]): Promise<void> {
-    const { stub, collection } = this
+    const { stub, collection, transaction, records } = this
+    const { hasSecrets } = transaction
+    if (!Array.isArray(mspIds)) throw new TypeError('setEndorsers() needs a list of MSP IDs')
     const policy = endorsementPolicy(mspIds)
     return this.writeKey(fields, async (key) => {
+      transaction.hasWritten = true
+      transaction.keyPolicies.add(key, collection, () => builtInError('NotFound', records.describe(key, hasSecrets)))
       if (collection !== undefined) return await stub.setPrivateDataValidationParameter(collection, key, policy)
       await stub.setStateValidationParameter(key, policy)
       await this.indexes?.setPolicy(key, policy)
@@ -206,6 +220,7 @@ export class LedgerTable {
 
   private async loadHash(key: string): Promise<string | undefined> {
     const { stub, collection } = this
+    if (this.transaction.isWrittenByStub(key, collection)) throw this.transaction.mixedAccess()
     if (collection !== undefined && !this.transaction.written(collection).has(key))
       return Buffer.from(await stub.getPrivateDataHash(collection, key)).toString('hex') || undefined
     const json = await this.transaction.load(key, collection)

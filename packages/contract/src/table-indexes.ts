@@ -200,7 +200,8 @@ export class TableIndexes {
       }
     }
     // The entry may take the place of another record's, whose key policy would otherwise stay on the key.
-    const mayHavePolicy = holder !== undefined || transaction.written().has(entry.key)
+    const mayHavePolicy =
+      holder !== undefined || transaction.written().has(entry.key) || (entry.isUnique && transaction.peer?.hasEarlierWrites)
     await transaction.store(entry.key, canonicalJson({ heddleRecord: splitKey(key) }))
     const policy = this.policies.get(key) ?? (await transaction.stub.getStateValidationParameter(key)) ?? Buffer.alloc(0)
     if (policy.length > 0 || mayHavePolicy) await transaction.stub.setStateValidationParameter(entry.key, policy)

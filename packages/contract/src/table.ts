@@ -126,8 +126,12 @@ export interface ReadTable<D extends TableDefinition> {
   index<Name extends keyof D['indexes'] & string>(
     name: Name,
   ): Index<Output<D['value']>, NonNullable<D['indexes']>[Name]['fields']>
-  /** Returns the committed changes of a public record, newest first. Validation does not check them, so do not base a write on them. */
-  history(key: KeyOf<D>): Promise<Change<Output<D['value']>>[]>
+  /**
+   * Returns the committed changes of a public record, newest first. The transaction cannot write, because validation does not check them.
+   *
+   * @throws ContractError IncompleteHistory on a peer that lacks the first blocks, unless `acceptPartial` asks for the changes that it has
+   */
+  history(key: KeyOf<D>, options?: { readonly acceptPartial?: boolean }): Promise<Change<Output<D['value']>>[]>
   /** Returns a private table in another collection, such as the implicit one of an organization. */
   in(collection: string): this
 }
@@ -145,7 +149,7 @@ export interface Table<D extends TableDefinition> extends ReadTable<D> {
   delete(key: KeyOf<D>): Promise<void>
   /** Deletes a private record, and erases its earlier values from every peer. */
   purge(key: KeyOf<D>): Promise<void>
-  /** Requires a peer of each organization to endorse later changes of a record. An empty list restores the usual policy. */
+  /** Requires a peer of each organization to endorse later changes of a record. An empty list restores the usual policy. The call fails with NotFound if the record does not exist by its end. */
   setEndorsers(key: KeyOf<D>, mspIds: readonly string[]): Promise<void>
 }
 

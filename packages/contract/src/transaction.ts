@@ -1,13 +1,25 @@
+import type { Report } from './call-report.ts'
 import { type Caller, callerOf } from './caller.ts'
+import { Calls } from './calls.ts'
+import type { Model } from './context.ts'
 import { type BuiltInErrors, builtInError, type ContractError } from './errors.ts'
 import { type EncodedEvent, packEvents } from './events.ts'
 import { textOf } from './json.ts'
+import { KeyPolicies } from './key-policies.ts'
+import { type Joined, join } from './peer.ts'
+import { checkedStub } from './raw-stub.ts'
 import { type Awaitable, andThen } from './schema.ts'
-import { collect, type Entry, observed, type Stub } from './stub.ts'
+import { collect, dateOf, type Entry, observed, type Stub } from './stub.ts'
 
 /** Resolves when no promise can continue without the ledger or a timer. In the sandbox, `nextTick` is only one more microtask. */
 const idle = (): Promise<void> =>
   new Promise((resolve) => (process.versions.node ? process.nextTick(resolve) : setTimeout(resolve)))
+
+/** Fabric silently ends a query after `totalQueryLimit` results. These are its default, and the value in its sample configuration. */
+const FABRIC_QUERY_LIMITS = [10_000, 100_000]
+
+/** Orderers refuse a transaction after the time that follows this in the message of its response. */
+const DEADLINE = 'order by '
 
 /** The state of one call: the order of its operations, what it has written, its events, and the errors that it has created. */
 export class Transaction {
@@ -19,9 +31,25 @@ export class Transaction {
   readonly hasFoundRecord = new Map<string, boolean>()
   /** Whether the contract may have seen private data, from which any key may then derive. */
   hasSecrets: boolean
+  readonly isReadOnly: boolean
+  /** Whether another chaincode has called this one. */
+  isCalled = false
+  /** The peer's answer to `join`. Undefined before that, and on a peer that cannot treat a transaction as one unit. */
+  peer: Joined | undefined
+  /** Whether this call has sent the peer a write. */
+  hasWritten = false
+  hasStubEvent = false
+  /** Whether a callee has marked its result as one that must not reach a block. */
+  isEvaluateOnly = false
+  /** The name of a read whose result no peer checks when the transaction commits, if the call has made one. */
+  uncheckedRead: string | undefined
+  private joining: Promise<Joined | undefined> | undefined
+  private madeCalls: Calls | undefined
+  private policies: KeyPolicies | undefined
+  private stubWrites: Map<string | undefined, Set<string>> | undefined
+  private deadline: number | undefined
   private parsedCaller: Caller | undefined
   private observedStub: Stub | undefined
-  private readonly isReadOnly: boolean
   private readonly writes = new Map<string | undefined, Map<string, string>>()
   /** The contract's own calls of the stub that have not ended. */
   private readonly stubCalls = new Set<Promise<unknown>>()
@@ -40,10 +68,26 @@ export class Transaction {
     return this.parsedCaller
   }
 
+  get calls(): Calls {
+    this.madeCalls ??= new Calls(this)
+    return this.madeCalls
+  }
+
+  get keyPolicies(): KeyPolicies {
+    this.policies ??= new KeyPolicies(this)
+    return this.policies
+  }
+
+  /** Asks the peer once, and only when something depends on it, so that a contract on its own pays nothing. */
+  join(): Promise<Joined | undefined> {
+    this.joining ??= join(this.stub, this.isReadOnly).then((peer) => (this.peer = peer))
+    return this.joining
+  }
+
   /** Returns the stub for the contract, which can read anything through it. */
-  takeStub(): Stub {
+  takeStub(model: Model): Stub {
     this.hasSecrets = true
-    this.observedStub ??= observed(this.stub, {
+    this.observedStub ??= observed(checkedStub(this, model), {
       onThrow: (error) => this.refuse(error),
       onCall: (call) => {
         const pending: Promise<unknown> = call.catch((error) => this.refuse(error)).then(() => this.stubCalls.delete(pending))
@@ -64,6 +108,23 @@ export class Transaction {
     return error
   }
 
+  /** Like `refuse`, but the error cannot be dismissed. */
+  fail<E>(error: E): E {
+    this.failure ??= { error }
+    return error
+  }
+
+  checkWritable(): void {
+    if (this.isReadOnly)
+      throw this.fail(new Error('a read-only function cannot write or emit events; remove its `readOnly`, and submit it'))
+  }
+
+  /** Creates the error for a key that one of the stub and the tables has written, and the other uses. */
+  mixedAccess(): Error {
+    const problem = 'ctx.stub and ctx.tables do not see the writes of each other'
+    return this.fail(new Error(`${problem}; use only one of them for a key that the call writes`))
+  }
+
   /** Creates a built-in error, which fails the call like a declared one. */
   error<N extends keyof BuiltInErrors>(name: N, data: BuiltInErrors[N]): ContractError {
     return this.refuse(builtInError(name, data))
@@ -75,9 +136,28 @@ export class Transaction {
     return this.writes.get(collection)!
   }
 
+  noteStubWrite(key: string, collection: string | undefined): void {
+    this.stubWrites ??= new Map()
+    this.stubWrites.set(collection, (this.stubWrites.get(collection) ?? new Set<string>()).add(key))
+    this.policies?.noteWrite(key, collection)
+  }
+
+  isWrittenByStub(key: string, collection: string | undefined): boolean {
+    return this.stubWrites?.get(collection)?.has(key) === true
+  }
+
+  /** Remembers the JSON that a table is about to write, which is empty for a deletion. */
+  noteWrite(key: string, json: string, collection: string | undefined): void {
+    if (this.isWrittenByStub(key, collection)) throw this.mixedAccess()
+    this.written(collection).set(key, json)
+    this.policies?.noteWrite(key, collection)
+    this.hasWritten = true
+  }
+
   /** Returns the JSON of a key, including the transaction's own write, or an empty text. */
   async load(key: string, collection?: string): Promise<string> {
     const { stub } = this
+    if (this.isWrittenByStub(key, collection)) throw this.mixedAccess()
     const own = this.written(collection).get(key)
     return own ?? textOf(await (collection === undefined ? stub.getState(key) : stub.getPrivateData(collection, key)))
   }
@@ -85,7 +165,7 @@ export class Transaction {
   /** Writes JSON, or deletes the key if that is empty. */
   store(key: string, json: string, collection?: string): Promise<void> {
     const { stub } = this
-    this.written(collection).set(key, json)
+    this.noteWrite(key, json, collection)
     if (collection === undefined) return json === '' ? stub.deleteState(key) : stub.putState(key, Buffer.from(json))
     return json === '' ? stub.deletePrivateData(collection, key) : stub.putPrivateData(collection, key, Buffer.from(json))
   }
@@ -100,12 +180,20 @@ export class Transaction {
     contains: (key: string) => boolean,
     { limit = Number.POSITIVE_INFINITY, collection }: { limit?: number; collection?: string | undefined } = {},
   ): Promise<Entry[]> {
+    for (const key of this.stubWrites?.get(collection) ?? []) if (contains(key)) throw this.mixedAccess()
     const own = [...this.written(collection)].filter(([key]) => contains(key))
     // Each own write may hide one stored entry.
     const stored = await collect(query, limit + own.length)
+    if (stored.length < limit + own.length) await this.checkWhole(stored)
     if (own.length === 0) return stored
     const merged = [...new Map([...stored, ...own])].filter(([, json]) => json !== '')
     return merged.sort(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b))).slice(0, limit)
+  }
+
+  /** Fails the call if the peer may have ended a query before its last result. Heddle's peers report that themselves. */
+  async checkWhole({ length }: readonly unknown[]): Promise<void> {
+    if (FABRIC_QUERY_LIMITS.includes(length) && !(await this.join()))
+      throw this.fail(new Error(`this peer may have cut a query after ${length} results; read the records in smaller pages`))
   }
 
   /**
@@ -136,8 +224,7 @@ export class Transaction {
   write<T>(encode: () => Awaitable<T>, store: (encoded: T) => unknown): Promise<void> {
     let encoded: Awaitable<T>
     try {
-      if (this.isReadOnly)
-        throw new Error('a read-only function cannot write or emit events; remove its `readOnly`, and submit it')
+      this.checkWritable()
       encoded = encode()
     } catch (error) {
       encoded = Promise.reject(error)
@@ -147,7 +234,7 @@ export class Transaction {
       try {
         await andThen(encoded, store)
       } catch (error) {
-        this.failure ??= { error }
+        this.fail(error)
         // A second handler from the start would cut the contract's line from asynchronous stack traces.
         queueMicrotask(() => void done.catch(() => {}))
         throw error
@@ -162,11 +249,52 @@ export class Transaction {
       await Promise.all([this.last, ...this.stubCalls])
   }
 
-  /** Throws the first error that the call has created or that a write has met. Otherwise it sets the event. */
-  finish(): void {
+  /** Lets orderers take the transaction only until a time, or an earlier one that was set before. */
+  setDeadline(time: Date): void {
+    const deadline = time?.getTime?.()
+    if (!Number.isFinite(deadline)) throw this.fail(new TypeError('setDeadline() needs a valid Date'))
+    // The client chooses this time, but it also holds where orderers ignore the deadline.
+    if (dateOf(this.stub.getTxTimestamp()).getTime() > deadline)
+      throw this.fail(new Error(`the deadline of this call has passed at ${time.toISOString()}`))
+    this.deadline = Math.min(this.deadline ?? deadline, deadline)
+  }
+
+  /** Adopts the deadline in the message of a callee's response, if that has one. */
+  noteDeadline(message: string): void {
+    const deadline = message.startsWith(DEADLINE) ? Date.parse(message.slice(DEADLINE.length)) : Number.NaN
+    if (!Number.isNaN(deadline)) this.deadline = Math.min(this.deadline ?? deadline, deadline)
+  }
+
+  deadlineMessage(): string | undefined {
+    return this.deadline === undefined ? undefined : DEADLINE + new Date(this.deadline).toISOString()
+  }
+
+  /** Returns what a calling contract needs to know of this call. */
+  report(): Report {
+    const { madeCalls: { entered = [], written = [] } = {}, hasWritten, hasSecrets, uncheckedRead } = this
+    return { entered: [...entered], written: [...written], hasWritten, hasSecrets, uncheckedRead }
+  }
+
+  /** Throws the first error that the call has created or that a write has met, or one for an effect that would be wrong. Otherwise it sets the event. */
+  finish(): Promise<void> | undefined {
     for (const refusal of this.refusals) throw refusal
     if (this.failure !== undefined) throw this.failure.error
-    if (this.events.length === 0) return
+    const hasEvents = this.events.length > 0
+    const hasEffects =
+      this.hasWritten || hasEvents || this.hasStubEvent || this.madeCalls?.written.size || this.peer?.hasEarlierWrites
+    if (this.uncheckedRead !== undefined && hasEffects)
+      throw new Error(
+        `a transaction that writes cannot use ${this.uncheckedRead}, because no peer checks that its result still holds at the commit; ` +
+          'read a record or an index instead',
+      )
+    if (hasEvents) this.setEvent()
+    return this.policies?.check()
+  }
+
+  private setEvent(): void {
+    if (this.hasStubEvent) throw new Error('the events of ctx.emit would replace that of stub.setEvent; use only one of them')
+    if (this.isCalled && this.peer === undefined)
+      throw new Error('this peer drops the events of a contract that another one has called; let the first contract emit them')
     const { name, json } = packEvents(this.events)
     this.stub.setEvent(name, Buffer.from(json))
   }

@@ -1,4 +1,4 @@
-import { type Context, defineContract } from '@heddle/contract'
+import { type Context, defineContract, type Stub } from '@heddle/contract'
 import * as z from 'zod'
 
 const Old = z.object({ id: z.string(), code: z.string().optional(), status: z.string(), dollars: z.number() })
@@ -51,18 +51,12 @@ const CHECKS = {
   unthrown: async (ctx: Context<typeof model>) => void ctx.errors.Forbidden({}),
 }
 
-/** Version 2 of the table. `putOld` writes as version 1 did, which had no indexes. */
-const market = defineContract({
+/** Version 2 of the table. */
+const current = defineContract({
   name: 'market',
   ...model,
   functions: {
-    putOld: {
-      args: z.array(Old.loose()),
-      async run({ stub }, items) {
-        for (const item of items)
-          await stub.putState(stub.createCompositeKey('items', [item.id]), Buffer.from(JSON.stringify(item)))
-      },
-    },
+    putOld: { args: z.array(Old.loose()), run() {} },
     write: {
       args: z.object({ put: z.array(Item), remove: z.array(z.string()).default([]), endorsers: z.array(z.string()).optional() }),
       returns: z.array(z.string()),
@@ -142,6 +136,16 @@ const market = defineContract({
     },
   },
 })
+
+/** Writes as version 1 did, which had no indexes. */
+async function putOld(stub: Stub) {
+  for (const item of JSON.parse(stub.getStringArgs()[1]!))
+    await stub.putState(stub.createCompositeKey('items', [item.id]), Buffer.from(JSON.stringify(item)))
+  return { status: 200, message: '', payload: Buffer.alloc(0) }
+}
+const either = (entry: 'invoke' | 'Invoke') => (stub: Stub) =>
+  stub.getStringArgs()[0] === 'putOld' ? putOld(stub) : current[entry](stub)
+const market: typeof current = { ...current, invoke: either('invoke'), Invoke: either('Invoke') }
 export default market
 
 // Without `invoke`, Heddle runs it on fabric-shim's own stub.

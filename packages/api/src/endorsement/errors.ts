@@ -20,7 +20,7 @@ export class EndorserError extends errorFamily('EndorserError', {
   ENDORSER_REFUSED_FOR_FABRIC: {
     duty: 'fix-input',
     meaning:
-      'The channel is shared with Fabric, and the peer only follows it, or the results exceed a protocol limit that Fabric lacks.',
+      'The channel is shared with Fabric, and the peer only follows it, the results exceed a protocol limit that Fabric lacks, or a called contract emits events, which Fabric does not deliver.',
   },
   ENDORSER_UNKNOWN_CHANNEL: { duty: 'fix-input', meaning: 'This peer has not joined the channel that the proposal names.' },
   ENDORSER_IDENTITY_REFUSED: { duty: 'fix-input', meaning: 'The creator of the proposal is not a valid member of the channel.' },

@@ -47,6 +47,9 @@ export function implicitCollectionOwner(collection: string): string | undefined 
   return collection.startsWith(IMPLICIT_PREFIX) ? collection.slice(IMPLICIT_PREFIX.length) : undefined
 }
 
+/** The decoration in which a peer gives a called chaincode the name of its caller. The name is empty for one on another channel. */
+export const CALLER_DECORATION = 'heddle.caller'
+
 /** Parses the target of a chaincode-to-chaincode call, `NAME[:VERSION][/CHANNEL]`. The version is ignored. */
 export function calledChaincode(text: string): { name: string; channel: string } {
   const slash = text.indexOf('/')

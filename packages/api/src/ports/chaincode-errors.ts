@@ -64,6 +64,11 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
     duty: 'fix-chaincode',
     meaning: 'A transaction exceeds the limit on the number of chaincode-to-chaincode calls.',
   },
+  CHAINCODE_CALL_REFUSED: {
+    duty: 'fix-chaincode',
+    meaning:
+      'A call between chaincodes would give a typed contract a wrong result: it closes a cycle, it writes where writes are discarded, a write depends on its rich query, or an untyped callee would miss an earlier write.',
+  },
   CHAINCODE_UNREACHABLE: {
     duty: 'retry',
     meaning: 'The chaincode runs in a separate process, and connecting to it timed out. The invocation did not run.',

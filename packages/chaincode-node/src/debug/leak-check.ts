@@ -59,8 +59,8 @@ export class LeakCheck {
     for (const value of read) this.harmless = appended(this.harmless, value)
     this.publish('a public key', method === 'getStateByRange' ? (args.slice(0, 2) as string[]) : keys)
     if (method === 'putState') this.publish('a public value', [args[1] as Uint8Array])
-    // Only the last event counts, and only that of the chaincode which the client called.
-    if (method === 'setEvent' && this.invocation.isCalled !== true) {
+    // Only the last event counts.
+    if (method === 'setEvent') {
       this.places.delete('its event')
       this.publish('its event', args as (string | Uint8Array)[])
     }

@@ -2,7 +2,7 @@ import type { ChaincodeResponse, Invocation, LedgerAccess } from '@heddle/api/ch
 import { handled } from '@heddle/api/internal/concurrency/handled'
 import { copyBytes } from '@heddle/api/internal/model/byte-slab'
 import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
-import { calledChaincode } from '@heddle/api/internal/model/namespace'
+import { CALLER_DECORATION, calledChaincode } from '@heddle/api/internal/model/namespace'
 import { sha256Hex } from '@heddle/api/internal/model/sha256'
 import { ChaincodeError } from '@heddle/api/internal/ports/chaincode-errors'
 import type { Awaitable } from '@heddle/api/utilities'
@@ -140,6 +140,15 @@ export class ChaincodeStub {
     return bufferMap(this[CONTEXT]().invocation.decorations)
   }
 
+  /**
+   * Returns the name of the chaincode that has called this one directly, which is empty if that runs on another channel. Undefined if the
+   * client has called it. fabric-shim has no such method.
+   */
+  getCallingChaincode(): string | undefined {
+    const name = this[CONTEXT]().invocation.decorations.get(CALLER_DECORATION)
+    return name && Buffer.from(name).toString()
+  }
+
   getState(key: string): Promise<Buffer> {
     return readLedger(() => ledgerOf(this).getState(text(key, 'key')), buffer)
   }
@@ -244,7 +253,7 @@ export class ChaincodeStub {
 
   /**
    * Calls another chaincode. On the same channel it joins this transaction, and its endorsement policy applies to what
-   * it writes. On another channel it can only read. Its events are dropped.
+   * it writes. On another channel it can only read. Its events are dropped, unless it is a typed contract.
    */
   invokeChaincode(
     chaincodeName: string,

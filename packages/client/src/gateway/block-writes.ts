@@ -1,42 +1,62 @@
 import { toHex } from '@heddle/api/internal/model/bytes'
+import { eventOf } from '@heddle/api/internal/model/called-events'
 import { BlockMetadataIndex, HeaderType } from '@heddle/api/internal/model/messages/common'
 import { SerializedIdentity } from '@heddle/api/internal/model/messages/identities'
 import { TxValidationCode } from '@heddle/api/internal/model/validation-code'
 import type { Block } from '@heddle/api/ledger'
 
-/** A write or deletion by a valid transaction. Of a private one, a block has only hashes. */
-export type ChaincodeWrite = {
+/** Divides a chaincode's event into the events of a typed contract. */
+export type EventSplitter = (event: { eventName: string; payload: Uint8Array }) => { name: string; payload: unknown }[]
+
+/** The valid transaction to which a write or an event belongs. */
+interface Origin {
   readonly blockNumber: number
   readonly transactionId: string
   /** The time that the client gave to the transaction. */
   readonly time: Date
   /** The client, with its certificate as PEM. */
   readonly creator: { readonly mspId: string; readonly certificate: Uint8Array }
-} & (
-  | { readonly collection?: undefined; readonly key: string; readonly value: Uint8Array | undefined }
-  | { readonly collection: string; readonly keyHash: string; readonly isDelete: boolean }
-)
+}
 
-/** Yields the writes of each valid transaction of a block to a chaincode's keys, including those of a call from another chaincode. */
-export function* writesByTransaction(block: Block, chaincode: string): Generator<ChaincodeWrite[]> {
+/** A write or deletion by a valid transaction. Of a private one, a block has only hashes. */
+export type ChaincodeWrite = Origin &
+  (
+    | { readonly collection?: undefined; readonly key: string; readonly value: Uint8Array | undefined }
+    | { readonly collection: string; readonly keyHash: string; readonly isDelete: boolean }
+  )
+
+/** One of the parts into which an `EventSplitter` has divided the event of a valid transaction. */
+export type ChaincodeEventPart = Origin & { readonly event: { readonly name: string; readonly payload: unknown } }
+
+/**
+ * Yields the writes of each valid transaction of a block to a chaincode's keys, including those of a call from another chaincode. With
+ * `split`, its events follow them, so that the position of a write is the same either way.
+ */
+export function* writesByTransaction(
+  block: Block,
+  chaincode: string,
+  split?: EventSplitter,
+): Generator<(ChaincodeWrite | ChaincodeEventPart)[]> {
   const flags = block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)
   for (let i = 0; i < block.data.length; i++) {
     const view = flags[i] === TxValidationCode.VALID ? block.envelope(i) : undefined
     if (view?.type !== HeaderType.ENDORSER_TRANSACTION) continue
-    const own = view.transaction.actions[0]?.rwset().namespaces.find(({ namespace }) => namespace === chaincode)
-    if (own === undefined) continue
+    const [action] = view.transaction.actions
+    const own = action?.rwset().namespaces.find(({ namespace }) => namespace === chaincode)
+    const emitted = split && action && eventOf(action, chaincode)
+    if (own === undefined && emitted === undefined) continue
     const { seconds = 0, nanos = 0 } = view.channelHeader.timestamp ?? {}
     const { mspid: mspId, idBytes: certificate } = SerializedIdentity.decode(view.creator)
     const time = new Date(Number(seconds) * 1000 + Math.floor(nanos / 1e6))
     const at = { blockNumber: block.number, transactionId: view.txId, time, creator: { mspId, certificate } }
     yield [
       // The ledger takes an empty value for a deletion. The value is a copy, because a peer in this process may still use the block.
-      ...own.kv.writes.map(({ key, isDelete, value }) => ({
+      ...(own?.kv.writes ?? []).map(({ key, isDelete, value }) => ({
         ...at,
         key,
         value: isDelete || value.length === 0 ? undefined : new Uint8Array(value),
       })),
-      ...own.collections.flatMap(({ name: collection, hashed }) =>
+      ...(own?.collections ?? []).flatMap(({ name: collection, hashed }) =>
         hashed.hashedWrites.map(({ keyHash, isDelete }) => ({
           ...at,
           collection,
@@ -44,6 +64,7 @@ export function* writesByTransaction(block: Block, chaincode: string): Generator
           isDelete,
         })),
       ),
+      ...(emitted ? split({ eventName: emitted.name, payload: emitted.payload }) : []).map((event) => ({ ...at, event })),
     ]
   }
 }

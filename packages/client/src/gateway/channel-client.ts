@@ -1,7 +1,7 @@
 import { KVRWSet } from '@heddle/api/internal/model/messages/kv-rwset'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block } from '@heddle/api/ledger'
-import { type ChaincodeWrite, writesByTransaction } from './block-writes.ts'
+import { type ChaincodeEventPart, type ChaincodeWrite, type EventSplitter, writesByTransaction } from './block-writes.ts'
 import type { ChaincodeEvent } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { Contract } from './contract.ts'
@@ -51,6 +51,11 @@ export interface ContractHost {
   writes(
     options?: EventOptions,
   ): AsyncIterable<{ blockNumber: number; position: string; writes: (ChaincodeWrite & Positioned)[] }>
+  /** Like `writes`, with the events of each transaction after its writes. */
+  writesAndEvents(
+    options: EventOptions | undefined,
+    split: EventSplitter,
+  ): AsyncIterable<{ blockNumber: number; position: string; writes: ((ChaincodeWrite | ChaincodeEventPart) & Positioned)[] }>
   /** Creates the error EVENTS_UNREADABLE. */
   unreadable(message: string, at: Positioned): EventsError
   /** Returns the message of the chaincode's response, if that is why a call failed, and the organization that reported it. */
@@ -94,7 +99,8 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
       return chaincode.createClient({
         raw: this.contract(chaincode.name),
         events: (options, split) => this.eventParts(chaincode.name, options, split),
-        writes: (options) => this.writes(chaincode.name, options),
+        writes: (options) => this.writes(chaincode.name, options) as ReturnType<ContractHost['writes']>,
+        writesAndEvents: (options, split) => this.writes(chaincode.name, options, split),
         unreadable: (message, at) => new EventsError('EVENTS_UNREADABLE', message, { ...at, channel: this.name }),
         refusalOf: (error) => refusalOf(error, this.context.identity.mspId),
         error: (code, message) => new GatewayError(code, message),
@@ -178,13 +184,17 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
     })
   }
 
-  private writes(chaincode: string, options: EventOptions = {}): ReturnType<ContractHost['writes']> {
+  private writes(
+    chaincode: string,
+    options: EventOptions = {},
+    split?: EventSplitter,
+  ): ReturnType<ContractHost['writesAndEvents']> {
     return this.listen(options, {
       stream: `changes/${chaincode}`,
       open: (call, signal) => this.context.connection.blocks(call, signal),
       after: positionAfter,
       expand(block, place) {
-        const writes = [...writesByTransaction(block, chaincode)].flatMap(place.parts)
+        const writes = [...writesByTransaction(block, chaincode, split)].flatMap(place.parts)
         return [{ blockNumber: block.number, position: place.end(), writes }]
       },
     })

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { calledEventIn } from '@heddle/api/internal/model/called-events'
 import { isVerdict } from '@heddle/api/internal/model/errors'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import type { ActionView, Block, EnvelopeView, NsRwSet } from '@heddle/api/ledger'
@@ -134,8 +135,12 @@ export class TransactionDecoder {
           : { ...write, kind: 'put', after: await stored(key, value) },
       )
     }
-    for (const { key, entries } of this.bounded(kv.metadataWrites, writes))
-      writes.push({ ...publicKey(namespace, key), kind: 'policy', after: policyView(entries) })
+    for (const write of this.bounded(kv.metadataWrites, writes)) {
+      const event = calledEventIn(write)
+      if (event !== undefined)
+        writes.push({ ...publicKey(namespace, event.name), kind: 'event', after: valueView(event.payload) })
+      else writes.push({ ...publicKey(namespace, write.key), kind: 'policy', after: policyView(write.entries) })
+    }
     for (const { name: collection, hashed } of collections) {
       const shown = this.bounded(hashed.hashedWrites, writes)
       const values = shown.length === 0 ? undefined : await this.privateWrites(namespace, collection, mayRead)

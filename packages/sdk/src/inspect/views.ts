@@ -87,7 +87,8 @@ export interface RangeView {
 
 /** A write of a transaction. It took effect only if the transaction is valid. */
 export interface WriteView extends KeyView {
-  readonly kind: 'put' | 'delete' | 'purge' | 'policy'
+  /** An `event` is that of a contract which another one has called. Its name is in `key`, and its payload in `after`. */
+  readonly kind: 'put' | 'delete' | 'purge' | 'policy' | 'event'
   /** The previous value: null if there was none, and undefined if it is not known. */
   readonly before?: ValueView | null | undefined
   /** The new value, or the text of the new key-level policy. Undefined for a private value that is not shown. */

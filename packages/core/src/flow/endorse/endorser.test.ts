@@ -510,7 +510,7 @@ describe('a chaincode that calls another', () => {
   it.each([
     ['in turn', 101],
     // Calls that were counted but have not started when the limit is reached do not run.
-    ['at once', 51],
+    ['at once', 75],
   ])(
     'fails the transaction beyond the call limit, since two calls at each level would be billions: %s',
     async (how, expected) => {

@@ -3,8 +3,12 @@ import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import { checkEvent, checkKey } from '@heddle/api/internal/endorsement/argument-checks'
 import type { SimulationLimits } from '@heddle/api/internal/endorsement/limits'
+import { calledEventWrite, type EmittedEvent } from '@heddle/api/internal/model/called-events'
 import { invocationEnded } from '@heddle/api/internal/ports/chaincode-errors'
 import type { Awaitable } from '@heddle/api/utilities'
+import type { CallFrame } from './calls/call-frame.ts'
+import { answerQuestion, QUESTION_PREFIX } from './calls/contract-questions.ts'
+import { type CallState, IsolatedState } from './calls/isolated-state.ts'
 import type { CollectionAccess, CollectionUse } from './collection-access.ts'
 import type { Scan, ScanBatch } from './range-scan.ts'
 import type { Page, TransactionSimulator } from './simulator.ts'
@@ -18,20 +22,20 @@ interface HistoryCursor {
   pageSize: number
 }
 
-export interface PendingEvent {
-  readonly name: string
-  readonly payload: Uint8Array
-}
-
 export interface InvocationLedgerOptions {
   readonly simulator: TransactionSimulator
-  readonly namespace: string
+  readonly txId: string
+  readonly frame: CallFrame
   readonly limits: SimulationLimits
   readonly history: ((namespace: string, key: string) => AsyncIterable<KeyModification>) | undefined
+  /** Whether `history` reaches back to the first block. */
+  readonly hasWholeHistory: boolean
   readonly applyIndex: (query: string, collection?: string) => string
   /** Called on the first use of private data. */
   readonly access: () => CollectionAccess
-  readonly invoke: (chaincode: string, args: readonly Uint8Array[], channel: string) => Awaitable<ChaincodeResponse>
+  readonly invoke: (chaincode: string, args: readonly Uint8Array[], channel: string) => Promise<ChaincodeResponse>
+  /** Fails the whole transaction, whatever its chaincodes catch. */
+  readonly refuse: (reason: string) => never
 }
 
 /** The view of the ledger for one invocation of one chaincode. It rejects every call after the invocation has ended. */
@@ -39,6 +43,7 @@ export class InvocationLedger implements LedgerAccess {
   private readonly options: InvocationLedgerOptions
   private readonly simulator: TransactionSimulator
   private readonly namespace: string
+  private isolated: IsolatedState | undefined
   private cursors: Map<string, Scan | HistoryCursor> | undefined
   private access: CollectionAccess | undefined
   private cursorCount = 0
@@ -46,12 +51,30 @@ export class InvocationLedger implements LedgerAccess {
   /** Settles when the private writes that wait for their access check are done. The chaincode need not have awaited them. */
   pendingWrites: Promise<unknown> | undefined
   /** The event that the chaincode set last. */
-  event: PendingEvent | undefined
+  event: EmittedEvent | undefined
 
   constructor(options: InvocationLedgerOptions) {
     this.options = options
     this.simulator = options.simulator
-    this.namespace = options.namespace
+    this.namespace = options.frame.chaincode
+  }
+
+  private get state(): CallState {
+    const { frame, refuse } = this.options
+    if (!frame.isIsolated) return this.simulator
+    this.isolated ??= new IsolatedState(this.simulator, frame, refuse)
+    return this.isolated
+  }
+
+  /**
+   * Puts the event of a called contract among its writes, since the transaction's own event belongs to the first chaincode.
+   *
+   * @param call the number of the call in its transaction
+   */
+  writeEvent(call: number): void {
+    if (this.event === undefined) return
+    const { key, entries } = calledEventWrite(this.options.txId, call, this.event)
+    this.state.putStateMetadata(this.namespace, key, new Map(entries.map(({ name, value }) => [name, value])))
   }
 
   /** Ends the invocation and closes its cursors. Later calls from its code have no effect. */
@@ -64,45 +87,46 @@ export class InvocationLedger implements LedgerAccess {
 
   getState(key: string, collection?: string): Awaitable<Uint8Array | undefined> {
     this.check()
-    if (collection === undefined) return this.simulator.getState(this.namespace, key)
-    return this.use(collection, 'read', () => this.simulator.getPrivateData(this.namespace, collection, key))
+    if (collection === undefined) return this.state.getState(this.namespace, key)
+    return this.use(collection, 'read', () => this.state.getPrivateData(this.namespace, collection, key))
   }
 
   getStates(keys: readonly string[], collection?: string): Awaitable<readonly (Uint8Array | undefined)[]> {
     this.check()
-    if (collection === undefined) return this.simulator.getStates(this.namespace, keys)
+    if (collection === undefined) return this.state.getStates(this.namespace, keys)
     return this.use(collection, 'read', () =>
-      Promise.all(keys.map(async (key) => this.simulator.getPrivateData(this.namespace, collection, key))),
+      Promise.all(keys.map(async (key) => this.state.getPrivateData(this.namespace, collection, key))),
     )
   }
 
   putState(key: string, value: Uint8Array, collection?: string): Awaitable<void> {
     this.check()
-    if (collection === undefined) return this.simulator.putState(this.namespace, key, value)
-    return this.use(collection, 'write', () => this.simulator.putPrivateData(this.namespace, collection, key, value))
+    if (collection === undefined) return this.state.putState(this.namespace, key, value)
+    return this.use(collection, 'write', () => this.state.putPrivateData(this.namespace, collection, key, value))
   }
 
   deleteState(key: string, collection?: string): Awaitable<void> {
     this.check()
-    if (collection === undefined) return this.simulator.deleteState(this.namespace, key)
-    return this.use(collection, 'write', () => this.simulator.putPrivateData(this.namespace, collection, key, undefined))
+    if (collection === undefined) return this.state.deleteState(this.namespace, key)
+    return this.use(collection, 'write', () => this.state.putPrivateData(this.namespace, collection, key, undefined))
   }
 
   getStateMetadata(key: string, collection?: string): Awaitable<ReadonlyMap<string, Uint8Array> | undefined> {
-    return this.use(collection, 'read', () => this.simulator.getStateMetadata(this.namespace, key, collection))
+    return this.use(collection, 'read', () => this.state.getStateMetadata(this.namespace, key, collection))
   }
 
   putStateMetadata(key: string, name: string, value: Uint8Array, collection?: string): Awaitable<void> {
     return this.use(collection, 'write', () =>
-      this.simulator.putStateMetadata(this.namespace, key, new Map([[name, value]]), collection),
+      this.state.putStateMetadata(this.namespace, key, new Map([[name, value]]), collection),
     )
   }
 
   getStateByRange(start: string, end: string, page?: Page, collection?: string): Awaitable<QueryPage> {
-    return this.use(collection, 'read', () => this.open(this.simulator.range(this.namespace, start, end, page, collection)))
+    return this.use(collection, 'read', () => this.open(this.state.range(this.namespace, start, end, page, collection)))
   }
 
   getQueryResult(query: string, page?: Page, collection?: string): Awaitable<QueryPage> {
+    this.options.frame.noteUncheckedRead()
     return this.use(collection, 'read', () =>
       this.open(this.simulator.query(this.namespace, this.options.applyIndex(query, collection), page, collection)),
     )
@@ -110,8 +134,11 @@ export class InvocationLedger implements LedgerAccess {
 
   async getHistoryForKey(key: string): Promise<HistoryPage> {
     this.check()
-    const { history, limits } = this.options
+    const { history, limits, txId, frame, hasWholeHistory } = this.options
+    if (key.startsWith(QUESTION_PREFIX)) return answerQuestion(key, { txId, frame, state: this.state, hasWholeHistory })
     checkKey(key, limits)
+    // A typed contract compares its tables with the history of this key, and only ever refuses because of it.
+    if (key !== 'heddle/keys') frame.noteUncheckedRead()
     if (history === undefined) throw new ChaincodeError('CHAINCODE_HISTORY_NOT_SUPPORTED', 'key history is disabled on this peer')
     if ((this.cursors?.size ?? 0) >= limits.maxOpenQueries) {
       throw new ChaincodeError('CHAINCODE_TOO_MANY_QUERIES', `more than ${limits.maxOpenQueries} queries are open`)
@@ -138,18 +165,18 @@ export class InvocationLedger implements LedgerAccess {
   }
 
   getPrivateDataHash(collection: string, key: string): Awaitable<Uint8Array | undefined> {
-    return this.use(collection, 'hash', () => this.simulator.getPrivateDataHash(this.namespace, collection, key))
+    return this.use(collection, 'hash', () => this.state.getPrivateDataHash(this.namespace, collection, key))
   }
 
   purgePrivateData(collection: string, key: string): Awaitable<void> {
-    return this.use(collection, 'purge', () => this.simulator.putPrivateData(this.namespace, collection, key, undefined, true))
+    return this.use(collection, 'purge', () => this.state.putPrivateData(this.namespace, collection, key, undefined, true))
   }
 
-  invokeChaincode(chaincode: string, args: readonly Uint8Array[], channel: string): Awaitable<ChaincodeResponse> {
+  invokeChaincode(chaincode: string, args: readonly Uint8Array[], channel: string): Promise<ChaincodeResponse> {
     this.check()
     const answer = this.options.invoke(chaincode, args, channel)
     // Pass on only the response. An error thrown by the callee may not be transferable to the caller's runtime.
-    return andThen(answer, ({ status, message, payload }) => ({ status, message, payload }))
+    return answer.then(({ status, message, payload }) => ({ status, message, payload }))
   }
 
   setEvent(name: string, payload: Uint8Array): void {
@@ -207,7 +234,7 @@ export class InvocationLedger implements LedgerAccess {
   }
 
   private closeCursor(cursor: Scan | HistoryCursor): void {
-    if (isScan(cursor)) this.simulator.closeScan(cursor)
+    if (isScan(cursor)) cursor.close()
     else cursor.iterator.return?.().catch(() => {})
   }
 

@@ -8,7 +8,7 @@ import type { ReadBudget } from './read-budget.ts'
 import { kvRead } from './read-write-set.ts'
 
 export interface ScanBatch {
-  readonly results: readonly KeyedValue[]
+  readonly results: readonly Pick<KeyedValue, 'key' | 'value'>[]
   readonly more: boolean
   /** For a paged query, the start of the next page; empty at the end of a range. */
   readonly bookmark?: string

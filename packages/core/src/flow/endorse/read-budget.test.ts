@@ -140,7 +140,7 @@ describe('rich queries', () => {
     const scans = keys(17).map(() => simulator.query('cc', '{}'))
     await Promise.all(scans.slice(0, 16).map((scan) => scan.next()))
     await expect(scans[16]!.next()).rejects.toMatchObject({ code: 'CHAINCODE_TOO_MANY_QUERIES' })
-    simulator.closeScan(scans[0]!)
+    scans[0]!.close()
     expect((await simulator.query('cc', '{}').next()).more).toBe(true)
   })
 

@@ -18,7 +18,7 @@ const namespace = fc.record({
   name: fc.string({ maxLength: 8 }),
   reads: fc.array(read, { maxLength: 4 }),
   writes: fc.array(write, { maxLength: 4 }),
-  metadata: fc.array(fc.tuple(key, fc.array(fc.record({ name: fc.string(), value: fc.uint8Array() }))), { maxLength: 2 }),
+  metadata: fc.array(fc.tuple(key, fc.array(fc.tuple(fc.string(), fc.uint8Array()))), { maxLength: 2 }),
   ranges: fc.array(fc.tuple(key, key), { maxLength: 2 }),
   hashed: fc.array(fc.record({ collection: key, reads: fc.array(read), writes: fc.array(write) }), { maxLength: 2 }),
 })
@@ -48,7 +48,7 @@ describe('a read-write set', () => {
         for (const { name, reads, writes, metadata, ranges, hashed } of namespaces) {
           for (const [id, at] of reads) set.read(name, id, at)
           for (const [id, bytes] of writes) set.write(name, id, bytes)
-          for (const [id, entries] of metadata) set.writeMetadata(name, id, entries)
+          for (const [id, entries] of metadata) set.writeMetadata(name, id, new Map(entries))
           for (const [start, end] of ranges) set.range(name, rangeOf(start, end))
           for (const each of hashed) {
             for (const [id, at] of each.reads) set.readHashed(name, each.collection, id, at)
@@ -83,7 +83,10 @@ describe('a read-write set', () => {
                     .map(([, range]) => range)
                     .toSorted((a, b) => firstIndex(ranges, a) - firstIndex(ranges, b)),
                   writes: kvWrites(writes),
-                  metadataWrites: inOrder(metadata).map(([id, entries]) => ({ key: id, entries })),
+                  metadataWrites: inOrder(metadata).map(([id, entries]) => ({
+                    key: id,
+                    entries: inOrder(entries).map(([name, value]) => ({ name, value })),
+                  })),
                 }),
                 collectionHashedRwset: inOrder([...collections]).map(([collectionName, each]) => ({
                   collectionName,

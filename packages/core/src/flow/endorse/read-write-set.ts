@@ -76,7 +76,8 @@ export class ReadWriteSetBuilder {
   }
 
   /** Replaces all metadata of the key. */
-  writeMetadata(namespace: string, key: string, entries: KVMetadataEntry[], collection?: string): void {
+  writeMetadata(namespace: string, key: string, byName: ReadonlyMap<string, Uint8Array>, collection?: string): void {
+    const entries = sorted(byName).map(([name, value]) => ({ name, value }))
     if (collection !== undefined) {
       this.writable(namespace, collection).metadataWrites.set(key, entries)
       return

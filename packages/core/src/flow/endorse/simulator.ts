@@ -65,7 +65,8 @@ export class TransactionSimulator {
   readonly budget: ReadBudget
   private readonly channel: SimulatorOptions['channel']
   private onRefusedRead: SimulatorOptions['onRefusedRead']
-  private readonly set = new ReadWriteSetBuilder()
+  /** A write that goes directly into it must have passed `checkWrite`. */
+  readonly set = new ReadWriteSetBuilder()
   private readonly ranges: RangeRecord[] = []
   private scans: Set<Scan> | undefined
   private bytes = 0
@@ -114,6 +115,14 @@ export class TransactionSimulator {
     return this.stored(namespace, key)
   }
 
+  /** Returns whether a key has a value, without recording the read. A contract may only refuse a transaction because of it. */
+  exists(namespace: string, key: string, collection?: string): Awaitable<boolean> {
+    this.checkReadKey(key)
+    const found =
+      collection === undefined ? this.stored(namespace, key) : this.stored(hashedNamespace(namespace, collection), hashedKey(key))
+    return andThen(found, (entry) => entry !== undefined)
+  }
+
   /** An empty value deletes, as in Fabric. */
   putState(namespace: string, key: string, value: Uint8Array): void {
     this.checkWrite(key, value.length)
@@ -141,13 +150,7 @@ export class TransactionSimulator {
     let size = 0
     for (const [name, value] of entries) size += name.length + value.length
     this.checkWrite(key, size)
-    const sorted = [...entries].sort((a, b) => compareUtf8(a[0], b[0]))
-    this.set.writeMetadata(
-      namespace,
-      key,
-      sorted.map(([name, value]) => ({ name, value })),
-      collection,
-    )
+    this.set.writeMetadata(namespace, key, entries, collection)
   }
 
   /** Scans the keys from `start` inclusive to `end` exclusive. An empty `end` means the end of the namespace. */
@@ -207,10 +210,6 @@ export class TransactionSimulator {
     )
   }
 
-  closeScan(scan: Scan): void {
-    if (this.scans?.delete(scan) === true) scan.close()
-  }
-
   /** Returns the ledger's hash of a private value, and records a hashed read. */
   getPrivateDataHash(namespace: string, collection: string, key: string): Awaitable<Uint8Array | undefined> {
     return andThen(this.readHashed(namespace, collection, key), (found) => found?.value)
@@ -251,6 +250,21 @@ export class TransactionSimulator {
     this.set.writePrivate(namespace, collection, key, value, isPurge)
   }
 
+  get hasWrites(): boolean {
+    return this.wrote
+  }
+
+  /** Checks that the transaction may make a write of this size, and counts it. */
+  checkWrite(key: string, size: number): void {
+    if (this.paged) throw pagedAndWrite('a write after a paged query')
+    if (this.queriedPrivate)
+      throw privateQueryAndWrite('Transaction has already performed queries on pvt data. Writes are not allowed')
+    checkWritten(key, size, this.limits)
+    this.charge(key.length + size)
+    this.budget.memory?.hold(this.bytes)
+    this.wrote = true
+  }
+
   /**
    * Finishes the simulation and encodes its results.
    *
@@ -284,10 +298,7 @@ export class TransactionSimulator {
   release(): void {
     if (this.released) return
     this.released = true
-    if (this.scans !== undefined) {
-      for (const scan of this.scans) scan.close()
-      this.scans.clear()
-    }
+    for (const scan of this.scans ?? []) scan.close()
     releaseQuietly(() => this.snapshot.release())
   }
 
@@ -350,11 +361,11 @@ export class TransactionSimulator {
     // A failed batch has skipped results, so the scan must not continue. The chaincode may also have no cursor to close.
     const abandon = (error: unknown): never => {
       failure ??= { error }
-      this.closeScan(tracked)
+      tracked.close()
       return this.fail(error)
     }
     const finish = (batch: ScanBatch): ScanBatch => {
-      if (!batch.more) this.closeScan(tracked)
+      if (!batch.more) tracked.close()
       return batch
     }
     const tracked: Scan = {
@@ -367,7 +378,9 @@ export class TransactionSimulator {
           return abandon(error)
         }
       },
-      close: () => scan.close(),
+      close: () => {
+        if (this.scans!.delete(tracked)) scan.close()
+      },
     }
     this.scans ??= new Set()
     this.scans.add(tracked)
@@ -384,16 +397,6 @@ export class TransactionSimulator {
 
   private checkReadKey(key: string): void {
     checkKey(key, this.limits)
-  }
-
-  private checkWrite(key: string, size: number): void {
-    if (this.paged) throw pagedAndWrite('a write after a paged query')
-    if (this.queriedPrivate)
-      throw privateQueryAndWrite('Transaction has already performed queries on pvt data. Writes are not allowed')
-    checkWritten(key, size, this.limits)
-    this.charge(key.length + size)
-    this.budget.memory?.hold(this.bytes)
-    this.wrote = true
   }
 
   private charge(size: number): void {

@@ -4,11 +4,14 @@ import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import type { Membership } from '@heddle/api/identity'
 import { EndorserError } from '@heddle/api/internal/endorsement/errors'
 import type { SimulationLimits } from '@heddle/api/internal/endorsement/limits'
+import type { EmittedEvent } from '@heddle/api/internal/model/called-events'
+import { CALLER_DECORATION } from '@heddle/api/internal/model/namespace'
 import type { Awaitable } from '@heddle/api/utilities'
 import { checkAccess, checkPeerAccess, isPeerResource } from './access-control.ts'
+import { CallFrame } from './calls/call-frame.ts'
 import { CollectionAccess } from './collection-access.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
-import { InvocationLedger, type PendingEvent } from './invocation-ledger.ts'
+import { InvocationLedger } from './invocation-ledger.ts'
 import type { ParsedProposal } from './proposal.ts'
 import type { ReadBudget } from './read-budget.ts'
 import { cannotRun, type EndorsementDefinition, type RunningDefinitions } from './running-definitions.ts'
@@ -18,7 +21,6 @@ import { failure, SYSTEM_CHAINCODE_VERSION, type SystemChaincode } from './syste
 /** The key in a chaincode's namespace that records which version was initialized (Fabric's InitializedKeyName). */
 const INITIALIZED = '\u0000\u{10ffff}initialized'
 
-/** Fabric's peers can be built with plugins that decorate proposals; Heddle has none. */
 const NO_DECORATIONS: ReadonlyMap<string, Uint8Array> = new Map()
 
 /** The signal for runtimes that ignore signals. Creating one costs about as much as the rest of an invocation. */
@@ -47,7 +49,7 @@ export interface CallScope {
 
 export interface Outcome {
   readonly response: ChaincodeResponse
-  readonly event: PendingEvent | undefined
+  readonly event: EmittedEvent | undefined
   readonly version: string
 }
 
@@ -65,6 +67,7 @@ export class TransactionContext {
   /** A large proposal would decode this again for each chaincode that is called. */
   private transient: ParsedProposal['transient'] | undefined
   private calls = 0
+  private invocations = 0
   /** The error that fails the entire transaction, even if its chaincodes catch it. */
   private failure: ChaincodeError | undefined
   private ended = false
@@ -77,7 +80,7 @@ export class TransactionContext {
 
   /** Runs the chaincode that the proposal names. */
   run(): Promise<Outcome> {
-    return this.call(this.own, this.proposal.chaincode, this.proposal.args, this.proposal.isInit, 1)
+    return this.call(this.own, new CallFrame(this.proposal.chaincode), this.proposal.args, this.proposal.isInit, 1)
   }
 
   /** Revokes ledger access from all code that is still running for this transaction. */
@@ -94,11 +97,12 @@ export class TransactionContext {
 
   private async call(
     scope: CallScope,
-    name: string,
+    frame: CallFrame,
     args: readonly Uint8Array[],
     isInit: boolean,
     depth: number,
   ): Promise<Outcome> {
+    const name = frame.chaincode
     const system = this.host.systemChaincodes.get(name)
     if (system !== undefined) return this.callSystem(system, scope, args, depth)
     const { simulator, channel } = scope
@@ -123,23 +127,35 @@ export class TransactionContext {
     this.checkRunning()
     const ledger = new InvocationLedger({
       simulator,
-      namespace: name,
+      txId: this.proposal.txId,
+      frame,
       limits: simulator.limits,
       history: channel.history,
+      hasWholeHistory: channel.history !== undefined && !channel.blocks?.first,
       applyIndex: (query, collection) => channel.applyIndex?.(definition, query, collection) ?? query,
       access: () => new CollectionAccess({ simulator, channel, namespace: name, creator: scope.creator, isInit }),
-      invoke: (target, targetArgs, targetChannel) => this.invoke(scope, target, targetArgs, targetChannel, depth + 1),
+      invoke: (target, targetArgs, targetChannel) => this.invoke(scope, frame, target, targetArgs, targetChannel, depth + 1),
+      refuse: (reason) => this.refuse(reason),
     })
     this.ledgers.push(ledger)
     const cancellation = this.cancellationFor(instance)
-    let response: ChaincodeResponse
+    const number = ++this.invocations
+    let checked: ChaincodeResponse | undefined
     try {
-      const invocation = this.invocation(channel.name, name, args, isInit, depth > 1, simulator.limits)
-      response = await instance.invoke(invocation, ledger, cancellation?.signal ?? NEVER)
+      const invocation = this.invocation(channel.name, frame, args, isInit, simulator.limits)
+      const response = await instance.invoke(invocation, ledger, cancellation?.signal ?? NEVER)
       for (let writes = ledger.pendingWrites; writes !== undefined; writes = ledger.pendingWrites) {
         ledger.pendingWrites = undefined
         await writes
       }
+      if (this.failure !== undefined) throw this.failure
+      checkResponse(response, name, this.host.limits)
+      if (frame.isTyped && response.status < 400) {
+        if (frame.isIsolated) ledger.writeEvent(number)
+        if (frame.hasUncheckedCallee && (frame.isIsolated ? frame.hasWrites : simulator.hasWrites))
+          this.refuse(uncheckedRead(name))
+      }
+      checked = response
     } catch (error) {
       // Only a test network throws this, so a calling chaincode must not be able to handle it.
       if (error instanceof ChaincodeError && error.code === 'CHAINCODE_NOT_DETERMINISTIC') this.failure ??= error
@@ -147,10 +163,12 @@ export class TransactionContext {
     } finally {
       this.endLedger(ledger)
       if (cancellation !== undefined) this.cancellations?.delete(cancellation)
+      // A callee that is still running would leave a part of its writes.
+      if (frame.pendingCalls !== undefined) await frame.pendingCalls
+      frame.end(checked, simulator)
     }
     if (this.failure !== undefined) throw this.failure
-    checkResponse(response, name, this.host.limits)
-    return { response, event: ledger.event, version: definition.version }
+    return { response: depth === 1 ? frame.withDeadline(checked) : checked, event: ledger.event, version: definition.version }
   }
 
   private endLedger(ledger: InvocationLedger): void {
@@ -202,7 +220,8 @@ export class TransactionContext {
 
   /** Calls another chaincode. On the same channel it shares the simulator; on another channel its writes are discarded. */
   private invoke(
-    caller: CallScope,
+    scope: CallScope,
+    caller: CallFrame,
     target: string,
     args: readonly Uint8Array[],
     channelName: string,
@@ -215,11 +234,22 @@ export class TransactionContext {
       )
     }
     this.countCall()
-    if (channelName === '' || channelName === caller.channel?.name) {
-      this.checkCall(target, caller.channel!, caller.creator)
-      return this.call(caller, target, args, false, depth).then(({ response }) => response)
-    }
-    return this.invokeOnOtherChannel(target, args, channelName, depth)
+    return caller.inTurn(async () => {
+      this.checkRunning()
+      if (channelName !== '' && channelName !== scope.channel?.name)
+        return this.invokeOnOtherChannel(new CallFrame(target, caller, channelName), args, channelName, depth)
+      this.checkCall(target, scope.channel!, scope.creator)
+      const frame = new CallFrame(target, caller)
+      const cycle = frame.cycle()
+      // The contract that is entered again would miss what its unfinished invocation holds in memory.
+      if (cycle !== undefined) this.refuse(`a typed contract cannot be part of a cycle of calls: ${cycle.join(' > ')}`)
+      return (await this.call(scope, frame, args, false, depth)).response
+    })
+  }
+
+  private refuse(reason: string): never {
+    this.failure ??= new ChaincodeError('CHAINCODE_CALL_REFUSED', reason)
+    throw this.failure
   }
 
   /** Counts a call. Exceeding the limit aborts all calls, because rejecting each one would take as long as running it. */
@@ -238,7 +268,7 @@ export class TransactionContext {
   }
 
   private async invokeOnOtherChannel(
-    target: string,
+    frame: CallFrame,
     args: readonly Uint8Array[],
     channelName: string,
     depth: number,
@@ -250,11 +280,11 @@ export class TransactionContext {
       })
     }
     const creator = this.host.identify(this.proposal.creator, channel)
-    this.checkCall(target, channel, creator)
+    this.checkCall(frame.chaincode, channel, creator)
     const simulator = await this.host.simulator(channel, this.own.simulator?.budget)
     try {
       this.checkRunning()
-      return (await this.call({ channel, simulator, creator }, target, args, false, depth)).response
+      return (await this.call({ channel, simulator, creator }, frame, args, false, depth)).response
     } finally {
       this.own.simulator?.inheritFailure(simulator)
       simulator.release()
@@ -286,10 +316,9 @@ export class TransactionContext {
 
   private invocation(
     channelId: string,
-    chaincode: string,
+    { chaincode, callerName }: CallFrame,
     args: readonly Uint8Array[],
     isInit: boolean,
-    isCalled: boolean,
     { maxValueBytes }: SimulationLimits,
   ): Invocation {
     const { txId, creator, nonce, timestamp, bytes } = this.proposal
@@ -301,7 +330,7 @@ export class TransactionContext {
       chaincode,
       args,
       isInit,
-      isCalled,
+      isCalled: callerName !== undefined,
       isEvaluated: this.own.isEvaluated === true,
       maxValueBytes,
       creator,
@@ -309,9 +338,14 @@ export class TransactionContext {
       transient: this.transient,
       timestamp,
       signedProposal: bytes,
-      decorations: NO_DECORATIONS,
+      decorations: callerName === undefined ? NO_DECORATIONS : new Map([[CALLER_DECORATION, Buffer.from(callerName)]]),
     }
   }
+}
+
+function uncheckedRead(chaincode: string): string {
+  const problem = `a transaction of ${chaincode} that writes cannot call a chaincode that runs a rich query or reads a history`
+  return `${problem}, because no peer checks that the result still holds at the commit; let the callee read keys or ranges instead`
 }
 
 /** Validates a response. Runtimes are plugins, so their output is checked like any other input. */

@@ -1,5 +1,6 @@
 import type { BlockStore } from '@heddle/api/block-store'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
+import { calledEventIn } from '@heddle/api/internal/model/called-events'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import { decodeTxRwSet } from '@heddle/api/model'
 import type { Environment } from '@heddle/api/utilities'
@@ -211,7 +212,13 @@ export class PeerChannel {
 
   private refusalOf(rwset: Uint8Array): string | undefined {
     const limit = rwsetLimit(() => decodeTxRwSet(rwset), this.config.membership)
-    return this.readOnlyReason ?? (limit && limitMessage(limit))
+    const refusal = this.readOnlyReason ?? (limit && limitMessage(limit))
+    if (refusal !== undefined) return refusal
+    const callee = decodeTxRwSet(rwset).namespaces.find(({ kv }) => kv.metadataWrites.some(calledEventIn))?.namespace
+    return (
+      callee &&
+      `listeners on Fabric's peers would miss the events of ${callee}, which another contract has called; let the first contract emit them`
+    )
   }
 
   /** A peer that is behind may not have reached the block that defines the chaincode. */

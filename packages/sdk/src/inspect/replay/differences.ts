@@ -1,4 +1,5 @@
 import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import { calledEventIn } from '@heddle/api/internal/model/called-events'
 import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import type { TxRwSet } from '@heddle/api/ledger'
 import { type KVMetadataEntry, KVMetadataWrite, RangeQueryInfo, sha256Hex } from '@heddle/api/model'
@@ -54,7 +55,11 @@ function flatten({ response, event, rwset }: Effects): Map<string, string> {
     if (chaincode === LIFECYCLE_NAMESPACE || chaincode === LEGACY_LIFECYCLE_NAMESPACE) continue
     for (const { key, isDelete, value } of kv.writes)
       add({ kind: 'write', chaincode, key }, isDelete || value.length === 0 ? '(deleted)' : exactText(value))
-    for (const { key, entries } of kv.metadataWrites) add({ kind: 'policy', chaincode, key }, policy(entries))
+    for (const write of kv.metadataWrites) {
+      const event = calledEventIn(write)
+      if (event !== undefined) add({ kind: 'event', chaincode }, `${event.name} ${exactText(event.payload)}`)
+      else add({ kind: 'policy', chaincode, key: write.key }, policy(write.entries))
+    }
     for (const { key } of kv.reads) add({ kind: 'read', chaincode, key }, '(read)')
     for (const { startKey: key, rawReads, readsMerkleHashes } of kv.rangeQueriesInfo) {
       const digest = readsMerkleHashes && `(results with the hash ${sha256Hex(RangeQueryInfo.encode({ readsMerkleHashes }))})`

@@ -1,3 +1,4 @@
+import { eventOf } from '@heddle/api/internal/model/called-events'
 import { type Block, TxValidationCode } from '@heddle/api/ledger'
 import { BlockMetadataIndex, HeaderType, sha256Hex } from '@heddle/api/model'
 import { BoundedMap } from '@heddle/api/utilities'
@@ -12,9 +13,9 @@ export function eventAt(block: Block, index: number, chaincode: string): Chainco
   if (block.metadataAt(BlockMetadataIndex.TRANSACTIONS_FILTER)[index] !== TxValidationCode.VALID) return undefined
   const view = block.envelope(index)
   const action = view.type === HeaderType.ENDORSER_TRANSACTION ? view.transaction.actions[0] : undefined
-  if (action === undefined || action.events.length === 0) return undefined
-  const { chaincodeId, eventName, payload } = action.event
-  if (chaincodeId !== chaincode) return undefined
+  const event = action && eventOf(action, chaincode)
+  if (event === undefined) return undefined
+  const { name: eventName, payload } = event
   return { blockNumber: block.number, transactionId: view.txId, chaincodeName: chaincode, eventName, payload: detached(payload) }
 }
 

@@ -1,0 +1,124 @@
+import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
+import { orderingDeadlineOf } from '@heddle/api/internal/model/ordering-deadline'
+import type { TransactionSimulator } from '../simulator.ts'
+import { PendingWrites } from './pending-writes.ts'
+
+const ignore = (): void => {}
+
+/**
+ * One invocation in the tree of a transaction's calls. It decides which writes the invocation sees, and which of them remain.
+ *
+ * Among chaincodes for Fabric's API, Fabric's rules apply: every write goes straight into the read-write set, no call sees it, and a refusal
+ * does not undo it. A typed contract joins the transaction before it writes or calls. From there downward, writes are held back until
+ * their call has succeeded, and later calls see them.
+ */
+export class CallFrame {
+  readonly chaincode: string
+  /** The calling invocation, if it is on the same channel. */
+  readonly caller: CallFrame | undefined
+  /** The name of the calling chaincode. It is empty for one on another channel, where the same name means another chaincode. */
+  readonly callerName: string | undefined
+  isTyped = false
+  /** Whether this invocation or one above it is typed. */
+  isWithinTyped: boolean
+  /** Why the writes of this invocation would be discarded, if they would. */
+  readOnlyReason: string | undefined
+  /** The earliest deadline for ordering that a successful call below this one has set. */
+  deadline = Number.POSITIVE_INFINITY
+  /** Whether a call below this one has run a rich query or read a history. No peer checks those results at the commit. */
+  hasUncheckedCallee = false
+  /** Resolves when the calls that this invocation has made have ended. It need not have awaited them. */
+  pendingCalls: Promise<void> | undefined
+  private own: PendingWrites | undefined
+  /** The writes of the calls that this invocation has made, once they have succeeded. */
+  private ofCallees: PendingWrites | undefined
+
+  constructor(chaincode: string, caller?: CallFrame, otherChannel?: string) {
+    this.chaincode = chaincode
+    this.caller = otherChannel === undefined ? caller : undefined
+    this.callerName = otherChannel === undefined ? caller?.chaincode : ''
+    this.isWithinTyped = caller?.isWithinTyped ?? false
+    this.readOnlyReason = otherChannel === undefined ? caller?.readOnlyReason : `it is on another channel, ${otherChannel}`
+  }
+
+  /** Whether the writes of this invocation are held back. Those of the first need not be, since its refusal ends the transaction. */
+  get isIsolated(): boolean {
+    return this.callerName !== undefined && this.isWithinTyped
+  }
+
+  get writes(): PendingWrites {
+    this.own ??= new PendingWrites()
+    return this.own
+  }
+
+  get hasWrites(): boolean {
+    return this.own !== undefined || this.ofCallees !== undefined
+  }
+
+  noteUncheckedRead(): void {
+    for (let frame = this.caller; frame !== undefined; frame = frame.caller) frame.hasUncheckedCallee = true
+  }
+
+  /** Starts a call after the earlier ones of this invocation have ended, as Fabric's shims do. */
+  inTurn<T>(call: () => Promise<T>): Promise<T> {
+    const result = this.pendingCalls?.then(call) ?? call()
+    this.pendingCalls = result.then(ignore, ignore)
+    return result
+  }
+
+  join(isReadOnly: boolean): void {
+    this.isTyped = true
+    this.isWithinTyped = true
+    if (isReadOnly) this.readOnlyReason ??= `a read-only function of ${this.chaincode} has called it`
+  }
+
+  /**
+   * Returns what earlier calls have written to this chaincode, newest first. Between two calls of an untyped chaincode, Fabric's rule
+   * holds unless a typed contract has made both.
+   */
+  earlierWrites(): PendingWrites[] {
+    const found: PendingWrites[] = []
+    for (let frame = this.caller; frame !== undefined; frame = frame.caller)
+      if ((this.isTyped || frame.isTyped) && frame.ofCallees?.has(this.chaincode)) found.push(frame.ofCallees)
+    return found
+  }
+
+  /** Returns the chaincodes of the cycle that this call would close, if a typed contract is among them. */
+  cycle(): string[] | undefined {
+    const names = [this.chaincode]
+    let hasTyped = false
+    for (let frame = this.caller; frame !== undefined; frame = frame.caller) {
+      names.unshift(frame.chaincode)
+      hasTyped ||= frame.isTyped
+      if (hasTyped && frame.chaincode === this.chaincode) return names
+    }
+    return undefined
+  }
+
+  /** Returns the response of the first invocation, with the deadline of a callee if that is the earliest. */
+  withDeadline(response: ChaincodeResponse): ChaincodeResponse {
+    const { deadline } = this
+    if (deadline === Number.POSITIVE_INFINITY || response.status >= 400 || response.message === 'evaluate only') return response
+    const earliest = Math.min(deadline, orderingDeadlineOf(response.message) ?? deadline)
+    return { ...response, message: `order by ${new Date(earliest).toISOString()}` }
+  }
+
+  /**
+   * Passes the effects of this call on to its caller, or discards them.
+   *
+   * @param response undefined if the call has failed without one
+   */
+  end(response: ChaincodeResponse | undefined, simulator: TransactionSimulator): void {
+    const { caller } = this
+    const isRefused = response === undefined || response.status >= 400
+    if (caller === undefined || (isRefused && (this.isTyped || caller.isTyped))) return
+    const declared = isRefused ? undefined : orderingDeadlineOf(response.message)
+    caller.deadline = Math.min(caller.deadline, this.deadline, declared ?? Number.POSITIVE_INFINITY)
+    for (const writes of [this.ofCallees, this.own]) {
+      if (writes === undefined) continue
+      if (this.isIsolated && !caller.isIsolated) writes.applyTo(simulator.set)
+      caller.ofCallees ??= new PendingWrites()
+      caller.ofCallees.add(writes)
+    }
+  }
+}

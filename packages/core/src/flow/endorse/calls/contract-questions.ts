@@ -1,0 +1,39 @@
+// A typed contract needs a few facts that only the peer can vouch for. It asks by reading the history of a reserved key. That request
+// passes through every runtime and through Fabric's shims unchanged, and leaves no trace in the read set. Fabric's peers answer it with an
+// empty history, from which the contract learns what it must refuse. packages/contract/src/peer.ts is the other side.
+
+import type { HistoryPage } from '@heddle/api/chaincode-runtime'
+import { ChaincodeError } from '@heddle/api/chaincode-runtime'
+import type { CallFrame } from './call-frame.ts'
+import type { CallState } from './isolated-state.ts'
+
+/** No composite key starts like this, as with the key in which Fabric records a chaincode's initialization. */
+export const QUESTION_PREFIX = '\0\u{10ffff}heddle '
+
+export interface Questioner {
+  readonly txId: string
+  readonly frame: CallFrame
+  readonly state: CallState
+  readonly hasWholeHistory: boolean
+}
+
+/**
+ * Answers `join`, `join read-only`, or `exists COLLECTION KEY` with an empty name for the public state. The answer has the ID of the
+ * running transaction, which no committed history can have.
+ *
+ * @throws ChaincodeError CHAINCODE_BAD_KEY for another question
+ */
+export async function answerQuestion(key: string, questioner: Questioner): Promise<HistoryPage> {
+  const value = Buffer.from(JSON.stringify(await answerTo(key.slice(QUESTION_PREFIX.length), questioner)))
+  return { results: [{ txId: questioner.txId, value, timestamp: { seconds: 0, nanos: 0 }, isDelete: false }], cursor: undefined }
+}
+
+function answerTo(question: string, { frame, state, hasWholeHistory }: Questioner): unknown {
+  if (question === 'join' || question === 'join read-only') {
+    frame.join(question !== 'join')
+    return { caller: frame.callerName, hasEarlierWrites: frame.earlierWrites().length > 0, hasWholeHistory }
+  }
+  const [, collection, key] = /^exists (\S*) (.+)$/s.exec(question) ?? []
+  if (key === undefined) throw new ChaincodeError('CHAINCODE_BAD_KEY', 'this key is reserved for typed contracts')
+  return state.exists(frame.chaincode, key, collection || undefined)
+}
