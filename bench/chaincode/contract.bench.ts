@@ -1,5 +1,5 @@
 // The CPU time of a whole transaction (client, two endorsers with workers, one orderer) of a typed contract, against the same transfer on the
-// raw stub. The two alternate in short rounds. It also replays the first transaction before and after the chain has grown.
+// raw stub. The two alternate in short rounds. It compares a typed call with `invokeChaincode` in the same way, and replays the first transaction before and after the chain has grown.
 import process from 'node:process'
 import { contractReference } from '@heddle/contract'
 import { createNetwork } from '@heddle/sdk'
@@ -9,6 +9,7 @@ import type { ZodType } from 'zod'
 const TRANSACTIONS = Number(process.env.HEDDLE_BENCH_TRANSACTIONS ?? 4_096)
 const IN_FLIGHT = 64
 const REPLAYS = 200
+const CALLS = 200
 
 await runBenchmark('contract', async (log) => {
   const module = './transfer/typed.mjs'
@@ -18,7 +19,7 @@ await runBenchmark('contract', async (log) => {
     // The defaults of network.yaml.
     chaincodeRuntime: 'worker',
     debug: false,
-    chaincodes: { typed: { module }, raw: { module, export: 'raw' } },
+    chaincodes: { typed: { module }, raw: { module, export: 'raw' }, caller: { module, export: 'caller' } },
   })
   const gateway = network.gateway('Org1')
   const typed = gateway.contract(contractReference<{ types: { functions: { transfer: { args: ZodType } } } }>('typed'))
@@ -49,8 +50,17 @@ await runBenchmark('contract', async (log) => {
       microseconds[round % 2]! += (user + system) / rounds / IN_FLIGHT
     }
   }
+  const perCall = { typed: 0, stub: 0 }
+  for (let round = -rounds; round < rounds; round++)
+    for (const name of ['typed', 'stub'] as const) {
+      const before = process.cpuUsage()
+      await gateway.contract('caller').evaluate(name, String(CALLS))
+      const { user, system } = process.cpuUsage(before)
+      if (round >= 0) perCall[name] += (user + system) / rounds / CALLS
+    }
   return [
     row('cpu-typed', 'us', microseconds[0]!, { name: 'the raw stub', value: microseconds[1]! }),
+    row('cpu-call', 'us', perCall.typed, { name: 'invokeChaincode', value: perCall.stub }),
     row('replay', 'ms', await replayMs(), { name: 'on a chain of three transfers', value: early }),
   ]
 })

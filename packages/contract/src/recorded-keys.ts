@@ -74,7 +74,8 @@ async function newestValue(stub: Stub): Promise<string> {
 }
 
 function parseKeys(json: string): RecordedKeys {
-  return new Map(Object.entries(Object(parseJson(json))))
+  // Most calls find no record, and the parser's exception for an empty text would cost more than the rest of the call.
+  return new Map(json === '' ? [] : Object.entries(Object(parseJson(json))))
 }
 
 function differs(recorded: readonly string[] | undefined, key: readonly string[]): boolean {

@@ -124,7 +124,8 @@ export class IsolatedState implements CallState {
   }
 
   private spaces(collection: string | undefined): KeySpace[] {
-    return this.frame.earlierWrites().flatMap((writes) => writes.find(this.frame.chaincode, collection) ?? [])
+    const spaces = this.frame.earlierWrites().map((writes) => writes.find(this.frame.chaincode, collection))
+    return spaces.filter((space) => space !== undefined)
   }
 
   /** Returns the newest earlier write that `find` selects. */
