@@ -3,19 +3,26 @@
 
 import { parseJson } from './json.ts'
 import { KEY_PART, splitKey } from './keys.ts'
+import { isWithinLimit, MAX_BIGINT_DIGITS } from './numbers.ts'
 import { collect } from './stub.ts'
 import type { Transaction } from './transaction.ts'
 
 /** The reads of a counter. `id` selects one of many counts under the same name, such as the votes of a candidate. */
 export interface ReadCounter {
-  /** Returns the sum of all additions, including the transaction's own. A transaction that calls this conflicts with concurrent additions. */
+  /**
+   * Returns the sum of all additions, including the transaction's own. A transaction that calls this conflicts with concurrent additions.
+   *
+   * @throws RangeError if the sum is beyond the safe integers
+   */
   get(id?: string): Promise<number>
+  /** Like `get`, for a sum of any size. */
+  getBigInt(id?: string): Promise<bigint>
 }
 
 /** A sum of integers, to which any number of transactions can add in parallel. It cannot enforce a bound, since an addition reads nothing. */
 export interface Counter extends ReadCounter {
-  /** @param amount a safe integer, which may be negative */
-  add(amount: number, id?: string): Promise<void>
+  /** @param amount a safe integer or a bigint, which may be negative */
+  add(amount: number | bigint, id?: string): Promise<void>
 }
 
 /** The parts of an addition's key: the counter's name, its ID as stored, and the transaction's ID. */
@@ -40,11 +47,12 @@ export class LedgerCounter {
     this.name = name
   }
 
-  add(amount: number, id = ''): Promise<void> {
+  add(amount: number | bigint, id = ''): Promise<void> {
     const { transaction } = this
     const { stub } = transaction
     const check = (): string => {
-      if (!Number.isSafeInteger(amount)) throw new RangeError(`counter ${this.name} takes only safe integers`)
+      if (!(typeof amount === 'bigint' ? isWithinLimit(amount) : Number.isSafeInteger(amount)))
+        throw new RangeError(`counter ${this.name} takes only safe integers, and bigints of up to ${MAX_BIGINT_DIGITS} digits`)
       return stub.createCompositeKey(ADDITION, [...this.partsOf(id), stub.getTxID()])
     }
     return transaction.write(check, async (key) => {
@@ -55,6 +63,14 @@ export class LedgerCounter {
   }
 
   get(id = ''): Promise<number> {
+    return this.read(id, (sum) => safeNumber(sum, `counter ${this.name} is beyond the safe integers; read it with getBigInt()`))
+  }
+
+  getBigInt(id = ''): Promise<bigint> {
+    return this.read(id, (sum) => sum)
+  }
+
+  private read<T>(id: string, convert: (sum: bigint) => T): Promise<T> {
     const { transaction, name } = this
     const { stub } = transaction
     const parts = this.partsOf(id)
@@ -65,9 +81,7 @@ export class LedgerCounter {
       if (additions.length === MAX_UNFOLDED)
         throw new Error(`counter ${name} has too many additions; call foldCounters() of a client`)
       const total = amountIn(await transaction.load(stub.createCompositeKey(TOTAL, parts)))
-      const sum = Number(additions.reduce((sum, [, json]) => sum + amountIn(json), total))
-      if (!Number.isSafeInteger(sum)) throw new RangeError(`counter ${name} is beyond the safe integers`)
-      return sum
+      return convert(additions.reduce((sum, [, json]) => sum + amountIn(json), total))
     })
   }
 
@@ -104,14 +118,45 @@ export async function fold(transaction: Transaction, additions: readonly Additio
 }
 
 export function isCounterKey(key: string): boolean {
-  return key.startsWith(`\0${TOTAL}\0`) || key.startsWith(`\0${ADDITION}\0`)
+  return key.startsWith(`\0${TOTAL}\0`) || isAdditionKey(key)
 }
 
-/** Returns the addition that a counter's key holds, or undefined for a total. The amount is NaN if the JSON is malformed. */
-export function additionAt(key: string, json: string): { counter: string; id: string; amount: number } | undefined {
-  if (!key.startsWith(`\0${ADDITION}\0`)) return undefined
+/** An addition to a counter, as `changes()` reports it. */
+export interface CounterChange {
+  readonly kind: 'counter'
+  readonly counter: string
+  readonly id: string
+  /** Reading it throws a RangeError if the amount is beyond the safe integers. */
+  readonly amount: number
+  /** The same amount, of any size. */
+  readonly bigAmount: bigint
+}
+
+/** The additions of one transaction are summed, which may add a few digits. */
+const STORED_AMOUNT = new RegExp(`^{"heddleAmount":"(-?\\d{1,${2 * MAX_BIGINT_DIGITS}})"}$`)
+
+export function isAdditionKey(key: string): boolean {
+  return key.startsWith(`\0${ADDITION}\0`)
+}
+
+/** Returns the change that the key of an addition holds, or undefined if the JSON is malformed. */
+export function additionAt(key: string, json: string): CounterChange | undefined {
+  const digits = STORED_AMOUNT.exec(json)?.[1]
+  if (digits === undefined) return undefined
   const [counter = '', id = ''] = splitKey(key)
-  return { counter, id: id.slice(1), amount: Number(/^{"heddleAmount":"(-?\d+)"}$/.exec(json)?.[1]) }
+  const bigAmount = BigInt(digits)
+  const isSafe = Number.isSafeInteger(Number(bigAmount))
+  const get = () => safeNumber(bigAmount, `an addition to counter ${counter} is beyond the safe integers; read its bigAmount`)
+  // Only one of the two is enumerable, so that a change can be logged and copied, and a small one passed to `JSON.stringify`.
+  return Object.defineProperties({ kind: 'counter', counter, id: id.slice(1) } as CounterChange, {
+    amount: isSafe ? { value: get(), enumerable: true } : { get },
+    bigAmount: { value: bigAmount, enumerable: !isSafe },
+  })
+}
+
+function safeNumber(value: bigint, message: string): number {
+  if (Number.isSafeInteger(Number(value))) return Number(value)
+  throw new RangeError(message)
 }
 
 /** An amount is stored as text, so that no sum overflows and keeps a counter from being folded. */

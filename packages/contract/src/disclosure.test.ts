@@ -13,6 +13,7 @@ it.each<[string, Schema, unknown, string?]>([
   ['an unknown field in a list', z.object({ rows: z.array(Id) }), { rows: [{ id: 'b' }, row] }, 'cents'],
   ['an unknown field that every object inherits', Id, { id: 'a', constructor: 1 }, 'constructor'],
   ['an unknown field beside a default', Id.extend({ n: z.bigint().default(1n) }), row, 'cents'],
+  ['an unknown field beside a bigint', Id.extend({ n: z.bigint() }), { ...row, n: '5' }, 'cents'],
   ['an unknown object', Id, { id: 'a', price: { cents: 1 } }, 'price'],
   [
     'an unknown field beside a transformed list',

@@ -1,6 +1,7 @@
 // A block shows the argument and the result of a transaction to every organization. A contract with a private table guards both against mistakes of its clients.
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Definition } from './definition.ts'
+import { parseInput } from './schema.ts'
 
 /** The message of a successful response that Heddle's gateway and client refuse to submit. */
 export const EVALUATE_ONLY = 'evaluate only'
@@ -15,8 +16,9 @@ export function hasPrivateTable({ tables = {} }: Definition): boolean {
  */
 export async function ignoredField(schema: Schema, json: string): Promise<string | undefined> {
   const unread: Set<string | symbol>[] = []
-  const watch = (_: string, value: unknown): unknown => {
+  const watch = (value: unknown): unknown => {
     if (typeof value !== 'object' || value === null) return value
+    for (const [name, member] of Object.entries(value)) Reflect.set(value, name, watch(member))
     const names = new Set<string | symbol>(Object.keys(value))
     unread.push(names)
     return new Proxy(value, {
@@ -27,14 +29,14 @@ export async function ignoredField(schema: Schema, json: string): Promise<string
     })
   }
   try {
-    const result = await schema['~standard'].validate(JSON.parse(json, watch))
+    const result = await schema['~standard'].validate(watch(parseInput(schema, json, (_, message) => new Error(message))))
     if (result.issues) return undefined
     readAll(result.value)
   } catch {
     // The argument is valid, so the schema cannot work with a proxy, as with `structuredClone`.
     return undefined
   }
-  // The parser finishes an object after those within it, so this finds the outermost field.
+  // An object is watched after those within it, so this finds the outermost field.
   const [name] = unread.findLast(({ size }) => size > 0) ?? []
   return name as string | undefined
 }

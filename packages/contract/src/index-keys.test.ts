@@ -8,12 +8,20 @@ const value = fc.oneof(
   fc.boolean(),
   fc.double({ noNaN: true, noDefaultInfinity: true }),
   fc.integer({ min: -2, max: 2 }),
+  fc.constantFrom(2 ** 53, 2 ** 53 + 2, -(2 ** 53), 2 ** 80, -(2 ** 80), Number.MAX_VALUE, -Number.MAX_VALUE),
+  // Around the powers of two, where doubles lie further apart, and beyond the largest double.
+  fc
+    .tuple(fc.constantFrom(1n, -1n), fc.constantFrom(0n, 53n, 80n, 1024n, 3000n), fc.bigInt(-3n, 3n))
+    .map(([sign, power, offset]) => sign * 2n ** power + offset),
+  fc.bigInt(),
   fc.string({ unit: 'binary', maxLength: 3 }),
   fc.string({ unit: fc.constantFrom('\0', 'a', 'b'), maxLength: 3 }),
 )
 
+const typeOf = (each: IndexValue) => (typeof each === 'bigint' ? 'number' : typeof each)
+
 function compare(a: IndexValue, b: IndexValue): number {
-  if (typeof a !== typeof b) return Math.sign(TYPES.indexOf(typeof a) - TYPES.indexOf(typeof b))
+  if (typeOf(a) !== typeOf(b)) return Math.sign(TYPES.indexOf(typeOf(a)) - TYPES.indexOf(typeOf(b)))
   return typeof a === 'string' ? Buffer.compare(Buffer.from(a), Buffer.from(b as string)) : Number(a! > b!) - Number(a! < b!)
 }
 
@@ -36,7 +44,7 @@ it('has a key in a range exactly if its value is within the bounds and of their 
       const { start, end } = rangeWithin('p', given, isDescending)!
       const key = `p${encodeValue(own, isDescending)}${encodeValue(next, true)}/`
       const holds = ([operator, bound]: [string, IndexValue]) =>
-        typeof own === typeof bound && HOLDS[operator as 'gt'].includes(compare(own, bound))
+        typeOf(own) === typeOf(bound) && HOLDS[operator as 'gt'].includes(compare(own, bound))
       return (key >= start && key < end) === Object.entries(given).every(holds)
     }),
     { numRuns: 5000 },

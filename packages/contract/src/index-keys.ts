@@ -2,11 +2,16 @@
 //
 // A value is a digit for its type, and then its bytes in hexadecimal. No encoding is the start of another, so fields are simply joined.
 // For a descending field, each digit is inverted.
+//
+// Numbers and bigints sort together, so a query finds the same records with 5 and with 5n. A bigint that no double equals has the encoding of
+// the double before it, then AFTER, and then its own digits. That puts it behind all keys of that double, whatever their further fields.
+
+import { isWithinLimit, sortableDigits } from './numbers.ts'
 
 /** A value that an index can hold. A field that is absent counts as null, and sorts before all others. */
-export type IndexValue = string | number | boolean | null
+export type IndexValue = string | number | bigint | boolean | null
 
-/** Sorts after every character of an encoding. */
+/** Sorts after every character with which a field or the rest of a key starts. */
 export const AFTER = '~'
 
 const DIGITS = '0123456789abcdef'
@@ -14,6 +19,7 @@ const invert = (digits: string): string => digits.replace(/[0-9a-f]/g, (digit) =
 
 /** Returns undefined for a value that no index can hold. */
 export function encodeValue(value: unknown, isDescending: boolean): string | undefined {
+  if (typeof value === 'bigint') return isWithinLimit(value) ? encodeBigint(value, isDescending) : undefined
   const digits = digitsOf(value)
   if (digits === undefined) return undefined
   // The end of a string sorts before all digits, so that a prefix comes first, or after them if the order is reversed.
@@ -21,11 +27,24 @@ export function encodeValue(value: unknown, isDescending: boolean): string | und
   return (isDescending ? invert(digits) : digits) + end
 }
 
+function encodeBigint(value: bigint, isDescending: boolean): string {
+  const directed = (digits: string) => (isDescending ? invert(digits) : digits)
+  const nearest = Number(value)
+  const encoded = directed(digitsOfDouble(nearest))
+  if (Number.isFinite(nearest) && BigInt(nearest) === value) return encoded
+  // The encodings of neighboring doubles differ by one.
+  const before = nearest > value !== isDescending ? (BigInt(`0x${encoded}`) - 1n).toString(16) : encoded
+  return before + AFTER + directed(sortableDigits(value))
+}
+
 function digitsOf(value: unknown): string | undefined {
   if (value === null || value === undefined) return '0'
   if (typeof value === 'boolean') return value ? '11' : '10'
   if (typeof value === 'string') return /\p{Surrogate}/u.test(value) ? undefined : `3${Buffer.from(value).toString('hex')}`
-  if (typeof value !== 'number' || !Number.isFinite(value)) return undefined
+  return typeof value === 'number' && Number.isFinite(value) ? digitsOfDouble(value) : undefined
+}
+
+function digitsOfDouble(value: number): string {
   // IEEE 754 numbers sort as bytes once the sign bit of a positive one is set, and all bits of a negative one are inverted.
   const bytes = new Uint8Array(8)
   new DataView(bytes.buffer).setFloat64(0, -Math.abs(value))

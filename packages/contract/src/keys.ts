@@ -2,6 +2,8 @@
 
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Issue } from './errors.ts'
+import { fromSortableDigits, isWithinLimit, sortableDigits } from './numbers.ts'
+import { alternativesOf, isBigint, outcomeOf } from './outline.ts'
 import type { TableDefinition } from './table.ts'
 import type { Fields } from './versions.ts'
 
@@ -54,10 +56,25 @@ export function lookupFields({ key, indexes = {} }: TableDefinition): readonly s
   return [...key, ...Object.values(indexes).flatMap(({ fields }) => fields)]
 }
 
-/** Returns undefined for a value that no key can hold. */
+/**
+ * Returns undefined for a value that no key can hold. A bigint of up to 16 digits has the part of the equal number, so that a field can become a
+ * bigint and keep its keys. The first character of any other sorts it before or after those.
+ */
 export function keyPart(value: unknown): string | undefined {
   if (typeof value === 'string') return KEY_PART.test(value) ? value : undefined
+  if (typeof value === 'bigint') {
+    if (!isWithinLimit(value)) return undefined
+    if (value < 0n) return `-${sortableDigits(value)}`
+    const digits = String(value)
+    return digits.length <= INTEGER_DIGITS ? digits.padStart(INTEGER_DIGITS, '0') : `n${sortableDigits(value)}`
+  }
   return Number.isSafeInteger(value) && (value as number) >= 0 ? String(value).padStart(INTEGER_DIGITS, '0') : undefined
+}
+
+/** Returns the integer that has a part of a key, or undefined if none has it. */
+export function integerIn(part: string): bigint | undefined {
+  const value = /^\d{16}$/.test(part) ? BigInt(part) : fromSortableDigits(part.slice(1), part[0] === '-')
+  return keyPart(value) === part ? value : undefined
 }
 
 /** Returns the parts of a composite key after its object type. */
@@ -78,15 +95,27 @@ export async function keysWith(table: TableDefinition, parts: readonly string[])
   let keys: Fields[] = parts.length === table.key.length ? [{}] : []
   for (const [i, field] of table.key.entries()) {
     const forms: unknown[] = []
-    for (const form of new Set([parts[i], Number(parts[i])].map((each) => normalized(table, field, each))))
+    const takesAnything = await allows(table.value, field, [])
+    const integer = integerIn(parts[i]!)
+    const candidates = [
+      parts[i],
+      Number(parts[i]),
+      ...(integer === undefined || (takesAnything && /^\d/.test(parts[i]!)) ? [] : [integer]),
+    ]
+    for (const form of new Set(candidates.map((each) => normalized(table, field, each))))
       if (keyPart(form) === parts[i] && (await allows(table.value, field, form))) forms.push(form)
-    if (forms.length > 1 && (await allows(table.value, field, []))) return undefined
+    if (forms.length > 1 && takesAnything) return undefined
     // An older version of the schema may have taken the value. A leading zero shows the padding of an integer.
-    if (forms.length === 0 && /^0\d{15}$/.test(parts[i]!)) forms.push(Number(parts[i]))
+    if (forms.length === 0 && integer !== undefined && expectsBigint(table, field)) forms.push(integer)
+    else if (forms.length === 0 && /^0\d{15}$/.test(parts[i]!)) forms.push(Number(parts[i]))
     else if (forms.length === 0 && !(await allows(table.value, field, 1))) forms.push(parts[i])
     keys = keys.flatMap((key) => forms.map((form) => ({ ...key, [field]: form })))
   }
   return keys
+}
+
+function expectsBigint({ value }: TableDefinition, field: string): boolean {
+  return alternativesOf(fieldsOf(value).flatMap((fields) => fields[field] ?? [])).some(([, outline]) => isBigint(outline))
 }
 
 /** Whether a record with only this field gets no complaint about that field. A union would complain about the whole record. */
@@ -105,11 +134,6 @@ function branchesOf(schema: Schema): Schema[] {
 }
 
 function outputOf(schema: Schema | undefined, value: unknown): unknown {
-  try {
-    const result = schema?.['~standard'].validate(value)
-    if (result instanceof Promise) return void result.catch(() => {})
-    return result?.issues ? undefined : result?.value
-  } catch {
-    return undefined
-  }
+  const outcome = outcomeOf(schema, value)
+  return outcome?.issues ? undefined : outcome?.value
 }

@@ -1,6 +1,7 @@
-import type { StandardSchemaV1 as Schema, StandardJSONSchemaV1 } from '@standard-schema/spec'
+import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Definition } from './definition.ts'
 import { versionedEvent } from './events.ts'
+import { jsonSchemaOf, type Side } from './json-schema.ts'
 import { normalizationOf } from './samples.ts'
 import { versionOf } from './versions.ts'
 
@@ -11,11 +12,10 @@ export const GET_METADATA = 'org.hyperledger.fabric:GetMetadata'
 export async function metadataOf(definition: Definition): Promise<object> {
   const { name, version = 'latest', description, functions, toJsonSchema } = definition
   const schemas: Record<string, unknown> = {}
-  const convert = (schema: Schema, side: 'input' | 'output'): unknown => {
-    const { jsonSchema } = schema['~standard'] as Partial<StandardJSONSchemaV1.Props>
+  const convert = (schema: Schema, side: Side): unknown => {
     let json: string
     try {
-      json = JSON.stringify({ ...(toJsonSchema?.(schema) ?? jsonSchema?.[side]({ target: 'draft-07' })), $schema: undefined })
+      json = jsonSchemaOf(schema, side, toJsonSchema)
     } catch {
       // JSON Schema cannot express every schema. The contract still validates the value.
       return {}

@@ -1,6 +1,8 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
+import { mayHaveBigints, resolveInput } from './bigints.ts'
 import { builtInError, type Issue } from './errors.ts'
-import { canonicalJson, countValues, NotJsonError, type Path, parseJson } from './json.ts'
+import { canonicalJson, countValues, NotJsonError, needsExactParsing, type Path, parseExactly, parseJson } from './json.ts'
+import { MAX_SCHEMA_OBJECTS } from './outline.ts'
 
 /** Schemas by name. */
 export type Schemas = Readonly<Record<string, Schema>>
@@ -26,8 +28,6 @@ const MAX_PATH_SEGMENTS = 8
 export const MAX_NAME_CHARS = 64
 /** Libraries collect an issue for every value before they return, which takes a thousand times the memory of its text. */
 const MAX_INPUT_VALUES = 50_000
-/** A recursive schema may create new objects without end. */
-const MAX_SCHEMA_OBJECTS = 5_000
 
 /** Continues synchronously if it can, so that an error is thrown at the contract's own line. */
 export function andThen<T, R>(value: Awaitable<T>, next: (value: T) => Awaitable<R>): Awaitable<R> {
@@ -35,22 +35,26 @@ export function andThen<T, R>(value: Awaitable<T>, next: (value: T) => Awaitable
 }
 
 /**
- * Parses and validates JSON text. An absent text is the value `undefined`.
+ * Parses and validates JSON text from a client. An absent text is the value `undefined`.
  *
  * @param isSecret whether the issues must reveal nothing of the value
  */
-function decode(schema: Schema, text: string | undefined, isSecret: boolean, refuse: Refuse): Awaitable<unknown> {
-  const value = text === undefined ? undefined : parseJson(text)
-  if (text !== undefined && value === undefined)
-    throw refuse([{ path: [], message: 'is not JSON; a string needs quotation marks' }])
-  return validate(schema, value, isSecret, text === undefined ? () => refuse([{ path: [], message: 'is missing' }]) : refuse)
+export function decodeInput(schema: Schema, text: string | undefined, isSecret: boolean, refuse: Refuse): Awaitable<unknown> {
+  if (text === undefined) return validate(schema, undefined, isSecret, () => refuse([{ path: [], message: 'is missing' }]))
+  if (text.length > MAX_INPUT_VALUES && countValues(text) > MAX_INPUT_VALUES)
+    throw refuse([{ path: [], message: `has more than ${MAX_INPUT_VALUES} values` }])
+  const value = parseInput(schema, text, (path, message) =>
+    refuse([{ path: isSecret ? publicPath(schema, shortPath(path)) : shortPath(path), message }]),
+  )
+  return validate(schema, value, isSecret, refuse)
 }
 
-/** Like `decode`, for text from a client. */
-export function decodeInput(...[schema, text, isSecret, refuse]: Parameters<typeof decode>): Awaitable<unknown> {
-  if (text !== undefined && text.length > MAX_INPUT_VALUES && countValues(text) > MAX_INPUT_VALUES)
-    throw refuse([{ path: [], message: `has more than ${MAX_INPUT_VALUES} values` }])
-  return decode(schema, text, isSecret, refuse)
+/** Returns the value that a schema gets for a client's text. No number in it is rounded, and it has bigints where the schema expects them. */
+export function parseInput(schema: Schema, text: string, refuse: (path: Path, message: string) => Error): unknown {
+  const isExact = needsExactParsing(text)
+  const value = isExact ? parseExactly(text) : parseJson(text)
+  if (value === undefined) throw refuse([], 'is not JSON; a string needs quotation marks')
+  return isExact || mayHaveBigints(schema) ? resolveInput(schema, value, refuse) : value
 }
 
 /**
@@ -93,14 +97,18 @@ export function validate(schema: Schema, value: unknown, isSecret: boolean, refu
   return andThen(result instanceof Promise ? result.catch(thrown) : result, (outcome) => {
     if (!outcome.issues) return outcome.value
     const issues = outcome.issues.slice(0, MAX_ISSUES).map(({ message, path: segments = [] }) => {
-      const keys = segments.slice(0, MAX_PATH_SEGMENTS).map((each) => (typeof each === 'object' ? each.key : each))
-      const path = keys.map((key) => (typeof key === 'number' ? key : String(key).slice(0, MAX_NAME_CHARS)))
+      const path = shortPath(segments)
       // Libraries quote the value in their messages.
       if (isSecret) return { path: publicPath(schema, path), message: 'does not match its schema' }
       return { path, message: message.slice(0, MAX_MESSAGE_CHARS) }
     })
     throw refuse(issues)
   })
+}
+
+function shortPath(segments: NonNullable<Schema.Issue['path']>): Path {
+  const keys = segments.slice(0, MAX_PATH_SEGMENTS).map((each) => (typeof each === 'object' ? each.key : each))
+  return keys.map((key) => (typeof key === 'number' ? key : String(key).slice(0, MAX_NAME_CHARS)))
 }
 
 /** Hides the names that come from the value, such as the keys of a map. A name that occurs in the schema is part of the code. */

@@ -139,7 +139,7 @@ export class TableIndexes {
     const fingerprint = `${sha256(`${prefix} ${range.start} ${range.end}`).slice(0, 16)}:`
     let start = from === undefined ? range.start : String(from).slice(fingerprint.length)
     const isOwnToken =
-      String(from).startsWith(fingerprint) && /^[0-9a-fz./]+$/.test(start) && start >= range.start && start < range.end
+      String(from).startsWith(fingerprint) && /^[0-9a-fz./~]+$/.test(start) && start >= range.start && start < range.end
     if (from !== undefined && !isOwnToken) throw transaction.error('InvalidPageToken', { table: records.table })
     const values: unknown[] = []
     for (;;) {

@@ -4,7 +4,7 @@ import type { Versioned } from './versions.ts'
 
 /** A set of records that have one schema. Each is stored as JSON under a composite key, whose object type is the name of the table. */
 export interface TableDefinition extends Versioned {
-  /** The fields of a record that form its key, most significant first. Each is a string or a non-negative integer. It can never change. */
+  /** The fields of a record that form its key, most significant first. Each is a string, a non-negative integer or a bigint. It can never change. */
   readonly key: readonly string[]
   /** The private data collection that holds the records. Default: the public state. */
   readonly collection?: string
@@ -14,7 +14,7 @@ export interface TableDefinition extends Versioned {
 
 /** A sorted list of a table's records, which serves queries by its first fields. Records with equal values are in key order. */
 export interface IndexDefinition {
-  /** The fields to sort by, most significant first. Each is a string, a number or a boolean, and may be absent or null. */
+  /** The fields to sort by, most significant first. Each is a string, a number, a bigint or a boolean, and may be absent or null. */
   readonly fields: readonly string[]
   /** The direction by field. Default: `asc`. */
   readonly order?: { readonly [field: string]: 'asc' | 'desc' }
@@ -27,7 +27,7 @@ type FieldsWith<Row, Type> = unknown extends Row ? string : { [F in keyof Row]-?
 
 /** Restricts the field names in a table's definition to those of its records. */
 export type FieldRules<D extends TableDefinition, Row = Output<D['value']>> = Plain<{
-  readonly key: readonly FieldsWith<Row, string | number>[]
+  readonly key: readonly FieldsWith<Row, string | number | bigint>[]
   readonly indexes?: D extends { readonly collection: string }
     ? 'a private table cannot have indexes'
     : {

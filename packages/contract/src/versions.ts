@@ -1,6 +1,7 @@
 // Records and events outlive the contract that wrote them. Both are stored with the number of their version, and upgraded when they are read.
 
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
+import { mayHaveBigints, restoreBigints } from './bigints.ts'
 import { builtInError, type Issue } from './errors.ts'
 import { canonicalJson, type Path, parseJson } from './json.ts'
 import { type Awaitable, andThen, encode, MAX_NAME_CHARS, validate } from './schema.ts'
@@ -74,6 +75,8 @@ export function decodeVersioned(kind: Versioned, stored: unknown, { isSecret, in
       throw isSecret ? error : Object.assign(error, { cause })
     }
   }
+  // After an upgrade it is too late for this: the upgrade has taken the digits for text, and `+` would have joined them.
+  if (version === versionOf(kind) && mayHaveBigints(kind.value)) value = restoreBigints(kind.value, value)
   return andThen(validate(kind.value, value, isSecret, invalid), (valid) => {
     // The reader would take a renamed field for an absent one, and its next write would erase the value.
     const lost = droppedField(value, valid)
