@@ -10,6 +10,7 @@ import {
 } from './definition.ts'
 import { dispatch } from './dispatch.ts'
 import type { Plain, Schemas } from './schema.ts'
+import { checkStorable } from './storable.ts'
 import type { Stub } from './stub.ts'
 import type { FieldRules } from './table.ts'
 import type { Uses, WithCalleeErrors } from './uses.ts'
@@ -36,7 +37,7 @@ export interface TypedContract<Name extends string, Types> extends ContractRefer
  * })
  * ```
  *
- * @throws TypeError if the definition has an unknown key, a bad name, or something else in place of a schema
+ * @throws TypeError if the definition has an unknown key, a bad name, something else in place of a schema, or a schema whose values JSON cannot hold
  */
 export function defineContract<
   const Name extends string,
@@ -75,6 +76,7 @@ export function defineContract<
 > {
   const untyped = definition as unknown as Definition
   checkDefinition(untyped)
+  checkStorable(untyped)
   const contract: TypedContract<Name, never> = {
     name: definition.name,
     createClient: (host) => createClient(host, untyped) as never,

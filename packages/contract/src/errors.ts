@@ -28,7 +28,7 @@ export interface BuiltInErrors {
   InvalidTransient: AboutCall & { readonly issues: readonly Issue[] }
   /** The direct caller is not in the function's `callableBy`, or the peer cannot tell which chaincode that is. */
   NotCallable: AboutCall & { readonly callableBy: readonly string[]; readonly isCallerUnknown?: true }
-  /** A part of a key is neither a non-negative integer nor a non-empty string without U+0000 and U+10FFFF, or no index can hold a value. */
+  /** A part of a key is not a bigint, a non-negative integer or a non-empty string without U+0000 and U+10FFFF, or no index can hold a value. */
   InvalidKey: { readonly table: string; readonly field: string }
   /** The table's key is not the one with which its records were stored. */
   KeyChanged: { readonly table: string }

@@ -16,7 +16,7 @@ const SENTENCES: { readonly [N in keyof BuiltInErrors]: (data: BuiltInErrors[N],
   NotCallable: ({ callableBy, isCallerUnknown }, call) =>
     `only the contract ${callableBy.join(' or ')} may call '${call}'; ${isCallerUnknown ? 'this peer cannot tell which one is calling, so use a peer of Heddle 0.6 or later' : 'call that contract instead'}`,
   InvalidKey: ({ table, field }) =>
-    `the value of '${field}' cannot be part of a key or an index of table ${table}; use a non-empty string or a non-negative integer`,
+    `the value of '${field}' cannot be part of a key or an index of table ${table}; use a non-empty string, a non-negative integer or a bigint`,
   KeyChanged: ({ table }) => `the records of table ${table} were stored with another key; ${KEY_REMEDY}`,
   InvalidRecord: (data) =>
     `the stored ${record(data)} is invalid (${listIssues(data.issues)}); ${data.issues[0]?.message === MISPLACED.message ? KEY_REMEDY : 'if the schema has changed, add an upgrade to the table'}`,

@@ -2,7 +2,7 @@
 
 import { type Caller, callerOf } from './caller.ts'
 import type { Model } from './context.ts'
-import { additionAt, isCounterKey } from './counter.ts'
+import { additionAt, type CounterChange, isAdditionKey, isCounterKey } from './counter.ts'
 import type { Issue } from './errors.ts'
 import { type PayloadSchema, unpackEvents, versionedEvent } from './events.ts'
 import { listIssues } from './explain.ts'
@@ -47,7 +47,7 @@ export type ContractChange<M, Tables = Member<M, 'tables'>> = Positioned & {
       }[keyof Tables]
     | Plain<
         { readonly table?: undefined } & (
-          | { readonly kind: 'counter'; readonly counter: string; readonly id: string; readonly amount: number }
+          | CounterChange
           /** A block has only the hash of a private key, in hex, which does not show its table. */
           | { readonly kind: 'private'; readonly collection: string; readonly keyHash: string; readonly isDelete: boolean }
           /** A key that no record of a declared table can have, as written through the stub. */
@@ -126,25 +126,23 @@ export function changesOf(
   model: Model,
   { onUnreadable, events, ...options }: UnreadableOption & { readonly events?: boolean } = {},
 ) {
-  return flatMapped(
-    events ? host.writesAndEvents(options, split) : host.writes(options),
-    async function* ({ blockNumber, position, writes }) {
-      const changes: Positioned[] = []
-      try {
-        for (const { creator, time, transactionId, position, ...write } of writes) {
-          const at = { blockNumber, transactionId, position }
-          const by = { ...at, time, caller: callerOf({ mspid: creator.mspId, idBytes: creator.certificate }) }
-          for (const change of await unlessMisfit(host, onUnreadable, subjectOf(write), at, () => changeOf(model, write)))
-            changes.push({ ...change, ...by })
-        }
-      } catch (error) {
-        // Whoever resumes after the error's position must have had everything before it.
-        if (changes.length > 0) yield { blockNumber, position: changes.at(-1)!.position, changes }
-        throw error
+  const blocks = events ? host.writesAndEvents(options, split) : host.writes(options)
+  return flatMapped(blocks, async function* ({ blockNumber, position, writes }) {
+    const changes: Positioned[] = []
+    try {
+      for (const { creator, time, transactionId, position, ...write } of writes) {
+        const at = { blockNumber, transactionId, position }
+        const by = { ...at, time, caller: callerOf({ mspid: creator.mspId, idBytes: creator.certificate }) }
+        for (const change of await unlessMisfit(host, onUnreadable, subjectOf(write), at, () => changeOf(model, write)))
+          changes.push(Object.assign(change, by))
       }
-      yield { blockNumber, position, changes }
-    },
-  )
+    } catch (error) {
+      // Whoever resumes after the error's position must have had everything before it.
+      if (changes.length > 0) yield { blockNumber, position: changes.at(-1)!.position, changes }
+      throw error
+    }
+    yield { blockNumber, position, changes }
+  })
 }
 
 type Written = Write extends infer W ? (W extends unknown ? Omit<W, keyof Positioned | 'time' | 'creator'> : never) : never
@@ -178,10 +176,10 @@ async function changeOf(model: Model, write: Written): Promise<object[]> {
   const { key, value } = write
   if (key.startsWith('heddle/')) return []
   if (isCounterKey(key)) {
-    const addition = value && additionAt(key, textOf(value))
-    if (addition === undefined) return []
-    if (!Number.isSafeInteger(addition.amount)) throw new Misfit('its amount is not a safe integer')
-    return [{ kind: 'counter', ...addition }]
+    if (value === undefined || !isAdditionKey(key)) return []
+    const addition = additionAt(key, textOf(value))
+    if (addition === undefined) throw new Misfit('its amount is not an integer')
+    return [addition]
   }
   const raw = [{ kind: 'raw', key, value }]
   const table = key.startsWith('\0') && key.endsWith('\0') ? key.split('\0')[1]! : ''

@@ -9,7 +9,7 @@ export {
   type TransientValues,
 } from './client.ts'
 export type { Context, Model, ReadContext } from './context.ts'
-export type { Counter, ReadCounter } from './counter.ts'
+export type { Counter, CounterChange, ReadCounter } from './counter.ts'
 export { defineContract, type TypedContract } from './define-contract.ts'
 export type { ContractOptions, Implementation, Signature } from './definition.ts'
 export { type BuiltInErrors, ContractError, type Issue, type KeyDescription } from './errors.ts'
@@ -26,7 +26,8 @@ export type {
 } from './feeds.ts'
 export type { IndexValue } from './index-keys.ts'
 export { indexedKey, indexRange } from './index-reader.ts'
-export { canonicalJson } from './json.ts'
+export { canonicalJson, parseJson } from './json.ts'
+export { keyPart } from './keys.ts'
 export type { MaintenanceOptions } from './maintenance-client.ts'
 export type { Input, Member, Output, Plain, Received, Schemas } from './schema.ts'
 export type { Stub } from './stub.ts'
