@@ -1,5 +1,5 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
-import type { Model } from './context.ts'
+import type { Definition, Signature } from './definition.ts'
 import { type BuiltInErrors, type ContractError, decodeReason } from './errors.ts'
 import { explain } from './explain.ts'
 import { type BlockChanges, type ContractEvent, changesOf, eventsOf, type FeedHost, type UnreadableOption } from './feeds.ts'
@@ -148,7 +148,7 @@ export function contractReference<
 }
 
 /** @param model undefined for a reference */
-export function createClient(host: Host, model?: Model): object {
+export function createClient(host: Host, model?: Definition): object {
   const { raw } = host
   const errors = model?.errors ?? {}
   const isError = (error: unknown, name?: string): error is Error & Pick<ContractError, 'reason'> => {
@@ -164,22 +164,33 @@ export function createClient(host: Host, model?: Model): object {
     if (result !== undefined || bytes.length === 0) return result
     throw host.error('GATEWAY_BAD_RESULT', `the result of '${name}' is not JSON, so the chaincode is not this contract`)
   }
+  const badArgument = (message: string) => host.error('GATEWAY_BAD_ARGUMENT', message)
+  const signatureOf = (name: string) => (model && Object.hasOwn(model.functions, name) ? model.functions[name] : undefined)
+  const encode = (name: string, call: readonly unknown[]) => encodeCall(name, signatureOf(name), call, badArgument)
   const sending =
-    (send: (name: string, options: object) => Promise<unknown>) => async (name: string, args: unknown, options?: object) => {
+    (send: (name: string, options: object) => Promise<unknown>) =>
+    async (name: string, ...call: unknown[]) => {
       try {
-        return await send(name, encodeCall(host, args, options))
+        return await send(name, encode(name, call))
       } catch (error) {
         if (isError(error)) explain(error, host.refusalOf(error)!.message, name)
         throw error
       }
     }
   const calls = (send: Parameters<typeof sending>[0]) => methods(sending(send))
-  const evaluate = sending(async (name, options) => resultOf(name, await raw.evaluate(name, options)))
+  const evaluate = sending(async (name, options) => {
+    const signature = signatureOf(name)
+    if (signature !== undefined && !signature.readOnly)
+      throw badArgument(
+        `'${name}' is not readOnly, and evaluating it would write nothing; call submit.${name}(), or newProposal.${name}().evaluate() for a trial`,
+      )
+    return resultOf(name, await raw.evaluate(name, options))
+  })
   const submit = sending(async (name, options) => resultOf(name, await raw.submit(name, options)))
   return {
     raw,
     isError,
-    ...maintenanceClient(evaluate, submit),
+    ...maintenanceClient(evaluate, submit, badArgument),
     evaluate: methods(evaluate),
     submit: methods(submit),
     submitAsync: calls(async (name, options) => {
@@ -190,35 +201,58 @@ export function createClient(host: Host, model?: Model): object {
         getResult: () => resultOf(name, submitted.getResult()),
       }
     }),
-    newProposal: methods((name, args, options) => raw.newProposal(name, encodeCall(host, args, options))),
+    newProposal: methods((name, ...call) => raw.newProposal(name, encode(name, call))),
     events: (options?: object) => eventsOf(host, model, options),
     changes(options?: object) {
       if (model !== undefined) return changesOf(host, model, options)
-      throw host.error('GATEWAY_BAD_ARGUMENT', 'changes() needs the schemas; pass the contract itself instead of a reference')
+      throw badArgument('changes() needs the schemas; pass the contract itself instead of a reference')
     },
   }
 }
 
 /** Returns an object with a method of every name, because a reference does not know the functions. */
-function methods(call: (name: string, args: unknown, options?: object) => unknown): object {
+function methods(call: (name: string, ...call: unknown[]) => unknown): object {
   const isFunction = (name: string | symbol): name is string => typeof name === 'string' && name !== 'then' && name !== 'toJSON'
   return new Proxy({}, { get: (_, name) => (isFunction(name) ? call.bind(undefined, name) : undefined) })
 }
 
-function encodeCall(host: Host, args: unknown, { transient, ...options }: { transient?: object } = {}): object {
+/**
+ * Returns the options of the untyped call. The gateway checks their names, and this refuses whatever else of the call would be dropped.
+ *
+ * @param signature undefined if the client does not know the function
+ */
+function encodeCall(
+  name: string,
+  signature: Signature | undefined,
+  [args, callOptions = {}, ...others]: readonly unknown[],
+  refuse: (message: string) => Error,
+): object {
+  if (others.length > 0 || !isRecord(callOptions) || 'arguments' in callOptions)
+    throw refuse(`'${name}' takes one argument, and then an object of options; put several values into one object`)
+  const { transient, ...options } = callOptions as { transient?: object }
+  if (transient !== undefined && !isRecord(transient))
+    throw refuse('the option transient must be a plain object of values by key')
   const json = (value: unknown, key?: string): string => {
     try {
       return canonicalJson(value)
     } catch (error) {
       if (!(error instanceof NotJsonError)) throw error
       const path = key === undefined ? ['args', ...error.path] : ['transient', key]
-      throw host.error('GATEWAY_BAD_ARGUMENT', `${path.join('.')}: ${error.message}`)
+      throw refuse(`${path.join('.')}: ${error.message}`)
     }
   }
   const given = Object.entries(transient ?? {}).filter(([, value]) => value !== undefined)
+  const declared = signature?.transient
+  for (const [key] of given)
+    if (declared !== undefined && !Object.hasOwn(declared, key))
+      throw refuse(`'${name}' has no transient key '${key}'; valid keys: ${Object.keys(declared).join(', ')}`)
   return {
     ...options,
     arguments: args === undefined ? [] : [json(args)],
     ...(transient && { transient: Object.fromEntries(given.map(([key, value]) => [key, json(value, key)])) }),
   }
+}
+
+function isRecord(value: unknown): value is object {
+  return Object.prototype.toString.call(value) === '[object Object]'
 }

@@ -9,7 +9,7 @@ async function sizesFor(...failures: (object | undefined)[]): Promise<unknown[]>
     if (failure !== undefined) throw failure
     return { count: 1, isDone: sizes.length === failures.length }
   }
-  await maintenanceClient(async () => false, submit).fillIndexes({ batchSize: 8 })
+  await maintenanceClient(async () => false, submit, Error).fillIndexes({ batchSize: 8 })
   return sizes
 }
 

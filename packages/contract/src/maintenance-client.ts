@@ -28,11 +28,23 @@ export interface Step {
 /** Calls a function with one argument, and returns its parsed result. */
 type Send = (name: string, args: unknown, options: object) => Promise<unknown>
 
+/** The options may come from untyped JavaScript. */
+function checkOptions(options: MaintenanceOptions, refuse: (message: string) => Error): void {
+  if (typeof options !== 'object' || options === null) throw refuse('the options must be an object, such as { batchSize: 100 }')
+  const { batchSize = MAX_BATCH_SIZE, onProgress, signal: _, ...others } = options
+  for (const name of Object.keys(others)) throw refuse(`unknown option '${name}'; valid options: batchSize, onProgress, signal`)
+  if (!Number.isInteger(batchSize) || batchSize < 1 || batchSize > MAX_BATCH_SIZE)
+    throw refuse(`the option batchSize must be an integer from 1 to ${MAX_BATCH_SIZE}`)
+  if (onProgress !== undefined && typeof onProgress !== 'function') throw refuse('the option onProgress must be a function')
+}
+
 /** Returns the methods of a client that repeat a step of maintenance until nothing is left. The ledger keeps the progress. */
-export function maintenanceClient(evaluate: Send, submit: Send) {
+export function maintenanceClient(evaluate: Send, submit: Send, refuse: (message: string) => Error) {
   const repeat =
     (step: (size: number, options: object) => Promise<Step>) =>
-    async ({ batchSize = MAX_BATCH_SIZE, onProgress, signal }: MaintenanceOptions = {}): Promise<number> => {
+    async (given: MaintenanceOptions = {}): Promise<number> => {
+      checkOptions(given, refuse)
+      const { batchSize = MAX_BATCH_SIZE, onProgress, signal } = given
       for (let [total, size, most] = [0, batchSize, batchSize]; ; ) {
         const options = { ...(signal && { signal }), retryConflicts: size === 1 ? RETRY_CONFLICTS : 0 }
         let done: Step
@@ -56,6 +68,7 @@ export function maintenanceClient(evaluate: Send, submit: Send) {
   const fill = repeat((size, options) => submit(FILL_INDEXES, size, options) as never)
   return {
     async fillIndexes(options: MaintenanceOptions = {}): Promise<number> {
+      checkOptions(options, refuse)
       const call = options.signal ? { signal: options.signal } : {}
       try {
         // Evaluating it first saves a transaction when nothing has changed.
