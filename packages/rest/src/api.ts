@@ -4,6 +4,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { shareCapacity } from './budgets.ts'
 import { type Caller, type CallerOf, MemberCaller } from './caller.ts'
 import { RestError } from './errors.ts'
+import { parseBodiesExactly } from './exact-numbers.ts'
 import { sendProblem } from './problem.ts'
 import { callRoutes } from './routes/calls.ts'
 import { eventRoutes } from './routes/events.ts'
@@ -60,6 +61,7 @@ export async function addRoutes(
   app.setErrorHandler((error, _request, reply) => sendProblem(error, reply, report))
   // The response schemas are documentation. Serializing by them would drop the fields that they leave open.
   app.setSerializerCompiler(() => (data) => JSON.stringify(data))
+  parseBodiesExactly(app)
   app.addHook('onRequest', async (request, reply) => {
     reply.header('cache-control', 'no-store')
     const caller = await authenticate(request)

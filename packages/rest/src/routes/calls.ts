@@ -4,7 +4,8 @@ import { transactionBudget } from '../budgets.ts'
 import type { CallerOf } from '../caller.ts'
 import { contractMetadata } from '../contract-metadata.ts'
 import { found, RestError } from '../errors.ts'
-import { hasTooManyContainers, jsonFlaw } from '../json.ts'
+import { checkValues } from '../exact-numbers.ts'
+import { hasTooManyContainers, isTooDeep, longNumbersIn, parseExactly } from '../json.ts'
 import {
   CHAINCODE,
   COMMIT_STATUS,
@@ -53,10 +54,16 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
     const { args = [] } = request.body as { args?: unknown }
     if (!Array.isArray(args)) throw new RestError('REST_BAD_REQUEST', 'args must be a list')
   }
+  const preHandler = (request: FastifyRequest<CallRoute>) =>
+    checkValues(() => callerOf(request).gateway(), request.params, request.body)
 
   app.post<CallRoute>(
     `${PATH}/evaluate/:function`,
-    { ...route('evaluate', 'Run a query', FUNCTION, object({ result: RESULT }), { body: callBody() }), preValidation },
+    {
+      ...route('evaluate', 'Run a query', FUNCTION, object({ result: RESULT }), { body: callBody() }),
+      preValidation,
+      preHandler,
+    },
     async (request) => {
       const call = callOf(request)
       const contract = callerOf(request).gateway().channel(call.channel).contract(call.chaincode)
@@ -81,6 +88,7 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
         }),
       }),
       preValidation,
+      preHandler,
     },
     async (request, reply) => {
       const caller = callerOf(request)
@@ -131,8 +139,8 @@ export function resultView(bytes: Uint8Array): ResultView {
   const view = valueView(bytes, Number.POSITIVE_INFINITY)
   if (view.text === undefined || hasTooManyContainers(view.text)) return view
   try {
-    const json: unknown = JSON.parse(view.text)
-    return jsonFlaw(json) === undefined ? { ...view, json } : view
+    const json = parseExactly(view.text)
+    return isTooDeep(json) || longNumbersIn(json).length > 0 ? view : { ...view, json }
   } catch {
     return view
   }
@@ -145,8 +153,6 @@ function callOf({ params, body }: FastifyRequest<CallRoute>, signal?: AbortSigna
       if (typeof value === 'string' && BASE64.test(value)) return Buffer.from(value, 'base64')
       throw new RestError('REST_BAD_REQUEST', `${what} is not base64`)
     }
-    const flaw = jsonFlaw(value)
-    if (flaw !== undefined) throw new RestError('REST_BAD_REQUEST', `${what} ${flaw}; send it as a string`)
     return Buffer.from(typeof value === 'string' ? value : JSON.stringify(value))
   }
   const entries = Object.entries(transient ?? {}).map(([name, value]) => [name, bytesOf(value, `the transient value ${name}`)])

@@ -107,6 +107,8 @@ function withResult(responses: unknown, schema: object): unknown {
 /** The gateway passes a string as it is, so the caller has to write the JSON text of any value that may be a string. */
 function asJsonText(schema: Record<string, unknown>): Record<string, unknown> {
   if (typeof schema.type === 'string' && schema.type !== 'string') return schema
+  // Digits without quotes are the JSON text of an integer.
+  if (schema.format === 'bigint') return schema
   const description = 'JSON text. A string includes its quotes.'
   return { type: 'string', description, contentMediaType: 'application/json', contentSchema: schema }
 }
