@@ -3,6 +3,7 @@ import type { HttpServer } from '@heddle/rest'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import bank from '../../packages/contract/test/bank.fixture.ts'
 import { auction } from './auction.fixture.ts'
 import { checkLayout, checkWidths, openWindow, PHONE, seeText, type WindowOptions } from './browser.fixture.ts'
 
@@ -76,7 +77,11 @@ beforeAll(async () => {
       { name: 'org1', mspId: 'SellerMSP' },
       { name: 'org2', mspId: 'BuyerMSP' },
     ],
-    chaincodes: { auction: { chaincode: auction(), collections, endorsement }, hostile: { chaincode: hostile } },
+    chaincodes: {
+      auction: { chaincode: auction(), collections, endorsement },
+      hostile: { chaincode: hostile },
+      bank: { chaincode: bank },
+    },
   })
   server = await serveExplorer({ development: network.peers.map(({ host }) => host) }, { port: 0 })
   await client().submit.list(LOTS)
@@ -242,4 +247,39 @@ it('marks rows of an older version, and refuses an index until it is filled', as
   await seeRows(page, [1, 58])
   expect(await page.locator('td:nth-child(2)').allTextContents()).toEqual(['2', '1, not upgraded'])
   await checkWidths(page, 'table-versions')
+})
+
+it('takes and shows the digits of a bigint, in a form, a table, a filter and the search', async () => {
+  const big = 2n ** 80n
+  await network
+    .gateway('org1')
+    .contract(bank)
+    .submit.open([-big, 7n, big].map((id) => ({ id, balance: id })))
+  const page = await open('/call', { expectedErrors: /status of 400/ })
+  await page.getByLabel('Chaincode').selectOption('bank')
+  await page.getByRole('combobox', { name: 'Function' }).fill('open')
+  await page.getByRole('button', { name: 'Add an item' }).click()
+  await page.getByRole('textbox', { name: 'id' }).fill(`${big + 1n}`)
+  await page.getByRole('textbox', { name: 'balance' }).fill('1.5')
+  expect(await page.locator('fieldset input:invalid').inputValue()).toBe('1.5')
+  await page.getByRole('textbox', { name: 'balance' }).fill(`${big + 1n}`)
+  await page.getByRole('button', { name: 'Submit' }).click()
+  await page.getByRole('region', { name: 'Outcome' }).getByText('VALID').waitFor()
+  await checkWidths(page, 'call-bigint')
+
+  await page.goto(`${server.url}/channels/main/chaincodes/bank/tables`)
+  await seeRows(page, [-big, 7n, big, big + 1n])
+  await page.getByLabel('Index').selectOption('richest')
+  await page.getByLabel('balance at least').fill('-1')
+  await page.getByLabel('balance at most').fill(`${big}`)
+  await page.getByRole('button', { name: 'Filter' }).click()
+  await seeRows(page, [big, 7n])
+  await checkWidths(page, 'table-bigint')
+
+  await page.goto(`${server.url}/channels/main/search?q=accounts+${-big}`)
+  await page.getByRole('region', { name: 'History' }).getByText(`"balance": "${-big}"`).waitFor()
+  await checkWidths(page, 'key-bigint')
+
+  await page.goto(`${server.url}/channels/main/chaincodes/auction/tables?index=byPrice&is0="open"&min=2.50000000000000000001`)
+  await seeText(page, 'enter fewer digits')
 })

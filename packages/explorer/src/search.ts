@@ -1,6 +1,8 @@
 import { setImmediate } from 'node:timers/promises'
+import { keyPart } from '@heddle/contract'
 import type { Caller } from '@heddle/rest'
-import { type ChaincodeView, type KeyView, listState, privateNamespace } from '@heddle/sdk/inspect'
+import { type ChaincodeView, type KeyView, listState, privateNamespace, type StatePage } from '@heddle/sdk/inspect'
+import { bigintIn } from './tables.ts'
 
 /** Something on the ledger that a search found. */
 export type Match =
@@ -13,8 +15,8 @@ type KeySpace = Pick<KeyView, 'chaincode' | 'collection'>
 
 export interface SearchResult {
   readonly matches: readonly Match[]
-  /** Where more composite keys may match, with the bookmark from which the state's route continues. */
-  readonly unfinished: readonly (KeySpace & { readonly bookmark: string | undefined })[]
+  /** Where more composite keys may match, with the parts and the bookmark with which the state's route continues. */
+  readonly unfinished: readonly (KeySpace & { readonly parts: string; readonly bookmark: string | undefined })[]
 }
 
 const MAX_KEYS_PER_LOOKUP = 10
@@ -24,7 +26,7 @@ const MAX_EXAMINED_KEYS = 10_000
 
 /**
  * Looks a text up as a block number, a block hash, a transaction ID, the start of a key, and parts of a composite key, separated by spaces.
- * Keys are searched only where the caller may read them.
+ * An integer is also looked up as the part that it has in the key of a table. Keys are searched only where the caller may read them.
  */
 export async function search(caller: Caller, channel: string, text: string): Promise<SearchResult> {
   const inspector = caller.inspect(channel, 'qscc/GetBlockByNumber')
@@ -41,6 +43,7 @@ export async function search(caller: Caller, channel: string, text: string): Pro
   const transactionId = hash ?? text
   if ((await ledger.transaction(transactionId)) !== undefined) matches.push({ kind: 'transaction', transactionId })
   const unfinished: SearchResult['unfinished'][number][] = []
+  const spellings = new Set([text, text.replace(/\S+/g, (word) => keyPart(bigintIn(word)) ?? word)])
   let examined = 0
   for (const space of caller.mayReadState() ? keySpaces(await inspector.chaincodes(), caller) : []) {
     const { chaincode, collection } = space
@@ -48,11 +51,14 @@ export async function search(caller: Caller, channel: string, text: string): Pro
     const namespace = collection === undefined ? chaincode : privateNamespace(chaincode, collection)
     const list = (by: { prefix?: string; parts?: string }) =>
       listState(ledger.state, namespace, { ...by, limit: MAX_KEYS_PER_LOOKUP })
-    const scan = examined < MAX_EXAMINED_KEYS ? await list({ parts: text }) : undefined
-    examined += scan?.statistics?.examined ?? 0
-    if (scan === undefined || scan.bookmark !== undefined) unfinished.push({ ...space, bookmark: scan?.bookmark })
-    // Leading parts need no scan, so they are found in a state of any size.
-    const pages = [await list({ prefix: text }), await list({ prefix: `\0${text.split(/\s+/).join('\0')}` }), scan]
+    const pages: (StatePage | undefined)[] = [await list({ prefix: text })]
+    for (const parts of spellings) {
+      const scan = examined < MAX_EXAMINED_KEYS ? await list({ parts }) : undefined
+      examined += scan?.statistics?.examined ?? 0
+      if (scan === undefined || scan.bookmark !== undefined) unfinished.push({ ...space, parts, bookmark: scan?.bookmark })
+      // Leading parts need no scan, so they are found in a state of any size.
+      pages.push(await list({ prefix: `\0${parts.split(/\s+/).join('\0')}` }), scan)
+    }
     for (const key of new Set(pages.flatMap((page) => page?.entries ?? []).map(({ key }) => key)))
       matches.push({ kind: 'key', ...space, key })
     await setImmediate()

@@ -4,6 +4,7 @@
 import { compareUtf8 } from '@heddle/api/ledger'
 import type { StateReader } from '@heddle/api/state-db'
 import { type IndexDefinition, type IndexValue, indexedKey, indexRange } from '@heddle/contract'
+import { isRounded, RestError } from '@heddle/rest'
 
 /** A table in a contract's metadata. */
 export interface TableView {
@@ -15,6 +16,9 @@ export interface TableView {
   readonly indexes: readonly (IndexDefinition & { readonly name: string })[]
 }
 
+/** A value in a filter. A number is the text that was entered, which a browser would round. */
+export type FilterValue = string | boolean | null | { readonly number: string } | { readonly bigint: string }
+
 /** Selects a page. It describes the table itself, so that reading a page runs no chaincode. */
 export interface RowQuery {
   readonly table: Pick<TableView, 'name' | 'version'>
@@ -22,9 +26,9 @@ export interface RowQuery {
   /** Without one, the rows are in key order. */
   readonly index?: IndexDefinition
   /** The values of the index's first fields. */
-  readonly equal: readonly IndexValue[]
+  readonly equal: readonly FilterValue[]
   /** The bounds of its next field. */
-  readonly bounds: { readonly gte?: IndexValue; readonly lte?: IndexValue }
+  readonly bounds: { readonly gte?: FilterValue; readonly lte?: FilterValue }
   /** The `next` of the previous page. */
   readonly from?: string
 }
@@ -96,7 +100,9 @@ export async function readRows(state: StateReader, namespace: string, query: Row
   const { table, index, from = '' } = query
   const load = async (key: string) => textOf((await state.get(namespace, key))?.value)
   const range =
-    index === undefined ? { start: `\0${table.name}\0`, end: `\0${table.name}\x01` } : await indexRange(load, table, index, query)
+    index === undefined
+      ? { start: `\0${table.name}\0`, end: `\0${table.name}\x01` }
+      : await indexRange(load, table, index, conditionOf(query))
   if (range === undefined) {
     // The first write to a table creates its indexes.
     const { rows } = await readRows(state, namespace, { table, equal: [], bounds: {} })
@@ -119,6 +125,28 @@ export async function readRows(state: StateReader, namespace: string, query: Row
   } finally {
     await iterator.close()
   }
+}
+
+function conditionOf({ equal, bounds }: RowQuery) {
+  return {
+    equal: equal.map(indexValueOf),
+    bounds: Object.fromEntries(Object.entries(bounds).map(([operator, bound]) => [operator, indexValueOf(bound)])),
+  }
+}
+
+/** @throws RestError REST_BAD_REQUEST for a number that would be rounded, and so select other rows */
+function indexValueOf(value: unknown): IndexValue {
+  if (!isObject(value)) return value as IndexValue
+  const { number, bigint = number } = value
+  const exact = typeof number === 'string' && !isRounded(number) ? Number(number) : bigintIn(bigint)
+  if (exact === undefined)
+    throw new RestError('REST_BAD_REQUEST', 'the filter has a number that no record can hold; enter fewer digits')
+  return exact
+}
+
+/** Returns the integer of a text of digits, if a contract can store it. */
+export function bigintIn(text: unknown): bigint | undefined {
+  return typeof text === 'string' && /^-?\d{1,1000}$/.test(text) ? BigInt(text) : undefined
 }
 
 function textOf(bytes: Uint8Array | undefined): string {

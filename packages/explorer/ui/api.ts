@@ -46,13 +46,13 @@ export function adoptLinkedUser(): void {
 }
 
 /**
- * @param body makes it a POST request
+ * @param body makes it a POST request. A string is JSON text, which keeps the digits of its numbers.
  * @throws ApiError
  */
 export async function request<T>(path: string, body?: unknown, user = credential('user')): Promise<T> {
   const token = credential('token')
   const response = await fetch(`/api${path}`, {
-    ...(body === undefined ? {} : { method: 'POST', body: JSON.stringify(body) }),
+    ...(body === undefined ? {} : { method: 'POST', body: typeof body === 'string' ? body : JSON.stringify(body) }),
     headers: {
       ...(body === undefined ? {} : { 'content-type': 'application/json' }),
       ...(token === null ? {} : { authorization: `Bearer ${token}` }),

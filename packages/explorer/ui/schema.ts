@@ -10,7 +10,7 @@ const MAX_LABEL_CHARS = 256
 
 /** The inputs for a value. The parts that appear only after a click are built then, so a schema may be recursive. */
 export type Shape =
-  | { readonly kind: 'string' | 'number' | 'JSON'; readonly isNullable?: boolean }
+  | { readonly kind: 'string' | 'number' | 'bigint' | 'JSON'; readonly isNullable?: boolean }
   | { readonly kind: 'constant'; readonly value: unknown }
   | { readonly kind: 'enum'; readonly values: readonly unknown[] }
   | { readonly kind: 'object'; readonly fields: readonly Field[] }
@@ -63,7 +63,8 @@ export class SchemaReader {
   private shape(schema: unknown, required: boolean, depth: number): Shape {
     if (depth > MAX_DEPTH || this.remaining <= 0) return { kind: 'JSON' }
     const own = this.resolve(schema)
-    const types = listOf(own.type).map((type) => ({ ...keywordsOf(own), type }))
+    // A bigint may be sent as either of two types, and is one input.
+    const types = listOf(own.format === 'bigint' ? [] : own.type).map((type) => ({ ...keywordsOf(own), type }))
     const listed = own.enum === undefined ? [...listOf(own.anyOf ?? own.oneOf), ...types] : []
     this.remaining -= listed.length / 10
     const variants = (listed.length > 0 ? listed : [own]).map((each) => this.resolve(each))
@@ -92,6 +93,7 @@ export class SchemaReader {
     this.remaining -= values.length / 10
     if (values.length > 0 && values.every(isOption)) return { kind: 'enum', values }
     if ((schema.anyOf ?? schema.oneOf) !== undefined) return this.shape(schema, true, depth + 1)
+    if (schema.format === 'bigint') return { kind: 'bigint' }
     if (type === 'string') return { kind: 'string' }
     if (type === 'number' || type === 'integer') return { kind: 'number' }
     if (type === 'array' && items && !Array.isArray(items))
@@ -107,6 +109,7 @@ export class SchemaReader {
   private labelOf(variant: Members): string | undefined {
     const { const: value, type, properties } = variant
     if (value !== undefined && isOption(value)) return `${value}`
+    if (variant.format === 'bigint') return 'integer'
     if (type !== 'object') return typeof type === 'string' && type !== 'array' ? type.slice(0, MAX_LABEL_CHARS) : undefined
     const all = Object.values(membersOf(properties))
     this.remaining -= all.length / 10
@@ -133,6 +136,6 @@ export class SchemaReader {
 }
 
 /** Copies only the keywords that are used, because a schema may have any number of others. */
-function keywordsOf({ type, properties, required, items, anyOf, oneOf, enum: values, const: value }: Members): Members {
-  return { type, properties, required, items, anyOf, oneOf, enum: values, const: value }
+function keywordsOf({ type, format, properties, required, items, anyOf, oneOf, enum: values, const: value }: Members): Members {
+  return { type, format, properties, required, items, anyOf, oneOf, enum: values, const: value }
 }

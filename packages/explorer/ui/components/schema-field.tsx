@@ -58,13 +58,14 @@ export function SchemaField({ path, field, defaultValue }: Props) {
     const labels = new Map(shape.values.map((each) => [JSON.stringify(each), typeof each === 'string' && each]))
     return <NativeSelect {...props} data={['', ...[...labels].map(([value, label]) => ({ value, label: label || value }))]} />
   }
-  const hint = { string: '', number: 'Number', JSON: 'JSON' }[shape.kind]
+  const hint = { string: '', number: 'Number', bigint: 'Integer', JSON: 'JSON' }[shape.kind]
   const text = shape.isNullable
     ? { ...props, required: false, placeholder: `${hint || 'Text'}, or empty for null` }
     : { ...props, placeholder: hint }
   // The empty string is a value too.
   if (shape.kind === 'string') return <TextInput {...text} required={false} withAsterisk={text.required} />
   if (shape.kind === 'number') return <TextInput {...text} onChange={check('a number')} />
+  if (shape.kind === 'bigint') return <TextInput {...text} onChange={check('an integer')} />
   return <Textarea {...text} onChange={check('JSON')} rows={2} />
 }
 
@@ -133,10 +134,13 @@ function Items({ path, field }: Props<'array'>) {
   )
 }
 
-function check(expected: 'a number' | 'JSON') {
-  return ({ currentTarget: input }: ChangeEvent<HTMLInputElement | HTMLTextAreaElement>) => {
-    const value = parsed(input.value)
-    const isValid = input.value === '' || (expected === 'JSON' ? value !== undefined : typeof value === 'number')
-    input.setCustomValidity(isValid ? '' : `Enter ${expected}.`)
-  }
+const IS_VALID = {
+  'a number': (text: string) => typeof parsed(text) === 'number',
+  'an integer': (text: string) => /^-?(0|[1-9]\d*)$/.test(text.trim()),
+  JSON: (text: string) => parsed(text) !== undefined,
+}
+
+function check(expected: keyof typeof IS_VALID) {
+  return ({ currentTarget: input }: ChangeEvent<HTMLInputElement | HTMLTextAreaElement>) =>
+    input.setCustomValidity(input.value === '' || IS_VALID[expected](input.value) ? '' : `Enter ${expected}.`)
 }

@@ -41,10 +41,11 @@ export function SearchPage() {
                     ),
                 }}
               />
-              {unfinished.map(({ chaincode, collection, bookmark }, index) => (
+              {unfinished.map(({ chaincode, collection, parts, bookmark }, index) => (
                 <Text key={index} size="sm" mt="xs">
-                  <To href={withQuery(`${paths.chaincode(chaincode)}/state`, { collection, parts: q, bookmark })}>
+                  <To href={withQuery(`${paths.chaincode(chaincode)}/state`, { collection, parts, bookmark })}>
                     Continue the search in <Data>{[chaincode, collection].filter(Boolean).join(' › ')}</Data>
+                    {parts !== q && ', for the integer key of a table'}
                   </To>
                 </Text>
               ))}

@@ -88,7 +88,7 @@ function Browser({ chaincode, all }: Chosen) {
   const path = `${paths.chaincode(chaincode)}/state`
   const show = (selection: Record<string, string | undefined>) => navigate(withQuery(path, { collection, ...selection }))
   const collections = useCollections({ chaincode, all })
-  const body = parsed(query)
+  const body = parsed(query) === undefined ? undefined : query
   const paging = { collection, bookmark, limit: PAGE_ENTRIES }
   const page = useApi<StatePageView>(
     query === undefined ? withQuery(path, { ...paging, prefix, parts }) : withQuery(`${path}/query`, paging),

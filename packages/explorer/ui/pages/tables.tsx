@@ -109,7 +109,11 @@ function indexOption({ name, fields, order }: TableView['indexes'][number]) {
 /** A filter is a single input, which may stay empty. */
 function filterField({ name, shape }: Field): Field {
   if (shape.kind === 'enum') return { name, required: false, shape }
-  return { name, required: false, shape: { kind: shape.kind === 'string' || shape.kind === 'number' ? shape.kind : 'JSON' } }
+  return {
+    name,
+    required: false,
+    shape: { kind: shape.kind === 'string' || shape.kind === 'number' || shape.kind === 'bigint' ? shape.kind : 'JSON' },
+  }
 }
 
 /** Returns the number of leading fields that have a value. An index serves only those, and a range of the next. */
@@ -123,6 +127,7 @@ function conditionOf(params: URLSearchParams, fields: readonly Field[]): Pick<Ro
   const read = (name: string, field: Field | undefined) => {
     const json = field && readField(params, name, field)
     const value = parsed(json)
+    if (typeof value === 'number') return field!.shape.kind === 'bigint' ? { bigint: json!.trim() } : { number: json!.trim() }
     // An address may have anything in place of a value.
     return (value === undefined || (typeof value === 'object' && value !== null) ? json : value) as RowQuery['equal'][number]
   }
