@@ -16,7 +16,12 @@ it('sorts the keys of bigints by value, and reads them back', () => {
     fc.property(integer, integer, (a, b) => `${keyPart(a)}\0` < `${keyPart(b)}\0` === a < b && integerIn(keyPart(a)!) === a),
     { numRuns: 2000 },
   )
-  expect([keyPart(7n), keyPart(10n ** 1000n)]).toEqual([keyPart(7), undefined])
+  expect([7n, -5n, 10n ** 16n, 10n ** 1000n].map(keyPart)).toEqual([
+    keyPart(7),
+    '-99984:-5',
+    'n0017:10000000000000000',
+    undefined,
+  ])
 })
 
 it.each([

@@ -2,7 +2,7 @@
 
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Issue } from './errors.ts'
-import { fromSortableDigits, isWithinLimit, sortableDigits } from './numbers.ts'
+import { isWithinLimit, LENGTH_DIGITS, parseBigint, sortableDigits } from './numbers.ts'
 import { alternativesOf, isBigint, outcomeOf } from './outline.ts'
 import type { TableDefinition } from './table.ts'
 import type { Fields } from './versions.ts'
@@ -58,22 +58,24 @@ export function lookupFields({ key, indexes = {} }: TableDefinition): readonly s
 
 /**
  * Returns undefined for a value that no key can hold. A bigint of up to 16 digits has the part of the equal number, so that a field can become a
- * bigint and keep its keys. The first character of any other sorts it before or after those.
+ * bigint and keep its keys. Any other has a prefix that sorts it, and then a colon and its digits, as in `-99984:-5`.
  */
 export function keyPart(value: unknown): string | undefined {
   if (typeof value === 'string') return KEY_PART.test(value) ? value : undefined
   if (typeof value === 'bigint') {
     if (!isWithinLimit(value)) return undefined
-    if (value < 0n) return `-${sortableDigits(value)}`
+    if (value < 0n) return `-${sortableDigits(value)}:${value}`
     const digits = String(value)
-    return digits.length <= INTEGER_DIGITS ? digits.padStart(INTEGER_DIGITS, '0') : `n${sortableDigits(value)}`
+    return digits.length <= INTEGER_DIGITS
+      ? digits.padStart(INTEGER_DIGITS, '0')
+      : `n${String(digits.length).padStart(LENGTH_DIGITS, '0')}:${value}`
   }
   return Number.isSafeInteger(value) && (value as number) >= 0 ? String(value).padStart(INTEGER_DIGITS, '0') : undefined
 }
 
 /** Returns the integer that has a part of a key, or undefined if none has it. */
 export function integerIn(part: string): bigint | undefined {
-  const value = /^\d{16}$/.test(part) ? BigInt(part) : fromSortableDigits(part.slice(1), part[0] === '-')
+  const value = parseBigint(part.slice(part.indexOf(':') + 1))
   return keyPart(value) === part ? value : undefined
 }
 

@@ -34,7 +34,7 @@ function significantDigits(literal: string): string {
   return digits.slice(0, end)
 }
 
-const LENGTH_DIGITS = String(MAX_BIGINT_DIGITS).length
+export const LENGTH_DIGITS = String(MAX_BIGINT_DIGITS).length
 const complement = (digits: string): string => digits.replace(/\d/g, (digit) => String(9 - Number(digit)))
 
 /** Returns digits that sort as the bigints of one sign do: the length, and then the magnitude. For a negative one, each digit is inverted. */
@@ -42,10 +42,4 @@ export function sortableDigits(value: bigint): string {
   const magnitude = String(value < 0n ? -value : value)
   const digits = String(magnitude.length).padStart(LENGTH_DIGITS, '0') + magnitude
   return value < 0n ? complement(digits) : digits
-}
-
-/** The inverse of `sortableDigits`, for text that it has returned. */
-export function fromSortableDigits(digits: string, isNegative: boolean): bigint | undefined {
-  const magnitude = digits.slice(LENGTH_DIGITS)
-  return parseBigint(isNegative ? `-${complement(magnitude)}` : magnitude)
 }

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { builtInError, type ContractError, type Issue, type KeyDescription } from './errors.ts'
 import { parseJson } from './json.ts'
-import { hasKey, keyPart, lookupFields, MISPLACED, normalized, splitKey } from './keys.ts'
+import { hasKey, integerIn, keyPart, lookupFields, MISPLACED, normalized, splitKey } from './keys.ts'
 import { type Awaitable, andThen, MAX_NAME_CHARS } from './schema.ts'
 import type { TableDefinition } from './table.ts'
 import type { Transaction } from './transaction.ts'
@@ -84,7 +84,8 @@ export class Records {
 
   /** A secret key is hidden completely. Its hash, or showing it if it equals an argument, would let a caller test guesses. */
   describe(key: string, isSecret: boolean): KeyDescription {
-    return { table: this.table, key: splitKey(key).map((part) => (isSecret ? '*' : part.slice(0, MAX_NAME_CHARS))) }
+    const shown = (part: string) => String((part.includes(':') && integerIn(part)) || part).slice(0, MAX_NAME_CHARS)
+    return { table: this.table, key: splitKey(key).map((part) => (isSecret ? '*' : shown(part))) }
   }
 
   invalidRecord(key: string, isSecret: boolean, issues: readonly Issue[]): ContractError {

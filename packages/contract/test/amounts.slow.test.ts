@@ -28,6 +28,8 @@ describe.each([
     expect(await client.evaluate.richest({})).toEqual(ASCENDING.toReversed())
     expect(await client.evaluate.richest({ gt: BIG - 1n, lte: BIG })).toEqual([BIG])
     expect(await client.evaluate.richest({ gte: -BIG, lt: 9n })).toEqual([0n, -1n, -BIG])
+    const again = client.submit.open([{ id: -BIG, balance: 0n }])
+    await expect(again).rejects.toMatchObject({ reason: { name: 'AlreadyExists', data: { key: [String(-BIG)] } } })
   })
 
   it('has bigints in transient data, results, errors, counters, events and changes', async () => {
