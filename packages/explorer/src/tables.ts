@@ -17,7 +17,7 @@ export interface TableView {
 }
 
 /** A value in a filter. A number is the text that was entered, which a browser would round. */
-export type FilterValue = string | boolean | null | { readonly number: string } | { readonly bigint: string }
+type FilterValue = string | boolean | null | { readonly number: string } | { readonly bigint: string }
 
 /** Selects a page. It describes the table itself, so that reading a page runs no chaincode. */
 export interface RowQuery {

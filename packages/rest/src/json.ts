@@ -1,10 +1,12 @@
 import { MAX_JSON_CONTAINERS, MAX_JSON_DEPTH } from './limits.ts'
 
 /** Node has these since version 21, and the compiler's library does not declare them. */
-export const { rawJSON, isRawJSON } = JSON as unknown as {
+const { rawJSON, isRawJSON } = JSON as unknown as {
   rawJSON(text: string): object
   isRawJSON(value: unknown): value is { readonly rawJSON: string }
 }
+
+export { isRawJSON }
 
 /** Returns whether a text has too many objects and arrays to be parsed. Brackets in strings count too. */
 export function hasTooManyContainers(text: string): boolean {
