@@ -71,8 +71,11 @@ export function textOf(bytes: Uint8Array): string {
  * because it quotes the text.
  */
 export function parseJson(text: string): unknown {
-  return parse(text, text.includes(BIGINT_MARK), false)
+  return parse(text, hasMark(text), false)
 }
+
+/** In the sandbox, this takes less than half the fuel of `includes`. */
+const hasMark = (text: string): boolean => text.split(BIGINT_MARK, 2).length > 1
 
 /** A number in a client's JSON that a double may not hold. */
 export class LongNumber {
@@ -88,12 +91,17 @@ const LONG_NUMBER = /(?:^|[\s:,[])-?(?:[\d.]{16}|[\d.]+[eE])/
 
 /** Whether JSON text may have a bigint or a long number. */
 export function needsExactParsing(text: string): boolean {
-  return text.includes(BIGINT_MARK) || LONG_NUMBER.test(text)
+  // The first pattern is twice as fast in the sandbox, but also finds the digits of a hash.
+  return hasMark(text) || (/\d(?:[\d.]{15}|[eE])/.test(text) && LONG_NUMBER.test(text))
 }
 
-/** Like `parseJson`, but it rounds nothing: a number with an exponent or with many digits becomes a `LongNumber`. */
-export function parseExactly(text: string): unknown {
-  return parse(text, true, true)
+/**
+ * Like `parseJson`, but it rounds nothing: a number with an exponent or with many digits becomes a `LongNumber`.
+ *
+ * @param isNeeded the result of `needsExactParsing`
+ */
+export function parseExactly(text: string, isNeeded: boolean): unknown {
+  return parse(text, isNeeded, true)
 }
 
 function parse(text: string, needsScan: boolean, keepsNumbers: boolean): unknown {

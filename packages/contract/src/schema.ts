@@ -1,7 +1,7 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import { mayHaveBigints, resolveInput } from './bigints.ts'
 import { builtInError, type Issue } from './errors.ts'
-import { canonicalJson, countValues, NotJsonError, needsExactParsing, type Path, parseExactly, parseJson } from './json.ts'
+import { canonicalJson, countValues, NotJsonError, needsExactParsing, type Path, parseExactly } from './json.ts'
 import { MAX_SCHEMA_OBJECTS } from './outline.ts'
 
 /** Schemas by name. */
@@ -52,7 +52,7 @@ export function decodeInput(schema: Schema, text: string | undefined, isSecret: 
 /** Returns the value that a schema gets for a client's text. No number in it is rounded, and it has bigints where the schema expects them. */
 export function parseInput(schema: Schema, text: string, refuse: (path: Path, message: string) => Error): unknown {
   const isExact = needsExactParsing(text)
-  const value = isExact ? parseExactly(text) : parseJson(text)
+  const value = parseExactly(text, isExact)
   if (value === undefined) throw refuse([], 'is not JSON; a string needs quotation marks')
   return isExact || mayHaveBigints(schema) ? resolveInput(schema, value, refuse) : value
 }
