@@ -6,7 +6,6 @@ import * as z from 'zod'
 import * as mini from 'zod/mini'
 import { canonicalJson } from './json.ts'
 import { decodeInput } from './schema.ts'
-import { decodeVersioned } from './versions.ts'
 
 const BIG = 2n ** 80n + 1n
 const refuse = (issues: unknown) => new Error(JSON.stringify(issues))
@@ -118,13 +117,4 @@ it('takes every spelling of a double that keeps its digits', () => {
       [String(double), double.toExponential()].every((text) => decode(z.number(), text) === double),
     ),
   )
-})
-
-it('reads a record that has lost its marks, unless an upgrade has taken its bigints for text', () => {
-  const value = z.object({ id: z.string(), n: z.bigint() })
-  const read = (upgrades: ((older: { n: bigint }) => object)[]) =>
-    decodeVersioned({ value, upgrades }, { id: '1', n: '2' }, { isSecret: false, invalid: refuse, newer: refuse })
-  expect(read([])).toEqual({ id: '1', n: 2n })
-  expect(() => read([(older) => ({ ...older, n: older.n + 1n })])).toThrow('expected bigint')
-  expect(read([(older) => ({ ...older, n: BigInt(older.n) + 1n })])).toEqual({ id: '1', n: 3n })
 })

@@ -71,18 +71,6 @@ export function resolveInput(schema: Schema, value: unknown, refuse: (path: Path
   })
 }
 
-/**
- * Turns the digits in a stored value into bigints where the schema expects them. It changes the value. Fabric's CouchDB stores a value without
- * its spaces, and so without the marks of its bigints.
- */
-export function restoreBigints(schema: Schema, value: unknown): unknown {
-  return convertAll(schema, value, (stored, { schemas }) =>
-    typeof stored === 'string' && DIGITS.test(stored) && needsBigint(alternativesOf(schemas), stored)
-      ? (parseBigint(stored) ?? stored)
-      : stored,
-  )
-}
-
 /** Whether a schema expects a bigint, and takes the plain value in no other way. */
 function needsBigint(alternatives: readonly Alternative[], plain: unknown): boolean {
   if (!alternatives.some(([, outline]) => isBigint(outline))) return false

@@ -6,8 +6,9 @@ import { additionAt, type CounterChange, isAdditionKey, isCounterKey } from './c
 import type { Issue } from './errors.ts'
 import { type PayloadSchema, unpackEvents, versionedEvent } from './events.ts'
 import { listIssues } from './explain.ts'
-import { parseJson, textOf } from './json.ts'
+import { textOf } from './json.ts'
 import { hasKey, keysWith, MISPLACED, splitKey } from './keys.ts'
+import { parseStored } from './record-json.ts'
 import { type Member, type Output, type Plain, type Received, validate } from './schema.ts'
 import type { KeyOf, TableDefinition } from './table.ts'
 import { decodeVersioned, type Fields, type Versioned } from './versions.ts'
@@ -191,7 +192,7 @@ async function changeOf(model: Model, write: Written): Promise<object[]> {
     if (keys === undefined) throw new Misfit('its schema does not tell whether the key is a number')
     return keys.length === 0 ? raw : keys.map((fields) => ({ kind: 'record', table, key: fields, value }))
   }
-  const record = (await decode(definition, parseJson(textOf(value)))) as Fields
+  const record = (await decode(definition, parseStored(textOf(value)))) as Fields
   if (!hasKey(definition, record, parts)) throw new Misfit(`it ${MISPLACED.message}`)
   const own = Object.fromEntries(definition.key.map((field) => [field, record[field]]))
   return [{ kind: 'record', table, key: own, value: record }]

@@ -26,7 +26,7 @@ export type {
 } from './feeds.ts'
 export type { IndexValue } from './index-keys.ts'
 export { indexedKey, indexRange } from './index-reader.ts'
-export { canonicalJson, parseJson } from './json.ts'
+export { canonicalJson } from './json.ts'
 export { keyPart } from './keys.ts'
 export type { MaintenanceOptions } from './maintenance-client.ts'
 export type { Input, Member, Output, Plain, Received, Schemas } from './schema.ts'

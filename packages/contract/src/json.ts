@@ -75,7 +75,7 @@ export function parseJson(text: string): unknown {
 }
 
 /** In the sandbox, this takes less than half the fuel of `includes`. */
-const hasMark = (text: string): boolean => text.split(BIGINT_MARK, 2).length > 1
+export const hasMark = (text: string): boolean => text.split(BIGINT_MARK, 2).length > 1
 
 /** A number in a client's JSON that a double may not hold. */
 export class LongNumber {

@@ -1,6 +1,7 @@
 import { endorsementPolicy } from './endorsement-policy.ts'
 import { builtInError } from './errors.ts'
 import { canonicalJson, textOf } from './json.ts'
+import { storedJson } from './record-json.ts'
 import { checkPageSize, Records, sha256 } from './records.ts'
 import { collect, dateOf, type Entry, type Stub } from './stub.ts'
 import type { Change, TableDefinition } from './table.ts'
@@ -198,7 +199,7 @@ export class LedgerTable {
   private async olderForm(key: string, hash: string, expected: Fields): Promise<string | undefined> {
     const { records, transaction, collection } = this
     if (collection === undefined) return transaction.load(key)
-    const older = Array.from({ length: versionOf(records.definition) - 1 }, (_, i) => jsonOf(expected, i + 1))
+    const older = Array.from({ length: versionOf(records.definition) - 1 }, (_, i) => storedJson(jsonOf(expected, i + 1)))
     if (older.length === 0) return undefined
     const json = older.find((each) => sha256(each) === hash) ?? (await transaction.load(key, collection).catch(() => ''))
     if (json !== '') return json

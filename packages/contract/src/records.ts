@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { builtInError, type ContractError, type Issue, type KeyDescription } from './errors.ts'
-import { parseJson } from './json.ts'
 import { hasKey, integerIn, keyPart, lookupFields, MISPLACED, normalized, splitKey } from './keys.ts'
+import { parseStored, storedJson } from './record-json.ts'
 import { type Awaitable, andThen, MAX_NAME_CHARS } from './schema.ts'
 import type { TableDefinition } from './table.ts'
 import type { Transaction } from './transaction.ts'
@@ -39,7 +39,7 @@ export class Records {
           'is changed by the schema of the whole record, which a lookup cannot apply; change it in the schema of the field'
         throw builtInError('InvalidOutput', { of, issues: [{ path: [field], message }] })
       }
-      return { key, json, record }
+      return { key, json: storedJson(json), record }
     })
   }
 
@@ -51,7 +51,7 @@ export class Records {
   decode(key: string, json: string, isKeySecret: boolean): Awaitable<unknown> {
     if (json === '') return undefined
     const { transaction, definition } = this
-    const decoded = decodeVersioned(definition, parseJson(json), {
+    const decoded = decodeVersioned(definition, parseStored(json), {
       isSecret: definition.collection !== undefined,
       invalid: (issues) => this.invalidRecord(key, isKeySecret, issues),
       newer: (version) => transaction.error('NewerRecord', { ...this.describe(key, isKeySecret), version }),

@@ -35,7 +35,7 @@ export function checkStorable({ tables = {}, events = {}, errors = {}, functions
     const flaw = finders[use].find(schema, 0)
     if (flaw !== undefined) throw new TypeError(`defineContract: ${path}${flaw}`)
     // The sandbox starts each call from the state after the definition, so it would forget an answer from the first call.
-    if (use !== 'output') mayHaveBigints(schema)
+    if (use === 'input') mayHaveBigints(schema)
   }
   for (const [name, { value }] of Object.entries(tables)) check(`tables.${name}.value`, value, 'stored')
   for (const [name, event] of Object.entries(events)) check(`events.${name}`, versionedEvent(event).value, 'stored')

@@ -1,9 +1,9 @@
 // Records and events outlive the contract that wrote them. Both are stored with the number of their version, and upgraded when they are read.
 
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
-import { mayHaveBigints, restoreBigints } from './bigints.ts'
 import { builtInError, type Issue } from './errors.ts'
 import { canonicalJson, type Path, parseJson } from './json.ts'
+import { BIGINTS } from './record-json.ts'
 import { type Awaitable, andThen, encode, MAX_NAME_CHARS, validate } from './schema.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
@@ -50,7 +50,7 @@ export function encodeVersioned(kind: Versioned, given: unknown, of: string): Aw
     // Reading applies the schema again, so a transformation would damage the value or make it unreadable.
     return andThen(encode(kind.value, value, of), (again) => {
       if (again !== json) throw refuse('the schema changes its own output')
-      if (VERSION in Object(value)) throw refuse(`the field ${VERSION} is reserved`)
+      for (const field of [VERSION, BIGINTS]) if (field in Object(value)) throw refuse(`the field ${field} is reserved`)
       if (version > 1 && !json.startsWith('{')) throw refuse('must be an object, because it has upgrades')
       return { value, json: version === 1 ? json || 'null' : jsonOf(value, version) }
     })
@@ -75,8 +75,6 @@ export function decodeVersioned(kind: Versioned, stored: unknown, { isSecret, in
       throw isSecret ? error : Object.assign(error, { cause })
     }
   }
-  // After an upgrade it is too late for this: the upgrade has taken the digits for text, and `+` would have joined them.
-  if (version === versionOf(kind) && mayHaveBigints(kind.value)) value = restoreBigints(kind.value, value)
   return andThen(validate(kind.value, value, isSecret, invalid), (valid) => {
     // The reader would take a renamed field for an absent one, and its next write would erase the value.
     const lost = droppedField(value, valid)
