@@ -22,6 +22,12 @@ export interface HistoryWrite {
   readonly txNumber: number
 }
 
+/** A key of the index, with the number of the block that wrote or deleted it last. */
+export interface HistoryKey {
+  readonly key: string
+  readonly lastBlock: number
+}
+
 /**
  * An index of the transactions that wrote each key. It stores only positions; the values are read from the blocks. A
  * peer has one per channel. It may lag behind the block store, in which case the peer replays the missing blocks into
@@ -42,6 +48,11 @@ export interface HistoryStore {
   writes(namespace: Namespace, key: string, count: number, before?: Height): Awaitable<readonly Height[]>
   /** Like `writes`, for the positions after `after`, oldest first. Without it, each such page walks back from the newest write. */
   writesAfter?(namespace: Namespace, key: string, count: number, after: Height): Awaitable<readonly Height[]>
+  /**
+   * Returns the first keys from `start` (inclusive) to `end` (exclusive, or empty for no end) that have writes, in ascending byte order.
+   * It may return fewer than `count`; only an empty list marks the end. Without this method, a range cannot be read as of a block.
+   */
+  keys?(namespace: Namespace, start: string, end: string, count: number): Awaitable<readonly HistoryKey[]>
   /** Whether the store has all the given writes of a block. Without this method, a scrub calls `writes` for each of them. */
   hasAll?(blockNumber: number, writes: readonly HistoryWrite[]): Awaitable<boolean>
   /**

@@ -1,8 +1,8 @@
 import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
-import type { HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
+import type { HistoryKey, HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
 import type { Height } from '@heddle/api/state-db'
 import { rewriteRange } from '../level/erase-ranges.ts'
-import { nameKey, numberKey, parseNumberKey } from '../level/keys.ts'
+import { nameEnd, nameKey, numberKey, parseNumberKey, splitName } from '../level/keys.ts'
 import { type LevelBatch, NO_VALUE } from '../level/level-batch.ts'
 import { BLOCKS_PER_BATCH, LevelStore, levelFailure, RECORDS_PER_BATCH } from '../level/level-store.ts'
 import { HistoryError } from './errors.ts'
@@ -86,6 +86,27 @@ export class LevelHistory implements HistoryStore {
 
   writesAfter(namespace: string, key: string, count: number, after: Height): Promise<readonly Height[]> {
     return this.positions(namespace, key, count, false, after)
+  }
+
+  /** It reads `count` entries, of however many keys, so that a key with many writes costs no more than a page. */
+  async keys(namespace: string, start: string, end: string, count: number): Promise<readonly HistoryKey[]> {
+    const prefix = `h${nameKey(namespace)}`
+    const range = { gt: prefix + nameKey(start), lt: end === '' ? `h${nameEnd(namespace)}` : prefix + nameKey(end), limit: count }
+    const lastBlocks = new Map<string, number>()
+    let last: string | undefined
+    try {
+      await this.write()
+      const entries = await this.store.db.keys(range).all()
+      for (const { name, rest } of entries.map((entry) => splitName(entry.slice(prefix.length))))
+        lastBlocks.set(name, parseNumberKey(rest, 0).value)
+      if (entries.length === count) last = [...lastBlocks.keys()].at(-1)
+    } catch (error) {
+      throw historyError(error, this.path)
+    }
+    // The page may have ended among the writes of its last key.
+    const [newest] = last === undefined ? [] : await this.writes(namespace, last, 1)
+    if (newest !== undefined) lastBlocks.set(last!, newest.blockNumber)
+    return [...lastBlocks].map(([key, lastBlock]) => ({ key, lastBlock }))
   }
 
   /** An iterator for each write would cost several times as much, mostly in garbage collection. */

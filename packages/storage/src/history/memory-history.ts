@@ -1,4 +1,5 @@
-import type { HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
+import type { HistoryKey, HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
+import { compareUtf8 } from '@heddle/api/ledger'
 import { type Height, isAbove } from '@heddle/api/state-db'
 import { partitionPoint } from '../partition-point.ts'
 
@@ -6,6 +7,8 @@ import { partitionPoint } from '../partition-point.ts'
 export class MemoryHistory implements HistoryStore {
   /** Heights are stored oldest first. Most keys are written only once and have a single height instead of a list. */
   private readonly namespaces = new Map<string, Map<string, Height | Height[]>>()
+  /** The keys of the namespaces in which a range has been read. Those that were added since the last read are not sorted yet. */
+  private readonly ordered = new Map<string, { readonly keys: string[]; sorted: number }>()
   private saved: number | undefined
 
   savePoint(): number | undefined {
@@ -18,8 +21,10 @@ export class MemoryHistory implements HistoryStore {
       if (height?.txNumber !== txNumber) height = { blockNumber, txNumber }
       const keys = this.keysOf(namespace)
       const known = keys.get(key)
-      if (known === undefined) keys.set(key, height)
-      else if (Array.isArray(known)) {
+      if (known === undefined) {
+        keys.set(key, height)
+        this.ordered.get(namespace)?.keys.push(key)
+      } else if (Array.isArray(known)) {
         if (isAbove(height, known.at(-1)!)) known.push(height)
       } else if (isAbove(height, known)) keys.set(key, [known, height])
     }
@@ -36,6 +41,17 @@ export class MemoryHistory implements HistoryStore {
     const heights = this.heightsOf(namespace, key)
     const start = countBelow(heights, { ...after, txNumber: after.txNumber + 1 })
     return heights.slice(start, start + count)
+  }
+
+  keys(namespace: string, start: string, end: string, count: number): readonly HistoryKey[] {
+    const ordered = this.ordered.get(namespace) ?? { keys: [...this.keysOf(namespace).keys()], sorted: 0 }
+    this.ordered.set(namespace, ordered)
+    if (ordered.sorted < ordered.keys.length) ordered.sorted = ordered.keys.sort(compareUtf8).length
+    const from = partitionPoint(ordered.keys, (key) => compareUtf8(key, start) < 0)
+    return ordered.keys
+      .slice(from, from + count)
+      .filter((key) => end === '' || compareUtf8(key, end) < 0)
+      .map((key) => ({ key, lastBlock: this.heightsOf(namespace, key).at(-1)!.blockNumber }))
   }
 
   async close(): Promise<void> {}

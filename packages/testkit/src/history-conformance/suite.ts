@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { compareUtf8 } from '@heddle/api/ledger'
 import type { Height } from '@heddle/api/state-db'
 import type { HistoryStore } from '@heddle/core'
 import { assertNeverAbsent, type ReadErrorHook } from '../faults/io-errors.ts'
@@ -58,9 +59,34 @@ async function matchModel(store: HistoryStore, next: (store: HistoryStore) => Pr
         }
         progress()
       }
+      if (store.keys !== undefined) await matchKeys(store, model)
     }
   } finally {
     await store.close()
+  }
+}
+
+/** Reads ranges of keys in pages, and compares them with the model. */
+async function matchKeys(store: HistoryStore, model: readonly { namespace: string; key: string; heights: Height[] }[]) {
+  const ranges = [
+    ['a', '', '', 100],
+    ['ab', 'b', 'bb', 1],
+    ['a', 'b\0', '', 3],
+  ] as const
+  for (const [namespace, start, end, count] of ranges) {
+    const expected = model
+      .filter((each) => each.namespace === namespace && each.heights.length > 0)
+      .filter(({ key }) => compareUtf8(key, start) >= 0 && (end === '' || compareUtf8(key, end) < 0))
+      .map(({ key, heights }) => ({ key, lastBlock: heights[0]!.blockNumber }))
+      .sort((a, b) => compareUtf8(a.key, b.key))
+    const found: typeof expected = []
+    while (found.length <= expected.length) {
+      const page = await store.keys!(namespace, found.length === 0 ? start : `${found.at(-1)!.key}\0`, end, count)
+      assert.ok(page.length <= count)
+      if (page.length === 0) break
+      found.push(...page.map((each) => ({ ...each })))
+    }
+    assert.deepEqual(found, expected)
   }
 }
 
@@ -90,6 +116,7 @@ const rules: Rules<HistorySubject> = {
     await assertNeverAbsent(subject, store, {
       savePoint: async () => assert.equal(await store.savePoint(), 1),
       writes: async () => assert.equal((await store.writes('cc', 'k', 9)).length, 1),
+      keys: async () => assert.equal((await store.keys?.('cc', '', '', 9))?.length ?? 1, 1),
       async writesAfter() {
         assert.equal((await store.writesAfter?.('cc', 'k', 9, { blockNumber: 0, txNumber: 0 }))?.length ?? 1, 1)
       },

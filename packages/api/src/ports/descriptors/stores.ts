@@ -75,6 +75,10 @@ export const HISTORY_STORE = describePort<HistoryStore>({
     writes: { ...READ, result: ['return an array of { blockNumber, txNumber }', listOf(isHeight)] },
     prune: { timing: 'promise' },
     writesAfter: { ...READ, result: ['return an array of { blockNumber, txNumber }', listOf(isHeight)] },
+    keys: {
+      ...READ,
+      result: ['return an array of { key, lastBlock }', listOf(objectWith({ key: isString, lastBlock: isCount }))],
+    },
     commit: {
       ...WRITE,
       remaining: async (store: HistoryStore, args: [number]) => (((await store.savePoint()) ?? -1) < args[0] ? args : undefined),
