@@ -19,7 +19,7 @@ import type { TransactionSimulator } from './simulator.ts'
 import { failure, SYSTEM_CHAINCODE_VERSION, type SystemChaincode } from './system-chaincode.ts'
 
 /** The key in a chaincode's namespace that records which version was initialized (Fabric's InitializedKeyName). */
-const INITIALIZED = '\u0000\u{10ffff}initialized'
+export const INITIALIZED = '\u0000\u{10ffff}initialized'
 
 const NO_DECORATIONS: ReadonlyMap<string, Uint8Array> = new Map()
 
