@@ -42,6 +42,16 @@ export class EndorserError extends errorFamily('EndorserError', {
     duty: 'fix-input',
     meaning: 'The transaction is already in the ledger; create a new proposal.',
   },
+  ENDORSER_FUTURE_BLOCK: {
+    duty: 'fix-input',
+    meaning:
+      'A function was to be evaluated as of a block that the peer has not committed. `data.height` is its number of blocks.',
+  },
+  ENDORSER_PAST_UNSUPPORTED: {
+    duty: 'fix-input',
+    meaning:
+      'A function that was evaluated as of a block used something of which peers keep no past, such as private data, a rich query or another channel.',
+  },
   ENDORSER_OVERLOADED: {
     duty: 'retry',
     meaning:

@@ -1,5 +1,9 @@
+/** What the peers of Fabric, and of Heddle up to 0.5, answer to a proposal with `asOfBlock`. */
+export const CANNOT_READ_PAST = /: epoch is non-zero$/
+
 /** Peers answer in Fabric's exact words, because programs match them. The client adds what those words mean, and what to do. */
 const ADVICE: readonly (readonly [fabricText: RegExp, advice: string])[] = [
+  [CANNOT_READ_PAST, 'That peer cannot evaluate as of a block. The option asOfBlock needs a peer of Heddle 0.6 or later.'],
   [/and try again: chaincode \S+ not found$/, 'No chaincode of that name is deployed. Check the name, or deploy the chaincode.'],
   [
     /collection \S+ could not be found$/,

@@ -14,7 +14,9 @@ export function isRejection({ code = '' }: Failure): boolean {
 
 /** Returns whether the peer accepted the proposal, but could not run the chaincode or distribute its private data. */
 export function isSimulationFailure({ code = '' }: Failure): boolean {
-  return /^(CHAINCODE|PRIVATE_DATA|TRANSIENT_STORE)_/.test(code)
+  return /^(CHAINCODE|PRIVATE_DATA|TRANSIENT_STORE)_|^(LEDGER_BLOCK_PRUNED|ENDORSER_FUTURE_BLOCK|ENDORSER_PAST_UNSUPPORTED)$/.test(
+    code,
+  )
 }
 
 /** Returns whether the peer had no capacity for the proposal, or has not kept up with the blocks. */

@@ -105,6 +105,8 @@ export class RelayPolicy {
   private targetOf(channelHeader: Uint8Array): Admitted {
     const header = ChannelHeader.decode(channelHeader)
     if (header.type !== HeaderType.ENDORSER_TRANSACTION) throw forbidden('a relay passes only calls of chaincodes')
+    // It would show the records that a contract has deleted or no longer shows, as blocks would.
+    if (header.epoch !== 0) throw forbidden('a relay does not serve reads of the past')
     this.channel(header.channelId)
     return { channel: header.channelId, chaincode: chaincodeOf(header), transactionId: header.txId }
   }

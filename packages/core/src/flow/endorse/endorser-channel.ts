@@ -1,9 +1,9 @@
 import type { ChaincodeInstance, Identity } from '@heddle/api'
 import type { Membership } from '@heddle/api/identity'
-import type { HistoryEntry, HistoryOptions } from '@heddle/api/internal/ports/history'
+import type { HistoryEntry, HistoryOptions, HistoryStore } from '@heddle/api/internal/ports/history'
 import type { PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block } from '@heddle/api/ledger'
-import type { StateSnapshot } from '@heddle/api/state-db'
+import type { Height, StateSnapshot } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { TrustedMember } from '../private-data/collections.ts'
 import type { SnapshotInfo } from '../snapshot/format.ts'
@@ -37,10 +37,19 @@ export interface EndorserBlocks {
   readonly first?: number
   readonly base?: SnapshotInfo | undefined
   get(number: number): Awaitable<Block | undefined>
+  /** Returns the serialized envelope at a position, unless its block is pruned. */
+  envelope(at: Height): Promise<Uint8Array | undefined>
   byHash(hash: Uint8Array): Awaitable<Block | undefined>
   transaction(
     txId: string,
   ): Awaitable<{ readonly blockNumber: number; readonly txNumber: number; readonly code: number } | undefined>
+}
+
+/** What a peer needs to find the values that later blocks have replaced. */
+export interface EndorserPast {
+  readonly index: Pick<HistoryStore, 'writes' | 'keys'>
+  /** Resolves when the index has every block that the state had at the time of the call. */
+  indexed(): Promise<void>
 }
 
 /** One channel of a peer, as its endorser sees it. */
@@ -75,6 +84,8 @@ export interface EndorserChannel {
   /** Yields the modifications of a key, by default newest first; absent if history is disabled. */
   readonly history?: ((namespace: string, key: string, options?: HistoryOptions) => AsyncIterable<HistoryEntry>) | undefined
   readonly blocks?: EndorserBlocks | undefined
+  /** Absent if history is disabled. */
+  readonly past?: EndorserPast | undefined
   /** Returns the current lists of nodes, as `encodeLists` writes them. */
   readonly nodeLists?: (() => Uint8Array) | undefined
   /** Maps an error before the client receives it, because a lagging peer may reject a proposal that it would accept later. */

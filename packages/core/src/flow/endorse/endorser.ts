@@ -25,7 +25,8 @@ import { EndorsementSigner } from './endorsement-signer.ts'
 import type { EndorserChannel, EndorserChannelConfig } from './endorser-channel.ts'
 import { EndorserMetrics } from './endorser-metrics.ts'
 import { checkKeyPolicies } from './key-policy-check.ts'
-import { checkCreator, checkTimestamp, type ParsedProposal, parseProposal } from './proposal.ts'
+import { openPast } from './past/open-past.ts'
+import { checkCreator, checkEndorsable, checkTimestamp, type ParsedProposal, parseProposal } from './proposal.ts'
 import { ProposalMemory } from './proposal-memory.ts'
 import { checkCost, respond } from './proposal-response.ts'
 import { ReadBudget } from './read-budget.ts'
@@ -82,6 +83,7 @@ export const EndorserOptionsToken = coreToken<EndorserOptions>('EndorserOptions'
 export class Endorser {
   private readonly clock: Clock
   private readonly host: TransactionHost
+  private readonly limitsByConfig = new WeakMap<EndorserChannelConfig, SimulationLimits>()
   private readonly timeLimit: number
   private readonly slots: FairPool
   private readonly simulations: SimulationQueue
@@ -112,15 +114,6 @@ export class Endorser {
     this.metrics = new EndorserMetrics(metrics, clock)
     this.slots = new FairPool(options.maxConcurrent ?? 2_500)
     this.simulations = new SimulationQueue(clock, options.maxSimulations ?? Number.POSITIVE_INFINITY)
-    const limitsByConfig = new WeakMap<EndorserChannelConfig, SimulationLimits>()
-    const limitsOf = ({ config }: EndorserChannel): SimulationLimits => {
-      let limits = limitsByConfig.get(config)
-      if (limits === undefined) {
-        limits = simulationLimits(config.ordering?.batchSize.absoluteMaxBytes ?? 0, options.limits)
-        limitsByConfig.set(config, limits)
-      }
-      return limits
-    }
     const definitions = new Map<string, RunningDefinitions>()
     this.host = {
       mspId: signer.mspId,
@@ -139,12 +132,7 @@ export class Endorser {
         return found
       },
       simulator: async (channel, budget) =>
-        new TransactionSimulator(await channel.snapshot(), {
-          limits: limitsOf(channel),
-          channel,
-          budget: budget ?? new ReadBudget(limitsOf(channel), options.yieldToEventLoop),
-          onRefusedRead: (code) => this.metrics.refusedRead(channel.name, code),
-        }),
+        new TransactionSimulator(await channel.snapshot(), this.simulatorOptions(channel, budget)),
       identify: (creator, channel) => this.identify(creator, channel.config.membership),
     }
   }
@@ -175,6 +163,7 @@ export class Endorser {
     let memory: ProposalMemory | undefined
     try {
       const parsed = proposal instanceof Uint8Array ? parseProposal(proposal) : proposal
+      if (options.evaluate !== true) checkEndorsable(parsed)
       channel = this.channelOf(parsed)
       const pending = this.membershipFor(channel).preverify?.(parsed.creator, 'request')
       if (pending !== undefined) await pending.catch(refuseCreator)
@@ -201,7 +190,12 @@ export class Endorser {
         turn = coming instanceof Promise || this.stopped ? await this.waitFor(coming) : coming
       } else if (system.isBulkRead?.(parsed.args) === true)
         bulkRead = await this.waitFor(this.bulkReads.acquire(creator, 1, call?.signal))
-      const answer = await this.answer(parsed, channel, creator, options, turn, memory)
+      const answer = await (parsed.asOfBlock === undefined
+        ? this.answer(parsed, channel, creator, options, turn, memory)
+        : this.answerFromPast(parsed, channel, creator, memory))
+      // If the transaction has committed since the check above, the chaincode may have refused because of its effects.
+      if (answer.response!.status >= 400 && options.evaluate !== true && (await channel?.hasTransaction(parsed.txId)))
+        throw duplicate(parsed)
       turn?.release()
       memory.hold(answer.payload.length + answer.response!.payload.length)
       const name = channel?.name ?? ''
@@ -304,6 +298,47 @@ export class Endorser {
     }
   }
 
+  /** Evaluates a proposal on the state after the block that it names. */
+  private async answerFromPast(
+    proposal: ParsedProposal,
+    current: EndorserChannel | undefined,
+    creator: Identity,
+    memory: ProposalMemory,
+  ): Promise<ProposalResponse> {
+    const { host, channel, simulator, state } = await openPast(proposal, proposal.asOfBlock!, {
+      host: this.host,
+      channel: current,
+      simulatorOptions: (each) => this.simulatorOptions(each),
+      yieldToEventLoop: this.options.yieldToEventLoop,
+    })
+    simulator.budget.memory = memory
+    try {
+      const outcome = await this.simulate(proposal, { channel, simulator, creator, isEvaluated: true }, host)
+      const refusal = memory.refusal ?? state.refusal
+      if (refusal !== undefined) throw refusal
+      return respond(proposal, outcome, simulator.results(), true)
+    } catch (error) {
+      throw state.refusal ?? error
+    } finally {
+      simulator.release()
+    }
+  }
+
+  private simulatorOptions(channel: EndorserChannel, budget?: ReadBudget) {
+    const { config } = channel
+    let limits = this.limitsByConfig.get(config)
+    if (limits === undefined) {
+      limits = simulationLimits(config.ordering?.batchSize.absoluteMaxBytes ?? 0, this.options.limits)
+      this.limitsByConfig.set(config, limits)
+    }
+    return {
+      limits,
+      channel,
+      budget: budget ?? new ReadBudget(limits, this.options.yieldToEventLoop),
+      onRefusedRead: (code: string) => this.metrics.refusedRead(channel.name, code),
+    }
+  }
+
   private isSystem(namespace: string): boolean {
     return namespace === LIFECYCLE_NAMESPACE || this.host.systemChaincodes.has(namespace)
   }
@@ -331,8 +366,8 @@ export class Endorser {
   }
 
   /** Runs the chaincode, until it responds, its time is over or the peer stops. */
-  private simulate(proposal: ParsedProposal, callScope: CallScope): Promise<Outcome> {
-    const context = new TransactionContext(this.host, proposal, callScope)
+  private simulate(proposal: ParsedProposal, callScope: CallScope, host = this.host): Promise<Outcome> {
+    const context = new TransactionContext(host, proposal, callScope)
     return new Promise((resolve, reject) => {
       const invocation = new Invocation(proposal, context, this.timeLimit, reject)
       const deadline = isInstallation(proposal) ? undefined : this.deadlines.set(invocation)

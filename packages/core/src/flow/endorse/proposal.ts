@@ -47,6 +47,11 @@ export interface ParsedProposal {
   readonly chaincode: string
   readonly args: readonly Uint8Array[]
   readonly isInit: boolean
+  /**
+   * The block after which the state is to be read. The header's epoch is this number plus one. Peers that cannot read the past refuse an
+   * epoch other than zero, and so does validation.
+   */
+  readonly asOfBlock?: number | undefined
   readonly transient: ReadonlyMap<string, Uint8Array>
   readonly hasTransient: boolean
   /** The number of arguments and transient values. If there are many, each use of `args` or `transient` decodes them again. */
@@ -105,6 +110,15 @@ export function checkTimestamp({ timestamp: { seconds, nanos } }: ParsedProposal
   throw new EndorserError('ENDORSER_BAD_TIMESTAMP', `the proposal's timestamp ${reason}`, { offsetMs, limit: windowMs })
 }
 
+/**
+ * Checks that a proposal may be endorsed, and not only evaluated.
+ *
+ * @throws EndorserError ENDORSER_BAD_PROPOSAL
+ */
+export function checkEndorsable({ asOfBlock }: ParsedProposal): void {
+  if (asOfBlock !== undefined) throw bad('epoch is non-zero, which asks for the past; such a proposal can only be evaluated')
+}
+
 const MAX_REMEMBERED_CREATOR_BYTES = 4096
 /** The creator with which each identity has last passed `checkCreator`. */
 const checkedCreators = new WeakMap<Identity, Uint8Array>()
@@ -143,7 +157,8 @@ function parse(proposalBytes: Uint8Array, signature: Uint8Array, bytes: Uint8Arr
   // Fabric's clients use CONFIG to make a peer join a channel. Orderers do not accept such a transaction.
   if (channelHeader.type !== HeaderType.ENDORSER_TRANSACTION && channelHeader.type !== HeaderType.CONFIG)
     throw bad(`invalid header type ${channelHeader.type}`)
-  if (channelHeader.epoch !== 0) throw bad('epoch is non-zero')
+  const epoch = Number(channelHeader.epoch)
+  if (!Number.isSafeInteger(epoch)) throw bad('its epoch is not a number of blocks')
   if (nonce.length === 0) throw bad('nonce is empty')
   if (creator.length === 0) throw bad('creator is empty')
   const chaincode = decodeChaincodeHeaderExtension(channelHeader.extension).chaincodeId?.name ?? ''
@@ -174,6 +189,7 @@ function parse(proposalBytes: Uint8Array, signature: Uint8Array, bytes: Uint8Arr
     chaincode,
     args: spec.input.args,
     isInit: spec.input.isInit,
+    asOfBlock: epoch === 0 ? undefined : epoch - 1,
     transient: payload.transientMap,
     hash: proposalHash(
       header.channelHeader,
@@ -205,6 +221,7 @@ class DecodedProposal implements ParsedProposal {
   readonly timestamp: ParsedProposal['timestamp']
   readonly chaincode: string
   readonly isInit: boolean
+  readonly asOfBlock: number | undefined
   readonly hash: Uint8Array
   readonly hasTransient: boolean
   readonly elements: number
@@ -226,6 +243,7 @@ class DecodedProposal implements ParsedProposal {
     this.timestamp = fields.timestamp
     this.chaincode = fields.chaincode
     this.isInit = fields.isInit
+    this.asOfBlock = fields.asOfBlock
     this.hash = fields.hash
     const { args, transient } = fields
     this.hasTransient = transient.size > 0

@@ -1,6 +1,7 @@
 import type { BlockStore } from '@heddle/api/block-store'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import { calledEventIn } from '@heddle/api/internal/model/called-events'
+import type { HistoryStore } from '@heddle/api/internal/ports/history'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
 import { decodeTxRwSet } from '@heddle/api/model'
 import type { Environment } from '@heddle/api/utilities'
@@ -72,6 +73,7 @@ export class PeerChannel {
     @inject(ChannelSnapshotsToken) readonly snapshots: ChannelSnapshots,
     @inject(DisseminationHostToken) readonly host: DisseminationHost,
     @inject(PortTokens.BlockStore) private readonly blockStore: BlockStore,
+    @inject(PortTokens.HistoryStore) private readonly historyStore: HistoryStore | undefined,
     @inject(ChaincodeRegistryToken) readonly chaincodes: ChaincodeRegistry,
     @inject(ChannelIndexesToken) private readonly indexes: ChannelIndexes,
     @inject(PrivateDataServiceToken) readonly privateData: PrivateDataService,
@@ -200,14 +202,24 @@ export class PeerChannel {
           return ledger.base
         },
         get: (number) => blockStore.get(number),
+        envelope: async ({ blockNumber, txNumber }) =>
+          blockStore.envelope?.(blockNumber, txNumber) ?? (await blockStore.get(blockNumber))?.data[txNumber],
         byHash: (hash) => blockStore.byHash(hash),
         transaction: (txId) => blockStore.transaction(txId),
       },
+      past: this.historyStore && { index: this.historyStore, indexed: () => this.commitStored() },
       missingPrivateData: () => this.privateData.missing(),
       explain: (txId) => this.explain(ledger, txId),
       lastConfigBlock: () => committer.configBlock,
       mapError: (cause) => this.retryableIfBehind(cause),
     }
+  }
+
+  /** Waits for the commit of a block that is stored. Its state and its history are written afterward, in either order. */
+  private async commitStored(): Promise<void> {
+    const { height } = this.blockStore
+    await this.ledger.reach(height)
+    if (this.ledger.height < height) throw new NodeError('NODE_STOPPED', `${this.node} has stopped`, { node: this.node })
   }
 
   private refusalOf(rwset: Uint8Array): string | undefined {

@@ -2,7 +2,7 @@ import { PrunedError } from '@heddle/api/block-store'
 import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { EndorserError } from '@heddle/api/internal/endorsement/errors'
 import { unlessRefused } from '@heddle/api/internal/model/errors'
-import type { Block } from '@heddle/api/ledger'
+import { type Block, EnvelopeView } from '@heddle/api/ledger'
 import { BlockchainInfo, ProcessedTransaction } from '@heddle/api/model'
 import { policyForResource } from '../../../channel/config/acls.ts'
 import type { EndorserBlocks, EndorserChannel } from '../../endorse/endorser-channel.ts'
@@ -41,7 +41,7 @@ const QUERIES: ReadonlyMap<string, Query> = new Map<string, Query>([
   ['GetChainInfo', (blocks) => chainInfo(blocks)],
   ['GetBlockByNumber', async (blocks, number) => (await byNumber(blocks, number))?.encode()],
   ['GetBlockByHash', async (blocks, hash) => (await blocks.byHash(hash))?.encode()],
-  ['GetBlockByTxID', async (blocks, txId) => (await byTransaction(blocks, txId))?.block.encode()],
+  ['GetBlockByTxID', async (blocks, txId) => (await byTransaction(blocks, txId))?.encode()],
   ['GetTransactionByID', (blocks, txId) => processedTransaction(blocks, txId)],
   ['GetMissingPrivateData', async (_blocks, _argument, channel) => json((await channel.missingPrivateData?.()) ?? [])],
   ['ExplainTransaction', async (_blocks, txId, channel) => json(await channel.explain?.(Buffer.from(txId).toString()))],
@@ -157,15 +157,15 @@ async function byNumber(blocks: EndorserBlocks, argument: Uint8Array): Promise<B
   return Number.isSafeInteger(number) && number < blocks.height ? blocks.get(number) : undefined
 }
 
-async function byTransaction(blocks: EndorserBlocks, txId: Uint8Array) {
+async function byTransaction(blocks: EndorserBlocks, txId: Uint8Array): Promise<Block | undefined> {
   const location = await blocks.transaction(Buffer.from(txId).toString())
-  const block = location && (await blocks.get(location.blockNumber))
-  return block && { block, location: location! }
+  return location && blocks.get(location.blockNumber)
 }
 
 async function processedTransaction(blocks: EndorserBlocks, txId: Uint8Array): Promise<Uint8Array | undefined> {
-  const found = await byTransaction(blocks, txId)
-  if (found === undefined) return undefined
-  const { payload, signature } = found.block.envelope(found.location.txNumber)
-  return ProcessedTransaction.encode({ transactionEnvelope: { payload, signature }, validationCode: found.location.code })
+  const location = await blocks.transaction(Buffer.from(txId).toString())
+  const envelope = location && (await blocks.envelope(location))
+  if (envelope === undefined) return undefined
+  const { payload, signature } = new EnvelopeView(envelope)
+  return ProcessedTransaction.encode({ transactionEnvelope: { payload, signature }, validationCode: location!.code })
 }

@@ -453,6 +453,7 @@ describe('qscc and cscc', () => {
     blocks: {
       height: blocks.length,
       get: (number) => blocks[number],
+      envelope: async ({ blockNumber, txNumber }) => blocks[blockNumber]?.data[txNumber],
       byHash: (hash) => blocks.find((block) => Buffer.compare(block.hash(), hash) === 0),
       transaction: (txId) => {
         const blockNumber = blocks.findIndex((block) => block.envelope(0).txId === txId)

@@ -7,8 +7,8 @@ import { decodeEnvelope } from '@heddle/api/internal/model/hot-codec'
 import { TxValidationCode } from '@heddle/api/ledger'
 import { decoded } from '@heddle/api/model'
 import type { Height } from '@heddle/api/state-db'
-import type { Conflict, SubmitCall } from '@heddle/client/internal/gateway/connection'
-import { SubmitError } from '@heddle/client/internal/gateway/errors'
+import type { Conflict, ProposalCall, SubmitCall } from '@heddle/client/internal/gateway/connection'
+import { EndorseError, SubmitError } from '@heddle/client/internal/gateway/errors'
 import type { CommittedTransaction } from '../commit-notifier.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import { QUEUED_TIMEOUT_MS } from './limits.ts'
@@ -43,6 +43,19 @@ export async function committedBefore(peer: PeerChannel, transactionId: string):
   if (known !== undefined && isNotified(peer, known)) notifier.outcome(transactionId)?.resolve(known)
   notifier.forgetUnlessAwaited(transactionId)
   return known !== undefined
+}
+
+/**
+ * Returns the error for a failed endorsement. A chaincode's refusal becomes that of a duplicate if a transaction with the same ID is on its
+ * way to a block, because the client would conclude that its call has no effect.
+ */
+export function unlessSubmitted(peer: PeerChannel, { transactionId }: ProposalCall, error: unknown): unknown {
+  if (!(error instanceof EndorseError) || error.data.status === undefined) return error
+  const isExpected = peer.committer.notifier.outcome(transactionId) !== undefined
+  if (!isExpected && peer.holds.table.get(transactionId)?.state !== 'ordering') return error
+  const message = `transaction ${transactionId} has been submitted already`
+  const details = [{ node: peer.node, mspId: peer.mspId, code: 'ENDORSER_DUPLICATE_TRANSACTION', message }]
+  return new EndorseError('ENDORSE_REFUSED', message, { transactionId, stage: 'first', details }, { cause: error })
 }
 
 /** Returns a transaction's commit outcome on a peer, waiting for it if necessary. */

@@ -14,6 +14,7 @@ import {
   ChaincodeResponseError,
   canFailOver,
   detailOf,
+  detailsOf,
   type Endorsed,
   type Failed,
   isRetryable,
@@ -160,9 +161,9 @@ export function disagreementError(
 }
 
 export function endorseFailedError(call: ProposalCall, stage: EndorseStage, failures: readonly Failed[]): EndorseError {
-  const details = failures.map(({ candidate, error }) => detailOf(candidate, error))
   const final =
     failures.find(({ error }) => !canFailOver(error)) ?? failures.find(({ error }) => !isRetryable(error)) ?? failures[0]!
+  const details = detailsOf(failures, final)
   const disagrees = detailOf(final.candidate, final.error).code === 'CHAINCODE_NOT_DETERMINISTIC'
   const code = isRetryable(final.error) ? 'ENDORSE_UNAVAILABLE' : disagrees ? 'ENDORSERS_DISAGREE' : 'ENDORSE_REFUSED'
   const status = final.error instanceof ChaincodeResponseError ? final.error.data : costOf(final.error)

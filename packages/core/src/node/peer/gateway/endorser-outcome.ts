@@ -5,6 +5,7 @@ import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { isTransient } from '@heddle/api/internal/model/errors'
 import type { ProposalResponse } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
+import { CANNOT_READ_PAST } from '@heddle/client/internal/gateway/advice'
 import type { ErrorDetail, StepErrorData } from '@heddle/client/internal/gateway/errors'
 import type { Candidate } from './endorsement-plan.ts'
 
@@ -21,6 +22,8 @@ export interface Failed {
 /** A chaincode's error response. */
 export class ChaincodeResponseError extends Error {
   readonly status: number
+  /** Whether a typed contract has found that the peer lacks a part of a key's history. */
+  readonly isIncompleteHistory: boolean
   /** What the client's error says of the response. */
   readonly data: Pick<StepErrorData, 'status' | 'trace'>
 
@@ -28,6 +31,7 @@ export class ChaincodeResponseError extends Error {
     const options = response?.thrown === undefined ? undefined : { cause: response.thrown }
     super(`chaincode response ${response?.status ?? 500}, ${response?.message ?? 'no response'}`, options)
     this.status = response?.status ?? 500
+    this.isIncompleteHistory = response?.status === 500 && response.message.startsWith('[IncompleteHistory] ')
     this.data = { status: this.status, ...(response?.trace && { trace: response.trace }) }
   }
 }
@@ -39,7 +43,23 @@ export function isSuccess(response: ChaincodeResponse | undefined): boolean {
 
 /** Returns whether another peer may succeed where this one failed. Not every organization runs every chaincode of a channel. */
 export function canFailOver(error: unknown): boolean {
-  return isRetryable(error) || (error instanceof HeddleError && CANNOT_RUN.has(error.code))
+  return isRetryable(error) || lacksPast(error) || (error instanceof HeddleError && CANNOT_RUN.has(error.code))
+}
+
+/** Returns whether the peer lacks the blocks that a call needs, or is of a release that cannot read the past. */
+export function lacksPast(error: unknown): boolean {
+  if (error instanceof ChaincodeResponseError) return error.isIncompleteHistory
+  if (!(error instanceof HeddleError)) return false
+  return error.code === 'LEDGER_BLOCK_PRUNED' || error.code === 'ENDORSER_FUTURE_BLOCK' || CANNOT_READ_PAST.test(error.message)
+}
+
+/**
+ * Returns the details of the error for a call that `decisive` has ended. A client takes its reason from the first response of a chaincode
+ * among them, so those that another peer has improved on are left out.
+ */
+export function detailsOf(failures: readonly Failed[], decisive: Failed): ErrorDetail[] {
+  const isOutdone = ({ error }: Failed): boolean => lacksPast(error) && !lacksPast(decisive.error)
+  return failures.filter((each) => !isOutdone(each)).map(({ candidate, error }) => detailOf(candidate, error))
 }
 
 /** Returns whether the same peer may succeed on a later attempt. A simulation has no effect, so an unknown outcome does not matter. */

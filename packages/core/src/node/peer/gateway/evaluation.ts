@@ -3,7 +3,7 @@ import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import { firstResponse } from '@heddle/api/internal/concurrency/first-response'
 import { messageOf } from '@heddle/api/utilities'
 import type { ProposalCall } from '@heddle/client/internal/gateway/connection'
-import { type ErrorDetail, EvaluateError } from '@heddle/client/internal/gateway/errors'
+import { EvaluateError } from '@heddle/client/internal/gateway/errors'
 import type { ParsedProposal } from '../../../flow/endorse/proposal.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import { transientWithheldMessage } from './endorsement-failures.ts'
@@ -12,10 +12,11 @@ import {
   ChaincodeResponseError,
   canFailOver,
   detailOf,
-  type Endorsed,
+  detailsOf,
   type Failed,
   isRetryable,
   isSuccess,
+  lacksPast,
 } from './endorser-outcome.ts'
 
 interface Evaluation {
@@ -27,12 +28,12 @@ interface Evaluation {
   readonly candidates: readonly Candidate[]
   /** The client's organization. Transient data stays in it, unless the client names organizations. */
   readonly mspId: string
-  /** Aborted when the client no longer waits. No further peer is called then. */
 }
 
 /**
  * Evaluates a query at the first peer that can. A response of the chaincode is final, and so is the rejection of the proposal. If the peer
- * is down, or its chaincode is missing, crashes or times out, the next peer is tried (Fabric: internal/pkg/gateway/evaluate.go).
+ * is down, or its chaincode is missing, crashes or times out, the next peer is tried (Fabric: internal/pkg/gateway/evaluate.go). So it is if
+ * the peer lacks blocks that the query needs.
  *
  * @throws EvaluateError
  */
@@ -45,37 +46,37 @@ export async function evaluateAtAny(evaluation: Evaluation): Promise<ChaincodeRe
   const trusted = proposal.hasTransient && peer.notYetMember !== undefined ? [] : evaluation.candidates
   const candidates = trusted.filter(({ endpoint }) => organizations?.includes(endpoint.mspId) ?? true)
   const failures: Failed[] = []
-  const details = (): ErrorDetail[] => failures.map(({ candidate, error }) => detailOf(candidate, error))
-  const refusal = ({ candidate, error }: Failed): EvaluateError => {
-    const message = `${candidate.endpoint.node}: ${messageOf(error)}`
-    return new EvaluateError('EVALUATE_REFUSED', message, { transactionId, details: details() }, { cause: error })
+  const refusal = (decisive: Failed): EvaluateError => {
+    const { candidate, error } = decisive
+    const data = { transactionId, details: detailsOf(failures, decisive) }
+    if (!(error instanceof ChaincodeResponseError))
+      return new EvaluateError('EVALUATE_REFUSED', `${candidate.endpoint.node}: ${messageOf(error)}`, data, { cause: error })
+    const { message, cause } = error
+    return new EvaluateError('EVALUATE_REFUSED', message, { ...data, ...error.data }, cause === undefined ? undefined : { cause })
   }
-  const answered = await firstResponse<Candidate, Endorsed>({
+  const answered = await firstResponse<Candidate, ChaincodeResponse>({
     nodes: candidates,
-    request: async (candidate, onUnresponsive) => ({
-      candidate,
-      response: await candidate.endpoint.endorse(proposal, true, peer.committed, onUnresponsive),
-    }),
+    async request(candidate, onUnresponsive) {
+      const { response } = await candidate.endpoint.endorse(proposal, true, peer.committed, onUnresponsive)
+      if (isSuccess(response)) return response!
+      throw new ChaincodeResponseError(response)
+    },
     failed: (error, candidate) => {
       failures.push({ candidate, error })
       if (proposal.call?.signal.aborted || !(canFailOver(error) || error instanceof ChaincodeError))
         throw refusal({ candidate, error })
     },
   })
-  if (answered !== undefined) {
-    const { candidate, response } = answered
-    if (isSuccess(response.response)) return response.response!
-    const error = new ChaincodeResponseError(response.response)
-    const { message, cause } = error
-    const data = { transactionId, ...error.data, details: [...details(), detailOf(candidate, error)] }
-    throw new EvaluateError('EVALUATE_REFUSED', message, data, cause === undefined ? undefined : { cause })
-  }
+  if (answered !== undefined) return answered
+  // This cause says more than that some other peer is down, which may have no more blocks either.
+  const lacking = failures.find(({ error }) => lacksPast(error))
+  if (lacking !== undefined) throw refusal(lacking)
   // Retrying is pointless only if no peer was merely unavailable.
   if (failures.length > 0 && !failures.some(({ error }) => isRetryable(error))) throw refusal(failures[0]!)
   // A client that names its own organization, as when it queries approvals, has no alternative to a peer that is
   // still catching up.
   const notYetMember = candidates.length === 0 ? peer.notYetMember : undefined
-  const all = details()
+  const all = failures.map(({ candidate, error }) => detailOf(candidate, error))
   if (notYetMember !== undefined)
     all.push({ node: peer.node, mspId: peer.mspId, code: notYetMember.code, message: notYetMember.message })
   const message =

@@ -27,7 +27,15 @@ import { inject, injectable } from '../../../injection.ts'
 import type { ChannelDirectory } from '../../directory.ts'
 import type { PeerChannel } from '../peer-channel.ts'
 import { eventAt } from './block-events.ts'
-import { assertOrdered, awaitQueued, committedBefore, outcomeAt, queuedError, withWinner } from './commit-outcome.ts'
+import {
+  assertOrdered,
+  awaitQueued,
+  committedBefore,
+  outcomeAt,
+  queuedError,
+  unlessSubmitted,
+  withWinner,
+} from './commit-outcome.ts'
 import { EndorsementCoordinator } from './endorsement-coordinator.ts'
 import { laggingLast, untilOvertaken } from './lagging-peers.ts'
 import { OVERTAKE_CHECK_INTERVAL_MS } from './limits.ts'
@@ -97,7 +105,7 @@ export class GatewayService implements GatewayConnection {
         return await this.service(call.channel).coordinator.endorse(peer, call, signal)
       } catch (error) {
         // If the peer stopped while its state was being read or the proposal was held, fail over to the next one.
-        if (error instanceof EndorseError || peer.running) throw error
+        if (error instanceof EndorseError || peer.running) throw unlessSubmitted(peer, call, error)
         call = { ...call, timeout: (call.timeout ?? DEFAULT_TIMEOUTS.endorse) - (peer.holds.clock.monotonic() - startedAt) }
       }
     }
