@@ -24,7 +24,7 @@ export {
 export { type Checkpointer, inMemoryCheckpointer } from './gateway/checkpointer.ts'
 export { Commit, type CommitStatus } from './gateway/commit.ts'
 export type { ChaincodeEvent, Conflict } from './gateway/connection.ts'
-export { Contract, SubmittedTransaction } from './gateway/contract.ts'
+export { Contract } from './gateway/contract.ts'
 export {
   CommitError,
   type CommitErrorData,
@@ -44,6 +44,7 @@ export { Gateway } from './gateway/gateway.ts'
 export type { KnownName, NetworkNames } from './gateway/names.ts'
 export type { CallArguments, CallOptions, ClientIdentity, GatewayOptions, StepTimeouts } from './gateway/options.ts'
 export { Proposal } from './gateway/proposal.ts'
+export { SubmittedTransaction } from './gateway/submitted-transaction.ts'
 export type { EventOptions } from './gateway/subscription.ts'
 export { Transaction } from './gateway/transaction.ts'
 export type { LagReport } from './grpc/failover.ts'

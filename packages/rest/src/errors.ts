@@ -21,7 +21,7 @@ export class RestError extends errorFamily('RestError', {
   REST_IDEMPOTENCY_KEY_REUSED: {
     duty: 'fix-input',
     meaning:
-      'The idempotency key belongs to a transaction with another function or other arguments. Use a new key for each operation.',
+      'The idempotency key belongs to a transaction with another function, other arguments or other transient data. Use a new key for each operation.',
   },
   REST_OVERLOADED: {
     duty: 'retry',

@@ -38,9 +38,6 @@ export const HEARTBEAT_INTERVAL_MS = 15_000
 /** How long the consumer of an event stream may read nothing before it is disconnected. It can resume from its last event. */
 export const STALL_TIMEOUT_MS = 60_000
 
-/** How many invalid transactions an idempotency key may leave on the ledger. Each is the result of one request. */
-export const MAX_KEY_ATTEMPTS = 100
-
 /** A shorter token could be guessed. */
 export const MIN_TOKEN_LENGTH = 16
 

@@ -1,13 +1,10 @@
-import { createHash } from 'node:crypto'
-import { CommitStatusRequest, SignedCommitStatusRequest, transactionId } from '@heddle/api/model'
+import { CommitStatusRequest, SignedCommitStatusRequest, sha256Hex } from '@heddle/api/model'
 import { KeyedMutex } from '@heddle/api/utilities'
 import { type CallOptions } from '@heddle/client'
-import { EndorseError, type Gateway, type LedgerReader, SubmitError, TxValidationCode } from '@heddle/sdk'
-import { actionOf, commitError, invocationOf } from '@heddle/sdk/inspect'
+import { recordedIn, SERVER, type SubmitServer } from '@heddle/client/protocol'
+import { type Gateway, GatewayError, type LedgerReader } from '@heddle/sdk'
+import { commitError } from '@heddle/sdk/inspect'
 import { RestError } from './errors.ts'
-import { MAX_KEY_ATTEMPTS } from './limits.ts'
-
-const DUPLICATE_CODES: readonly unknown[] = ['ENDORSER_DUPLICATE_TRANSACTION', 'ORDER_DUPLICATE_TRANSACTION']
 
 /** A call of a chaincode function. */
 export interface Call {
@@ -55,75 +52,53 @@ export function commitStatus(gateway: Gateway, channelId: string, transactionId:
   return gateway.newCommit(SignedCommitStatusRequest.encode({ request })).getStatus()
 }
 
-/**
- * Submits transactions at most once per idempotency key, without storing anything.
- *
- * The key determines the nonce and thereby the transaction ID, and the ledger applies an ID only once. That holds across restarts, and across
- * servers on different peers. An invalid transaction uses up its ID, so a key stands for a sequence of IDs, and a request uses the first one
- * that is not known to be invalid. At most one of them can ever be valid.
- */
+/** Submits calls with the client's idempotency keys, and reports them in the terms of the REST API. */
 export class IdempotentSubmitter {
-  /** By the first ID of the key. A repeated request waits for the one in flight, which saves the ledger a duplicate. */
+  /** A repeated request waits for the one in flight, which saves the ledger a duplicate. */
   private readonly mutex = new KeyedMutex()
 
-  /** @throws RestError REST_IDEMPOTENCY_KEY_REUSED; as {@link submit} */
+  /** @throws RestError REST_IDEMPOTENCY_KEY_REUSED; PrunedError; as {@link submit} */
   async submit(gateway: Gateway, ledger: LedgerReader, call: Call, key: string, wait: boolean): Promise<Submitted> {
-    const { id } = attemptOf(gateway, call, key, 0)
-    return this.mutex.run(id, () => submitOnce(gateway, ledger, call, key, wait))
+    try {
+      const operation = JSON.stringify([sha256Hex(gateway.identity.identity), call.channel, key])
+      return await this.mutex.run(operation, () => submitOnce(gateway, ledger, call, key, wait))
+    } catch (cause) {
+      if (!(cause instanceof GatewayError)) throw cause
+      if (cause.code === 'IDEMPOTENCY_KEY_REUSED')
+        throw new RestError('REST_IDEMPOTENCY_KEY_REUSED', cause.message, cause.data, { cause })
+      if (cause.code !== 'TRANSACTION_ALREADY_COMMITTED') throw cause
+      const { transactionId, blockNumber } = cause.data as { transactionId: string; blockNumber?: number }
+      if (blockNumber === undefined) throw cause.cause
+      return { transactionId, blockNumber, result: undefined, isReplay: true }
+    }
   }
 }
 
 async function submitOnce(gateway: Gateway, ledger: LedgerReader, call: Call, key: string, wait: boolean): Promise<Submitted> {
-  for (let attempt = 0; attempt < MAX_KEY_ATTEMPTS; attempt++) {
-    const { id, nonce } = attemptOf(gateway, call, key, attempt)
-    const known = await ledger.transaction(id)
-    if (known !== undefined && known.code !== TxValidationCode.VALID) continue
-    if (known !== undefined) return { ...(await committed(gateway, ledger, call, id)), isReplay: true }
-    try {
-      const submitted = await submit(gateway, { ...call, options: { ...call.options, nonce } }, false)
-      // Another server may have submitted the same ID first, with another result or other arguments.
-      return wait ? await committed(gateway, ledger, call, id) : submitted
-    } catch (error) {
-      // The transaction may have committed since the lookup. An endorser or orderer then rejects it, or the chaincode sees its effects and refuses.
-      if (!(error instanceof EndorseError || error instanceof SubmitError)) throw error
-      const isDuplicate = error.data.details?.some(({ code }) => DUPLICATE_CODES.includes(code)) === true
-      if (!isDuplicate && !(await ledger.hasTransaction(id))) throw error
-      return { ...(await committed(gateway, ledger, call, id)), isReplay: true }
-    }
+  let held: Disposable | undefined
+  const release = (): void => held?.[Symbol.dispose]()
+  using _ = { [Symbol.dispose]: release }
+  const server: SubmitServer = {
+    async find(id) {
+      // In this order, a transaction that commits in between is not taken for a pruned one.
+      if (!(await ledger.hasTransaction(id))) return undefined
+      const at = await ledger.transaction(id)
+      if (at !== undefined) await ledger.reach(at.blockNumber + 1)
+      const block = at && (await ledger.block(at.blockNumber))
+      if (block !== undefined) return recordedIn(block, id)
+      return at === undefined || at.blockNumber < ledger.first ? 'pruned' : undefined
+    },
+    onEndorsed(bytes) {
+      release()
+      held = call.hold(bytes)
+    },
   }
-  throw new RestError(
-    'REST_IDEMPOTENCY_KEY_REUSED',
-    `${MAX_KEY_ATTEMPTS} transactions with this idempotency key were invalid; use a new key`,
-  )
-}
-
-function attemptOf({ identity }: Gateway, { channel }: Call, key: string, attempt: number): { id: string; nonce: Uint8Array } {
-  const nonce = createHash('sha256')
-    .update(JSON.stringify(['idempotency key', channel, key, attempt]))
-    .digest()
-  return { id: transactionId(nonce, identity.identity), nonce }
-}
-
-/** Waits for a transaction, and returns what the ledger has recorded for it. */
-async function committed(gateway: Gateway, ledger: LedgerReader, call: Call, transactionId: string): Promise<Submitted> {
-  const status = await commitStatus(gateway, call.channel, transactionId)
+  let isReplay = false
+  const options = { ...call.options, idempotencyKey: key, onRepetition: () => (isReplay = true), [SERVER]: server }
+  const submitted = await gateway.channel(call.channel).contract(call.chaincode).submitAsync(call.function, options)
+  const transactionId = submitted.getTransactionId()
+  if (!wait && !isReplay) return { transactionId, result: submitted.getResult() }
+  const status = await submitted.getStatus()
   if (!status.successful) throw commitError(status)
-  const { blockNumber } = status
-  // The status may have come from another peer of this process.
-  await ledger.reach(blockNumber + 1)
-  const at = await ledger.transaction(transactionId)
-  const block = at && (await ledger.block(blockNumber))
-  const action = block && actionOf(block.envelope(at.txNumber))
-  if (action === undefined) return { transactionId, blockNumber, result: undefined }
-  const wanted = [Buffer.from(call.function), ...call.options.arguments]
-  const { chaincode, args } = invocationOf(action, wanted.length + 1)
-  if (
-    chaincode !== call.chaincode ||
-    args.length !== wanted.length ||
-    wanted.some((each, i) => Buffer.compare(each, args[i]!) !== 0)
-  ) {
-    const message = `the idempotency key was used for another call, which is transaction ${transactionId}`
-    throw new RestError('REST_IDEMPOTENCY_KEY_REUSED', message, { transactionId, blockNumber })
-  }
-  return { transactionId, blockNumber, result: action.chaincodeAction.response?.payload }
+  return { transactionId, blockNumber: status.blockNumber, result: submitted.getResult(), isReplay }
 }

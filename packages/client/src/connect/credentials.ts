@@ -8,6 +8,7 @@ import { hasPrivateKey } from '@heddle/api/internal/model/pem'
 import type { Signer } from '@heddle/api/internal/ports/identity'
 import { ConnectError } from '../gateway/errors.ts'
 import { type ClientIdentity, checkNames } from '../gateway/options.ts'
+import { withKey } from '../gateway/transient-digest.ts'
 import { certificatesIn, checked, keyFor } from './certificates.ts'
 
 /** PEM text, its bytes, or the path of a file that contains it. */
@@ -60,11 +61,8 @@ export async function identityOf(
     const identity = serializeIdentity(mspId, certificate)
     if (keys.length === 0) return { mspId, identity, ...(signer && { signer }) }
     const key = keyFor(parsed, keys)
-    return {
-      mspId,
-      identity,
-      signer: identityProvider?.signer(identity, key.export({ format: 'der', type: 'pkcs8' })) ?? signerWith(key),
-    }
+    const der = key.export({ format: 'der', type: 'pkcs8' })
+    return { mspId, identity, signer: withKey(identityProvider?.signer(identity, der) ?? signerWith(key), der) }
   })
 }
 

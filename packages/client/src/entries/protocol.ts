@@ -2,6 +2,8 @@
 
 export { DEFAULT_TIMEOUTS } from '../gateway/options.ts'
 export { checkSubmittable } from '../gateway/prepared-transaction.ts'
+export { recordedIn, SERVER, type SubmitServer } from '../gateway/recorded-transaction.ts'
+export { withKey } from '../gateway/transient-digest.ts'
 export { EXACT_ERROR_DATA } from '../protocol/exact-error.ts'
 export {
   HEARTBEAT_INTERVAL_MS,

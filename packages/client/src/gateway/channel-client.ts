@@ -1,15 +1,19 @@
 import { KVRWSet } from '@heddle/api/internal/model/messages/kv-rwset'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import type { Block } from '@heddle/api/ledger'
+import { type CollectionWrites, eventsIn, missingIn } from './block-contents.ts'
 import { type ChaincodeEventPart, type ChaincodeWrite, type EventSplitter, writesByTransaction } from './block-writes.ts'
-import type { ChaincodeEvent } from './connection.ts'
+import { withCallerStack } from './caller-stack.ts'
+import { chainInfo, type StatusOptions, transactionStatus } from './channel-queries.ts'
+import type { CommitStatus } from './commit.ts'
+import type { ChaincodeEvent, EventsCall } from './connection.ts'
 import type { GatewayContext } from './context.ts'
 import { Contract } from './contract.ts'
 import { EventsError, GatewayError, refusalOf } from './errors.ts'
 import { EventStream } from './event-stream.ts'
 import { fetchReceipt, type ReceiptOptions } from './fetch-receipt.ts'
 import type { KnownName, NetworkNames } from './names.ts'
-import type { CallOptions } from './options.ts'
+import { type CallOptions, checkNames, checkSignal } from './options.ts'
 import { positionAfter } from './position.ts'
 import { type EventOptions, type EventSource, Subscription } from './subscription.ts'
 
@@ -29,6 +33,8 @@ export interface BlockAndPrivateData {
   readonly block: Block
   /** In the order of the transactions. Expired and purged keys are left out. */
   readonly privateData: readonly PrivateDataWrite[]
+  /** The writes of valid transactions that `privateData` lacks in whole or in part: the client may not read them, or the peer does not have them. */
+  readonly missing: readonly CollectionWrites[]
 }
 
 /** Something that a stream can resume after. */
@@ -96,6 +102,8 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
   contract<Name extends string>(chaincode: KnownName<Name, N['chaincode']>, contractName?: string): Contract
   contract(chaincode: string | ContractBinding, contractName?: string): unknown {
     if (typeof chaincode === 'object' && typeof chaincode?.createClient === 'function') {
+      if (contractName !== undefined)
+        throw new GatewayError('GATEWAY_BAD_ARGUMENT', 'a typed contract takes no name of a contract; omit the second argument')
       return chaincode.createClient({
         raw: this.contract(chaincode.name),
         events: (options, split) => this.eventParts(chaincode.name, options, split),
@@ -117,8 +125,8 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
   }
 
   /**
-   * Streams the events of a chaincode's valid transactions in ledger order. The stream ends when the loop is exited,
-   * the signal is aborted, the gateway is closed or the network stops.
+   * Streams the events of a chaincode's valid transactions in ledger order. The stream ends after `endBlock`, or when the loop is
+   * exited, the signal is aborted, the gateway is closed or the network stops.
    *
    * @throws EventsError
    */
@@ -127,7 +135,10 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
     options: EventOptions = {},
   ): AsyncIterable<ChaincodeEvent & Positioned> {
     checkChaincode(chaincode)
-    return this.listen(options, { ...this.eventsOf(chaincode), expand: (event, place) => [{ ...event, position: place.end() }] })
+    return this.listen(options, {
+      ...this.eventsOf(chaincode, options),
+      expand: (event, place) => [{ ...event, position: place.end() }],
+    })
   }
 
   /** Streams blocks in order, with their validation flags. */
@@ -148,8 +159,10 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
     const { connection } = this.context
     return this.listen<BlockAndPrivateData, BlockAndPrivateData>(options, {
       async *open(call, signal) {
-        for await (const { block, writeSets } of connection.blocksWithWriteSets(call, signal))
-          yield { block, privateData: writeSets.flatMap(writesOf) }
+        for await (const { block, writeSets } of connection.blocksWithWriteSets(call, signal)) {
+          const privateData = writeSets.flatMap(writesOf)
+          yield { block, privateData, missing: [...missingIn(block, privateData)] }
+        }
       },
       after: ({ block }) => positionAfter(block),
       expand: (item) => [item],
@@ -166,16 +179,50 @@ export class ChannelClient<out N extends NetworkNames = NetworkNames> {
     return fetchReceipt(this.context, this.name, transactionId, options)
   }
 
-  private eventsOf(chaincode: string): Pick<EventSource<ChaincodeEvent, never>, 'open' | 'after'> {
+  /**
+   * Returns the status of a transaction, or undefined if the peer has not committed it. In that case it may still be on its way.
+   *
+   * @throws CommitStatusError; GatewayError TRANSACTION_ALREADY_COMMITTED if the peer joined by a later snapshot
+   */
+  transactionStatus(transactionId: string, options: StatusOptions & { readonly wait: true }): Promise<CommitStatus>
+  transactionStatus(transactionId: string, options?: StatusOptions): Promise<CommitStatus | undefined>
+  transactionStatus(transactionId: string, options: StatusOptions = {}): Promise<CommitStatus | undefined> {
+    return withCallerStack(transactionStatus(this.context, this.name, transactionId, options))
+  }
+
+  /**
+   * Returns the number of blocks that the peer has committed. The newest one has the number `height - 1`.
+   *
+   * @throws EvaluateError
+   */
+  async height(options: Pick<CallOptions, 'signal'> = {}): Promise<number> {
+    checkNames('height', options, ['signal'])
+    checkSignal(options.signal)
+    return Number((await chainInfo({ context: this.context, channel: this.name, signal: options.signal })).height)
+  }
+
+  private eventsOf(chaincode: string, { endBlock }: EventOptions): Pick<EventSource<ChaincodeEvent, never>, 'open' | 'after'> {
     return {
-      open: (call, signal) => this.context.connection.chaincodeEvents({ ...call, chaincode }, signal),
+      open: (call, signal) =>
+        endBlock === undefined
+          ? this.context.connection.chaincodeEvents({ ...call, chaincode }, signal)
+          : this.eventsUntil(endBlock, chaincode, call, signal),
       after: ({ blockNumber, transactionId }) => ({ startBlock: blockNumber, afterTransactionId: transactionId }),
+    }
+  }
+
+  /** Reads the events out of the blocks. A peer's stream of events is silent about a block that has none, so it would not show the end. */
+  private async *eventsUntil(endBlock: number, chaincode: string, call: EventsCall, signal: AbortSignal) {
+    for await (const block of this.context.connection.blocks({ ...call, afterTransactionId: undefined }, signal)) {
+      yield* eventsIn(block, chaincode, call.afterTransactionId)
+      call.onProgress?.(block.number + 1, block.hash())
+      if (block.number >= endBlock) return
     }
   }
 
   private eventParts<T extends object>(chaincode: string, options: EventOptions = {}, split: (event: ChaincodeEvent) => T[]) {
     return this.listen<ChaincodeEvent, T & Positioned>(options, {
-      ...this.eventsOf(chaincode),
+      ...this.eventsOf(chaincode, options),
       stream: `events/${chaincode}`,
       expand(event, place) {
         const { blockNumber, transactionId } = event

@@ -24,6 +24,8 @@ export interface CommitStatus {
   readonly conflict?: Conflict
   /** After `ENDORSEMENT_POLICY_FAILURE`, a sentence that names the policy and the missing endorsers, if the peer can tell. */
   readonly reason?: string
+  /** True if the call had an idempotency key, and this is the transaction of another call with that key. */
+  readonly isRepetition?: boolean
 }
 
 /** The last step of a transaction: it has been ordered, and its commit status can be requested. */
@@ -80,7 +82,7 @@ export class Commit {
    */
   withSignature(signature: Uint8Array): Commit {
     checkSignature(signature)
-    const signed = new Commit(this.context, this.channel, this.transactionId, this.signal)
+    const signed = new Commit(this.context, this.channel, this.transactionId, this.signal, undefined, this.contested)
     signed.signature = this.context.withLowS(signature)
     return signed
   }

@@ -1,36 +1,11 @@
 import { withCallerStack } from './caller-stack.ts'
-import { type Commit, type CommitStatus, commitError } from './commit.ts'
+import { commitError } from './commit.ts'
 import type { GatewayContext } from './context.ts'
-import { EndorseError } from './errors.ts'
+import { EndorseError, GatewayError } from './errors.ts'
 import { type Call, type CallArguments, parseCall } from './options.ts'
 import { newProposal, type Proposal } from './proposal.ts'
+import { type Submission, SubmittedTransaction } from './submitted-transaction.ts'
 import { timeoutSuffix } from './timeout-suffix.ts'
-
-/** An ordered transaction and the chaincode's result. */
-export class SubmittedTransaction {
-  private readonly commit: Commit
-  private readonly result: Buffer
-
-  /** @internal */
-  constructor(commit: Commit, result: Buffer) {
-    this.commit = commit
-    this.result = result
-  }
-
-  getTransactionId(): string {
-    return this.commit.getTransactionId()
-  }
-
-  /** Returns the chaincode's result from endorsement. It takes effect only if the commit status is successful. */
-  getResult(): Buffer {
-    return this.result
-  }
-
-  /** @throws CommitStatusError */
-  getStatus(): Promise<CommitStatus> {
-    return this.commit.getStatus()
-  }
-}
 
 /** One chaincode on one channel. */
 export class Contract {
@@ -54,7 +29,7 @@ export class Contract {
    * @throws EvaluateError
    */
   evaluate(name: string, ...args: CallArguments): Promise<Buffer> {
-    return this.newProposal(name, ...args).evaluate()
+    return newProposal(this.context, this.channel, this.name, parseCall('evaluate', name, args, this.prefix)).evaluate()
   }
 
   /**
@@ -63,16 +38,18 @@ export class Contract {
    * @throws EndorseError, SubmitError, CommitStatusError
    * @throws CommitError if the transaction is on the ledger but invalid; read conflicts are first retried
    * `retryConflicts` times
+   * @throws GatewayError IDEMPOTENCY_KEY_REUSED, TRANSACTION_ALREADY_COMMITTED
    */
   async submit(name: string, ...args: CallArguments): Promise<Buffer> {
-    const call = parseCall(name, args, this.prefix)
+    const call = parseCall('submit', name, args, this.prefix)
     const { isRelayed = false } = this.context.connection
     return this.withPermit(call, async () => {
       const { retryConflicts = 0, signal } = call.options
+      const keyed = call.options.idempotencyKey === undefined ? undefined : await this.idempotent(call)
       for (let retry = 0; ; retry++) {
-        const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
-        const status = await (await transaction.send(true)).status(true)
-        if (status.successful) return transaction.getResult()
+        const submission = await (keyed?.send(true) ?? this.send(call, true))
+        const status = await submission.status(true)
+        if (status.successful) return submission.result
         const error = commitError(status, call.options.nonce !== undefined, isRelayed)
         if (retry >= retryConflicts || error.code !== 'TRANSACTION_CONFLICT') throw error
         await this.context.backOff(retry, signal)
@@ -84,15 +61,31 @@ export class Contract {
   /**
    * Endorses and submits a transaction without waiting for the commit. Call `getStatus` on the result to wait for it.
    *
-   * @throws EndorseError, SubmitError
+   * @throws EndorseError, SubmitError; with an idempotency key also those of `submit`, since a repetition waits for the first call
    */
   async submitAsync(name: string, ...args: CallArguments): Promise<SubmittedTransaction> {
-    const call = parseCall(name, args, this.prefix)
+    const call = parseCall('submitAsync', name, args, this.prefix)
     return this.withPermit(call, async () => {
-      const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
-      const commit = await transaction.send()
-      return new SubmittedTransaction(commit, transaction.getResult())
+      const keyed = call.options.idempotencyKey === undefined ? undefined : await this.idempotent(call)
+      return new SubmittedTransaction(await (keyed?.send(false) ?? this.send(call, false)))
     })
+  }
+
+  private async send(call: Call, awaitsStatus: boolean): Promise<Submission> {
+    const transaction = await newProposal(this.context, this.channel, this.name, call, true).endorse()
+    const commit = await transaction.send(awaitsStatus)
+    return { transactionId: commit.getTransactionId(), result: transaction.getResult(), status: commit.status.bind(commit) }
+  }
+
+  private async idempotent(call: Call) {
+    const { context, channel } = this
+    if (context.connection.isRelayed === true)
+      throw new GatewayError(
+        'GATEWAY_BAD_ARGUMENT',
+        'idempotencyKey is refused through a relay, which could report a valid attempt as invalid and so get a second one',
+      )
+    const { IdempotentCall } = await import('./idempotent-call.ts')
+    return new IdempotentCall({ context, channel, signal: call.options.signal }, this.name, call)
   }
 
   /** Holds one permit for all steps, so that a started transaction finishes before queued ones start. */
@@ -106,6 +99,6 @@ export class Contract {
 
   /** Creates a proposal, for running the steps of {@link Contract.submit} separately. */
   newProposal(name: string, ...args: CallArguments): Proposal {
-    return newProposal(this.context, this.channel, this.name, parseCall(name, args, this.prefix))
+    return newProposal(this.context, this.channel, this.name, parseCall('newProposal', name, args, this.prefix))
   }
 }

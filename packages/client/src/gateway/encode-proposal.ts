@@ -17,6 +17,10 @@ export interface ProposalFields {
   readonly transient: ReadonlyMap<string, Uint8Array> | undefined
   /** Default: false. */
   readonly isInit?: boolean
+  /** The number of blocks of the state that is to be read, or 0 for the present. Default: 0. */
+  readonly epoch?: number
+  /** An entry of ChaincodeInput.decorations. It stays in the transaction, and peers do not pass it to the chaincode. */
+  readonly decoration?: readonly [name: string, value: Uint8Array] | undefined
 }
 
 /** The space reserved for everything except the arguments and the creator. */
@@ -46,26 +50,20 @@ export function encodeProposal(fields: ProposalFields): Uint8Array {
 }
 
 /** ChaincodeProposalPayload { input: ChaincodeInvocationSpec, TransientMap }. */
-function writePayload(writer: Writer, { chaincode, args, transient, isInit }: ProposalFields): void {
+function writePayload(writer: Writer, { chaincode, args, transient, isInit, decoration }: ProposalFields): void {
   if (transient !== undefined) {
     // Map entries are encoded in the byte order of their keys, so they are written in reverse order.
     const names = [...transient.keys()].sort((a, b) => compareUtf8(b, a))
-    for (const name of names) {
-      const entry = writer.written
-      writer.byteString(transient.get(name)!)
-      writer.varint32(0x12)
-      writer.string(name)
-      writer.varint32(0x0a)
-      writer.close(entry, 0x12)
-    }
+    for (const name of names) writeEntry(writer, name, transient.get(name)!)
   }
   const input = writer.written
-  // ChaincodeSpec { type, chaincode_id { name }, input { args, is_init } }
+  // ChaincodeSpec { type, chaincode_id { name }, input { args, decorations, is_init } }
   const spec = writer.written
   if (isInit === true) {
     writer.varint32(1)
     writer.varint32(0x18)
   }
+  if (decoration !== undefined) writeEntry(writer, ...decoration)
   for (let i = args.length - 1; i >= 0; i--) {
     const argument = args[i]!
     if (typeof argument === 'string') writer.string(argument)
@@ -82,6 +80,16 @@ function writePayload(writer: Writer, { chaincode, args, transient, isInit }: Pr
   writer.close(input, 0x0a)
 }
 
+/** Writes an entry of a map that is field 2 of its message. */
+function writeEntry(writer: Writer, name: string, value: Uint8Array): void {
+  const entry = writer.written
+  writer.byteString(value)
+  writer.varint32(0x12)
+  writer.string(name)
+  writer.varint32(0x0a)
+  writer.close(entry, 0x12)
+}
+
 function writeSignatureHeader(writer: Writer, { creator, nonce }: ProposalFields): void {
   const end = writer.written
   writer.byteString(nonce)
@@ -91,13 +99,17 @@ function writeSignatureHeader(writer: Writer, { creator, nonce }: ProposalFields
   writer.close(end, 0x12)
 }
 
-function writeChannelHeader(writer: Writer, { channel, chaincode, transactionId, now }: ProposalFields): void {
+function writeChannelHeader(writer: Writer, { channel, chaincode, transactionId, now, epoch = 0 }: ProposalFields): void {
   const end = writer.written
   // ChaincodeHeaderExtension { chaincode_id { name } }
   const id = writer.written
   writer.textField(chaincode, 0x12)
   writer.close(id, 0x12)
   writer.close(id, 0x3a)
+  if (epoch !== 0) {
+    writer.varint64(epoch)
+    writer.varint32(0x30)
+  }
   writer.textField(transactionId, 0x2a)
   writer.textField(channel, 0x22)
   const timestamp = writer.written

@@ -16,6 +16,15 @@ export interface ErrorDetail {
 /** The codes in an `ErrorDetail` of a node that has not answered, as opposed to one that has turned the request down. */
 export const NOT_REACHED = /^(TRANSPORT_(UNREACHABLE|CLOSED|ABORTED|(PEER_)?REFUSED)|NODE_STOPPED)$/
 
+/** The phrases of Fabric and of Heddle for a transaction ID that a chaincode is still working on. */
+const STILL_RUNNING = /txid: \w+\(.*\) exists|is already in flight in chaincode/
+
+/** Returns whether an endorser has refused a proposal because its chaincode is still running one with the same ID. */
+export function isStillRunning({ data }: { readonly data: ErrorData }): boolean {
+  const { status, details = [] } = data as StepErrorData
+  return status === undefined && details.some(({ message }) => STILL_RUNNING.test(message))
+}
+
 /** The data attached to the error of a transaction step. Each field is present only if it is known. */
 export interface StepErrorData extends ErrorData {
   readonly transactionId?: string
@@ -74,6 +83,16 @@ export class GatewayError extends errorFamily('GatewayError', {
     duty: 'fix-chaincode',
     meaning:
       'The call succeeded, but its result is not in the format of the typed contract. Check the name and version of the chaincode.',
+  },
+  IDEMPOTENCY_KEY_REUSED: {
+    duty: 'fix-input',
+    meaning:
+      'The idempotency key belongs to a transaction with another function, other arguments or other transient data, or 100 transactions with it were invalid. Use a new key for each operation.',
+  },
+  TRANSACTION_ALREADY_COMMITTED: {
+    duty: 'fix-input',
+    meaning:
+      'The transaction is on the ledger, but the peer has pruned its block. `data.blockNumber` is set if the peer still knows that it was valid. Do not repeat the operation with a new key; ask a peer that has the block.',
   },
   GATEWAY_OVERLOADED: {
     duty: 'retry',
@@ -157,7 +176,7 @@ export class SubmitError extends errorFamily('SubmitError', {
   OUTCOME_UNKNOWN: {
     duty: 'ask-status',
     meaning:
-      'An orderer may have accepted the transaction, but did not respond. Resubmit the same transaction or request its commit status. Do not endorse it again.',
+      'An orderer may have accepted the transaction, but did not respond. Resubmit the same transaction or request its commit status. Do not endorse it again, unless the call has an idempotency key.',
   },
   SUBMIT_CHAIN_DIFFERS: {
     duty: 'tell-operator',

@@ -74,14 +74,22 @@ export interface CallOptions {
    * to provoke a conflict, or if the transaction will not be submitted at once. Default: true.
    */
   readonly avoidConflicts?: boolean
-  /** How many times to retry with a new proposal after a read conflict, after a random pause that doubles from 20 ms to 2 s. Default: 0. */
+  /** How many times `submit` retries with a new proposal after a read conflict, after a random pause that doubles from 20 ms to 2 s. Default: 0. */
   readonly retryConflicts?: number
+  /**
+   * Names the operation, for `submit` and `submitAsync`. Of all calls with one key, channel and certificate, at most one takes effect, in
+   * whichever process they are made. The others return its result. A call that fails, or is invalid, leaves the key free.
+   */
+  readonly idempotencyKey?: string
+  /** Called before a call with `idempotencyKey` returns the result of another call. */
+  readonly onRepetition?: (first: { readonly transactionId: string; readonly blockNumber: number }) => unknown
+  /** Evaluates the function, in its current code, on the public state after this block. Default: the present. */
+  readonly asOfBlock?: number
   /** Whether this call initializes a chaincode whose definition has `initRequired`. Default: false. */
   readonly isInit?: boolean
   /**
-   * The nonce, from which the transaction ID is derived together with the identity. The ledger applies an ID only once, so a nonce that is
-   * derived from a request makes its repetition harmless: at most one call takes effect. To tell which, the client reads its
-   * transaction back after the commit. An invalid transaction uses up its nonce too. At least 16 bytes. Default: random.
+   * The nonce, from which the transaction ID is derived together with the identity. The ledger applies an ID only once, so at most one
+   * call with a nonce takes effect. An invalid transaction uses up its nonce too, so prefer `idempotencyKey`. At least 16 bytes. Default: random.
    */
   readonly nonce?: Uint8Array
   readonly signal?: AbortSignal
@@ -99,10 +107,20 @@ const CALL_OPTIONS = [
   'endorsingOrganizations',
   'avoidConflicts',
   'retryConflicts',
+  'idempotencyKey',
+  'onRepetition',
+  'asOfBlock',
   'isInit',
   'nonce',
   'signal',
 ]
+/** The options that a method could not honor, with the methods that can. An evaluation has no conflicts, so it honors those about them. */
+const NOT_HONORED = {
+  submit: { asOfBlock: 'evaluate' },
+  submitAsync: { asOfBlock: 'evaluate', retryConflicts: 'submit' },
+  evaluate: { idempotencyKey: 'submit or submitAsync' },
+  newProposal: { idempotencyKey: 'submit or submitAsync', retryConflicts: 'submit' },
+} as const
 const GATEWAY_OPTIONS = ['timeouts', 'channel', 'signatureFormat', 'clock', 'random', 'identityProvider', 'ended']
 
 /** A parsed call. */
@@ -110,6 +128,8 @@ export interface Call {
   readonly name: string
   readonly args: readonly (string | Uint8Array)[]
   readonly options: CallOptions
+  /** Set for one attempt of a call with an idempotency key. */
+  readonly attempt?: { readonly nonce: Uint8Array; readonly decoration: readonly [name: string, value: Uint8Array] }
 }
 
 const NO_OPTIONS: CallOptions = Object.freeze({})
@@ -118,7 +138,7 @@ const NO_OPTIONS: CallOptions = Object.freeze({})
  * @param prefix the contract prefix, for a chaincode with several contracts
  * @throws GatewayError GATEWAY_BAD_ARGUMENT
  */
-export function parseCall(name: string, given: CallArguments, prefix = ''): Call {
+export function parseCall(method: keyof typeof NOT_HONORED, name: string, given: CallArguments, prefix = ''): Call {
   if (typeof name !== 'string') throw badArgument(`the function's name must be a string, not ${typeof name}`)
   let options = NO_OPTIONS
   let args = given as readonly (string | Uint8Array)[]
@@ -126,7 +146,7 @@ export function parseCall(name: string, given: CallArguments, prefix = ''): Call
   if (isPlainObject(last)) {
     options = last
     args = given.slice(0, -1) as (string | Uint8Array)[]
-    checkOptions(options)
+    checkOptions(method, options)
     if (options.arguments !== undefined) args = [...args, ...options.arguments]
   }
   for (let i = 0; i < args.length; i++) {
@@ -154,13 +174,14 @@ export function checkNames(what: string, options: object, known: readonly string
  *
  * @throws GatewayError GATEWAY_BAD_ARGUMENT
  */
-function checkOptions(options: CallOptions): void {
+function checkOptions(method: keyof typeof NOT_HONORED, options: CallOptions): void {
   checkNames('call', options, CALL_OPTIONS)
-  const { arguments: args, transient, endorsingOrganizations, retryConflicts, nonce, signal } = options
+  const { arguments: args, transient, endorsingOrganizations, retryConflicts, idempotencyKey, nonce } = options
   if (args !== undefined && !Array.isArray(args)) throw badArgument('the option arguments must be a list of strings or bytes')
   if (transient !== undefined) {
-    const isMap = typeof transient === 'object' && transient !== null
-    if (!isMap || !Object.values(transient).every(isText))
+    // The entries of a Map are not its properties, and would be left out.
+    const isRecord = typeof transient === 'object' && transient !== null && !(Symbol.iterator in transient)
+    if (!isRecord || !Object.values(transient).every(isText))
       throw badArgument('the option transient must be an object of strings or bytes')
   }
   if (endorsingOrganizations !== undefined) {
@@ -177,6 +198,29 @@ function checkOptions(options: CallOptions): void {
     throw badArgument(`the option nonce must be at least ${MIN_NONCE_BYTES} bytes`)
   if (nonce !== undefined && retryConflicts)
     throw badArgument('retryConflicts needs a new transaction ID for each attempt; omit the option nonce')
+  if (idempotencyKey !== undefined && (typeof idempotencyKey !== 'string' || idempotencyKey === ''))
+    throw badArgument('the option idempotencyKey must be a string that is not empty')
+  if (idempotencyKey !== undefined && nonce !== undefined)
+    throw badArgument('idempotencyKey determines the nonce; omit the option nonce')
+  if (options.onRepetition !== undefined && typeof options.onRepetition !== 'function')
+    throw badArgument('the option onRepetition must be a function')
+  checkBlockNumber('asOfBlock', options.asOfBlock)
+  checkSignal(options.signal)
+  for (const [name, instead] of Object.entries(NOT_HONORED[method]))
+    if (name === 'retryConflicts' ? retryConflicts : options[name as keyof CallOptions] !== undefined)
+      throw badArgument(`${method} cannot honor the option ${name}; omit it, or call ${instead}`)
+}
+
+/** @throws GatewayError GATEWAY_BAD_ARGUMENT */
+export function checkBlockNumber(name: string, value: unknown): void {
+  if (value === undefined) return
+  // Fabric's client takes a bigint, which would print like a valid number.
+  if (typeof value !== 'number') throw badArgument(`${name} must be of type number, not ${typeof value}`)
+  if (!Number.isSafeInteger(value) || value < 0) throw badArgument(`${name} must be a block number, not ${value}`)
+}
+
+/** @throws GatewayError GATEWAY_BAD_ARGUMENT */
+export function checkSignal(signal: unknown): void {
   if (signal !== undefined && !(signal instanceof AbortSignal)) throw badArgument('the option signal must be an AbortSignal')
 }
 

@@ -216,9 +216,9 @@ export function newProposal(
       'retryConflicts, fillIndexes and foldCounters are refused through a relay, which could report a conflict and then submit both transactions',
     )
   const creator = context.identity.identity
-  const nonce = call.options.nonce ?? context.nonce()
+  const nonce = call.attempt?.nonce ?? call.options.nonce ?? context.nonce()
   const id = transactionId(nonce, creator)
-  const { transient, isInit = false } = call.options
+  const { transient, isInit = false, asOfBlock = -1 } = call.options
   const proposalBytes = encodeProposal({
     channel,
     chaincode,
@@ -229,6 +229,9 @@ export function newProposal(
     args: [call.name, ...call.args],
     transient: transient === undefined ? undefined : transientMap(transient),
     isInit,
+    // A peer that cannot read the past refuses an epoch, so it never answers with the present.
+    epoch: asOfBlock + 1,
+    decoration: call.attempt?.decoration,
   })
   return new Proposal(context, {
     channel,

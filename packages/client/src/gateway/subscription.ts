@@ -3,15 +3,14 @@ import { sleep } from '@heddle/api/internal/concurrency/sleep'
 import { systemClock } from '@heddle/api/internal/environment/clock'
 import { equalBytes, toHex } from '@heddle/api/internal/model/bytes'
 import { HeddleError } from '@heddle/api/internal/model/errors'
-import { BlockchainInfo } from '@heddle/api/internal/model/messages/ledger'
 import { decoded } from '@heddle/api/internal/model/protobuf/errors'
 import type { Block } from '@heddle/api/ledger'
+import { chainInfo } from './channel-queries.ts'
 import type { Checkpointer } from './checkpointer.ts'
 import type { EventPosition, EventsCall } from './connection.ts'
 import type { GatewayContext } from './context.ts'
-import { Contract } from './contract.ts'
 import { EventsError, GatewayError } from './errors.ts'
-import { checkNames } from './options.ts'
+import { checkBlockNumber, checkNames, checkSignal } from './options.ts'
 import { formatPosition, type Position, parsePosition, positionAfter } from './position.ts'
 import { PositionReporter } from './position-reporter.ts'
 
@@ -23,6 +22,11 @@ const MAX_RESUME_BACKOFF_MS = 2_000
 export interface EventOptions {
   /** The first block. Ignored if there is a position. Default: the next block committed after the stream is created. */
   readonly startBlock?: number
+  /**
+   * The last block. The stream waits for it if necessary, and then ends. If it is stopped earlier, it fails. It needs `startBlock` or a
+   * position, and reads whole blocks. Default: none.
+   */
+  readonly endBlock?: number
   /** Resumes after a position that an earlier stream of the same kind has given. Undefined if the application has none yet. */
   readonly after?: string | undefined
   /**
@@ -97,6 +101,8 @@ export class Subscription<T, Out> {
         'GATEWAY_BAD_ARGUMENT',
         `the position is from another kind of stream (${start.stream ?? 'chaincodeEvents'})`,
       )
+    if (options.endBlock !== undefined && start.startBlock === undefined)
+      throw new GatewayError('GATEWAY_BAD_ARGUMENT', 'endBlock needs a start; pass startBlock, which is 0 for the whole ledger')
     this.position = start
     this.ledger = start.ledger
     this.resumed = start.handled === undefined ? undefined : start
@@ -106,6 +112,10 @@ export class Subscription<T, Out> {
   /** Whether the stream starts at the next block to be committed. */
   get isLive(): boolean {
     return this.position.startBlock === undefined
+  }
+
+  private get hasPassedEnd(): boolean {
+    return this.position.startBlock! > (this.options.endBlock ?? Number.POSITIVE_INFINITY)
   }
 
   /** @throws EventsError */
@@ -131,6 +141,10 @@ export class Subscription<T, Out> {
       }
     }
     await this.reporter.settle()
+    if (this.options.endBlock === undefined || this.hasPassedEnd) return
+    // A part of the blocks must not pass for all of them. An application that has left its loop sees no error.
+    this.options.signal?.throwIfAborted()
+    this.context.checkOpen()
   }
 
   private async *follow(signal: AbortSignal): AsyncGenerator<Out, void, undefined> {
@@ -139,7 +153,7 @@ export class Subscription<T, Out> {
     const report = (position = this.position) => this.reporter.report(() => check().then(() => this.format(position)))
     // A stream without a position must open at once, or it would miss the next block.
     if (!this.isLive) await check()
-    if (signal.aborted) return
+    if (signal.aborted || this.hasPassedEnd) return
     if (!this.isLive) report()
     if (this.failures > 0) this.options.onReconnected?.()
     const onProgress = (startBlock: number, previousHash?: Uint8Array): void => {
@@ -165,6 +179,7 @@ export class Subscription<T, Out> {
           yield output
           if (position === undefined) report()
         }
+        if (this.hasPassedEnd) return
       }
     } finally {
       // A quiet stream that a load balancer ends from time to time is not in trouble.
@@ -229,8 +244,7 @@ export class Subscription<T, Out> {
     const { context, channel } = this
     if (context.connection.isRelayed === true) return {}
     try {
-      const info = await new Contract(context, channel, 'qscc').evaluate('GetChainInfo', { arguments: [channel], signal })
-      const { height, currentBlockHash } = BlockchainInfo.decode(info)
+      const { height, currentBlockHash } = await chainInfo({ context, channel, signal })
       return { startBlock: Number(height), previousHash: currentBlockHash.length === 32 ? currentBlockHash : undefined }
     } catch (error) {
       if (!(error instanceof HeddleError)) throw error
@@ -272,14 +286,21 @@ function warn({ code, message }: HeddleError, attempt: number): void {
 
 /** @throws GatewayError GATEWAY_BAD_ARGUMENT */
 function checkOptions(options: EventOptions): void {
-  checkNames('event', options, ['startBlock', 'after', 'onPosition', 'checkpoint', 'onReconnecting', 'onReconnected', 'signal'])
-  const { startBlock, checkpoint } = options
+  checkNames('event', options, [
+    'startBlock',
+    'endBlock',
+    'after',
+    'onPosition',
+    'checkpoint',
+    'onReconnecting',
+    'onReconnected',
+    'signal',
+  ])
+  const { checkpoint } = options
   const bad = (message: string) => new GatewayError('GATEWAY_BAD_ARGUMENT', message)
-  // Fabric's client takes a bigint, which would print like a valid number.
-  if (startBlock !== undefined && typeof startBlock !== 'number')
-    throw bad(`startBlock must be of type number, not ${typeof startBlock}`)
-  if (startBlock !== undefined && (!Number.isSafeInteger(startBlock) || startBlock < 0))
-    throw bad(`startBlock must be a block number, not ${startBlock}`)
+  checkBlockNumber('startBlock', options.startBlock)
+  checkBlockNumber('endBlock', options.endBlock)
+  checkSignal(options.signal)
   if (checkpoint !== undefined) {
     const saved = typeof checkpoint?.read === 'function' ? checkpoint.read() : undefined
     if (typeof saved !== 'object' || saved === null || typeof checkpoint.checkpointChaincodeEvent !== 'function')

@@ -3,18 +3,19 @@ import { setTimeout } from 'node:timers/promises'
 import { Cancellation } from '@heddle/api/internal/concurrency/cancellation'
 import { firstResponse } from '@heddle/api/internal/concurrency/first-response'
 import type { HeddleError } from '@heddle/api/internal/model/errors'
+import { isStillRunning } from '../gateway/errors.ts'
 import { HEARTBEAT_INTERVAL_MS } from '../protocol/limits.ts'
 import { GrpcChannel, type GrpcEndpoint } from './grpc-channel.ts'
 import { TICK_MS } from './limits.ts'
 import { type LinkUser, PeerLink, type SessionSchedule } from './peer-link.ts'
 import {
+  cannotReadPast,
   describe,
   isLost,
   isNotConnected,
   isNotFound,
   isOutage,
   isOverload,
-  isStillRunning,
   noPeerError,
   type PeerFailure,
   type Step,
@@ -318,5 +319,5 @@ const PEER_SPECIFIC =
 
 /** A busy peer has not failed. Passing its load on would defeat its holds, and multiply the calls of a client that sends too many. */
 function isFinal(error: HeddleError): boolean {
-  return !(PEER_SPECIFIC.test(error.code) || isNotFound(error)) || isOverload(error)
+  return !(PEER_SPECIFIC.test(error.code) || isNotFound(error) || cannotReadPast(error)) || isOverload(error)
 }

@@ -5,6 +5,7 @@ import { Status as FabricStatus } from '@heddle/api/internal/model/messages/comm
 import { ErrorDetail as DetailMessage } from '@heddle/api/internal/model/messages/gateway'
 import { RpcStatus } from '@heddle/api/internal/model/messages/well-known'
 import { decoded } from '@heddle/api/internal/model/protobuf/errors'
+import { CANNOT_READ_PAST } from '../gateway/advice.ts'
 import type { ErrorDetail, StepErrorData } from '../gateway/errors.ts'
 import {
   CommitStatusError,
@@ -34,8 +35,6 @@ const REFUSED_PROPOSAL =
 const NOT_FORWARDED = /^(no orderer nodes available|too many requests for)/
 /** grpc-js's phrases for a call that it has not sent. It also uses the first for a failed handshake. */
 export const NOT_CONNECTED = /^(No connection established|Name resolution failed)/
-/** The phrases of Fabric and of Heddle for a transaction ID that a chaincode is still working on. */
-const STILL_RUNNING = /txid: \w+\(.*\) exists|is already in flight in chaincode/
 const OVERLOADED = /^(too many requests for|SERVICE_OVERLOADED)/
 /** The phrases of Heddle and of Fabric for a request above their size limit. Whoever endorsed a transaction chose its size. */
 const TOO_LARGE = /^(a message of \d+ bytes is over the limit|grpc: received message larger than max)/
@@ -170,10 +169,9 @@ export function isNotFound(error: unknown): boolean {
   return error instanceof EventsError && error.data.status === FabricStatus.NOT_FOUND
 }
 
-/** Returns whether an endorser has refused a proposal because its chaincode is still running the same one. */
-export function isStillRunning({ data }: HeddleError): boolean {
-  const { status, details = [] } = data as StepErrorData
-  return status === undefined && details.some(({ message }) => STILL_RUNNING.test(message))
+/** Returns whether a query has failed because the peer is Fabric's, or of a release that cannot read the past. */
+export function cannotReadPast(error: HeddleError): boolean {
+  return error instanceof EvaluateError && error.data.status === undefined && CANNOT_READ_PAST.test(error.message)
 }
 
 /** The error of a step at one of a gateway's peers. */

@@ -1,3 +1,4 @@
+import type { BlockAndPrivateData } from '@heddle/client'
 import { createGateway } from '@heddle/client/host'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -70,6 +71,14 @@ afterAll(async () => {
 it('a stream that is already open follows the new definition, also for earlier blocks', async () => {
   expect(streamedBefore).toEqual(['closing', 'left', 'leftOpen'])
   expect(await nextCollections(openStream)).toEqual(['joined'])
+})
+
+it('a stream names the collections that it leaves out', async () => {
+  const stream = streamOf('Buyer')
+  const { privateData, missing } = (await stream.next()).value as BlockAndPrivateData
+  await stream.return?.()
+  expect(missing).toContainEqual({ txNumber: 0, chaincode: 'trade', collection: 'left' })
+  expect([...privateData, ...missing].map(({ collection }) => collection).sort()).toEqual(ALL.toSorted())
 })
 
 it.each([
