@@ -81,6 +81,7 @@ export const callBody = (args: Schema = { type: 'array', items: {} }, transient:
       description: 'MSP IDs. Default: those that the policies need.',
     },
     avoidConflicts: { ...BOOLEAN, description: 'If false, the gateway does not hold the call for conflicting transactions.' },
+    asOfBlock: { ...INTEGER, minimum: 0, description: 'Only for a query: reads the public state after this block.' },
     isInit: { ...BOOLEAN, description: 'Initializes a chaincode whose definition requires it.' },
   })
 

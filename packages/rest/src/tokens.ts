@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { sha256Hex } from '@heddle/api/model'
 import { type ClientIdentity } from '@heddle/client'
+import { withKey } from '@heddle/client/protocol'
 import { type PeerHost, serializeIdentity } from '@heddle/sdk'
 import { readMspFolder } from '@heddle/sdk/host'
 import type { FastifyRequest } from 'fastify'
@@ -102,7 +103,7 @@ async function readIdentity(peer: PeerHost, folder: string, mspId: string): Prom
   if (accepted.length > 0 && !accepted.includes(mspId))
     throw new Error(`its certificate belongs to ${accepted.join(' and ')}, not to ${mspId}; set mspId: ${accepted[0]}`)
   const identity = serializeIdentity(mspId, certificate)
-  return { mspId, identity, signer: peer.signer(identity, privateKey) }
+  return { mspId, identity, signer: withKey(peer.signer(identity, privateKey), privateKey) }
 }
 
 async function hashOf({ env, file, sha256: hash }: TokenOption, base: string | undefined): Promise<string> {

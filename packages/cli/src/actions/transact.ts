@@ -12,6 +12,7 @@ export interface TransactOptions extends ClientOptions {
   readonly endorser?: readonly string[]
   readonly transient?: readonly string[]
   readonly init?: true
+  readonly asOfBlock?: string
   /** In seconds. */
   readonly timeout?: string
   readonly yes?: true
@@ -95,15 +96,21 @@ function proposalOf(
   chaincode: string,
   name: string,
   args: readonly string[],
-  { transient = [], endorser, init }: TransactOptions,
+  { transient = [], endorser, init, asOfBlock }: TransactOptions,
 ): Proposal {
   const options = {
     arguments: args,
     transient: transientOf(transient),
     isInit: init === true,
+    ...(asOfBlock !== undefined && { asOfBlock: blockNumber(asOfBlock) }),
     ...(endorser && { endorsingOrganizations: endorser }),
   }
   return client.gateway.channel(client.channel).contract(chaincode).newProposal(name, options)
+}
+
+function blockNumber(given: string): number {
+  if (/^\d{1,15}$/.test(given)) return Number(given)
+  throw new CommandError('COMMAND_BAD_ARGUMENT', `--as-of-block ${given}: expected a block number`)
 }
 
 function seconds(given = '60'): number {

@@ -27,6 +27,7 @@ export function transactCommands(program: Command, output: Output): void {
     .argument('<function>', 'chaincode function')
     .argument('[arguments...]', 'string arguments; put those that start with a dash after --')
     .option('--transient <key=value...>', 'transient data, which is not written to the ledger')
+    .option('--as-of-block <number>', 'read the public state as it was after this block')
     .option('--json', 'print one JSON object')
     .addHelpText('after', example('heddle query basic ReadAsset a1 --organization Org2 --json'))
     .action(async (chaincode: string, name: string, args: string[], options: TransactOptions) => {

@@ -35,6 +35,7 @@ interface CallRoute {
     readonly encoding?: 'utf8' | 'base64'
     readonly endorsingOrganizations?: readonly string[]
     readonly avoidConflicts?: boolean
+    readonly asOfBlock?: number
     readonly isInit?: boolean
   }
 }
@@ -51,8 +52,10 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
     // A function without arguments needs no body.
     request.body ??= {}
     // Validation would wrap any other value in a list, and turn `null` into the argument "null".
-    const { args = [] } = request.body as { args?: unknown }
+    const { args = [], asOfBlock = 0 } = request.body as { args?: unknown; asOfBlock?: unknown }
     if (!Array.isArray(args)) throw new RestError('REST_BAD_REQUEST', 'args must be a list')
+    // Validation would turn `null` into block 0.
+    if (typeof asOfBlock !== 'number') throw new RestError('REST_BAD_REQUEST', 'asOfBlock must be a number')
   }
   const preHandler = (request: FastifyRequest<CallRoute>) =>
     checkValues(() => callerOf(request).gateway(), request.params, request.body)
