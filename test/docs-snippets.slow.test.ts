@@ -73,7 +73,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   'docs/guides/require-two-parties.md': ['deal.ts'],
   [HOT_KEYS]: ['visits.ts', 'hot-key.ts', 'count.ts'],
   [DEBUG]: ['trace.ts', 'replay.ts'],
-  [CONNECT]: ['app.ts', 'targets.ts', 'listen.ts', 'two-peers.ts'],
+  [CONNECT]: ['app.ts', 'targets.ts', 'listen.ts', 'once.ts', 'past.ts', 'two-peers.ts'],
   [HTTP]: ['network.yaml', 'production.yaml', 'mount.ts'],
   [BROWSER]: ['page.ts', 'backend.ts'],
   [RECEIPTS]: ['receipt.ts'],

@@ -25,12 +25,13 @@ it('the starter passes its test, runs under heddle dev with traces, and replays 
 
   const guide = readFileSync(join(root, 'docs/guides/connect-an-application.md'), 'utf8')
   const block = (info: string) => guide.split(`\`\`\`${info}\n`)[1]!.split('```')[0]!
-  for (const name of ['app.ts', 'listen.ts']) writeFileSync(join(folder.path, name), block(`ts ${name}`))
+  for (const name of ['app.ts', 'listen.ts', 'once.ts', 'past.ts']) writeFileSync(join(folder.path, name), block(`ts ${name}`))
   expect(await node('app.ts')).toBe(block('text output of app.ts'))
   const listener = execFile(process.execPath, ['listen.ts'], { cwd: folder.path })
   const [printed] = await Promise.race([once(listener.stdout!, 'data'), once(listener, 'close')])
   listener.kill()
   expect(printed).toBe(block('text output of listen.ts'))
+  for (const name of ['once.ts', 'past.ts']) expect(await node(name)).toBe(block(`text output of ${name}`))
 
   using gateway = await connect(join(folder.path, '.heddle/dev'))
   const assets = gateway.contract('assets')
