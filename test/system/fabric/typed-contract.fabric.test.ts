@@ -70,4 +70,19 @@ it("a typed contract on Fabric's peers is refused a lossy change, upgrades its r
     { key: { id: 'b' }, value: { grams: 2000 } },
     { key: { id: 'a' }, value: undefined },
   ])
+
+  // Unlike Heddle's orderers, Fabric's accept several transactions with one ID.
+  const repetitions: { transactionId: string; blockNumber: number }[] = []
+  const remove = (id: string) => lots.submit.remove(id, { idempotencyKey: 'b', onRepetition: (each) => repetitions.push(each) })
+  await Promise.all(['b', 'b', 'b'].map(remove))
+  await remove('b')
+  expect(repetitions).toHaveLength(3)
+  await expect(remove('c')).rejects.toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' })
+  const { transactionId, blockNumber } = repetitions[0]!
+  const channel = gateway.channel(CHANNEL)
+  expect(await channel.transactionStatus(transactionId)).toMatchObject({ blockNumber, successful: true })
+  expect(await channel.transactionStatus('0'.repeat(64))).toBeUndefined()
+  expect(await channel.height()).toBeGreaterThan(blockNumber)
+  expect(await lots.events({ startBlock: 0, endBlock: blockNumber }).next()).toMatchObject({ done: true })
+  await expect(lots.evaluate.get('b', { asOfBlock: blockNumber - 1 })).rejects.toThrow('needs a peer of Heddle')
 })
