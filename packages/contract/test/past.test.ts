@@ -20,7 +20,7 @@ const bank = defineContract({
       async run(ctx, accounts) {
         for (const account of accounts) {
           if (account.amount > 0) await ctx.tables.accounts.put(account)
-          else if (await ctx.tables.accounts.find({ id: account.id })) await ctx.tables.accounts.delete({ id: account.id })
+          else if (await ctx.tables.accounts.get({ id: account.id })) await ctx.tables.accounts.delete({ id: account.id })
           ctx.emit.changed(account)
         }
         await ctx.counters.changes.add(accounts.length)
@@ -30,7 +30,7 @@ const bank = defineContract({
       readOnly: true,
       returns: z.unknown(),
       run: async ({ tables: { accounts }, counters }) => ({
-        one: (await accounts.find({ id: 'a1' })) ?? null,
+        one: (await accounts.get({ id: 'a1' })) ?? null,
         all: await accounts.list({}),
         byAmount: await accounts.index('byAmount').list(),
         changes: await counters.changes.get(),
@@ -83,6 +83,14 @@ const refused = (code: string, text: string) => ({
   message: expect.stringContaining(text),
   data: { details: expect.arrayContaining([expect.objectContaining({ code })]) },
 })
+async function collect<T>(stream: AsyncIterable<T>, onItem = () => {}): Promise<T[]> {
+  const items: T[] = []
+  for await (const item of stream) {
+    items.push(item)
+    onItem()
+  }
+  return items
+}
 const newest = async (gateway: Gateway) => (await gateway.channel('main').height()) - 1
 
 describe.each(['in memory, in the process', 'on disk, over gRPC'])('the past of a ledger %s', (name) => {
@@ -165,25 +173,23 @@ describe.each(['in memory, in the process', 'on disk, over gRPC'])('the past of 
     const blocks = [...reports.keys()]
     // The last of these blocks folds the counters.
     const range = { startBlock: blocks[2]!, endBlock: blocks[5]! }
-    const events = await Array.fromAsync(client.events(range))
+    const events = await collect(client.events(range))
     expect(events.map(({ blockNumber }) => blockNumber)).toEqual([2, 2, 3, 3, 4, 4].map((i) => blocks[i]))
-    expect(await Array.fromAsync(client.events({ ...range, after: events[2]!.position }))).toEqual(events.slice(3))
+    expect(await collect(client.events({ ...range, after: events[2]!.position }))).toEqual(events.slice(3))
     const channel = gateway.channel('main')
-    const untyped = await Array.fromAsync(channel.chaincodeEvents('bank', range))
-    expect(await Array.fromAsync(channel.chaincodeEvents('bank', { ...range, after: untyped[0]!.position }))).toEqual(
-      untyped.slice(1),
-    )
-    expect((await Array.fromAsync(channel.blockEvents(range))).map(({ number }) => number)).toEqual(blocks.slice(2, 6))
-    const changes = await Array.fromAsync(client.changes(range))
+    const untyped = await collect(channel.chaincodeEvents('bank', range))
+    expect(await collect(channel.chaincodeEvents('bank', { ...range, after: untyped[0]!.position }))).toEqual(untyped.slice(1))
+    expect((await collect(channel.blockEvents(range))).map(({ number }) => number)).toEqual(blocks.slice(2, 6))
+    const changes = await collect(client.changes(range))
     expect(changes.at(-1)!.blockNumber).toBe(range.endBlock)
-    expect(await Array.fromAsync(client.changes({ ...range, after: changes.at(-1)!.position }))).toEqual([])
+    expect(await collect(client.changes({ ...range, after: changes.at(-1)!.position }))).toEqual([])
     expect(() => channel.blockEvents({ endBlock: 3 })).toThrow('endBlock needs a start')
   })
 
   it('fails a stream that is stopped before its last block', async () => {
     const stopped = new AbortController()
     const stream = gateway.channel('main').blockEvents({ startBlock: 0, endBlock: 1000, signal: stopped.signal })
-    await expect(Array.fromAsync(stream, () => stopped.abort(new Error('enough')))).rejects.toThrow('enough')
+    await expect(collect(stream, () => stopped.abort(new Error('enough')))).rejects.toThrow('enough')
   })
 })
 

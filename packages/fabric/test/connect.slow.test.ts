@@ -144,6 +144,16 @@ describe.each([
     expect((await contract.newProposal('put', 'a', 'b').endorse()).getEndorsers().toSorted()).toEqual(['Org1MSP', 'Org2MSP'])
   })
 
+  it('recognizes an idempotency key and its transient data, wherever the private key comes from', async () => {
+    const call = { idempotencyKey: name, transient: { price: '1' }, onRepetition: vi.fn() }
+    await (await open(networkFile(folder), {})).contract.submit('put', 'a', 'b', call)
+    const { contract } = await open(target())
+    await contract.submit('put', 'a', 'b', call)
+    expect(call.onRepetition).toHaveBeenCalledOnce()
+    const other = contract.submit('put', 'a', 'b', { ...call, transient: { price: '2' } })
+    await expect(other).rejects.toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' })
+  })
+
   it("reports the chaincode's status and message unchanged", async () => {
     const contract = (await open(target())).gateway.contract('refusing')
     for (const message of ['{"ö":"100%"}\nProposalResponsePayloads do not match', 'x'.repeat(10 * 1024)])

@@ -84,7 +84,13 @@ describe.each(['in the process', 'over gRPC'])('a call with an idempotency key %
   async function open(options: ConnectOptions = {}, peer = 'peer0.org1') {
     const target = name === 'over gRPC' ? { address: services.address(peer)!, tls: false as const } : network
     const timeouts = { evaluate: 300_000, endorse: 300_000, submit: 300_000 }
-    const gateway = await connect(target, { identity: user(), channel: 'main', timeouts, ...options })
+    const gateway = await connect(target, {
+      identity: user(),
+      channel: 'main',
+      timeouts,
+      ...(target === network && { peer }),
+      ...options,
+    })
     onTestFinished(() => gateway.close())
     return { gateway, channel: gateway.channel('main'), contract: gateway.contract('shop') }
   }
@@ -240,6 +246,15 @@ it('fails as already committed if the block is pruned, and goes on after a prune
   await expect(add('valid')).rejects.toMatchObject(committed)
   expect(String(await repeat(joined, 'later'))).toBe('1')
   for (const key of ['valid', 'invalid', 'later']) expect(String(await contract.evaluate('get', key))).toBe('1')
+})
+
+it('calls the peer that is named, also in the process', async () => {
+  using gateway = await connect(network, { organization: 'Org1', peer: 'peer0.org2' })
+  holdCommits('peer0.org1')
+  await gateway.contract('shop').submitAsync('add', 'named')
+  await network.peer('peer0.org2').reach('main', network.peer('peer0.org1').height('main') + 1)
+  expect([String(await gateway.contract('shop').evaluate('get', 'named')), await stored('named')]).toEqual(['1', ''])
+  await expect(connect(network, { peer: 'peer9.org1' })).rejects.toThrow('peer9.org1')
 })
 
 it('refuses the options that a method cannot honor, and keys through a relay', async () => {

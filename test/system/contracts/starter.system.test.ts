@@ -33,6 +33,8 @@ it('the starter passes its test, runs under heddle dev with traces, and replays 
   expect(printed).toBe(block('text output of listen.ts'))
   for (const name of ['once.ts', 'past.ts']) expect(await node(name)).toBe(block(`text output of ${name}`))
 
+  expect(await folder.heddle('query', 'assets', 'list', '--as-of-block', '0', '--json')).toContain('"[]"')
+
   using gateway = await connect(join(folder.path, '.heddle/dev'))
   const assets = gateway.contract('assets')
   await assets.submit('create', '{"id":"a","color":"red"}')

@@ -8,8 +8,8 @@ import { hasPrivateKey } from '@heddle/api/internal/model/pem'
 import type { Signer } from '@heddle/api/internal/ports/identity'
 import { ConnectError } from '../gateway/errors.ts'
 import { type ClientIdentity, checkNames } from '../gateway/options.ts'
-import { withKey } from '../gateway/transient-digest.ts'
 import { certificatesIn, checked, keyFor } from './certificates.ts'
+import { withKey } from './signer-key.ts'
 
 /** PEM text, its bytes, or the path of a file that contains it. */
 export type Pem = string | Uint8Array

@@ -12,16 +12,15 @@ export interface Submission {
 
 /** An ordered transaction and the chaincode's result. */
 export class SubmittedTransaction {
-  /** It refers to the call, whose transient data must not appear in a log. */
-  readonly #submission: Submission
+  private readonly submission: Submission
 
   /** @internal */
   constructor(submission: Submission) {
-    this.#submission = submission
+    this.submission = submission
   }
 
   getTransactionId(): string {
-    return this.#submission.transactionId
+    return this.submission.transactionId
   }
 
   /**
@@ -29,11 +28,11 @@ export class SubmittedTransaction {
    * this after `getStatus`, because another call may come first.
    */
   getResult(): Buffer {
-    return this.#submission.result
+    return this.submission.result
   }
 
   /** @throws CommitStatusError; with an idempotency key also GatewayError IDEMPOTENCY_KEY_REUSED */
   getStatus(): Promise<CommitStatus> {
-    return withCallerStack(this.#submission.status(false))
+    return withCallerStack(this.submission.status(false))
   }
 }

@@ -10,6 +10,7 @@ import { serverNameOf } from '@heddle/api/utilities'
 import type { ConnectOptions } from '@heddle/client'
 import { emptyFolder } from '@heddle/client/internal/connect/credentials'
 import { findOrganization, unknownName } from '@heddle/client/internal/connect/names'
+import { withKey } from '@heddle/client/internal/connect/signer-key'
 import { ConnectError } from '@heddle/client/internal/gateway/errors'
 import type { GatewayPeer } from '@heddle/client/internal/grpc/failover'
 import type { UserTls } from '@heddle/client/internal/grpc/grpc-channel'
@@ -120,7 +121,7 @@ export async function tlsRootIn(folder: string, kind: OrganizationKind, organiza
 export async function signerIn(provider: IdentityProvider, mspFolder: string, mspId: string, user?: string): Promise<Signer> {
   const { certificate, privateKey } = await certificateIn(mspFolder, user)
   if (privateKey === undefined) throw emptyFolder(join(mspFolder, 'keystore'), user)
-  return provider.signer(serializeIdentity(mspId, certificate), privateKey)
+  return withKey(provider.signer(serializeIdentity(mspId, certificate), privateKey), privateKey)
 }
 
 /**

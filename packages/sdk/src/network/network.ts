@@ -114,7 +114,10 @@ export class Network<out N extends NetworkNames = NetworkNames> {
     const { name, mspId } = (await import('../clients/peers-and-users.ts')).organizationOf(this.config, options)
     const client = identity === undefined ? this.client(name, user) : await identityOf(identity, { identityProvider }, mspId)
     const { gateways } = this.components
-    if (!gateways.isRemote) return gateways.connect(client, gatewayOptionsOf(options)) as Gateway<N>
+    if (!gateways.isRemote) {
+      const named = [options.peer ?? []].flat().map((peer) => this.components.nodes.peers.get(this.peer(peer).name))
+      return gateways.connect(client, gatewayOptionsOf(options), named[0]) as Gateway<N>
+    }
     const { connectByConfig } = await import('../clients/connect-by-file.ts')
     const settings = { ...options, identity: client, identityProvider, ended: gateways.closed }
     return (await connectByConfig(this.config, settings)) as Gateway<N>

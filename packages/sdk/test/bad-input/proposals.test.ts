@@ -197,7 +197,7 @@ describe('through a gateway', () => {
   })
 
   it('rejects a malformed proposal with the error of the step, evaluate or endorse', async () => {
-    const proposal = () => gateway().newProposal(proposedTransaction(proposalBytes(mallory.identity, { epoch: 3 })))
+    const proposal = () => gateway().newProposal(proposedTransaction(proposalBytes(mallory.identity, { type: 2 })))
     await expect(proposal().endorse()).rejects.toMatchObject({ name: 'EndorseError', code: 'ENDORSE_REFUSED' })
     await expect(proposal().evaluate()).rejects.toMatchObject({ name: 'EvaluateError', code: 'EVALUATE_REFUSED' })
   })

@@ -73,14 +73,14 @@ export class NetworkGateways {
     return !this.deps.topology.hasAllNodes && this.deps.nodes.peers.size === 0
   }
 
-  /** Returns a client's gateway, which prefers the peers of the client's organization. */
-  connect(identity: ClientIdentity, options: GatewayOptions): Gateway {
+  /** Returns a client's gateway, which prefers the given peer of this process, or else the peers of the client's organization. */
+  connect(identity: ClientIdentity, options: GatewayOptions, peer?: PeerSupervisor): Gateway {
     checkGateway(identity, options)
     const { config, generation, environment } = this.deps
     const { clock = environment.clock, random = environment.random } = options
     const connection = this.isRemote
       ? this.remote.of(identity, options)
-      : this.retrying(this.ofOrganization(identity.mspId), options.timeouts?.submit)
+      : this.retrying(peer ? this.ofPeer(peer) : this.ofOrganization(identity.mspId), options.timeouts?.submit)
     const settings = { identityProvider: this.deps.organizations.provider, ...options, clock, random, ended: this.stopped.signal }
     const signer = config.folder === undefined ? revertibleSigner(identity, generation) : identity.signer
     return createGateway(connection, identity, settings, this.semaphores, signer)

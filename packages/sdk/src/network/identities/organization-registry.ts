@@ -3,6 +3,7 @@ import type { Signer } from '@heddle/api/identity'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { Environment } from '@heddle/api/utilities'
 import { KeyedMutex } from '@heddle/api/utilities'
+import { withKey } from '@heddle/client/internal/connect/signer-key'
 import type { ClientIdentity } from '@heddle/client/internal/gateway/options'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import type { NetworkConfig, OrganizationConfig } from '@heddle/core/internal/config/definition'
@@ -89,7 +90,7 @@ export class OrganizationRegistry {
   }
 
   clientIdentity(member: Member): ClientIdentity & { readonly signer: Signer } {
-    return { mspId: member.mspId, identity: member.identity, signer: this.signer(member) }
+    return { mspId: member.mspId, identity: member.identity, signer: withKey(this.signer(member), member.privateKey) }
   }
 
   /** Returns the MSP of an application organization as a channel config holds it. */

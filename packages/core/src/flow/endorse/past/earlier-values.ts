@@ -55,16 +55,18 @@ export class EarlierValues {
    * @param current what the key holds in a state that has the block
    */
   async get(namespace: string, key: string, current: VersionedValue | undefined): Promise<VersionedValue | undefined> {
-    const [newest] = await this.lookUp(namespace, key)
-    if (newest === undefined || newest.blockNumber <= this.block) return current && { ...current, metadata: undefined }
     const [version] = await this.lookUp(namespace, key, { blockNumber: this.block + 1, txNumber: 0 })
     const { first = 0 } = this.deps.blocks
     // The genesis block writes no key of a chaincode.
     if (version === undefined && first <= 1) return undefined
     const value = version && (await this.reading.run(() => this.writesOf(namespace, version)))?.get(key)
-    if (value === undefined) throw PrunedError.of(`what a key of ${namespace} held after block ${this.block}`, first)
     // A view would keep the whole transaction in memory.
-    return value.length === 0 ? undefined : { value: new Uint8Array(value), metadata: undefined, version: version! }
+    if (value !== undefined)
+      return value.length === 0 ? undefined : { value: new Uint8Array(value), metadata: undefined, version: version! }
+    // The write is pruned, if there was one. Only the state can have its value.
+    const [newest] = await this.lookUp(namespace, key)
+    if (newest === undefined || newest.blockNumber <= this.block) return current && { ...current, metadata: undefined }
+    throw PrunedError.of(`what a key of ${namespace} held after block ${this.block}`, first)
   }
 
   /** Yields the keys of a range that the index knows, including deleted ones. The store must have `keys`. */
