@@ -50,7 +50,7 @@ export interface HistoryStore {
   writesAfter?(namespace: Namespace, key: string, count: number, after: Height): Awaitable<readonly Height[]>
   /**
    * Returns the first keys from `start` (inclusive) to `end` (exclusive, or empty for no end) that have writes, in ascending byte order.
-   * It may return fewer than `count`; only an empty list marks the end. Without this method, a range cannot be read as of a block.
+   * It may return fewer than `count`; only an empty list marks the end. The peer needs it to read a range as of a block.
    */
   keys?(namespace: Namespace, start: string, end: string, count: number): Awaitable<readonly HistoryKey[]>
   /** Whether the store has all the given writes of a block. Without this method, a scrub calls `writes` for each of them. */

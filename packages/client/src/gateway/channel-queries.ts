@@ -25,7 +25,7 @@ export interface ChannelCall {
 export const LAG_PAUSES_MS = [100, 200, 400, 800, 1600]
 
 /** Returns whether a peer has a transaction's ID, but not its block. The phrases are Heddle's and Fabric's. */
-export function isPruned(error: unknown): boolean {
+function isPruned(error: unknown): boolean {
   return error instanceof HeddleError && /is not on this peer|Ledger bootstrapped from a snapshot/.test(error.message)
 }
 
