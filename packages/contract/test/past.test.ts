@@ -54,6 +54,7 @@ const raw = defineChaincode({
   get: (stub, key = '') => stub.getState(key),
   policy: async (stub, key = '') => `${(await stub.getStateValidationParameter(key))?.length ?? 0}`,
   report: async (stub, channel = '') => (await stub.invokeChaincode('bank', ['report'], channel)).payload,
+  forward: async (stub, accounts = '') => (await stub.invokeChaincode('bank', ['set', accounts], '')).payload,
   // These catch the refusal, and answer all the same.
   secret: (stub) => stub.getPrivateData('_implicit_org_Org1MSP', 'k').catch(() => 'none'),
   search: (stub) =>
@@ -184,6 +185,13 @@ describe.each(['in memory, in the process', 'on disk, over gRPC'])('the past of 
     expect(changes.at(-1)!.blockNumber).toBe(range.endBlock)
     expect(await collect(client.changes({ ...range, after: changes.at(-1)!.position }))).toEqual([])
     expect(() => channel.blockEvents({ endBlock: 3 })).toThrow('endBlock needs a start')
+  })
+
+  it('has the events of a called contract in a stream with an end', async () => {
+    await gateway.contract('raw').submit('forward', '[{"id":"called","amount":1}]')
+    const block = await newest(gateway)
+    const events = await collect(gateway.contract(bank).events({ startBlock: block, endBlock: block }))
+    expect(events).toMatchObject([{ name: 'changed', payload: { id: 'called' } }])
   })
 
   it('fails a stream that is stopped before its last block', async () => {

@@ -1,5 +1,6 @@
 // What a client reads out of the valid transactions of a block.
 
+import { eventOf } from '@heddle/api/internal/model/called-events'
 import { BlockMetadataIndex, HeaderType } from '@heddle/api/internal/model/messages/common'
 import { TxValidationCode } from '@heddle/api/internal/model/validation-code'
 import type { Block } from '@heddle/api/ledger'
@@ -17,8 +18,9 @@ export interface CollectionWrites {
 export function* eventsIn(block: Block, chaincode: string, after?: string): Generator<ChaincodeEvent> {
   const calls = [...validCalls(block)]
   for (const { transactionId, action } of calls.slice(calls.findIndex((each) => each.transactionId === after) + 1)) {
-    if (action.events.length === 0 || action.event.chaincodeId !== chaincode) continue
-    const { eventName, payload } = action.event
+    const event = eventOf(action, chaincode)
+    if (event === undefined) continue
+    const { name: eventName, payload } = event
     // The payload is a copy, because a peer in this process may still use the block.
     yield { blockNumber: block.number, transactionId, chaincodeName: chaincode, eventName, payload: new Uint8Array(payload) }
   }
