@@ -31,6 +31,11 @@ export class OrderError extends errorFamily('OrderError', {
       "The payload and signature exceed the channel's AbsoluteMaxBytes, or the transaction's cost exceeds the maximum. In that case `data` has `cost`, `maximum` and `largestPart`. Split the work into smaller transactions.",
   },
   ORDER_IDENTITY_EXPIRED: { duty: 'fix-input', meaning: "The sender's certificate has expired. Enroll again." },
+  ORDER_DEADLINE_PASSED: {
+    duty: 'fix-input',
+    meaning:
+      'The transaction arrived after the deadline that its chaincode set, which is `data.deadline`. Sending it again does not help. Create a new proposal; if an earlier submission had an unknown outcome, query the commit status first.',
+  },
   ORDER_EXCEEDS_PROTOCOL_LIMIT: {
     duty: 'fix-input',
     meaning:

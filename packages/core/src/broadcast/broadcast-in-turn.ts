@@ -3,6 +3,9 @@ import { firstResponse } from '@heddle/api/internal/concurrency/first-response'
 import type { Ordered } from '@heddle/api/ordering-service'
 import type { BroadcastEndpoint } from './broadcast-endpoint.ts'
 
+/** The refusals that rest on one orderer's clock. That clock may be wrong, and another orderer may have accepted a copy in time. */
+const BY_CLOCK: ReadonlySet<string> = new Set(['ORDER_IDENTITY_EXPIRED', 'ORDER_DEADLINE_PASSED'])
+
 /** An orderer's error. */
 export interface BroadcastFailure {
   readonly orderer: BroadcastEndpoint
@@ -46,8 +49,8 @@ export async function broadcastInTurn(
       if (!(error instanceof HeddleError) || error.duty === 'ask-status') unknown = failure
       else if (error.duty === 'fix-input' && unknown === undefined && isFinal(error)) {
         refusal ??= failure
-        // An unresponsive orderer may still have accepted the envelope. An expiry rests on one orderer's clock, which may be wrong.
-        if (!othersInFlight && error.code !== 'ORDER_IDENTITY_EXPIRED') throw error
+        // An unresponsive orderer may still have accepted the envelope.
+        if (!othersInFlight && !BY_CLOCK.has(error.code)) throw error
       }
     },
   }).catch((error: unknown) => (refusal === undefined ? Promise.reject(error) : undefined))

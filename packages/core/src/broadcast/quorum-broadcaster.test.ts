@@ -15,6 +15,7 @@ const envelope = new EnvelopeView(new Uint8Array(0))
 const ERRORS = {
   forbidden: new OrderError('ORDER_FORBIDDEN', 'not a writer'),
   expired: new OrderError('ORDER_IDENTITY_EXPIRED', 'expired'),
+  late: new OrderError('ORDER_DEADLINE_PASSED', 'late'),
   outdated: new OrderError('ORDER_FORBIDDEN', 'unknown organization', { configSequence: 2 }),
   maintenance: new OrderError('ORDER_MAINTENANCE', 'in maintenance'),
   overloaded: new OrderError('ORDERER_OVERLOADED', 'busy'),
@@ -73,6 +74,10 @@ describe('a broadcast to the consenters of a BFT channel', () => {
     [[999, 'forbidden', 'forbidden', 'forbidden'], 'ORDER_FORBIDDEN'],
     [['expired', 'forbidden', 'forbidden', 'silent'], 'ORDER_FORBIDDEN'],
     [['down', 'down', 'forbidden', 'forbidden'], 'ORDER_FORBIDDEN'],
+    [['late', 'late', 'late', 'late'], 'ORDER_DEADLINE_PASSED'],
+    [['late', 'late', 'late', 'down'], 'ORDER_DEADLINE_PASSED'],
+    [['late', 'late', 'late', 7], 'ORDER_OUTCOME_UNKNOWN'],
+    [['late', 'late', 'late', 'silent'], 'ORDER_OUTCOME_UNKNOWN late'],
     [[999, 'maintenance', 'maintenance', 'maintenance'], 'ORDER_MAINTENANCE'],
     [['forbidden', 'maintenance', 'maintenance', 'silent'], 'ORDER_MAINTENANCE'],
     [['forbidden', 'overloaded', 'down', 'overloaded'], 'ORDER_UNAVAILABLE'],

@@ -26,7 +26,8 @@ export interface QuorumTarget {
  *   because its orderers answer when they have queued the envelope. Heddle's answer when it is in a durable block that a
  *   quorum has signed, so one honest answer proves it.
  * - Refused, or in maintenance: a quorum says so. One honest refusal is not enough, since the others may judge an expiry
- *   or a config change differently and order the envelope.
+ *   or a config change differently and order the envelope. A missed deadline does not count here: if one consenter got the envelope
+ *   in time, the others take it from that one without reading their clocks.
  * - Not ordered: every consenter that was called has declined the envelope. It counts as refused if f+1 refused it.
  * - Unknown: anything else, because a consenter that is silent or alone in reporting success may be honest.
  *
@@ -115,7 +116,8 @@ class Answers {
   }
 
   get isRejectedByQuorum(): boolean {
-    return this.refusals.length + this.inMaintenance >= this.target.consenters.quorum
+    const binding = this.refusals.filter(({ code }) => code !== 'ORDER_DEADLINE_PASSED')
+    return binding.length + this.inMaintenance >= this.target.consenters.quorum
   }
 
   /** Returns the answer once f+1 consenters have given it. */

@@ -194,6 +194,7 @@ function inTime(signal?: AbortSignal): AbortSignal {
 /** The statuses and phrases are those of Fabric's orderer/common/broadcast and msgprocessor. */
 function refusalCode(status: number, info: string): OrderError['code'] {
   if (/maintenance mode/.test(info)) return 'ORDER_MAINTENANCE'
+  if (info.startsWith('ORDER_DEADLINE_PASSED')) return 'ORDER_DEADLINE_PASSED'
   if (status === FabricStatus.FORBIDDEN) return 'ORDER_FORBIDDEN'
   if (status === FabricStatus.NOT_FOUND || /channel does not exist|no Raft leader|^ORDER_UNAVAILABLE/.test(info))
     return 'ORDER_UNAVAILABLE'

@@ -89,8 +89,8 @@ export function submitStatus(error: unknown, channel: string, addressOf: Address
   if (!(error instanceof SubmitError)) return otherStatus(error)
   if (error.code === 'SUBMIT_CHAIN_DIFFERS') return new GrpcStatus(Status.FAILED_PRECONDITION, error.message)
   const { details = [] } = error.data
-  // On a BFT channel, one detail without an MSP stands for all consenters.
-  if (details.some(({ mspId }) => mspId === '')) {
+  // On a BFT channel, one detail without an MSP stands for all consenters. Clients retry this status, which is in vain after a deadline.
+  if (details.some(({ mspId, code }) => mspId === '' && code !== 'ORDER_DEADLINE_PASSED')) {
     const phrase = 'insufficient number of orderers could successfully process transaction to satisfy quorum requirement'
     return withDetails(Status.UNAVAILABLE, `${phrase}: ${error.message}`, details, addressOf)
   }

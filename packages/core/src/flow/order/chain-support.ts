@@ -17,6 +17,7 @@ import { consensusIdentity } from '../../channel/config/raft-consenters.ts'
 import { limitRefusal } from '../validate/reached-limits.ts'
 import { CatchUp } from './catch-up.ts'
 import { ConfigProcessor } from './config-processor.ts'
+import { deadlineRefusal } from './deadline-refusal.ts'
 import { InFlightEnvelopes } from './in-flight-envelopes.ts'
 import { IngressFilters } from './ingress-filters.ts'
 import type { MigrationSupport } from './migration/epoch.ts'
@@ -203,7 +204,9 @@ export class ChainSupport {
   refusalOf(envelope: EnvelopeView): Awaitable<OrderError | undefined> {
     const { config } = this.chain
     return (
-      costRefusal(envelope.cost, config) ?? (this.deps.isSharedWithFabric === true ? limitRefusal(envelope, config) : undefined)
+      deadlineRefusal(envelope, this.deps.environment.clock, this.inFlight) ??
+      costRefusal(envelope.cost, config) ??
+      (this.deps.isSharedWithFabric === true ? limitRefusal(envelope, config) : undefined)
     )
   }
 
