@@ -29,6 +29,7 @@ export class Transaction {
   private readonly context: GatewayContext
   private readonly draft: TransactionData
   private signature: Uint8Array | undefined
+  private mayBeOrdered = false
 
   /** @internal */
   constructor(context: GatewayContext, draft: TransactionData, signature?: Uint8Array) {
@@ -116,8 +117,18 @@ export class Transaction {
           { transactionId: draft.transactionId },
           { cause },
         ),
-    )
+    ).catch((error: unknown) => Promise.reject(this.afterEarlierAttempts(error)))
     return new Commit(context, channel, transactionId, draft.signal, receipt, draft.isReadBack ? payload : undefined)
+  }
+
+  /** An attempt that came too late says nothing about an earlier one, which may have arrived in time. */
+  private afterEarlierAttempts(error: unknown): unknown {
+    if (!(error instanceof SubmitError)) return error
+    this.mayBeOrdered ||= error.code === 'OUTCOME_UNKNOWN'
+    const isLate = error.code === 'SUBMIT_REFUSED' && error.data.details?.some(({ code }) => code === 'ORDER_DEADLINE_PASSED')
+    if (!this.mayBeOrdered || !isLate) return error
+    const message = `${error.message}; an earlier attempt may have, so request the commit status`
+    return new SubmitError('OUTCOME_UNKNOWN', message, error.data, { cause: error })
   }
 }
 

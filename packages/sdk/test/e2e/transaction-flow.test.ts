@@ -1,7 +1,9 @@
 import { CommitStatusRequest, PreparedTransaction, SignedCommitStatusRequest } from '@heddle/api/model'
+import { OrderError } from '@heddle/api/ordering-service'
 import { type ManualClock } from '@heddle/api/utilities'
 import type { Consenter } from '@heddle/consensus-kit'
 import {
+  type ChaincodeStub,
   CommitStatusError,
   createNetwork,
   defineChaincode,
@@ -28,6 +30,8 @@ const stuck = defineChaincode({
     return new Promise<never>(() => {})
   },
 })
+
+const due = (stub: ChaincodeStub) => ({ status: 200, message: `order by ${stub.getStringArgs()[0]}` })
 
 /** Returns a solo plugin that can hold an envelope. */
 const holdingSolo = async () => {
@@ -64,7 +68,7 @@ beforeEach(async () => {
     base: import.meta.url,
     clock,
     ordering: await holdingSolo(),
-    chaincodes: { asset: { chaincode: asset }, stuck: { chaincode: stuck } },
+    chaincodes: { asset: { chaincode: asset }, stuck: { chaincode: stuck }, due: { chaincode: due } },
   })
 })
 // The network stops even if chaincode hangs.
@@ -110,6 +114,27 @@ describe('a step that times out', () => {
     held.resolve()
     expect(await (await again).getStatus()).toMatchObject({ successful: true })
     expect(text(await asset1().evaluate('get', 'n'))).toBe('1')
+  })
+
+  it('submit: the outcome stays unknown if the resubmission is too late', async () => {
+    const transaction = await network
+      .gateway('Org1')
+      .contract('due')
+      .newProposal(new Date(clock.now() + 1000).toISOString())
+      .endorse()
+    held = Promise.withResolvers()
+    const outcome = failure(transaction.submit())
+    await reached.promise
+    clock.advance(15_000)
+    expect(await outcome).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+    // The orderer no longer knows of the first attempt, as after a crash.
+    held.reject(new OrderError('ORDER_OUTCOME_UNKNOWN', 'the leader has changed'))
+    await new Promise(setImmediate)
+    await expect(transaction.submit()).rejects.toMatchObject({
+      code: 'OUTCOME_UNKNOWN',
+      cause: { code: 'SUBMIT_REFUSED' },
+      message: expect.stringContaining('had to be ordered by'),
+    })
   })
 
   it('commit status: CommitStatusError COMMIT_STATUS_TIMEOUT; a second request gets the status', async () => {

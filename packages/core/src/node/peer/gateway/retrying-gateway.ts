@@ -93,7 +93,7 @@ export class RetryingGateway implements GatewayConnection {
 }
 
 function isRestarting(error: unknown): boolean {
-  if (!(error instanceof SubmitError)) return false
+  if (!(error instanceof SubmitError) || error.code === 'SUBMIT_REFUSED') return false
   const { details } = error.data
   // Stopped orderers in this process are never called, so they leave no details.
   return Array.isArray(details) && (details.length === 0 || details.some(({ code }) => RESTARTING.has(code)))

@@ -28,7 +28,7 @@ export class TransactionSubmitter {
   /**
    * Resolves when the envelope is durably ordered; see `broadcastInTurn`.
    *
-   * @param isCommitted called at the end if the outcome is unknown
+   * @param isCommitted called at the end if the outcome is unknown, or if the transaction's deadline has passed
    * @param configSequence the config sequence of the gateway's peer; a rejection by an orderer with an older config is
    * not final
    * @param height the number of blocks of the gateway's peer
@@ -57,6 +57,8 @@ export class TransactionSubmitter {
     const { status, decisive, failures } = outcome
     const details = failures.map(detailOf)
     if (status === 'refused') {
+      // An orderer that is behind takes the copy of a committed transaction for a late one.
+      if (details.some(({ code }) => code === 'ORDER_DEADLINE_PASSED') && (await isCommitted())) return undefined
       const message = `${decisive!.orderer.node}: ${messageOf(decisive!.error)}`
       throw new SubmitError('SUBMIT_REFUSED', message, { transactionId, details }, { cause: decisive!.error })
     }
