@@ -1,5 +1,5 @@
 // JSON Schema does not show that a field is trimmed or lowercased. A deployment sees such a change in what becomes of some sample values,
-// and warns if a field's steps that change values are others than before.
+// and in the steps that change values. Release 0.5 wrote no profile, so both must stay as that release computes them.
 
 import { fieldOutput, fieldsOf, lookupFields } from './keys.ts'
 import { sha256 } from './records.ts'
@@ -69,5 +69,6 @@ function changesIn(step: Step, seen: Set<Step>): string[] {
 /** Returns the steps that the same value passes through, in order. */
 function stepsOf(step: Step): Step[] {
   const { pipe, wrapped, innerType, in: first, out, checks = [] } = step._zod?.def ?? step
-  return (pipe ?? [wrapped, innerType, first, out, ...checks]).filter((each) => each !== undefined)
+  // In other libraries, `pipe` is a method.
+  return (Array.isArray(pipe) ? pipe : [wrapped, innerType, first, out, ...checks]).filter((each) => each !== undefined)
 }

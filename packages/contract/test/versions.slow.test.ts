@@ -3,8 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { defineContract, type TableDefinition } from '@heddle/contract'
-import { createNetwork, type Network } from '@heddle/sdk'
-import { toJsonSchema } from '@valibot/to-json-schema'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import fc from 'fast-check'
 import * as v from 'valibot'
 import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -40,7 +39,7 @@ let chaincodes = 0
 /** Deploys the first version under a new name. */
 async function deployed(rows: TableDefinition, more?: object, settings: object = {}) {
   const name = `c${++chaincodes}`
-  let contract = release(name, rows, more)
+  let [contract, version] = [release(name, rows, more), 1]
   await channel.deploy(name, { chaincode: contract, version: '1', ...settings })
   const client = (organization = 'Farm') => network.gateway(organization).contract(contract)
   return {
@@ -48,8 +47,9 @@ async function deployed(rows: TableDefinition, more?: object, settings: object =
     call: (method: string, argument: unknown = {}) => client().submit.call([method, argument]),
     async upgrade(next: TableDefinition, nextMore = more, acceptDataLoss = false) {
       const chaincode = release(name, next, nextMore)
-      await channel.deploy(name, { chaincode, version: '2', acceptDataLoss })
+      await channel.deploy(name, { chaincode, version: `${version + 1}`, acceptDataLoss })
       contract = chaincode
+      version++
     },
   }
 }
@@ -180,40 +180,27 @@ describe('a deployment', () => {
     await expect((await deployed(first)).upgrade(second)).rejects.toThrow(change)
   })
 
-  const lenient = {
-    toJsonSchema: (schema: v.GenericSchema) => ('kind' in schema ? toJsonSchema(schema, { errorMode: 'ignore' }) : {}),
-  }
-  const byValibot = (id: v.GenericSchema, f: v.GenericSchema) => ({ ...indexed(z.object({})), value: v.object({ id, f }) })
-  const withDefault = (value: string) => ({ key: ['id'], value: withF(z.string().default(value)) })
-  const Dashed = v.pipe(
-    v.string(),
-    v.transform((id) => id.replaceAll('/', '-')),
-  )
-  it.each<[string, TableDefinition, TableDefinition, object?]>([
-    ['enough of field id', byValibot(v.string(), v.string()), byValibot(Dashed, v.string()), lenient],
-    ['enough of field f', byValibot(Code, v.nullable(Code)), byValibot(Code, v.nullable(Code, 'new')), lenient],
-    ['enough of field f', hidden(z.array(z.string())), hidden(z.array(z.string().toUpperCase()))],
-    ['the default of f lack it, and would now read differently', withDefault('a'), withDefault('b')],
-    ['the new upgrade gets them without it', withDefault('a'), { ...withDefault('a'), upgrades: [same] }],
-    ['', byValibot(Dashed, Code), byValibot(Dashed, v.string()), lenient],
-    ['', hidden(z.enum(['a'])), hidden(z.enum(['a', 'b']).nullable())],
-  ])('warns only of a change that it cannot judge: %s (%#)', async (warning, first, second, more) => {
-    const { upgrade } = await deployed(first, more)
+  it('keeps the currency of an old invoice when the default changes', async () => {
+    const inCurrency = (currency: string) => withFields({ currency: z.string().default(currency) })
+    const { call, upgrade } = await deployed(LOTS)
+    await call('put', LOT)
+    await upgrade(inCurrency('EUR'))
+    await expect(upgrade(inCurrency('USD'))).rejects.toThrow('append to its upgrades: (old) => ({ currency: "EUR", ...old })')
+    await expect(upgrade({ ...inCurrency('USD'), upgrades: [same] })).rejects.toThrow('let it fill in "EUR"')
     warnings.length = 0
-    await upgrade(second)
-    expect(warnings).toEqual(warning === '' ? [] : [expect.stringContaining(warning)])
+    await upgrade({ ...inCurrency('USD'), upgrades: [(old) => ({ currency: 'EUR', ...old })] })
+    await call('put', { ...LOT, id: 'new' })
+    expect(await call('list')).toMatchObject([{ currency: 'EUR' }, { currency: 'USD' }])
+    expect(warnings).toEqual([])
   })
 
-  it('compares the schemas of Valibot, and warns if it has none', async () => {
-    const [first, second] = [v.object({ id: v.string(), n: v.number() }), v.object({ id: v.string() })]
-    const convert = {
-      toJsonSchema: (schema: v.GenericSchema) => ('~standard' in schema && 'kind' in schema ? toJsonSchema(schema) : {}),
-    }
-    await expect(
-      (await deployed({ key: ['id'], value: first }, convert)).upgrade({ key: ['id'], value: second }),
-    ).rejects.toThrow('field n is removed')
-    await (await deployed({ key: ['id'], value: first })).upgrade({ key: ['id'], value: second })
-    expect(warnings.at(-1)).toContain('JSON Schema does not describe enough of table rows')
+  it('is refused if it replaces a typed contract with other chaincode, but not the other way around', async () => {
+    const untyped = defineChaincode({})
+    await channel.deploy('mixed', { chaincode: untyped, version: '1' })
+    await channel.deploy('mixed', { chaincode: release('mixed', LOTS), version: '2' })
+    await expect(channel.deploy('mixed', { chaincode: untyped, version: '3' })).rejects.toThrow(
+      /not a typed contract.*acceptDataLoss/s,
+    )
   })
 
   it('compares with a version that the configuration no longer has', async () => {

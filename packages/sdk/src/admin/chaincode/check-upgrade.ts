@@ -13,25 +13,31 @@ export interface Upgrade {
 /**
  * Compares a new version of a typed contract with the deployed one.
  *
- * @returns warnings about what it could not compare, and about an accepted loss
- * @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED, with `data.losses`, if the new version would hide or lose data
+ * @returns warnings about an accepted loss, and about what release 0.5 did not describe
+ * @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED, with `data.losses`, unless the new version can be shown to fit the stored data
  */
 export async function checkUpgrade({ chaincode, deployed, proposed, acceptDataLoss }: Upgrade): Promise<string[]> {
   const before = await deployed()
   const after = await proposed()
   // Nothing shows that either version is a typed contract.
   if (before === '' || (before === undefined && !after)) return []
-  const unchecked = (why: string) => `cannot tell whether the new version of ${chaincode} fits the stored data: ${why}`
-  if (before === undefined) return [unchecked('no peer has the schemas of the deployed version')]
-  if (!after) return [unchecked(after === '' ? 'it is not a typed contract' : 'no peer has its schemas')]
-  const { losses, unknown, cautions } = contractChanges(before, after)
-  const undescribed = unknown.length === 0 ? [] : [`JSON Schema does not describe enough of ${unknown.join(', ')}`]
-  const warnings = [...undescribed, ...cautions].map(unchecked)
+  const { losses, undescribed } =
+    before && after ? contractChanges(before, after) : { losses: [missing(before, after)], undescribed: [] }
+  const warnings = undescribed.map(
+    (subject) => `${subject} of ${chaincode} is taken to be unchanged, because release 0.5 did not describe its schema`,
+  )
   if (losses.length === 0) return warnings
-  const report = `the new version of ${chaincode} would hide or lose stored data:\n${losses.map((each) => `- ${each}`).join('\n')}`
+  const report = `the new version of ${chaincode} may hide or lose stored data:\n${losses.map((each) => `- ${each}`).join('\n')}`
   if (acceptDataLoss) return [...warnings, report]
   const message = `${report}\nTo deploy it anyway, set acceptDataLoss, or pass --accept-data-loss`
   throw new NetworkError('NETWORK_CHAINCODE_NOT_DEPLOYED', message, { chaincode, losses })
+}
+
+function missing(before: string | undefined, after: string | undefined): string {
+  if (before === undefined) return 'no peer has the schemas of the deployed version; compare the two versions yourself'
+  if (after === '')
+    return 'it is not a typed contract, as the deployed version is; make sure yourself that it reads the stored data'
+  return "no peer has its schemas; install it, or start its server, and for Fabric's peers package it with --contract"
 }
 
 /** Whether an error is the refusal of {@link checkUpgrade}, which comes before any approval. */

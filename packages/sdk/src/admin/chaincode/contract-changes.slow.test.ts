@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { contractChanges } from './contract-changes.ts'
 
+const UNCOMPARED = expect.stringContaining('malformed or too large to compare')
 const TEXT = { type: 'string' }
 const object = (properties: object) => ({ type: 'object', properties, required: Object.keys(properties) })
 const metadata = (schema: unknown, schemas = {}, name = 'rows') =>
@@ -18,14 +19,14 @@ it.each([
       Array.from({ length: 61 }, (_, i) => (i === 0 ? TEXT : { anyOf: Array(2).fill({ $ref: `#/schemas/${i - 1}` }) })),
     ),
   ],
-])('cannot compare hostile metadata with %s', (_, hostile) => {
-  expect(contractChanges(metadata(TEXT), hostile)).toEqual({ losses: [], unknown: ['the metadata'], cautions: [] })
+])('refuses hostile metadata with %s', (_, hostile) => {
+  expect(contractChanges(metadata(TEXT), hostile)).toEqual({ losses: [UNCOMPARED], undescribed: [] })
 })
 
 it('gives up on many references to one large object', () => {
   const large = object(Object.fromEntries(Array.from({ length: 20_000 }, (_, i) => [`f${i}`, TEXT])))
   const hostile = metadata({ anyOf: Array(20_000).fill({ $ref: '#/schemas/large' }) }, { large })
-  expect(contractChanges(metadata(object({})), hostile).unknown).toEqual(['the metadata'])
+  expect(contractChanges(metadata(object({})), hostile).losses).toEqual([UNCOMPARED])
 })
 
 it('keeps the names of a contract from controlling a terminal', () => {

@@ -2,24 +2,29 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '@heddle/api/internal/environment/clock'
-import { fieldSchemas, fieldsWithDefault, type JsonSchema, type Misfit, misfits, type Resolve, typeOf } from './schema-fit.ts'
+import { utf8Bytes } from '@heddle/api/ledger'
+import { sha256Hex } from '@heddle/api/model'
+import { type Described, defaultsIn, fieldTypes, type JsonSchema, type Misfit, misfits, type Resolve } from './schema-fit.ts'
 
 /** The result of a comparison. Each entry is one line. */
 export interface ContractChanges {
-  /** What would hide or lose data, each with its remedy. */
+  /** What cannot be shown to fit the stored data, each with its remedy. */
   readonly losses: readonly string[]
-  /** What could not be compared. */
-  readonly unknown: readonly string[]
-  /** What is wrong only for records that are older than a default, which the schemas do not show. */
-  readonly cautions: readonly string[]
+  /** The tables and events that release 0.5 did not describe, and in which nothing points to a change. */
+  readonly undescribed: readonly string[]
 }
 
 /** A table or an event in the metadata that `@heddle/contract` writes. Release 0.4 gives events no version, and tables no samples. */
 interface Stored {
   readonly name: string
+  /** Empty if the library cannot write a JSON Schema. */
   readonly schema: JsonSchema
+  /** The schema with its transformations and custom checks, as nodes that refer to each other by position. Release 0.5 has none. */
+  readonly profile?: readonly JsonSchema[]
   readonly version?: number
-  readonly key: readonly string[]
+  /** For each upgrade, a hash of its code, and of each word that it mentions. Release 0.5 has none. */
+  readonly upgrades?: readonly { readonly code: string; readonly words: readonly string[] }[]
+  readonly key?: readonly string[]
   readonly collection?: string
   readonly indexes?: Readonly<Record<string, { readonly fields: readonly string[] }>>
   /** What becomes of some strings in each field by which records are looked up or hashed. */
@@ -32,8 +37,12 @@ interface Contract {
   readonly tables: readonly Stored[]
   readonly events: readonly Stored[]
   readonly counters: readonly string[]
+  /** The schemas of the functions' arguments. */
+  readonly parameters: readonly JsonSchema[]
   readonly resolve: Resolve
 }
+
+type Side = Stored & Contract
 
 /** Real contracts take milliseconds. Hostile metadata could take hours, with work that no simple count bounds. */
 const TIME_LIMIT_MS = 3_000
@@ -42,12 +51,12 @@ const MAX_LINE_CHARS = 400
 const COPY = 'keep the table as it is, and copy its records into a new one'
 
 /**
- * Compares the metadata of two typed contracts. Malformed or overly complex metadata counts as unknown.
+ * Compares the metadata of two typed contracts. Malformed or overly complex metadata shows nothing to fit.
  *
  * @param deployed the JSON of the metadata of the deployed version
  */
 export function contractChanges(deployed: string, proposed: string): ContractChanges {
-  const [losses, unknown, cautions]: [string[], string[], string[]] = [[], [], []]
+  const [losses, undescribed]: [string[], string[]] = [[], []]
   const end = systemClock.monotonic() + TIME_LIMIT_MS
   const step = (): void => {
     if (systemClock.monotonic() > end) throw new RangeError('the schemas are too large')
@@ -59,96 +68,124 @@ export function contractChanges(deployed: string, proposed: string): ContractCha
         step()
         const subject = `${group.slice(0, -1)} ${old.name}`
         const next = after[group].find(({ name }) => name === old.name)
-        const found: ReturnType<typeof compare> = next
-          ? compare(group, { ...old, ...before }, { ...next, ...after }, step)
-          : { losses: ['it is removed; keep declaring it'] }
-        losses.push(...found.losses.map((line) => `${subject}: ${line}`))
-        cautions.push(...(found.cautions ?? []).map((line) => `${subject}: ${line}`))
-        unknown.push(...(found.unknown ?? []).map((field) => (field === '' ? subject : `field ${field} of ${subject}`)))
+        const found = next ? compare({ ...old, ...before }, { ...next, ...after }, step) : ['it is removed; keep declaring it']
+        if (found === undefined) undescribed.push(subject)
+        else losses.push(...[...new Set(found)].map((line) => `${subject}: ${line}`))
       }
     for (const name of before.counters)
       if (!after.counters.includes(name)) losses.push(`counter ${name}: it is removed; keep declaring it`)
   } catch {
-    unknown.push('the metadata')
+    losses.push('the metadata of one version is malformed or too large to compare; compare the schemas yourself')
   }
-  return { losses: printable(losses), unknown: printable(unknown), cautions: printable(cautions) }
+  return { losses: printable(losses), undescribed: printable(undescribed) }
 }
 
-type Side = Stored & Pick<Contract, 'resolve'>
-
-function compare(
-  group: 'tables' | 'events',
-  old: Side,
-  next: Side,
-  step: () => void,
-): Pick<ContractChanges, 'losses'> & Partial<ContractChanges> {
+/** Returns what cannot be shown to fit, or undefined if there is no such thing only because the old version is not described. */
+function compare(old: Side, next: Side, step: () => void): string[] | undefined {
   const [from, to] = [old.version ?? 1, next.version ?? 1]
-  if (to < from) return { losses: [`it has ${to - 1} upgrades instead of ${from - 1}; put the missing ones back`] }
-  const moved = group === 'tables' ? movedRecords(old, next) : undefined
-  if (moved !== undefined) return { losses: [`${moved}; ${COPY}`] }
-  const defaulted = new Set(fieldsWithDefault(old.schema, old.resolve))
-  const caution = (fields: readonly string[], effect: string) =>
-    fields.length === 0 ? [] : [`values from before the default of ${fields.join(', ')} lack it, and ${effect}`]
-  const hasOtherSteps = (field: string) =>
-    old.steps?.[field] !== undefined && old.steps[field] !== (next.steps?.[field] ?? old.steps[field])
+  if (to < from) return [`it has ${to - 1} upgrades instead of ${from - 1}; put the missing ones back`]
+  const edited = (old.upgrades ?? []).findIndex(({ code }, i) => code !== (next.upgrades?.[i]?.code ?? code))
+  if (edited >= 0) return [`the code of its upgrade ${edited + 1} has changed; put it back, and append another upgrade`]
+  const [before, after] = descriptionsOf(old, next)
+  const found = before && after ? misfits(before, after, step) : []
+  // Profiles are not misled by the formatting of a step's code.
+  if (!before?.isProfile) found.push(...otherSteps(old, next))
+  const moved = movedRecords(old, next, found)
+  if (moved !== undefined) return [`${moved}; ${COPY}`]
   // What an upgrade returns is checked when a value is read.
   if (to > from)
-    return {
-      losses: [],
-      unknown: old.key?.filter(hasOtherSteps),
-      cautions: caution([...defaulted], 'the new upgrade gets them without it'),
-    }
-  const isKnown = [old, next].every(({ schema }) => Object.keys(schema).length > 0)
-  const found: Misfit[] = isKnown
-    ? misfits(old.schema, next.schema, old.resolve, next.resolve, step)
-    : [{ field: '', kind: 'unknown' }]
-  const upgrade =
-    group === 'tables'
-      ? 'append to its upgrades'
-      : 'declare it as { value, upgrades } with an object as its value, and append to the upgrades'
-  const fieldsOf = (wanted: Misfit['kind']) => found.flatMap(({ kind, field }) => (kind === wanted ? field : []))
-  const breaking = found.filter(({ kind }) => kind !== 'unknown' && kind !== 'default')
-  return {
-    losses: [
-      ...breaking.map((each) => describeMisfit(each, upgrade)),
-      ...rereadFields(old, next, found).map((change) => `${change}; ${upgrade}: (old) => old`),
-    ],
-    unknown: [...fieldsOf('unknown'), ...Object.keys(old.steps ?? {}).filter(hasOtherSteps)],
-    cautions: caution(
-      fieldsOf('default').filter((field) => defaulted.has(field)),
-      'would now read differently',
-    ),
+    return before && next.upgrades ? forgottenDefaults(defaultsIn(before, step), found, next.upgrades.slice(from - 1)) : []
+  const upgrade = old.key
+    ? 'append to its upgrades'
+    : 'declare it as { value, upgrades } with an object as its value, and append to the upgrades'
+  const losses = found.flatMap((each) => {
+    const role = roleOf(old, each.field)
+    return each.kind === 'added' && role === undefined ? [] : describeMisfit(each, role, upgrade)
+  })
+  if ((before && after) || losses.length > 0) return losses
+  // Release 0.5 wrote an empty schema for one with a transformation. If that still is so, the schema may well be the same.
+  if (before || jsonSchemaOf(next))
+    return [`only one version of its schema is described; ${upgrade} a function that converts old values, or (old) => old`]
+  // Such a contract's arguments often have the schema of its records, and they are described with their defaults.
+  const known = defaultsIn({ schema: { anyOf: old.parameters }, resolve: old.resolve }, step)
+  const isKnown = ([name, value]: readonly [string, unknown]): boolean => {
+    const values = known.filter(([other]) => other === name)
+    return values.length > 0 && values.every(([, other]) => isDeepStrictEqual(other, value))
   }
+  const unknown = (after ? defaultsIn(after, step) : []).filter((each) => !isKnown(each))
+  if (unknown.length === 0) return undefined
+  return unknown.map(
+    ([name]) =>
+      `the old default of field ${name} is not known; ${upgrade} a function that fills it in, or (old) => old if it is the same`,
+  )
+}
+
+/** Returns the descriptions that say the most about both versions. */
+function descriptionsOf(old: Side, next: Side): [Described | undefined, Described | undefined] {
+  const [schemas, profiles] = [jsonSchemaOf, profileOf].map((describe) => [describe(old), describe(next)] as const)
+  // The profile of a schema from another library only tells whether it is the same.
+  const isOpaque = schemas![0] && schemas![1] && [old, next].some(({ profile }) => profile?.some(({ opaque }) => opaque))
+  return profiles![0] && profiles![1] && !isOpaque ? [...profiles!] : [schemas![0], schemas![1] ?? profiles![1]]
+}
+
+function jsonSchemaOf({ schema, resolve }: Side): Described | undefined {
+  return Object.keys(schema).length === 0 ? undefined : { schema, resolve }
+}
+
+function profileOf({ profile }: Side): Described | undefined {
+  return profile && { schema: profile[0]!, resolve: (position) => profile[Number(position)], isProfile: true }
+}
+
+function otherSteps(old: Side, next: Side): Misfit[] {
+  return Object.entries(old.steps ?? {})
+    .filter(([field, hash]) => (next.steps?.[field] ?? hash) !== hash || isNormalizedOtherwise(old, next, field))
+    .map(([field]) => ({ field, kind: 'changed' }))
 }
 
 /** Says why a lookup would no longer find the stored records, which no upgrade can change. */
-function movedRecords(old: Side, next: Side): string | undefined {
-  if (!isDeepStrictEqual(old.key, next.key)) return `its key changes from (${old.key.join(', ')}) to (${next.key.join(', ')})`
+function movedRecords(old: Side, next: Side, found: readonly Misfit[]): string | undefined {
+  if (!isDeepStrictEqual(old.key, next.key)) return `its key changes from (${old.key!.join(', ')}) to (${next.key!.join(', ')})`
   const placeOf = ({ collection }: Side) => (collection === undefined ? 'the public state' : `collection ${collection}`)
   if (old.collection !== next.collection) return `it moves from ${placeOf(old)} to ${placeOf(next)}`
-  for (const field of old.key) {
-    const [was, is] = [old, next].map(({ schema, resolve }) => fieldSchemas(schema, field, resolve).map(typeOf))
-    const isText = (types: (string | undefined)[]) => (types[0] === undefined ? undefined : types[0] === 'string')
-    if (isText(was!) === !isText(is!) && isText(is!) !== undefined)
-      return `its key field ${field} changes from ${was![0]} to ${is![0]}`
-    if (isNormalizedOtherwise(old, next, field)) return `the schema changes its key field ${field} in another way than before`
+  for (const field of old.key ?? []) {
+    const [was = [], is = []] = descriptionsOf(old, next).map((each) => each && fieldTypes(each, field))
+    const storedAs = (type: string) => (type === 'integer' ? 'number' : type)
+    const lost = was.find((type) => is.length > 0 && type !== 'null' && !is.map(storedAs).includes(storedAs(type)))
+    if (lost !== undefined) return `its key field ${field} changes from ${lost} to ${is[0]}`
+    if (isNormalizedOtherwise(old, next, field) || found.some((each) => each.field === field && each.kind === 'changed'))
+      return `the schema changes its key field ${field} in another way than before`
   }
   return undefined
 }
 
-/** Lists the fields that old records would show with another value than the one in an index, or in the hash of a private record. */
-function rereadFields(old: Side, next: Side, found: readonly Misfit[]): string[] {
+/**
+ * An upgrade gets a value as it was stored, so a value from before a default lacks that field. If the upgrade uses the field, or the
+ * default changes, the upgrade must therefore name the field and its default.
+ */
+function forgottenDefaults(
+  defaults: readonly (readonly [string, unknown])[],
+  found: readonly Misfit[],
+  upgrades: NonNullable<Stored['upgrades']>,
+): string[] {
+  const words = new Set(upgrades.flatMap((each) => each.words))
+  const mentions = (value: unknown): boolean =>
+    (JSON.stringify(value).match(/[\p{L}\p{N}_$]+/gu) ?? []).every((word) => words.has(sha256Hex(utf8Bytes(word)).slice(0, 8)))
+  const changes = new Map(
+    found.flatMap(({ defaults }) => (defaults?.was === undefined ? [] : [[defaults.name, defaults.is] as const])),
+  )
+  return defaults.flatMap(([name, value]) => {
+    // To name the new default is a choice too.
+    const isFilled = mentions(value) || (changes.get(name) !== undefined && mentions(changes.get(name)))
+    if (mentions(name) ? isFilled : !changes.has(name)) return []
+    return `values from before the default of field ${name} lack it, and the new upgrade gets them so; let it fill in ${JSON.stringify(value)}`
+  })
+}
+
+/** Says whether a field's value is also kept elsewhere: in an index, or in the hash of a private record. */
+function roleOf({ indexes = {}, collection }: Side, field: string): 'private' | 'indexed' | undefined {
+  if (collection !== undefined) return 'private'
   // An index that the new version drops counts too, because its entries are used again if it returns before the next write.
-  const indexed = new Set(Object.values(old.indexes ?? {}).flatMap(({ fields }) => fields))
-  const isPrivate = next.collection !== undefined
-  const matters = (field: string): boolean => isPrivate || indexed.has(field)
-  const subject = (field: string) => `the ${isPrivate ? 'private' : 'indexed'} field ${field}`
-  return [
-    ...Object.keys(old.samples ?? {})
-      .filter((field) => matters(field) && isNormalizedOtherwise(old, next, field))
-      .map((field) => `the schema changes ${subject(field)} in another way than before`),
-    ...found.flatMap(({ kind, field }) => (kind === 'default' && matters(field) ? `${subject(field)} has another default` : [])),
-  ]
+  return Object.values(indexes).some(({ fields }) => fields.includes(field)) ? 'indexed' : undefined
 }
 
 function isNormalizedOtherwise(old: Side, next: Side, field: string): boolean {
@@ -156,11 +193,21 @@ function isNormalizedOtherwise(old: Side, next: Side, field: string): boolean {
   return was !== undefined && is !== undefined && was.some((sample, i) => sample !== null && (is[i] ?? sample) !== sample)
 }
 
-function describeMisfit({ field, kind, detail }: Misfit, upgrade: string): string {
+function describeMisfit({ field, kind, detail, defaults }: Misfit, role: string | undefined, upgrade: string): string {
   const isPlain = /^[A-Za-z_]\w*$/.test(field)
   const example = (code: string, action: string) => `${upgrade}${isPlain ? `: ${code}` : ` a function that ${action}`}`
   const moved = example(`({ ${field}, ...rest }) => ({ ...rest, NEW_NAME: ${field} })`, 'moves it')
   if (kind === 'removed') return `field ${field} is removed; to keep its values, ${moved}; to discard them, leave it out there`
+  const subject = field === '' ? 'the whole value' : `${role ? `the ${role} ` : ''}field ${field}`
+  if (kind === 'default' || kind === 'added') {
+    const was = JSON.stringify(defaults?.was)
+    const filled =
+      was === undefined ? `${upgrade}: (old) => old` : example(`(old) => ({ ${field}: ${was}, ...old })`, `fills in ${was}`)
+    return `${subject} has another default, so values that lack it would read differently; ${filled}`
+  }
+  const checked = `${upgrade} a function that converts old values, or (old) => old if they may stay as they are`
+  if (kind === 'changed') return `the schema changes ${subject} in another way than before; ${checked}`
+  if (kind === 'unknown') return `${subject} has a new or changed check, which old values may fail; ${checked}`
   const converted = example(`(old) => ({ ...old, ${field}: ... })`, 'gives it a valid value')
   if (kind === 'required') return `field ${field} is required, but old values may lack it; make it optional, or ${converted}`
   return `${field === '' ? 'its type' : `field ${field}`} is narrower (${detail}); ${converted}`
@@ -174,7 +221,15 @@ function parse(json: string): Contract {
       .split('/')
       .slice(1)
       .reduce((parent, name) => parent?.[name.replaceAll('~1', '/').replaceAll('~0', '~')], document)
-  return { tables: contract!['x-tables']!, events: contract!['x-events']!, counters: contract!['x-counters'] ?? [], resolve }
+  const functions: readonly { readonly parameters: readonly { readonly schema: JsonSchema }[] }[] = contract!.transactions ?? []
+  const parameters = functions.flatMap((each) => each.parameters.map(({ schema }) => schema))
+  return {
+    tables: contract!['x-tables']!,
+    events: contract!['x-events']!,
+    counters: contract!['x-counters'] ?? [],
+    parameters,
+    resolve,
+  }
 }
 
 /** The names come from code that another organization may have written, and end up on a terminal. */

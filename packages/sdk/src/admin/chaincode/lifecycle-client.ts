@@ -138,7 +138,9 @@ export class LifecycleClient {
     const bytes =
       (await this.calls.callPeer('DescribeContract', args).catch(unlessUnavailable)) ??
       (await fromFile().catch(unlessUnavailable))
-    return bytes && Buffer.from(bytes).toString()
+    const text = bytes && Buffer.from(bytes).toString()
+    // Fabric's own contracts keep their metadata in the same file, without this extension.
+    return text === undefined || text === '{}' || text.includes('"x-encoding"') ? text : ''
   }
 
   /** Installs a package in Fabric's format on one of the organization's peers. */

@@ -18,6 +18,7 @@ it.each<[string, JsonSchema, JsonSchema, string]>([
   ['the same bound of an integer', { ...INTEGER, exclusiveMinimum: 0 }, { ...INTEGER, minimum: 1 }, ''],
   ['a bound that becomes exclusive', { type: 'number', maximum: 1 }, { type: 'number', exclusiveMaximum: 1 }, ' narrower'],
   ['a new format', TEXT, { ...TEXT, format: 'email' }, ' narrower'],
+  ['a format that is taken away', { ...TEXT, format: 'int64' }, TEXT, ' changed'],
   ['a new pattern', TEXT, { ...TEXT, pattern: 'a' }, ' narrower'],
   ['another pattern', { ...TEXT, pattern: 'a' }, { ...TEXT, pattern: 'b' }, ' unknown'],
   ['a smaller divisor', { ...INTEGER, multipleOf: 4 }, { ...INTEGER, multipleOf: 2 }, ''],
@@ -31,18 +32,12 @@ it.each<[string, JsonSchema, JsonSchema, string]>([
   ['an object that keeps other fields', object({ n: TEXT }), object({}, { additionalProperties: {} }), ''],
   ['one that stops doing so', object({}, { additionalProperties: {} }), object({}), '* removed'],
   ['a default that is taken away', object({ n: { ...TEXT, default: '' } }), object({ n: TEXT }), 'n required'],
-  ['a default beside a reference', object({}), object({ n: { $ref: '#', default: 1 } }), 'n default'],
+  ['a default beside a reference', object({}), object({ n: { $ref: '#', default: 1 } }), 'n added'],
   ['a tuple', { type: 'array', items: [TEXT, TEXT] }, { type: 'array', items: [TEXT, INTEGER] }, '[1] narrower'],
   ['a recursive schema', tree(INTEGER), tree({ type: 'number' }), ''],
   ['a narrower one', tree({ type: 'number' }), tree(INTEGER), 'value narrower'],
   ['an intersection', { allOf: [TEXT, TEXT] }, { allOf: [TEXT, INTEGER] }, ' unknown'],
 ])('compares %s', (_, before, after, expected) => {
-  const found = misfits(
-    before,
-    after,
-    () => before,
-    () => after,
-    () => {},
-  )
+  const found = misfits({ schema: before, resolve: () => before }, { schema: after, resolve: () => after }, () => {})
   expect(found.map(({ field, kind }) => `${field} ${kind}`).join()).toBe(expected)
 })

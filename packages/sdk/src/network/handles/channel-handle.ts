@@ -366,7 +366,7 @@ export class NetworkChannel {
    * version. Deployments of one chaincode run in the order of the calls. Without a `sequence`, a definition that the channel already has
    * is not committed again. Peers in other processes run the code that their own configuration names under the version.
    *
-   * A typed contract that would hide or lose the data of the deployed version is refused, unless `acceptDataLoss` is set.
+   * A typed contract that cannot be shown to fit the data of the deployed version is refused, unless `acceptDataLoss` is set.
    * Transactions continue during an upgrade. Those that are endorsed before the definition commits and ordered after it
    * fail with an MVCC conflict and can be proposed again.
    *

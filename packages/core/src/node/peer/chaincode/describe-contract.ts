@@ -66,7 +66,7 @@ export class ContractDescriber {
     await writeAtomic(this.environment.disk, RECORD_FILE, Buffer.from(JSON.stringify(all)))
   }
 
-  /** Without the record, a deployment only warns that it cannot compare. A damaged one is therefore replaced. */
+  /** Without the record, the next deployment needs the operator's consent. A damaged one is replaced, so that later ones do not. */
   private async read(): Promise<Described[]> {
     const { disk } = this.environment
     const text = (await disk.exists(RECORD_FILE)) ? (await readFile(disk, RECORD_FILE)).toString() : '[]'
