@@ -3,6 +3,7 @@ import type { Definition } from './definition.ts'
 import { versionedEvent } from './events.ts'
 import { jsonSchemaOf, type Side } from './json-schema.ts'
 import { normalizationOf } from './samples.ts'
+import { readingOf } from './schema-profile.ts'
 import { versionOf } from './versions.ts'
 
 /** The function through which Fabric's contract APIs publish their metadata. */
@@ -60,6 +61,8 @@ export async function metadataOf(definition: Definition): Promise<object> {
     schema: convert(versionedEvent(event).value, 'output'),
     version: versionOf(versionedEvent(event)),
   }))
+  const stored = [...Object.values(definition.tables ?? {}), ...Object.values(definition.events ?? {}).map(versionedEvent)]
+  for (const [i, each] of [...tables, ...events].entries()) Object.assign(each, await readingOf(stored[i]!))
   const extensions = {
     'x-encoding': 'json',
     'x-tables': tables,
