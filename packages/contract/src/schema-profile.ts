@@ -9,11 +9,11 @@ import type { Versioned } from './versions.ts'
 interface Node {
   [keyword: string]: unknown
   /** The fingerprints of the steps that change or replace the value, in order. */
-  steps?: string[]
+  steps?: string[] | undefined
   /** The fingerprints of the checks that no keyword expresses. */
   checks?: string[]
   /** Further schemas that the value passes through, or the keys of a record. */
-  stages?: Node[]
+  stages?: Node[] | undefined
   /** Whether one of the steps is a transformation, for which JSON Schema has no form. */
   transforms?: true
   /** Marks a schema of another library, whose parts are not known. */

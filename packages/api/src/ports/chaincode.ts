@@ -176,7 +176,10 @@ export type ChaincodeSource =
    * register with the name under which it is loaded, or with one of `ids`.
    */
   | { readonly kind: 'server'; readonly connection: ChaincodeConnection | ChaincodeListener; readonly ids?: readonly string[] }
-  /** The absolute path of a project to build. Its contents may change, but only together with `version`. */
+  /**
+   * The absolute path of a project to build. Its contents may change, but only together with `version`. If its package.json has
+   * `heddle.contracts`, the chaincode is the module that this lists under the chaincode's name.
+   */
   | { readonly kind: 'project'; readonly type: ProjectType; readonly folder: string; readonly version: string }
   /** The source code in an installed package. `path` comes from its metadata.json: for Go, the import path of the main package. */
   | {

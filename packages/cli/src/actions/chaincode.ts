@@ -11,10 +11,10 @@ import {
 } from '@heddle/sdk/host'
 import type { SettingChange } from '@heddle/sdk/types'
 import { stringify } from 'yaml'
-import { contractMetadataFile } from '../chaincode/contract-metadata.ts'
 import { printChanges, readable, readableCollections } from '../chaincode/definition.ts'
 import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.ts'
 import { typeOfProject } from '../chaincode/project.ts'
+import { describeServer, selectContract } from '../chaincode/select-contract.ts'
 import { CommandError } from '../errors.ts'
 import type { ClientOptions, NetworkClient } from '../network/client.ts'
 import { connectAsAdministrator, withCommandErrors } from '../network/client.ts'
@@ -52,19 +52,19 @@ type JsonClientOptions = ClientOptions & { readonly json?: true }
 
 /** Writes a package. */
 export async function packageChaincode(folder: string | undefined, options: PackageOptions, output: Output): Promise<void> {
-  const { server, tlsRoot } = options
+  const { server, tlsRoot, contract } = options
   if ((folder === undefined) === (server === undefined))
     throw new CommandError('COMMAND_BAD_ARGUMENT', 'specify either a folder or --server host:port')
   if (server !== undefined && !/^\S+:\d{1,5}$/.test(server))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--server ${server}: expected host:port`)
-  const label = options.label ?? (folder === undefined ? undefined : await labelOf(folder))
+  const selection = folder === undefined ? {} : await selectContract(resolve(folder), contract)
+  const label = options.label ?? (folder === undefined ? undefined : await labelOf(folder, selection.name))
   if (label === undefined) throw new CommandError('COMMAND_BAD_ARGUMENT', '--label is required')
   const rootCertificate = tlsRoot === undefined ? undefined : (await readInput(tlsRoot)).toString()
-  const metadata = options.contract === undefined ? [] : [await contractMetadataFile(options.contract)]
   const bytes =
     server === undefined
-      ? await packageFolder(resolve(folder!), label, options.vendor, metadata)
-      : packageServer({ address: server, rootCertificate }, label, metadata)
+      ? await packageFolder(resolve(folder!), label, options.vendor, selection)
+      : packageServer({ address: server, rootCertificate }, label, contract === undefined ? [] : [await describeServer(contract)])
   const file = resolve(options.output ?? `${label}.tar.gz`)
   await writeOutput(file, bytes, options.force)
   const packageId = packageIdOf(label, bytes)
@@ -72,10 +72,10 @@ export async function packageChaincode(folder: string | undefined, options: Pack
   else output.print(`${file}\n${packageId}\n`)
 }
 
-async function labelOf(folder: string): Promise<string> {
+async function labelOf(folder: string, contract: string | undefined): Promise<string> {
   if ((await typeOfProject(folder)) !== 'node') return `${basename(resolve(folder))}_1.0`
   const { name, version } = readManifest(folder)
-  return `${(name ?? 'chaincode').replace(/^@[^/]*\//, '')}_${version ?? '1.0'}`
+  return `${(contract ?? name ?? 'chaincode').replace(/^@[^/]*\//, '')}_${version ?? '1.0'}`
 }
 
 /** Installs a package on the connected peer. */

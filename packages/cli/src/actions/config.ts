@@ -1,6 +1,6 @@
 import type { PluginKind } from '@heddle/api/utilities'
 import { loadPlugin, type NetworkConfig, PluginError } from '@heddle/sdk'
-import { DEFAULTS, editorSchema, loadPlugins, resolveModule, type SchemaPlugin } from '@heddle/sdk/host'
+import { chaincodeModule, DEFAULTS, editorSchema, loadPlugins, type SchemaPlugin } from '@heddle/sdk/host'
 import type { LoadedPlugin } from '@heddle/sdk/types'
 import { stringify } from 'yaml'
 import { withoutCredentials } from '../credentials.ts'
@@ -65,7 +65,7 @@ export async function checkConfig(file: string, json: boolean, warn: (line: stri
   for (const { name, plugin } of services) names.push(`${`service ${name}`.padEnd(16)}  ${plugin.name}\n`)
   for (const { name, module } of config.chaincodes) {
     if (module === undefined) continue
-    await resolveModule(module, config.base, `no peer can start here: chaincode ${name}: `).catch(({ message }) => warn(message))
+    await chaincodeModule(name, module, config.base).catch(({ message }) => warn(`no peer can start here: ${message}`))
   }
   const plain = JSON.parse(JSON.stringify(config, redact)) as object
   if (json) return `${JSON.stringify(plain, undefined, 2)}\n`

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
+import { KeyedMutex } from '@heddle/api/utilities'
 import type * as Explorer from '@heddle/explorer'
 import type { ChaincodeDefinition } from '@heddle/sdk'
 import { DataFolder } from '@heddle/sdk/host'
@@ -11,7 +12,8 @@ import { collectionsFile, Deployment } from '../dev/deployment.ts'
 import { type DevNetwork, startDevNetwork } from '../dev/dev-network.ts'
 import { inspectEnvironment, inspectPorts } from '../dev/inspect-ports.ts'
 import { devMspIds } from '../dev/msp-ids.ts'
-import { readProject } from '../dev/project.ts'
+import { readProjects } from '../dev/project.ts'
+import { StoredData } from '../dev/stored-data.ts'
 import { devUser } from '../dev/users.ts'
 import { watchProject } from '../dev/watch.ts'
 import { CommandError } from '../errors.ts'
@@ -22,10 +24,13 @@ import { loadIfInstalled, workingDirectory } from '../packages/load.ts'
 import { progressLine } from '../progress.ts'
 
 const NO_EXPLORER = 'not installed; to browse the ledger, run `npx heddle add explorer` and start again'
+const START_OVER = 'To start with an empty ledger instead, restart `heddle dev` without --keep'
 
 export interface DevOptions {
   /** The chaincode names, in the order of the folders. */
   readonly name?: readonly string[]
+  /** The declared contracts to serve. Default: all. */
+  readonly contract?: readonly string[]
   readonly channel?: readonly string[]
   readonly organizations?: string
   readonly mspId?: readonly string[]
@@ -66,8 +71,8 @@ export async function dev(given: readonly string[], options: DevOptions, output:
     throw new CommandError('COMMAND_BAD_ARGUMENT', '--no-chaincode cannot be used with a folder, --chaincode-server or --inspect')
   // No folder is needed if chaincode servers are given.
   const folders = options.chaincode && given.length === 0 && servers.length === 0 ? ['.'] : given
-  const projects = await Promise.all(folders.map(readProject))
-  const names = projects.map(({ name }, i) => options.name?.[i] ?? name)
+  const projects = await readProjects(folders, options)
+  const names = projects.map(({ name }) => name)
   const chaincodes = serverChaincodes(options, servers, names)
   const { endorsement, collectionsConfig } = options
   const files = collectionsConfig === undefined ? projects.flatMap((each) => collectionsFile(each) ?? []) : [collectionsConfig]
@@ -84,9 +89,13 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   const folder = resolve(options.folder)
   // Each organization has one debugger port, which goes to the first chaincode.
   const debugged = inspect && { name: names[0] ?? '', ports: inspect, releaseFile: join(folder, 'inspect') }
+  // A ledger that is kept may have begun as a fork.
+  const stored = options.fork === undefined && options.keep === undefined ? new StoredData(channels) : undefined
+  const shared = { folders: new KeyedMutex(), stored }
   const developed = projects.map((project, i) => {
-    const name = names[i]!
+    const { name } = project
     const deployment = new Deployment(project, {
+      ...shared,
       channels,
       name,
       endorsement,
@@ -153,7 +162,8 @@ export async function dev(given: readonly string[], options: DevOptions, output:
         }
         return true
       },
-      ({ code, message }: Error & { code?: string }) => {
+      ({ code, message: reason, data }: Error & { code?: string; data?: { losses?: unknown } }) => {
+        const message = data?.losses === undefined ? reason : `${reason}\n${START_OVER}`
         if (options.json === true) output.json({ event: 'failed', chaincode: name, code: code ?? 'UNKNOWN', message })
         else output.log(`${code ?? 'error'}: ${message}\nthe previous version of ${name} is still running`)
         return false

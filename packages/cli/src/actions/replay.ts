@@ -6,7 +6,7 @@ import type * as Sandbox from '@heddle/chaincode-sandbox'
 import solo from '@heddle/consensus-solo'
 import processes from '@heddle/fabric/processes'
 import { createNetwork, type NetworkConfig } from '@heddle/sdk'
-import { DataFolder, formatTrace } from '@heddle/sdk/host'
+import { DataFolder, declaredModule, formatTrace } from '@heddle/sdk/host'
 import { LedgerInspector } from '@heddle/sdk/inspect'
 import type { ReplayOptions, ReplayResult } from '@heddle/sdk/types'
 import { typeOfProject } from '../chaincode/project.ts'
@@ -57,7 +57,7 @@ export async function replay(id: string, options: ReplayCommandOptions, output: 
       chaincodes[name] = { module, export: exported, project, runtime, version } as Code
   for (const given of options.chaincode ?? []) {
     const [, name = called, place] = /^(?:([\w-]+)=)?(.*)$/s.exec(given)!
-    chaincodes[name] = await codeAt(place!, options)
+    chaincodes[name] = await codeAt(name, place!, options)
   }
   if (defined.includes(called) && !Object.hasOwn(chaincodes, called))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `name the code of chaincode ${printable(called)}, as in --chaincode .`)
@@ -93,7 +93,7 @@ function ledgerFolder({ folder, organizations, channels }: NetworkConfig, option
 }
 
 /** Node.js code runs in this process, where a debugger reaches it. */
-async function codeAt(place: string, { runtime }: ReplayCommandOptions): Promise<Code> {
+async function codeAt(name: string, place: string, { runtime }: ReplayCommandOptions): Promise<Code> {
   const [, file, exported] = /^(.*?)(?:#(\w+))?$/s.exec(place)!
   const path = resolve(file!)
   if (!existsSync(path)) {
@@ -102,7 +102,7 @@ async function codeAt(place: string, { runtime }: ReplayCommandOptions): Promise
   }
   if (/\.t(ar\.)?gz$/.test(path))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--chaincode ${place}: name the package's project, or unpack its code.tar.gz`)
-  if (statSync(path).isDirectory()) requireCurrentBuild(path)
+  if (statSync(path).isDirectory()) requireCurrentBuild(path, name)
   const code = { module: path, ...(exported && { export: exported }) }
   if (runtime === 'sandbox') return { ...code, runtime: (await loadPackage<typeof Sandbox>('@heddle/chaincode-sandbox')).default }
   if (statSync(path).isFile() || (await typeOfProject(path)) === 'node') return { ...code, runtime: 'inline' }
@@ -110,10 +110,10 @@ async function codeAt(place: string, { runtime }: ReplayCommandOptions): Promise
 }
 
 /** An outdated build would make a change seem to have no effect. */
-function requireCurrentBuild(folder: string): void {
+function requireCurrentBuild(folder: string, name: string): void {
   const manifest = join(folder, 'package.json')
   const { main = 'index.js', scripts } = JSON.parse(existsSync(manifest) ? readFileSync(manifest, 'utf8') : '{}')
-  if (scripts?.build === undefined || /\.[cm]?ts$/.test(main)) return
+  if (scripts?.build === undefined || /\.[cm]?ts$/.test(declaredModule(folder, name) ?? main)) return
   const newest = (pattern: string) =>
     globSync(pattern, { cwd: folder, exclude: ['**/node_modules', '**/*.d.*'] }).reduce(
       (time, file) => Math.max(time, statSync(join(folder, file)).mtimeMs),

@@ -3,17 +3,15 @@ import { existsSync, globSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join, sep } from 'node:path'
 import { PACKAGES } from '../packages/catalog.ts'
-import { type Manifest, readManifest } from '../packages/manifest.ts'
+import type { Manifest } from '../packages/manifest.ts'
 import { archiveName } from '../packages/specifiers.ts'
 
 /**
  * Returns a test of whether a peer needs a file or folder. The test takes a path relative to the project, with slashes.
  *
  * @param vendor whether the package includes the installed dependencies
- * @throws CommandError COMMAND_BAD_ARGUMENT if package.json is not JSON
  */
-export async function neededByPeer(folder: string, vendor: boolean): Promise<(path: string) => boolean> {
-  const manifest = readManifest(folder)
+export async function neededByPeer(folder: string, manifest: Manifest, vendor: boolean): Promise<(path: string) => boolean> {
   if (awaitsBuild(folder, manifest)) return () => true
   const tools = vendor ? await developmentTools(folder) : new Set<string>()
   const isListed = listedIn(folder, manifest)

@@ -8,8 +8,10 @@ import { DataFolder } from '@heddle/sdk/host'
 import { PRIVATE_FOLDER } from '../compose/project.ts'
 import { CommandError } from '../errors.ts'
 import { MAX_PACKAGE_BYTES } from '../limits.ts'
+import { readManifest } from '../packages/manifest.ts'
 import { neededByPeer } from './node-files.ts'
 import { goModuleOf, isJavaOutput, typeOfProject } from './project.ts'
+import type { Selection } from './select-contract.ts'
 import { isPackage, secretIn } from './stray-files.ts'
 import { type TarEntry, tarArchive } from './tar.ts'
 
@@ -28,14 +30,13 @@ export interface ServerConnection {
  * on every machine.
  *
  * @param vendor whether to include the installed production dependencies, so that the peer needs no registry
- * @param added further files, which replace those of the project
  * @throws CommandError COMMAND_NO_CHAINCODE, COMMAND_BAD_ARGUMENT
  */
 export async function packageFolder(
   folder: string,
   label: string,
   vendor = false,
-  added: readonly TarEntry[] = [],
+  { manifest, added = [], omitted = [] }: Selection = {},
 ): Promise<Uint8Array> {
   const type = await typeOfProject(folder)
   if (vendor && (type !== 'node' || !existsSync(join(folder, 'node_modules')))) {
@@ -47,7 +48,7 @@ export async function packageFolder(
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--vendor needs a node_modules folder; ${remedy[type]}`, { folder })
   }
   const { root, path: mainPackage } = type === 'golang' ? await goPackageOf(folder) : { root: folder, path: '.' }
-  const isNeeded = type === 'node' ? await neededByPeer(folder, vendor) : () => true
+  const isNeeded = type === 'node' ? await neededByPeer(folder, manifest ?? readManifest(folder), vendor) : () => true
   const isExcluded = (segments: readonly string[]): boolean => {
     const [path, name] = [segments.join('/'), segments.at(-1)!]
     if (!isNeeded(path) || isPasswordFolder(join(root, path)) || isDataFolder(join(root, path))) return true
@@ -58,6 +59,10 @@ export async function packageFolder(
     const own = slashed(relative(folder, path))
     return { path, name: own.startsWith('META-INF/') ? own : `src/${slashed(relative(root, path))}` }
   })
+  if (manifest !== undefined && !files.some(({ name }) => name === `src/${manifest.main}`))
+    throw new CommandError('COMMAND_BAD_ARGUMENT', `a package leaves out ${manifest.main}; move the contract to the sources`, {
+      folder,
+    })
   files.sort((a, b) => compareUtf8(slashed(a.path), slashed(b.path)))
   const entries: TarEntry[] = []
   const secrets: string[] = []
@@ -81,7 +86,7 @@ export async function packageFolder(
     throw new CommandError('COMMAND_BAD_ARGUMENT', message, { folder })
   }
   return packed(label, type, { path: mainPackage }, [
-    ...entries.filter(({ name }) => !added.some((each) => each.name === name)),
+    ...entries.filter(({ name }) => !omitted.includes(name) && !added.some((each) => each.name === name)),
     ...added,
   ])
 }

@@ -19,8 +19,8 @@ export function chaincodeCommand(program: Command, output: Output): void {
     .option('--label <label>', 'package label (default: name_version from package.json, or FOLDER_1.0)')
     .option('--vendor', 'include the installed production dependencies, for peers that cannot reach a registry')
     .option(
-      '--contract <module>',
-      "import this typed contract and add its schemas, so that an approval on Fabric's peers can check an upgrade",
+      '--contract <name-or-module>',
+      "the typed contract that the package runs; adds its schemas, so that an approval on Fabric's peers can check an upgrade",
     )
     .option('--server <host:port>', 'package a chaincode server address (type ccaas) instead of a folder')
     .option('--tls-root <file>', 'TLS root certificate of the chaincode server (PEM); without it, TLS is off')
@@ -31,6 +31,7 @@ export function chaincodeCommand(program: Command, output: Output): void {
       'after',
       example(
         'heddle chaincode package ./orders --label orders_1',
+        'heddle chaincode package ./settlement --contract cash',
         'heddle chaincode package --server orders.example.com:9999 --label orders_1',
       ),
     )

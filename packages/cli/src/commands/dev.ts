@@ -14,6 +14,7 @@ export function devCommand(program: Command, output: Output): void {
       'chaincode projects in JavaScript, TypeScript, Go or Java (default: the current folder; none with --chaincode-server)',
     )
     .option('--name <name>', 'chaincode name (default: the package or folder name); repeat once per folder', collect)
+    .option('--contract <name>', 'serve only this one of the contracts that package.json declares; may be repeated', collect)
     .option('--channel <name>', 'channel name (default: mychannel); repeat for several, each with every chaincode', collect)
     .option('--organizations <count>', 'number of organizations, each with one peer (default: 2, or one for each MSP ID)')
     .option(
@@ -57,6 +58,7 @@ export function devCommand(program: Command, output: Output): void {
         'heddle dev asset-transfer-basic/chaincode-typescript --name basic',
         'heddle dev asset-transfer-basic/chaincode-go --name basic',
         'heddle dev token auction',
+        'heddle dev --contract cash --contract trades',
         'heddle dev --name basic --fork /backup/snapshot-100000',
         'heddle dev --msp-id BankMSP --msp-id ShopMSP --channel orders --channel payments',
         'heddle dev --user ann:role=auctioneer --user Org2/bob:role=bidder,limit=500',

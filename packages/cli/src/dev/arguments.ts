@@ -15,7 +15,6 @@ export function serverChaincodes(
   options: {
     readonly endorsement?: string
     readonly collectionsConfig?: string
-    readonly name?: readonly string[]
   },
   servers: readonly string[],
   names: readonly string[],
@@ -31,8 +30,6 @@ export function serverChaincodes(
       ...(options.collectionsConfig === undefined ? {} : { collections: resolve(options.collectionsConfig) }),
     }
   }
-  const extraName = names.length === 0 ? undefined : options.name?.[names.length]
-  if (extraName !== undefined) throw new CommandError('COMMAND_BAD_ARGUMENT', `--name ${extraName}: more names than folders`)
   const duplicate = [...names, ...Object.keys(chaincodes)].find((name, i, all) => all.indexOf(name) < i)
   if (duplicate !== undefined)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `two chaincodes are named ${duplicate}; pass --name once for each folder`)

@@ -1,11 +1,12 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { Mutex } from '@heddle/api/utilities'
+import type { KeyedMutex } from '@heddle/api/utilities'
 import type { Network } from '@heddle/sdk'
 import type { SettingChange } from '@heddle/sdk/types'
 import { releasePorts } from './inspect-ports.ts'
 import type { InspectSetup } from './inspect-preload.ts'
 import type { ChaincodeProject } from './project.ts'
+import type { StoredData } from './stored-data.ts'
 
 export interface DeploymentOptions {
   readonly channels: readonly string[]
@@ -17,6 +18,10 @@ export interface DeploymentOptions {
   readonly collectionsConfig?: string | undefined
   readonly acceptDataLoss?: boolean | undefined
   readonly inspect: InspectSetup | undefined
+  /** Shared by all deployments, and keyed by folder. A build must not replace the files that another contract is just loading. */
+  readonly folders: KeyedMutex
+  /** Undefined if the blocks do not show all data, as in a fork. */
+  readonly stored: StoredData | undefined
 }
 
 /** Returns the path of the given collections file, or else of the project's own if it has one. */
@@ -30,7 +35,6 @@ export class Deployment {
   private readonly project: ChaincodeProject
   private readonly options: DeploymentOptions
   private builds = 0
-  private readonly mutex = new Mutex()
 
   constructor(project: ChaincodeProject, options: DeploymentOptions) {
     this.project = project
@@ -60,10 +64,12 @@ export class Deployment {
   next(
     network: Network,
   ): Promise<{ readonly version: string; readonly milliseconds: number; readonly changes?: readonly SettingChange[] }> {
-    return this.mutex.run(async () => {
+    return this.options.folders.run(this.project.folder, async () => {
       const started = performance.now()
-      const { channels, name, inspect } = this.options
-      const definition = this.nextDefinition()
+      const { channels, name, inspect, stored } = this.options
+      // Until the contract has data, its author can change the schemas freely.
+      const isUnused = stored !== undefined && !(await stored.has(network, name))
+      const definition = { ...this.nextDefinition(), ...(isUnused && { acceptDataLoss: true }) }
       if (inspect !== undefined) await releasePorts(inspect)
       const deployed = []
       for (const channel of channels) deployed.push(await network.channel(channel).deploy(name, definition))

@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, extname, isAbsolute, join, relative, resolve, sep } from 'node:path'
+import { declaredModule } from '@heddle/sdk/host'
 import { goModuleOf, isJavaOutput } from '../chaincode/project.ts'
 import { isWithin } from '../is-within.ts'
 import { MAX_HASHED_INPUT_BYTES } from '../limits.ts'
@@ -24,8 +25,12 @@ const NODE_SETTINGS = /^(package(-lock)?\.json|npm-shrinkwrap\.json|yarn\.lock|p
 const BUNDLER_SETTINGS = /^(webpack|rollup|rolldown|tsup|tsdown|vite|babel)\.config\./
 
 /** Returns the files from which a project's chaincode is built, or which it reads. */
-export function inputsOf({ folder, type }: Pick<ChaincodeProject, 'folder' | 'type'>): string[] {
-  const code = type === 'node' ? nodeInputs(folder) : type === 'golang' ? goInputs(folder) : javaInputs(folder)
+export function inputsOf({
+  folder,
+  type,
+  name = '',
+}: Pick<ChaincodeProject, 'folder' | 'type'> & { readonly name?: string }): string[] {
+  const code = type === 'node' ? nodeInputs(folder, name) : type === 'golang' ? goInputs(folder) : javaInputs(folder)
   const metadata = ['META-INF', 'contract-metadata'].flatMap((name) => filesIn(join(folder, name)))
   return [...new Set([...code, ...metadata])].sort()
 }
@@ -40,9 +45,10 @@ export function digestOf(files: readonly string[]): string {
   return hash.digest('hex')
 }
 
-function nodeInputs(folder: string): string[] {
+function nodeInputs(folder: string, chaincode: string): string[] {
   const manifest = manifestOf(folder)
-  const main = resolve(folder, String(manifest.main ?? 'index.js'))
+  const declared = contractOf(folder, chaincode)
+  const main = resolve(folder, declared ?? String(manifest.main ?? 'index.js'))
   const tsconfig = textOf(join(folder, 'tsconfig.json'))
   const setting = (name: string) => new RegExp(`^[^/\\n]*"${name}"\\s*:\\s*"([^"]*)"`, 'm').exec(tsconfig)?.[1]
   const outputs = ['dist', 'build', 'out', setting('outDir') ?? []].flat().map((name) => resolve(folder, name))
@@ -64,7 +70,7 @@ function nodeInputs(folder: string): string[] {
   const named = (pattern: RegExp) => top.filter((path) => pattern.test(relative(folder, path)))
   // The peer runs these scripts under the same conditions. In other packages they belong to the application.
   const isCompiled = tsconfig !== '' || outputOf(main) !== undefined || !isFile(main)
-  const isStarted = /fabric-(shim|contract-api|chaincode-node)/.test(JSON.stringify(manifest))
+  const isStarted = declared === undefined && /fabric-(shim|contract-api|chaincode-node)/.test(JSON.stringify(manifest))
   const scripts = [...(isCompiled ? ['build', 'compile', 'prestart'] : []), ...(isStarted ? ['start'] : [])]
   const inScripts = scriptWords({ start: 'node server.js', ...manifest.scripts }, scripts).map((word) => resolve(folder, word))
   const found = new Set([
@@ -183,10 +189,19 @@ function filesIn(folder: string, isSkipped = (_path: string) => false): string[]
 
 function manifestOf(folder: string): { main?: unknown; imports?: unknown; scripts?: Record<string, unknown> } {
   try {
-    return JSON.parse(textOf(join(folder, 'package.json'))) ?? {}
+    return JSON.parse(textOf(join(folder, 'package.json')).trim()) ?? {}
   } catch {
     // The build reports this.
     return {}
+  }
+}
+
+function contractOf(folder: string, chaincode: string): string | undefined {
+  try {
+    return declaredModule(folder, chaincode)
+  } catch {
+    // The build reports this.
+    return undefined
   }
 }
 

@@ -97,12 +97,13 @@ export const CHAINCODE_SCHEMA: Schema = {
       type: 'string',
       minLength: 1,
       description:
-        'Module that exports the chaincode: a path relative to this file (for a folder, the main file in its package.json), or a package.',
+        'Module that exports the chaincode: a path relative to this file (for a folder, the contract of this name in its package.json, or else the main file), or a package.',
     },
     project: {
       type: 'string',
       minLength: 1,
-      description: 'Folder of a Go, Java or Node.js project that each peer builds and runs in a process, relative to this file.',
+      description:
+        'Folder of a Go, Java or Node.js project that each peer builds and runs in a process, relative to this file. If its package.json declares several contracts, the name of the chaincode selects one.',
     },
     export: { type: 'string', minLength: 1, description: 'Name of the export. Default: `default`.' },
     version: withDefault('chaincodes.version', { type: 'string', minLength: 1, maxLength: 64, description: 'Version label.' }),

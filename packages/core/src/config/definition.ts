@@ -102,7 +102,10 @@ export interface ChaincodeDefinition {
   /** The module that exports it: a path relative to the config file, or a package. */
   readonly module?: string
   readonly export?: string
-  /** The folder of a Go, Java or Node.js project that each peer builds and runs in a process, relative to the config file. */
+  /**
+   * The folder of a Go, Java or Node.js project that each peer builds and runs in a process, relative to the config file. If its
+   * package.json declares several contracts, the name of the chaincode selects one.
+   */
   readonly project?: string
   readonly version?: string
   /** The sequence of the definition. Default: 1, or the sequence on the ledger. */

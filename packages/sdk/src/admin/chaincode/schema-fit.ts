@@ -177,7 +177,7 @@ function fieldsOf({ properties = {}, required }: JsonSchema, resolve: Resolve) {
 /** Returns the types that a field of a record can have, with `bigint` as one of them. A type that is not known is left out. */
 export function fieldTypes({ schema, resolve }: Described, field: string): string[] {
   const schemas = leavesOf([schema], resolve).flatMap(({ properties = {} }) =>
-    Object.hasOwn(properties, field) ? properties[field]! : [],
+    Object.hasOwn(properties, field) ? [properties[field]!] : [],
   )
   return leavesOf(schemas, resolve).flatMap((each) => (/int/.test(`${each.format}`) ? 'bigint' : (typeOf(each) ?? [])))
 }

@@ -11,7 +11,7 @@ import {
   isIndexFile,
   parseIndexFiles,
 } from '@heddle/core/internal/flow/lifecycle/packages/index-files'
-import { resolveModule } from './builtin-plugins.ts'
+import { chaincodeModule } from './chaincode-source.ts'
 
 /**
  * Returns the indexes of a configured chaincode: those in its configuration, and those in the META-INF folder of its code.
@@ -35,7 +35,7 @@ export async function indexesOf(chaincode: ChaincodeConfig, base: string | undef
 /** Returns the project's folder, or the nearest folder from that of the module up to that of its package.json, if it has indexes. */
 async function codeFolder({ name, module, project }: ChaincodeConfig, base: string | undefined): Promise<string | undefined> {
   if (project !== undefined) return existsSync(join(project, INDEX_FOLDER)) ? project : undefined
-  const url = module === undefined ? '' : await resolveModule(module, base, `chaincode ${name}: `)
+  const url = module === undefined ? '' : await chaincodeModule(name, module, base)
   if (!url.startsWith('file:')) return undefined
   for (let folder = dirname(fileURLToPath(url)); ; folder = dirname(folder)) {
     if (existsSync(join(folder, INDEX_FOLDER))) return folder

@@ -1,5 +1,6 @@
+import { existsSync } from 'node:fs'
 import { readFile, realpath } from 'node:fs/promises'
-import { resolve, sep } from 'node:path'
+import { isAbsolute, join, resolve, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { ChaincodeConnection, ChaincodeListener, ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
@@ -7,6 +8,7 @@ import { ConfigError } from '@heddle/api/internal/config/errors'
 import type { ChaincodeConfig, ChaincodeServerConfig } from '@heddle/core/internal/config/definition'
 import { configuredPackageId } from '@heddle/core/internal/flow/lifecycle/packages/configured-package'
 import { resolveModule } from './builtin-plugins.ts'
+import { declaredModule } from './project-contracts.ts'
 import { projectType } from './project-type.ts'
 
 /** Returns whether two chaincode configurations refer to the same code. */
@@ -33,6 +35,8 @@ export async function sourceOf(chaincode: ChaincodeConfig, node: string, base: s
     const type = await projectType(project).catch((cause: Error) => {
       throw invalid(`${name}.project`, `is not a chaincode project: ${cause.message}`, cause)
     })
+    // The runtime looks the module up again after the build. A wrong name should not wait for that.
+    if (type === 'node') declaredModule(project, name)
     return { kind: 'project', type, folder: project, version }
   }
   if (server !== undefined) {
@@ -42,19 +46,32 @@ export async function sourceOf(chaincode: ChaincodeConfig, node: string, base: s
   if (module === undefined) return { kind: 'object', value: chaincode.chaincode, ...(base === undefined ? {} : { base }) }
   return {
     kind: 'module',
-    url: await resolveModule(module, base, `chaincode ${name}: `),
+    url: await chaincodeModule(name, module, base),
     ...(exported === undefined ? {} : { export: exported }),
   }
 }
 
 /**
+ * Returns the URL of a chaincode's `module`. For the folder of a project that declares its contracts, that is the one with this name.
+ *
+ * @throws PluginError PLUGIN_NOT_FOUND; ConfigError CONFIG_INVALID
+ */
+export async function chaincodeModule(name: string, module: string, base: string | undefined): Promise<string> {
+  const isPath = module.startsWith('.') || isAbsolute(module)
+  const folder = isPath ? [resolve(folderOf(base), module), resolve(module)].find((path) => existsSync(path)) : undefined
+  const declared = folder && declaredModule(folder, name)
+  return resolveModule(declared ? join(folder, declared) : module, base, `chaincode ${name}: `)
+}
+
+/**
  * Returns the URL of the main module of a Node.js project.
  *
+ * @param name selects among the contracts that the project declares. An installed package has only its `main`.
  * @throws PluginError PLUGIN_NOT_FOUND; ChaincodeError CHAINCODE_LOAD_FAILED if it is outside the project, where a
  * sandbox would take another folder for the project
  */
-export async function mainModuleOf(folder: string): Promise<string> {
-  const url = await resolveModule(folder, undefined)
+export async function mainModuleOf(folder: string, name?: string): Promise<string> {
+  const url = await (name === undefined ? resolveModule(folder, undefined) : chaincodeModule(name, folder, undefined))
   if ((await realpath(new URL(url))).startsWith(`${await realpath(folder)}${sep}`)) return url
   throw new ChaincodeError('CHAINCODE_LOAD_FAILED', "the 'main' of the chaincode's package.json must name a file in its project")
 }
@@ -90,12 +107,15 @@ async function connectionOf(
 }
 
 async function pemOf(name: string, path: string, base: string | undefined): Promise<string> {
-  const folder = base === undefined ? process.cwd() : fileURLToPath(new URL('.', base))
   try {
-    return await readFile(resolve(folder, path), 'utf8')
+    return await readFile(resolve(folderOf(base), path), 'utf8')
   } catch (cause) {
     throw invalid(`${name}.server`, `names the file ${path}, which cannot be read: ${(cause as Error).message}`, cause)
   }
+}
+
+function folderOf(base: string | undefined): string {
+  return base?.startsWith('file:') ? fileURLToPath(new URL('.', base)) : process.cwd()
 }
 
 function invalid(key: string, reason: string, cause?: unknown): ConfigError {

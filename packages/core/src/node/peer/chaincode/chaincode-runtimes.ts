@@ -25,8 +25,8 @@ export interface ChaincodePlugins {
   find(reference: RuntimeReference): Promise<{ readonly capabilities: Capabilities; create(): Promise<ChaincodeRuntime> }>
   /** Finds the code of a configured chaincode. */
   sourceOf(chaincode: ChaincodeConfig): Promise<ChaincodeSource>
-  /** Returns the URL of the main module of a Node.js project. */
-  mainModuleOf(folder: string): Promise<string>
+  /** Returns the URL of the main module of a Node.js project, or of the contract that it declares under `name`. */
+  mainModuleOf(folder: string, name?: string): Promise<string>
   load(runtime: ChaincodeRuntime, name: string, source: ChaincodeSource): Promise<ChaincodeInstance>
   /** Calls `load` with the URL of a copy of a module, which this process has not loaded yet. */
   loadCopy(url: string, version: string, load: (url: string) => Promise<ChaincodeInstance>): Promise<ChaincodeInstance>
@@ -100,8 +100,9 @@ export class ChaincodeRuntimes {
     }
     const build = await processes.build(name, source)
     try {
+      const url = await plugins.mainModuleOf(build.folder, source.kind === 'project' ? name : undefined)
       // A sandbox has no access to files, so it has read all that it needs when `load` returns.
-      return await plugins.load(sandbox, name, { kind: 'module', url: await plugins.mainModuleOf(build.folder) })
+      return await plugins.load(sandbox, name, { kind: 'module', url })
     } finally {
       await build.release()
     }

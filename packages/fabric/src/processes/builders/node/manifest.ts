@@ -22,7 +22,8 @@ export interface Manifest {
 export function readJson(path: string, what: string): Record<string, unknown> | null {
   if (statSync(path).size > MAX_JSON_BYTES) throw new Error(`${what} exceeds ${MAX_JSON_BYTES / 2 ** 20} MiB; make it smaller`)
   try {
-    return JSON.parse(readFileSync(path, 'utf8'))
+    // Some editors write a byte order mark, which npm accepts and `trim` removes.
+    return JSON.parse(readFileSync(path, 'utf8').trim())
   } catch (cause) {
     throw new Error(`${what} is not JSON: ${(cause as Error).message}`, { cause })
   }

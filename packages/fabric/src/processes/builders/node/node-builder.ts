@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import process from 'node:process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { declaredModule } from '@heddle/sdk/host'
 import type { Builder, Launch, Project } from '../../builder.ts'
 import { allowsUnconfined } from '../../options.ts'
 import { requireUnconfined } from '../../run-build.ts'
@@ -17,15 +18,15 @@ const FABRIC_PACKAGES = ['fabric-shim', 'fabric-contract-api']
 
 /**
  * Builds and starts Node.js chaincode. A package for Fabric starts with its `start` script, in its own folder, as on
- * Fabric. Of any other package the main module is loaded. Except in development, the process is confined.
+ * Fabric. Of any other package the main module is loaded, and of a project with several contracts the one with the chaincode's name.
+ * Except in development, the process is confined.
  */
 export const nodeBuilder: Builder = {
   type: 'node',
 
   async build(context) {
     const { folder, isInstalled, options } = context
-    const manifest = readManifest(folder)
-    const start = startOf(folder, manifest)
+    const { manifest, start, isDeclared } = planOf(context)
     const entry = (typeof start === 'object' ? start.file : undefined) ?? manifest.main
     // Fabric never builds a package, so one that contains its output runs as it is. A project's output may be stale.
     const mayBeStale = !isInstalled && allowsUnconfined(options) && isCompiled(folder, entry)
@@ -36,15 +37,14 @@ export const nodeBuilder: Builder = {
     if (needsBuild) await runOwnBuild(context, manifest, entry)
     if (isInstalled) await removeLinks(folder)
     if (start === 'shell' || findFile(folder, entry) !== undefined) return
-    const ignoresScript = start === 'module' && manifest.scripts.start !== undefined
+    const ignoresScript = start === 'module' && manifest.scripts.start !== undefined && !isDeclared
     const advice = ignoresScript ? '; the start script runs only if package.json lists fabric-shim or fabric-contract-api' : ''
     throw new Error(`the entry point ${entry.slice(0, 200)} does not exist${advice}`)
   },
 
   launch(project) {
     const { name, folder, options } = project
-    const manifest = readManifest(folder)
-    const start = startOf(folder, manifest)
+    const { manifest, start } = planOf(project)
     if (start === 'shell') return npmStart(project, manifest)
     const entry = start === 'module' ? findFile(folder, manifest.main)! : entryPoint(folder, start)
     const isEntryPoint = start !== 'module'
@@ -64,6 +64,14 @@ export const nodeBuilder: Builder = {
       transport: 'pipe',
     }
   },
+}
+
+/** The start script of a project cannot know which of its contracts is meant. A package has only one, and its name is just a label. */
+function planOf({ name, folder, isInstalled }: Project) {
+  const manifest = readManifest(folder)
+  const main = isInstalled ? undefined : declaredModule(folder, name)
+  if (main === undefined) return { manifest, start: startOf(folder, manifest), isDeclared: false }
+  return { manifest: { ...manifest, main }, start: 'module' as const, isDeclared: true }
 }
 
 /** Returns how a package starts: with a command, with a script that needs a shell, or by loading its main module. */
