@@ -37,12 +37,13 @@ export async function selectContract(folder: string, contract: string | undefine
     if (contract === undefined) return {}
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--contract is for Node.js projects, and ${folder} is none`, { folder })
   }
+  const manifest = readManifest(folder)
   const contracts = declaredContracts(folder)
   if (contracts !== undefined) {
     const all = [...contracts]
     const isMeant = ([, module]: [string, string]) => contract === undefined || resolve(contract) === join(folder, module)
     const meant = contracts.has(contract!) ? all.filter(([name]) => name === contract) : all.filter(isMeant)
-    if (meant.length === 1) return declaredSelection(folder, ...meant[0]!)
+    if (meant.length === 1) return declaredSelection(folder, manifest, ...meant[0]!)
     const message = `a package runs one contract, so pass --contract with one of ${[...contracts.keys()].join(', ')}`
     throw new CommandError('COMMAND_BAD_ARGUMENT', message, { folder })
   }
@@ -64,8 +65,8 @@ export async function describeServer(contract: string): Promise<TarEntry> {
 }
 
 /** Points both `main` and the start script at the module, so that every peer, also Fabric's, sees a project with one contract. */
-async function declaredSelection(folder: string, name: string, module: string): Promise<Selection> {
-  const { heddle, scripts: { start, ...scripts } = {}, ...rest } = readManifest(folder)
+async function declaredSelection(folder: string, own: Manifest, name: string, module: string): Promise<Selection> {
+  const { heddle, scripts: { start, ...scripts } = {}, ...rest } = own
   const hasShim = rest.dependencies?.['fabric-shim'] !== undefined
   const manifest = { ...rest, main: module, scripts: hasShim ? { ...scripts, start: `node ${START_FILE}` } : scripts }
   const added = [

@@ -22,7 +22,7 @@ it('reads the contracts of a package.json, also as Windows writes it', () => {
   )
 })
 
-it.each([
+it.each<readonly [unknown, string]>([
   [null, 'must have the form'],
   [{ contract: { cash: 'a.js' } }, 'must have the form'],
   [{ contracts: ['a.js'] }, 'must have the form'],
