@@ -148,6 +148,17 @@ describe('an upgrade', () => {
     for (const refusal of [await after('USD', same), await after('EUR', using)]) expect(refusal).toContain('let it fill in "EUR"')
   })
 
+  it('can turn a key from an integer into a bigint', async () => {
+    const [before, after] = [z.object({ id: z.int() }), z.object({ id: z.bigint() })]
+    expect(await compared(table(before), table(after))).toContain('append to its upgrades')
+    expect(
+      await compared(
+        table(before),
+        table(after, (old: { id: number }) => ({ id: BigInt(old.id) })),
+      ),
+    ).toBe('')
+  })
+
   it('may be formatted again, but not edited', async () => {
     const written = (code: string) =>
       table(

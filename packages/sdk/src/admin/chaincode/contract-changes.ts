@@ -149,7 +149,8 @@ function movedRecords(old: Side, next: Side, found: readonly Misfit[]): string |
   if (old.collection !== next.collection) return `it moves from ${placeOf(old)} to ${placeOf(next)}`
   for (const field of old.key ?? []) {
     const [was = [], is = []] = descriptionsOf(old, next).map((each) => each && fieldTypes(each, field))
-    const storedAs = (type: string) => (type === 'integer' ? 'number' : type)
+    // A bigint has the key of the equal number.
+    const storedAs = (type: string) => (type === 'integer' || type === 'bigint' ? 'number' : type)
     const lost = was.find((type) => is.length > 0 && type !== 'null' && !is.map(storedAs).includes(storedAs(type)))
     if (lost !== undefined) return `its key field ${field} changes from ${lost} to ${is[0]}`
     if (isNormalizedOtherwise(old, next, field) || found.some((each) => each.field === field && each.kind === 'changed'))
