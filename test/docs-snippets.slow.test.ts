@@ -56,7 +56,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [README]: ['compose.ts', 'memory-ordering.ts'],
   [CONFIGURE]: ['network.yaml', 'ordering.yaml', 'typed.ts', 'variables.yaml'],
   [CUSTOMIZE]: ['wrap.ts', 'replace.ts', 'commit-log.ts'],
-  [DEPLOY]: ['network.yaml', 'asset-contract.cjs', 'run-contract.ts'],
+  [DEPLOY]: ['network.yaml', 'excerpt of package.json', 'asset-contract.cjs', 'run-contract.ts'],
   [QUERY]: ['cars.ts', 'META-INF/statedb/couchdb/indexes/by-owner.json', 'history.ts'],
   [PRIVATE_DATA]: ['trade.ts', 'prices.ts'],
   [OPERATE_PRIVATE_DATA]: ['stream.ts'],
