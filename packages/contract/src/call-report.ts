@@ -2,6 +2,7 @@
 // report before its result, or before the message of its refusal.
 
 import { parseJson } from './json.ts'
+import type { Transaction } from './transaction.ts'
 
 export const CALL_PREFIX = 'heddle:call:'
 /** The last argument of a call whose argument may derive from private data. */
@@ -23,7 +24,9 @@ export interface Report {
   readonly isTransformed?: boolean
 }
 
-export function withReport(report: Report, text: string): string {
+export function withReport(transaction: Transaction, text: string, isTransformed = false): string {
+  const { callees: { entered = [], written = [] } = {}, hasWritten, hasSecrets, uncheckedRead } = transaction
+  const report: Report = { entered: [...entered], written: [...written], hasWritten, hasSecrets, uncheckedRead, isTransformed }
   return `${REPORT_PREFIX}${JSON.stringify(report)}\n${text}`
 }
 

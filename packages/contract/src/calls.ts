@@ -1,11 +1,12 @@
 import { CALL_PREFIX, type Report, SECRET, splitReport } from './call-report.ts'
-import type { Definition } from './definition.ts'
+import { adoptDeadline } from './deadline.ts'
 import { EVALUATE_ONLY } from './disclosure.ts'
 import { ContractError, decodeReason, encodeReason } from './errors.ts'
 import { canonicalJson, parseJson, textOf } from './json.ts'
 import { accepts } from './schema.ts'
 import type { Stub } from './stub.ts'
 import type { Transaction } from './transaction.ts'
+import type { Results } from './uses.ts'
 
 type Response = Awaited<ReturnType<Stub['invokeChaincode']>>
 
@@ -22,17 +23,14 @@ const ABOUT_THE_CALL = ['UnknownFunction', 'InvalidArguments', 'InvalidTransient
  * nothing, so this class fails the transaction wherever that would matter.
  */
 export class Calls {
-  readonly entered = new Set<string>()
-  /** The chaincodes whose writes may be part of the transaction. */
-  readonly written = new Set<string>()
   private readonly transaction: Transaction
 
   constructor(transaction: Transaction) {
     this.transaction = transaction
   }
 
-  /** @param known the callee's definition, if the caller has more than its types */
-  typed(chaincode: string, name: string, args: unknown, known: Definition | undefined): Promise<unknown> {
+  /** @param known the callee's functions, if the caller has more than their types */
+  typed(chaincode: string, name: string, args: unknown, known: Results | undefined): Promise<unknown> {
     const { transaction } = this
     const call = `${chaincode}.${name}`
     // The contract may change its object before the operations ahead of this one have ended.
@@ -53,7 +51,7 @@ export class Calls {
       this.account(chaincode, report, response)
       if (isRefused) throw errorOf(call, text)
       const result = text === '' ? undefined : parseJson(text)
-      const returns = known?.functions[name]?.returns
+      const returns = known?.[name]?.returns
       if (returns === undefined || report.isTransformed || accepts(returns, result)) return result
       const problem = `the result of ${call} does not match its schema in the caller, so another version of ${chaincode} is deployed`
       throw transaction.fail(new Error(`${problem}; deploy versions that fit together`))
@@ -104,11 +102,13 @@ export class Calls {
   private account(chaincode: string, report: Report, response: Response): void {
     const { transaction } = this
     const isRefused = response.status >= 400
+    transaction.callees ??= { entered: new Set(), written: new Set() }
+    const { callees } = transaction
     const entered = [chaincode, ...report.entered]
     const written = report.hasWritten ? [chaincode, ...report.written] : report.written
     const fail = (problem: string) => transaction.fail(new Error(problem))
     if (transaction.peer === undefined) {
-      const again = entered.find((each) => this.written.has(each))
+      const again = entered.find((each) => callees.written.has(each))
       if (again !== undefined)
         throw fail(
           `this peer cannot show a call of ${again} what an earlier call has written; do all of it in one call of ${again}`,
@@ -120,8 +120,8 @@ export class Calls {
       } else if (transaction.isReadOnly && written.length > 0)
         throw fail(`a read-only function cannot call one that writes, as ${written[0]} has done; remove its \`readOnly\``)
     }
-    for (const each of entered) this.entered.add(each)
-    if (!isRefused || transaction.peer === undefined) for (const each of written) this.written.add(each)
+    for (const each of entered) callees.entered.add(each)
+    if (!isRefused || transaction.peer === undefined) for (const each of written) callees.written.add(each)
     transaction.hasSecrets ||= report.hasSecrets
     transaction.uncheckedRead ??= report.uncheckedRead
     this.noteMessage(response)
@@ -130,7 +130,7 @@ export class Calls {
   private noteMessage({ status, message = '' }: Response): void {
     if (status >= 400) return
     this.transaction.isEvaluateOnly ||= message === EVALUATE_ONLY
-    this.transaction.noteDeadline(message)
+    adoptDeadline(this.transaction, message)
   }
 }
 

@@ -1,14 +1,16 @@
 import type { Caller } from './caller.ts'
+import { Calls } from './calls.ts'
 import { type Counter, LedgerCounter, type ReadCounter } from './counter.ts'
-import { type Definition, definitionOf } from './definition.ts'
+import { setDeadline } from './deadline.ts'
 import { type BuiltInErrors, ContractError } from './errors.ts'
 import { type Events, type PayloadSchema, versionedEvent } from './events.ts'
 import { LedgerTable } from './ledger-table.ts'
+import { checkedStub } from './raw-stub.ts'
 import type { Input, Member, Received, Schemas } from './schema.ts'
 import { dateOf, type Stub } from './stub.ts'
 import type { TableDefinition, TableOf } from './table.ts'
 import type { Transaction } from './transaction.ts'
-import type { Callee, Uses, WithCalleeErrors } from './uses.ts'
+import { type Callee, resultsOf, type Uses, type WithCalleeErrors } from './uses.ts'
 import { encodeVersioned } from './versions.ts'
 
 /** What the functions of a contract share. */
@@ -73,7 +75,7 @@ const getter = (read: (transaction: Transaction, model: Model) => unknown): Prop
 
 /** All contexts share these. V8 allocates the getters of a literal in the old generation, where they would keep each call's objects alive. */
 const GETTERS = {
-  stub: getter((transaction, model) => transaction.takeStub(model)),
+  stub: getter((transaction, model) => transaction.takeStub(() => checkedStub(transaction, model.tables))),
   caller: getter((transaction) => transaction.caller),
   time: getter(({ stub }) => dateOf(stub.getTxTimestamp())),
 }
@@ -91,9 +93,9 @@ export function createContext(model: Model, transaction: Transaction, transient:
     transactionId: transaction.stub.getTxID(),
     tables: mapValues(tables, (table, name) => transaction.guard(new LedgerTable(transaction, name, table, hasCatalog))),
     errors: mapValues(errors, (_, name) => (data: unknown) => transaction.refuse(new ContractError(name, data))),
-    contracts: mapValues(uses, (callee) => transaction.guard(calleeOf(transaction, callee.name, definitionOf.get(callee)))),
+    contracts: mapValues(uses, (callee) => transaction.guard(calleeOf(transaction, callee))),
     isError,
-    setDeadline: (time: Date) => transaction.setDeadline(time),
+    setDeadline: (time: Date) => setDeadline(transaction, time),
     dismiss: (error: unknown) => void transaction.refusals.delete(error),
     counters: Object.fromEntries(counters.map((name) => [name, transaction.guard(new LedgerCounter(transaction, name))])),
     emit: mapValues(events, (event, name) => (payload: unknown) => {
@@ -107,9 +109,9 @@ export function createContext(model: Model, transaction: Transaction, transient:
 }
 
 /** Returns an object with a method of every name, because a reference does not know the functions. */
-function calleeOf(transaction: Transaction, chaincode: string, known: Definition | undefined): object {
+function calleeOf(transaction: Transaction, callee: Uses[string]): object {
   const isFunction = (name: string | symbol): name is string => typeof name === 'string' && name !== 'then' && name !== 'toJSON'
-  const method = (name: string) => (args: unknown) => transaction.calls.typed(chaincode, name, args, known)
+  const method = (name: string) => (args: unknown) => new Calls(transaction).typed(callee.name, name, args, resultsOf.get(callee))
   return new Proxy({}, { get: (_, name) => (isFunction(name) ? method(name) : undefined) })
 }
 

@@ -1,19 +1,12 @@
 import { type ContractReference, createClient } from './client.ts'
 import type { Model } from './context.ts'
-import {
-  type ContractOptions,
-  checkDefinition,
-  type Definition,
-  definitionOf,
-  type Implementation,
-  type Signature,
-} from './definition.ts'
+import { type ContractOptions, checkDefinition, type Definition, type Implementation, type Signature } from './definition.ts'
 import { dispatch } from './dispatch.ts'
 import type { Plain, Schemas } from './schema.ts'
 import { checkStorable } from './storable.ts'
 import type { Stub } from './stub.ts'
 import type { FieldRules } from './table.ts'
-import type { Uses, WithCalleeErrors } from './uses.ts'
+import { resultsOf, type Uses, type WithCalleeErrors } from './uses.ts'
 
 /** A contract. It is a chaincode for Heddle and for fabric-shim, and selects the typed client in `gateway.contract()`. */
 export interface TypedContract<Name extends string, Types> extends ContractReference<Name, Types> {
@@ -87,6 +80,6 @@ export function defineContract<
         .invoke(stub)
         .catch((thrown) => ({ status: 500, message: String(thrown?.message ?? thrown), payload: Buffer.alloc(0), thrown })),
   }
-  definitionOf.set(contract, untyped)
+  resultsOf.set(contract, untyped.functions)
   return contract as never
 }

@@ -56,9 +56,6 @@ export interface Definition extends Model, ContractOptions {
   readonly functions: Readonly<Record<string, Signature & { run(ctx: object, args: unknown): unknown }>>
 }
 
-/** The definition of each contract, with which a caller that has it checks the results. */
-export const definitionOf = new WeakMap<object, Definition>()
-
 const isChaincodeName = (name: unknown): boolean => typeof name === 'string' && /^[A-Za-z0-9]+([-_][A-Za-z0-9]+)*$/.test(name)
 
 /**

@@ -1,8 +1,10 @@
 import { CALL_PREFIX, SECRET, withReport } from './call-report.ts'
 import { CalleeError } from './calls.ts'
 import { createContext } from './context.ts'
+import { deadlineMessage } from './deadline.ts'
 import type { Definition } from './definition.ts'
 import { EVALUATE_ONLY, hasPrivateTable, ignoredField } from './disclosure.ts'
+import { finish } from './effects.ts'
 import { builtInError, ContractError, encodeReason, type Issue } from './errors.ts'
 import { canonicalJson, parseJson, textOf } from './json.ts'
 import { MAINTENANCE } from './maintenance.ts'
@@ -49,7 +51,7 @@ export async function dispatch(definition: Definition, stub: Stub): Promise<Resp
   } catch (thrown) {
     const error = await publicError(definition, thrown).catch((invalid: unknown) => invalid)
     if (!isTyped) throw error
-    throw new Error(withReport(transaction.report(), messageOf(error)), { cause: error })
+    throw new Error(withReport(transaction, messageOf(error)), { cause: error })
   }
 }
 
@@ -111,7 +113,7 @@ async function call(definition: Definition, transaction: Transaction, request: R
   }
   await transaction.settle()
   await checkRecordedKeys(definition, transaction)
-  const finishing = transaction.finish()
+  const finishing = finish(transaction)
   if (finishing !== undefined) await finishing
 
   const of = `the result of ${name}`
@@ -120,11 +122,11 @@ async function call(definition: Definition, transaction: Transaction, request: R
   const json = called.returns === undefined ? '' : await encode(called.returns, result, of)
   const isEvaluateOnly = called.readOnly === true && (isGuarded || transaction.isEvaluateOnly)
   // The result of a callee is not in the block, whereas its deadline must reach the orderers.
-  const deadline = isEvaluateOnly && !transaction.isCalled ? undefined : transaction.deadlineMessage()
+  const deadline = isEvaluateOnly && !transaction.isCalled ? undefined : deadlineMessage(transaction)
   const message = deadline ?? (isEvaluateOnly ? EVALUATE_ONLY : '')
   if (!isTyped) return success(json, message)
   const isTransformed = called.returns !== undefined && !accepts(called.returns, json === '' ? undefined : parseJson(json))
-  return success(withReport({ ...transaction.report(), isTransformed }, json), message)
+  return success(withReport(transaction, json, isTransformed), message)
 }
 
 /** @throws ContractError NotCallable */

@@ -171,8 +171,7 @@ export class LedgerTable {
     if (!Array.isArray(mspIds)) throw new TypeError('setEndorsers() needs a list of MSP IDs')
     const policy = endorsementPolicy(mspIds)
     return this.writeKey(fields, async (key) => {
-      transaction.hasWritten = true
-      transaction.keyPolicies.add(key, collection, () => builtInError('NotFound', records.describe(key, hasSecrets)))
+      transaction.notePolicy(key, collection, () => builtInError('NotFound', records.describe(key, hasSecrets)))
       if (collection !== undefined) return await stub.setPrivateDataValidationParameter(collection, key, policy)
       await stub.setStateValidationParameter(key, policy)
       await this.indexes?.setPolicy(key, policy)

@@ -1,14 +1,16 @@
 // `ctx.stub` is Fabric's API, with Fabric's results. These checks refuse what would make the rest of a typed contract wrong.
 
-import type { Model } from './context.ts'
+import { Calls } from './calls.ts'
 import type { Stub } from './stub.ts'
+import type { TableDefinition } from './table.ts'
 import type { Transaction } from './transaction.ts'
 
 type Check = (...args: never[]) => void
 
 /** Returns the stub for the contract's own code. */
-export function checkedStub(transaction: Transaction, { tables = {} }: Model): Stub {
+export function checkedStub(transaction: Transaction, tables: Readonly<Record<string, TableDefinition>> = {}): Stub {
   const { stub } = transaction
+  const calls = new Calls(transaction)
   const fail = (problem: string) => transaction.fail(new Error(problem))
   const read = (key: string, collection?: string): void => {
     if (transaction.written(collection).has(key)) throw transaction.mixedAccess()
@@ -27,7 +29,7 @@ export function checkedStub(transaction: Transaction, { tables = {} }: Model): S
   }
   const setPolicy = (key: string, collection?: string): void => {
     change()
-    transaction.keyPolicies.add(
+    transaction.notePolicy(
       key,
       collection,
       () => new Error('a key policy has no effect on a key without a value; write it first'),
@@ -69,7 +71,7 @@ export function checkedStub(transaction: Transaction, { tables = {} }: Model): S
   }
   return new Proxy(stub, {
     get(_, name) {
-      if (name === 'invokeChaincode') return transaction.calls.untyped.bind(transaction.calls)
+      if (name === 'invokeChaincode') return calls.untyped.bind(calls)
       const member = Reflect.get(stub, name)
       if (typeof member !== 'function' || name === 'constructor') return member
       return (...args: never[]) => {

@@ -1,15 +1,10 @@
-import type { Report } from './call-report.ts'
 import { type Caller, callerOf } from './caller.ts'
-import { Calls } from './calls.ts'
-import type { Model } from './context.ts'
 import { type BuiltInErrors, builtInError, type ContractError } from './errors.ts'
-import { type EncodedEvent, packEvents } from './events.ts'
+import type { EncodedEvent } from './events.ts'
 import { textOf } from './json.ts'
-import { KeyPolicies } from './key-policies.ts'
 import { type Joined, join } from './peer.ts'
-import { checkedStub } from './raw-stub.ts'
 import { type Awaitable, andThen } from './schema.ts'
-import { collect, dateOf, type Entry, observed, type Stub } from './stub.ts'
+import { collect, type Entry, observed, type Stub } from './stub.ts'
 
 /** Resolves when no promise can continue without the ledger or a timer. In the sandbox, `nextTick` is only one more microtask. */
 const idle = (): Promise<void> =>
@@ -17,9 +12,6 @@ const idle = (): Promise<void> =>
 
 /** Fabric silently ends a query after `totalQueryLimit` results. These are its default, and the value in its sample configuration. */
 const FABRIC_QUERY_LIMITS = [10_000, 100_000]
-
-/** Orderers refuse a transaction after the time that follows this in the message of its response. */
-const DEADLINE = 'order by '
 
 /** The state of one call: the order of its operations, what it has written, its events, and the errors that it has created. */
 export class Transaction {
@@ -43,11 +35,14 @@ export class Transaction {
   isEvaluateOnly = false
   /** The name of a read whose result no peer checks when the transaction commits, if the call has made one. */
   uncheckedRead: string | undefined
+  /** The time after which orderers must refuse the transaction, in epoch milliseconds. */
+  deadline = Number.POSITIVE_INFINITY
+  /** The chaincodes that this call has entered, at any depth, and those of them whose writes may be part of the transaction. */
+  callees: { readonly entered: Set<string>; readonly written: Set<string> } | undefined
+  /** The keys that have got a policy, and have not been written since. Each has the error for the case that it has no value. */
+  policies: Map<string, { readonly key: string; readonly collection: string | undefined; absent(): Error }> | undefined
   private joining: Promise<Joined | undefined> | undefined
-  private madeCalls: Calls | undefined
-  private policies: KeyPolicies | undefined
   private stubWrites: Map<string | undefined, Set<string>> | undefined
-  private deadline: number | undefined
   private parsedCaller: Caller | undefined
   private observedStub: Stub | undefined
   private readonly writes = new Map<string | undefined, Map<string, string>>()
@@ -68,26 +63,20 @@ export class Transaction {
     return this.parsedCaller
   }
 
-  get calls(): Calls {
-    this.madeCalls ??= new Calls(this)
-    return this.madeCalls
-  }
-
-  get keyPolicies(): KeyPolicies {
-    this.policies ??= new KeyPolicies(this)
-    return this.policies
-  }
-
   /** Asks the peer once, and only when something depends on it, so that a contract on its own pays nothing. */
   join(): Promise<Joined | undefined> {
     this.joining ??= join(this.stub, this.isReadOnly).then((peer) => (this.peer = peer))
     return this.joining
   }
 
-  /** Returns the stub for the contract, which can read anything through it. */
-  takeStub(model: Model): Stub {
+  /**
+   * Returns the stub for the contract, which can read anything through it.
+   *
+   * @param checked returns the stub with its checks
+   */
+  takeStub(checked: () => Stub): Stub {
     this.hasSecrets = true
-    this.observedStub ??= observed(checkedStub(this, model), {
+    this.observedStub ??= observed(checked(), {
       onThrow: (error) => this.refuse(error),
       onCall: (call) => {
         const pending: Promise<unknown> = call.catch((error) => this.refuse(error)).then(() => this.stubCalls.delete(pending))
@@ -139,7 +128,13 @@ export class Transaction {
   noteStubWrite(key: string, collection: string | undefined): void {
     this.stubWrites ??= new Map()
     this.stubWrites.set(collection, (this.stubWrites.get(collection) ?? new Set<string>()).add(key))
-    this.policies?.noteWrite(key, collection)
+    this.policies?.delete(`${collection} ${key}`)
+  }
+
+  notePolicy(key: string, collection: string | undefined, absent: () => Error): void {
+    this.policies ??= new Map()
+    this.policies.set(`${collection} ${key}`, { key, collection, absent })
+    this.hasWritten = true
   }
 
   isWrittenByStub(key: string, collection: string | undefined): boolean {
@@ -150,7 +145,7 @@ export class Transaction {
   noteWrite(key: string, json: string, collection: string | undefined): void {
     if (this.isWrittenByStub(key, collection)) throw this.mixedAccess()
     this.written(collection).set(key, json)
-    this.policies?.noteWrite(key, collection)
+    this.policies?.delete(`${collection} ${key}`)
     this.hasWritten = true
   }
 
@@ -249,53 +244,9 @@ export class Transaction {
       await Promise.all([this.last, ...this.stubCalls])
   }
 
-  /** Lets orderers take the transaction only until a time, or an earlier one that was set before. */
-  setDeadline(time: Date): void {
-    const deadline = time?.getTime?.()
-    if (!Number.isFinite(deadline)) throw this.fail(new TypeError('setDeadline() needs a valid Date'))
-    // The client chooses this time, but it also holds where orderers ignore the deadline.
-    if (dateOf(this.stub.getTxTimestamp()).getTime() > deadline)
-      throw this.fail(new Error(`the deadline of this call has passed at ${time.toISOString()}`))
-    this.deadline = Math.min(this.deadline ?? deadline, deadline)
-  }
-
-  /** Adopts the deadline in the message of a callee's response, if that has one. */
-  noteDeadline(message: string): void {
-    const deadline = message.startsWith(DEADLINE) ? Date.parse(message.slice(DEADLINE.length)) : Number.NaN
-    if (!Number.isNaN(deadline)) this.deadline = Math.min(this.deadline ?? deadline, deadline)
-  }
-
-  deadlineMessage(): string | undefined {
-    return this.deadline === undefined ? undefined : DEADLINE + new Date(this.deadline).toISOString()
-  }
-
-  /** Returns what a calling contract needs to know of this call. */
-  report(): Report {
-    const { madeCalls: { entered = [], written = [] } = {}, hasWritten, hasSecrets, uncheckedRead } = this
-    return { entered: [...entered], written: [...written], hasWritten, hasSecrets, uncheckedRead }
-  }
-
-  /** Throws the first error that the call has created or that a write has met, or one for an effect that would be wrong. Otherwise it sets the event. */
-  finish(): Promise<void> | undefined {
+  /** Throws the first error that the call has created, or that cannot be dismissed. */
+  throwRefusal(): void {
     for (const refusal of this.refusals) throw refusal
     if (this.failure !== undefined) throw this.failure.error
-    const hasEvents = this.events.length > 0
-    const hasEffects =
-      this.hasWritten || hasEvents || this.hasStubEvent || this.madeCalls?.written.size || this.peer?.hasEarlierWrites
-    if (this.uncheckedRead !== undefined && hasEffects)
-      throw new Error(
-        `a transaction that writes cannot use ${this.uncheckedRead}, because no peer checks that its result still holds at the commit; ` +
-          'read a record or an index instead',
-      )
-    if (hasEvents) this.setEvent()
-    return this.policies?.check()
-  }
-
-  private setEvent(): void {
-    if (this.hasStubEvent) throw new Error('the events of ctx.emit would replace that of stub.setEvent; use only one of them')
-    if (this.isCalled && this.peer === undefined)
-      throw new Error('this peer drops the events of a contract that another one has called; let the first contract emit them')
-    const { name, json } = packEvents(this.events)
-    this.stub.setEvent(name, Buffer.from(json))
   }
 }

@@ -1,9 +1,16 @@
-// The types of calls between contracts.
+// What a contract knows of those that it calls.
 
+import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Input, Member, Output } from './schema.ts'
 
 /** The contracts that a contract calls, by the names that they have in `ctx.contracts`. Each is a contract or a `contractReference`. */
 export type Uses = Readonly<Record<string, { readonly name: string; readonly types?: unknown }>>
+
+/** The schemas of a contract's results, by function. */
+export type Results = Readonly<Record<string, { readonly returns?: Schema }>>
+
+/** For each result of `defineContract`. A reference has no entry. */
+export const resultsOf = new WeakMap<object, Results>()
 
 type TypesOf<C> = NonNullable<Member<C, 'types'>>
 

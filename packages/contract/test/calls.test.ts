@@ -208,6 +208,7 @@ describe('invokeChaincode', () => {
   it('never gives a typed caller a wrong result of an untyped callee', async () => {
     const probe = running(async ({ stub }) => {
       for (const name of String(stub.getTransient().get('calls')).split(' ')) {
+        if (name === 'own' && (await stub.getHistoryForKey('n'))) continue
         const response = await stub.invokeChaincode('counter', [name.replace('?', '')], '')
         if (name.endsWith('?')) expect(response.status).toBe(500)
       }
@@ -216,7 +217,7 @@ describe('invokeChaincode', () => {
     const run = (calls: string) => app.gateway.contract('probe').submit('run', { transient: { calls } })
     await expect(run('add add')).rejects.toThrow('counter reads a key that an earlier call of this transaction has written')
     await expect(run('add fail')).rejects.toThrow('counter has failed: no')
-    await expect(run('query add')).rejects.toThrow('runs a rich query or reads a history')
+    for (const calls of ['query add', 'own add']) await expect(run(calls)).rejects.toThrow('a rich query or a history')
     await run('get fail? get add')
     expect(String(await app.gateway.contract('counter').evaluate('get'))).toBe('1')
   })

@@ -213,6 +213,19 @@ it('bounds the work of a read of the past, also if it has no results', async () 
   await expect(gateway.contract('raw').evaluate('sum', { asOfBlock })).rejects.toThrow('reads more than the limit')
 })
 
+it('is refused to a client that may not read blocks', async () => {
+  await using network = await createNetwork({
+    organizations: ['Org1'],
+    channels: { main: { acls: { 'event/Block': '/Channel/Application/Admins' } } },
+    chaincodes: { echo: { chaincode: () => 'answer' } },
+  })
+  const evaluate = (user: 'admin' | 'client', options = {}) =>
+    network.gateway(network.organization('Org1').identity(user)).contract('echo').evaluate('get', options)
+  expect(String(await evaluate('client'))).toBe('answer')
+  expect(String(await evaluate('admin', { asOfBlock: 1 }))).toBe('answer')
+  await expect(evaluate('client', { asOfBlock: 1 })).rejects.toThrow('event/Block')
+})
+
 it('goes to a peer that has the blocks, and names the cause if none has', async () => {
   await using network = await createNetwork({
     organizations: ['Org1', 'Org2'],

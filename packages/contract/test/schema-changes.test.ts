@@ -186,7 +186,6 @@ describe('after release 0.5, which wrote no profiles,', () => {
   }
   const invoice = (currency: string, more = {}) =>
     record({ currency: z.string().default(currency), code: z.email().trim().refine(Boolean), ...more })
-  const taking = (value: unknown) => ({ ...table(value), functions: { add: { args: value, run() {} } } })
 
   it('a described schema is compared', async () => {
     for (const more of [{}, { note: z.string().optional() }, { rate: rounded(2).optional() }])
@@ -195,18 +194,15 @@ describe('after release 0.5, which wrote no profiles,', () => {
     expect(await from05(table(record({ f: z.number() })), table(record({ f: rounded(2) })))).toContain(CHANGED)
   })
 
-  it('another is taken to be unchanged, unless it has a default that may not be the old one', async () => {
-    const [unchanged, rate] = ['table rows of c is taken to be unchanged', { rate: rounded(2) }]
-    for (const value of [record(rate), record({ n: v.number() })])
-      expect(await from05(table(value), table(value))).toContain(unchanged)
-    expect(await from05(taking(invoice('EUR', rate)), taking(invoice('EUR', rate)))).toContain(unchanged)
-    for (const declare of [table, taking])
-      expect(await from05(declare(invoice('EUR', rate)), declare(invoice('USD', rate)))).toContain(
-        'old default of field currency is not known',
-      )
-    expect(await from05(table(record(rate)), table(record({ rate: z.int() })))).toContain(
-      'only one version of its schema is described',
-    )
+  it('another cannot be shown to be the same', async () => {
+    const rate = { rate: rounded(2) }
+    for (const [before, after] of [
+      [record(rate), record(rate)],
+      [record({ n: v.number() }), record({ n: v.number() })],
+      [invoice('EUR', rate), invoice('USD', rate)],
+      [record(rate), record({ rate: z.int() })],
+    ])
+      expect(await from05(table(before), table(after))).toMatch(/^refused: .*one version of its schema is not described/s)
   })
 })
 

@@ -204,7 +204,9 @@ function TableRows({ chaincode, table, declared, query }: TableRowsProps) {
             </Empty>
           )
         const stored = rows.flatMap(({ fields = [] }) => fields.map(([name]) => name))
-        const names = [...new Set([...table.key, ...declared, ...stored])].filter((name) => name !== VERSION)
+        const names = [...new Set([...table.key, ...declared, ...stored])].filter(
+          (name) => name !== VERSION && name !== '$bigints',
+        )
         const hasOtherVersions = rows.some((row) => row.fields && versionOf(row) !== `${table.version}`)
         const cell = (name: string, i: number) => (row: RowView) => {
           const text = textOf(row, name) ?? (i < table.key.length ? row.key.split('\0')[i + 2] : undefined)

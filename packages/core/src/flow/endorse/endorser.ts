@@ -305,6 +305,8 @@ export class Endorser {
     creator: Identity,
     memory: ProposalMemory,
   ): Promise<ProposalResponse> {
+    // A contract's own access rules are those of the past too, so this must show no more than the caller could read in the blocks.
+    if (current !== undefined) checkAccess('event/Block', current.config, creator)
     const { host, channel, simulator, state } = await openPast(proposal, proposal.asOfBlock!, {
       host: this.host,
       channel: current,

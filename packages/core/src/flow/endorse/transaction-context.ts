@@ -152,8 +152,7 @@ export class TransactionContext {
       checkResponse(response, name, this.host.limits)
       if (frame.isTyped && response.status < 400) {
         if (frame.isIsolated) ledger.writeEvent(number)
-        if (frame.hasUncheckedCallee && (frame.isIsolated ? frame.hasWrites : simulator.hasWrites))
-          this.refuse(uncheckedRead(name))
+        if (frame.hasUncheckedRead && (frame.isIsolated ? frame.hasWrites : simulator.hasWrites)) this.refuse(uncheckedRead(name))
       }
       checked = response
     } catch (error) {
@@ -344,8 +343,8 @@ export class TransactionContext {
 }
 
 function uncheckedRead(chaincode: string): string {
-  const problem = `a transaction of ${chaincode} that writes cannot call a chaincode that runs a rich query or reads a history`
-  return `${problem}, because no peer checks that the result still holds at the commit; let the callee read keys or ranges instead`
+  const problem = `${chaincode} and its callees cannot both write and use a rich query or a history`
+  return `${problem}, because no peer checks that the result still holds at the commit; read keys or ranges instead`
 }
 
 /** Validates a response. Runtimes are plugins, so their output is checked like any other input. */

@@ -13,7 +13,7 @@ export interface Upgrade {
 /**
  * Compares a new version of a typed contract with the deployed one.
  *
- * @returns warnings about an accepted loss, and about what release 0.5 did not describe
+ * @returns a warning if a loss is accepted
  * @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED, with `data.losses`, unless the new version can be shown to fit the stored data
  */
 export async function checkUpgrade({ chaincode, deployed, proposed, acceptDataLoss }: Upgrade): Promise<string[]> {
@@ -21,14 +21,10 @@ export async function checkUpgrade({ chaincode, deployed, proposed, acceptDataLo
   const after = await proposed()
   // Nothing shows that either version is a typed contract.
   if (before === '' || (before === undefined && !after)) return []
-  const { losses, undescribed } =
-    before && after ? contractChanges(before, after) : { losses: [missing(before, after)], undescribed: [] }
-  const warnings = undescribed.map(
-    (subject) => `${subject} of ${chaincode} is taken to be unchanged, because release 0.5 did not describe its schema`,
-  )
-  if (losses.length === 0) return warnings
+  const losses = before && after ? contractChanges(before, after) : [missing(before, after)]
+  if (losses.length === 0) return []
   const report = `the new version of ${chaincode} may hide or lose stored data:\n${losses.map((each) => `- ${each}`).join('\n')}`
-  if (acceptDataLoss) return [...warnings, report]
+  if (acceptDataLoss) return [report]
   const message = `${report}\nTo deploy it anyway, set acceptDataLoss, or pass --accept-data-loss`
   throw new NetworkError('NETWORK_CHAINCODE_NOT_DEPLOYED', message, { chaincode, losses })
 }

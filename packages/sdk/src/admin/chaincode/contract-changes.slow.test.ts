@@ -20,17 +20,17 @@ it.each([
     ),
   ],
 ])('refuses hostile metadata with %s', (_, hostile) => {
-  expect(contractChanges(metadata(TEXT), hostile)).toEqual({ losses: [UNCOMPARED], undescribed: [] })
+  expect(contractChanges(metadata(TEXT), hostile)).toEqual([UNCOMPARED])
 })
 
 it('gives up on many references to one large object', () => {
   const large = object(Object.fromEntries(Array.from({ length: 20_000 }, (_, i) => [`f${i}`, TEXT])))
   const hostile = metadata({ anyOf: Array(20_000).fill({ $ref: '#/schemas/large' }) }, { large })
-  expect(contractChanges(metadata(object({})), hostile).losses).toEqual([UNCOMPARED])
+  expect(contractChanges(metadata(object({})), hostile)).toEqual([UNCOMPARED])
 })
 
 it('keeps the names of a contract from controlling a terminal', () => {
-  expect(contractChanges(metadata(TEXT, {}, 'a\n\u001b[2J'), metadata(TEXT)).losses).toEqual([
+  expect(contractChanges(metadata(TEXT, {}, 'a\n\u001b[2J'), metadata(TEXT))).toEqual([
     'table a  [2J: it is removed; keep declaring it',
   ])
 })

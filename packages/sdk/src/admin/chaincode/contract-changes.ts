@@ -6,14 +6,6 @@ import { utf8Bytes } from '@heddle/api/ledger'
 import { sha256Hex } from '@heddle/api/model'
 import { type Described, defaultsIn, fieldTypes, type JsonSchema, type Misfit, misfits, type Resolve } from './schema-fit.ts'
 
-/** The result of a comparison. Each entry is one line. */
-export interface ContractChanges {
-  /** What cannot be shown to fit the stored data, each with its remedy. */
-  readonly losses: readonly string[]
-  /** The tables and events that release 0.5 did not describe, and in which nothing points to a change. */
-  readonly undescribed: readonly string[]
-}
-
 /** A table or an event in the metadata that `@heddle/contract` writes. Release 0.4 gives events no version, and tables no samples. */
 interface Stored {
   readonly name: string
@@ -37,8 +29,6 @@ interface Contract {
   readonly tables: readonly Stored[]
   readonly events: readonly Stored[]
   readonly counters: readonly string[]
-  /** The schemas of the functions' arguments. */
-  readonly parameters: readonly JsonSchema[]
   readonly resolve: Resolve
 }
 
@@ -51,12 +41,13 @@ const MAX_LINE_CHARS = 400
 const COPY = 'keep the table as it is, and copy its records into a new one'
 
 /**
- * Compares the metadata of two typed contracts. Malformed or overly complex metadata shows nothing to fit.
+ * Compares the metadata of two typed contracts, and returns a line with a remedy for each thing that cannot be shown to fit the stored
+ * data. Malformed or overly complex metadata shows nothing to fit.
  *
  * @param deployed the JSON of the metadata of the deployed version
  */
-export function contractChanges(deployed: string, proposed: string): ContractChanges {
-  const [losses, undescribed]: [string[], string[]] = [[], []]
+export function contractChanges(deployed: string, proposed: string): string[] {
+  const losses: string[] = []
   const end = systemClock.monotonic() + TIME_LIMIT_MS
   const step = (): void => {
     if (systemClock.monotonic() > end) throw new RangeError('the schemas are too large')
@@ -69,19 +60,18 @@ export function contractChanges(deployed: string, proposed: string): ContractCha
         const subject = `${group.slice(0, -1)} ${old.name}`
         const next = after[group].find(({ name }) => name === old.name)
         const found = next ? compare({ ...old, ...before }, { ...next, ...after }, step) : ['it is removed; keep declaring it']
-        if (found === undefined) undescribed.push(subject)
-        else losses.push(...[...new Set(found)].map((line) => `${subject}: ${line}`))
+        losses.push(...[...new Set(found)].map((line) => `${subject}: ${line}`))
       }
     for (const name of before.counters)
       if (!after.counters.includes(name)) losses.push(`counter ${name}: it is removed; keep declaring it`)
   } catch {
     losses.push('the metadata of one version is malformed or too large to compare; compare the schemas yourself')
   }
-  return { losses: printable(losses), undescribed: printable(undescribed) }
+  return printable(losses)
 }
 
-/** Returns what cannot be shown to fit, or undefined if there is no such thing only because the old version is not described. */
-function compare(old: Side, next: Side, step: () => void): string[] | undefined {
+/** Returns what cannot be shown to fit. */
+function compare(old: Side, next: Side, step: () => void): string[] {
   const [from, to] = [old.version ?? 1, next.version ?? 1]
   if (to < from) return [`it has ${to - 1} upgrades instead of ${from - 1}; put the missing ones back`]
   const edited = (old.upgrades ?? []).findIndex(({ code }, i) => code !== (next.upgrades?.[i]?.code ?? code))
@@ -103,21 +93,9 @@ function compare(old: Side, next: Side, step: () => void): string[] | undefined 
     return each.kind === 'added' && role === undefined ? [] : describeMisfit(each, role, upgrade)
   })
   if ((before && after) || losses.length > 0) return losses
-  // Release 0.5 wrote an empty schema for one with a transformation. If that still is so, the schema may well be the same.
-  if (before || jsonSchemaOf(next))
-    return [`only one version of its schema is described; ${upgrade} a function that converts old values, or (old) => old`]
-  // Such a contract's arguments often have the schema of its records, and they are described with their defaults.
-  const known = defaultsIn({ schema: { anyOf: old.parameters }, resolve: old.resolve }, step)
-  const isKnown = ([name, value]: readonly [string, unknown]): boolean => {
-    const values = known.filter(([other]) => other === name)
-    return values.length > 0 && values.every(([, other]) => isDeepStrictEqual(other, value))
-  }
-  const unknown = (after ? defaultsIn(after, step) : []).filter((each) => !isKnown(each))
-  if (unknown.length === 0) return undefined
-  return unknown.map(
-    ([name]) =>
-      `the old default of field ${name} is not known; ${upgrade} a function that fills it in, or (old) => old if it is the same`,
-  )
+  // Release 0.5 wrote an empty schema for one with a transformation, so a change does not show.
+  const remedy = `if the schema is the same as before, accept the loss once; otherwise ${upgrade} a function that converts old values`
+  return [`one version of its schema is not described; ${remedy}`]
 }
 
 /** Returns the descriptions that say the most about both versions. */
@@ -222,15 +200,7 @@ function parse(json: string): Contract {
       .split('/')
       .slice(1)
       .reduce((parent, name) => parent?.[name.replaceAll('~1', '/').replaceAll('~0', '~')], document)
-  const functions: readonly { readonly parameters: readonly { readonly schema: JsonSchema }[] }[] = contract!.transactions ?? []
-  const parameters = functions.flatMap((each) => each.parameters.map(({ schema }) => schema))
-  return {
-    tables: contract!['x-tables']!,
-    events: contract!['x-events']!,
-    counters: contract!['x-counters'] ?? [],
-    parameters,
-    resolve,
-  }
+  return { tables: contract!['x-tables']!, events: contract!['x-events']!, counters: contract!['x-counters'] ?? [], resolve }
 }
 
 /** The names come from code that another organization may have written, and end up on a terminal. */

@@ -25,8 +25,8 @@ export class CallFrame {
   readOnlyReason: string | undefined
   /** The earliest deadline for ordering that a successful call below this one has set. */
   deadline = Number.POSITIVE_INFINITY
-  /** Whether a call below this one has run a rich query or read a history. No peer checks those results at the commit. */
-  hasUncheckedCallee = false
+  /** Whether this invocation or one below it has run a rich query or read a history. No peer checks those results at the commit. */
+  hasUncheckedRead = false
   /** Resolves when the calls that this invocation has made have ended. It need not have awaited them. */
   pendingCalls: Promise<void> | undefined
   private own: PendingWrites | undefined
@@ -56,7 +56,8 @@ export class CallFrame {
   }
 
   noteUncheckedRead(): void {
-    for (let frame = this.caller; frame !== undefined; frame = frame.caller) frame.hasUncheckedCallee = true
+    this.hasUncheckedRead = true
+    this.caller?.noteUncheckedRead()
   }
 
   /** Starts a call after the earlier ones of this invocation have ended, as Fabric's shims do. */
