@@ -1,12 +1,12 @@
 // A block shows the argument and the result of a transaction to every organization. A contract with a private table guards both against mistakes of its clients.
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
-import type { Definition } from './definition.ts'
 import { parseInput } from './schema.ts'
+import type { TableDefinition } from './table.ts'
 
 /** The message of a successful response that Heddle's gateway and client refuse to submit. */
 export const EVALUATE_ONLY = 'evaluate only'
 
-export function hasPrivateTable({ tables = {} }: Definition): boolean {
+export function hasPrivateTable(tables: Readonly<Record<string, TableDefinition>> = {}): boolean {
   return Object.values(tables).some(({ collection }) => collection !== undefined)
 }
 

@@ -84,7 +84,7 @@ async function call(definition: Definition, transaction: Transaction, request: R
     throw refuse([{ path: [], message: `${name} takes ${called.args ? 'one argument, as JSON' : 'no arguments'}` }])
   const isSecret = isTyped && transaction.hasSecrets
   const args = called.args && (await decodeInput(called.args, texts[0], isSecret, refuse))
-  const isGuarded = hasPrivateTable(definition)
+  const isGuarded = hasPrivateTable(definition.tables)
   // A caller that was written for another version of this contract may rely on a field that this one ignores.
   if (texts[0] !== undefined && (isTyped ? !isJsonOf(args, texts[0]) : isGuarded && !called.readOnly)) {
     const field = await ignoredField(called.args!, texts[0])
