@@ -1,12 +1,12 @@
-import { type ContractReference, createClient } from './client.ts'
+import { resultsOf, type Uses, type WithCalleeErrors } from './calls/uses.ts'
+import { type ContractReference, createClient } from './client/client.ts'
 import type { Model } from './context.ts'
 import { type ContractOptions, checkDefinition, type Definition, type Implementation, type Signature } from './definition.ts'
-import { dispatch } from './dispatch.ts'
-import type { Plain, Schemas } from './schema.ts'
-import { checkStorable } from './storable.ts'
-import type { Stub } from './stub.ts'
-import type { FieldRules } from './table.ts'
-import { resultsOf, type Uses, type WithCalleeErrors } from './uses.ts'
+import { dispatch } from './invocation/dispatch.ts'
+import type { Stub } from './invocation/stub.ts'
+import type { FieldRules } from './tables/table.ts'
+import type { Plain, Schemas } from './values/schema.ts'
+import { checkStorable } from './values/storable.ts'
 
 /** A contract. It is a chaincode for Heddle and for fabric-shim, and selects the typed client in `gateway.contract()`. */
 export interface TypedContract<Name extends string, Types> extends ContractReference<Name, Types> {

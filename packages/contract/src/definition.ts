@@ -1,9 +1,9 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Context, Model, ReadContext } from './context.ts'
 import { BUILT_IN_ERRORS } from './errors.ts'
-import type { Input, Member, Output, Schemas } from './schema.ts'
-import type { IndexDefinition } from './table.ts'
-import type { Versioned } from './versions.ts'
+import type { IndexDefinition } from './tables/table.ts'
+import type { Input, Member, Output, Schemas } from './values/schema.ts'
+import type { Versioned } from './values/versions.ts'
 
 /** What a client needs to know of a function. */
 export interface Signature {

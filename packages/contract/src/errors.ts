@@ -1,4 +1,4 @@
-import { canonicalJson, parseJson } from './json.ts'
+import { canonicalJson, parseJson } from './values/json.ts'
 
 /** One way in which a value fails its schema. */
 export interface Issue {

@@ -1,6 +1,6 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
-import { parseJson } from './json.ts'
-import type { Versioned } from './versions.ts'
+import { parseJson } from './values/json.ts'
+import type { Versioned } from './values/versions.ts'
 
 /** The name of the event that carries several, because a transaction has only one. No declared name has a dot. */
 const BATCH_EVENT = 'heddle.events'

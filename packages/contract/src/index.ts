@@ -1,4 +1,4 @@
-export type { Caller } from './caller.ts'
+export type { Callee, Uses, WithCalleeErrors } from './calls/uses.ts'
 export {
   type CallParameters,
   type ContractClient,
@@ -7,13 +7,7 @@ export {
   type Host,
   type ReferencedTypes,
   type TransientValues,
-} from './client.ts'
-export type { Context, Model, ReadContext } from './context.ts'
-export type { Counter, CounterChange, ReadCounter } from './counter.ts'
-export { defineContract, type TypedContract } from './define-contract.ts'
-export type { ContractOptions, Implementation, Signature } from './definition.ts'
-export { type BuiltInErrors, ContractError, type Issue, type KeyDescription } from './errors.ts'
-export type { Events, PayloadSchema } from './events.ts'
+} from './client/client.ts'
 export type {
   BlockChanges,
   ContractChange,
@@ -23,14 +17,19 @@ export type {
   Positioned,
   UnreadableOption,
   Write,
-} from './feeds.ts'
-export type { IndexValue } from './index-keys.ts'
-export { indexedKey, indexRange } from './index-reader.ts'
-export { canonicalJson } from './json.ts'
-export { keyPart } from './keys.ts'
-export type { MaintenanceOptions } from './maintenance-client.ts'
-export type { Input, Member, Output, Plain, Received, Schemas } from './schema.ts'
-export type { Stub } from './stub.ts'
+} from './client/feeds.ts'
+export type { MaintenanceOptions } from './client/maintenance-client.ts'
+export type { Context, Model, ReadContext } from './context.ts'
+export { defineContract, type TypedContract } from './define-contract.ts'
+export type { ContractOptions, Implementation, Signature } from './definition.ts'
+export { type BuiltInErrors, ContractError, type Issue, type KeyDescription } from './errors.ts'
+export type { Events, PayloadSchema } from './events.ts'
+export type { Caller } from './invocation/caller.ts'
+export type { Stub } from './invocation/stub.ts'
+export type { Counter, CounterChange, ReadCounter } from './tables/counter.ts'
+export type { IndexValue } from './tables/index-keys.ts'
+export { indexedKey, indexRange } from './tables/index-reader.ts'
+export { keyPart } from './tables/keys.ts'
 export type {
   Change,
   FieldRules,
@@ -42,6 +41,7 @@ export type {
   TableDefinition,
   TableOf,
   Where,
-} from './table.ts'
-export type { Callee, Uses, WithCalleeErrors } from './uses.ts'
-export type { Versioned } from './versions.ts'
+} from './tables/table.ts'
+export { canonicalJson } from './values/json.ts'
+export type { Input, Member, Output, Plain, Received, Schemas } from './values/schema.ts'
+export type { Versioned } from './values/versions.ts'

@@ -1,3 +1,3 @@
 // `@heddle/contract/reference`: the typed client without the code that runs a contract, for a page in a browser.
 
-export { contractReference } from './client.ts'
+export { contractReference } from './client/client.ts'

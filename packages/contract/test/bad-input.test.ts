@@ -5,7 +5,7 @@ import { toJsonSchema } from '@valibot/to-json-schema'
 import * as v from 'valibot'
 import { afterAll, expect, it } from 'vitest'
 import * as z from 'zod'
-import { endorsementPolicy } from '../src/endorsement-policy.ts'
+import { endorsementPolicy } from '../src/tables/endorsement-policy.ts'
 import custody, { collections } from './custody.fixture.ts'
 
 const Row = z.object({ id: z.string(), n: z.number() })

@@ -2,7 +2,7 @@ import { contractReference, defineContract, type Stub } from '@heddle/contract'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { describe, expect, it } from 'vitest'
 import * as z from 'zod'
-import { collect } from '../src/stub.ts'
+import { collect } from '../src/invocation/stub.ts'
 import { bonds, cash, trades, unaided } from './settlement.fixture.ts'
 import { balances, checkUnaidedSettlement, openAccounts } from './settlement.ts'
 

@@ -3,7 +3,7 @@ import { contractReference, defineContract, type Stub } from '@heddle/contract'
 import { createNetwork, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import * as z from 'zod'
-import { collect } from '../src/stub.ts'
+import { collect } from '../src/invocation/stub.ts'
 import { unaided } from './settlement.fixture.ts'
 
 const Row = z.object({ id: z.string(), n: z.int().default(0) })

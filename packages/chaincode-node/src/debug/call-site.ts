@@ -42,7 +42,7 @@ export function lineOf(site: CallSite | undefined): string | undefined {
 /** Whether the call came from a table of a typed contract, which has its own view of the transaction's writes. */
 export function isFromTable(site: CallSite): boolean {
   return framesOf(site).some((frame) =>
-    /[\\/]contract[\\/](src|dist)[\\/](ledger-table|table-indexes|index-catalog|counter)\.[jt]s:/.test(frame),
+    /[\\/]contract[\\/](src|dist)[\\/](tables[\\/])?(ledger-table|table-indexes|index-catalog|counter)\.[jt]s:/.test(frame),
   )
 }
 

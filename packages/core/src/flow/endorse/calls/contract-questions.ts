@@ -1,6 +1,6 @@
 // A typed contract needs a few facts that only the peer can vouch for. It asks by reading the history of a reserved key. That request
 // passes through every runtime and through Fabric's shims unchanged, and leaves no trace in the read set. Fabric's peers answer it with an
-// empty history, from which the contract learns what it must refuse. packages/contract/src/peer.ts is the other side.
+// empty history, from which the contract learns what it must refuse. packages/contract/src/invocation/peer.ts is the other side.
 
 import type { HistoryPage } from '@heddle/api/chaincode-runtime'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'

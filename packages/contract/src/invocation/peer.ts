@@ -1,0 +1,41 @@
+// What only the peer can vouch for. The contract asks by reading the history of a reserved key, because that request passes through every
+// runtime and shim, and leaves no trace in the read set. Fabric's peers and those of release 0.5 find no such history.
+
+import { parseJson, textOf } from '../values/json.ts'
+import type { Stub } from './stub.ts'
+
+const QUESTION_PREFIX = '\0\u{10ffff}heddle '
+
+/** The answer of a peer that treats the transaction as one unit from now on. */
+export interface Joined {
+  /** The chaincode that has called this one directly. It is empty for one on another channel, and absent for the client. */
+  readonly caller?: string
+  /** Whether an earlier call of the transaction has written to this contract. The stub's reads then see those writes. */
+  readonly hasEarlierWrites: boolean
+  readonly hasWholeHistory: boolean
+}
+
+/**
+ * Tells the peer that this invocation is a typed contract. The peer then shows it the writes of earlier calls, undoes its own if it
+ * refuses, and records its event. Returns undefined for a peer that cannot do that.
+ */
+export function join(stub: Stub, isReadOnly: boolean): Promise<Joined | undefined> {
+  return ask(stub, isReadOnly ? 'join read-only' : 'join')
+}
+
+/** Asks a peer that has answered `join` whether a key has a value. */
+export async function exists(stub: Stub, key: string, collection = ''): Promise<boolean> {
+  return (await ask(stub, `exists ${collection} ${key}`)) === true
+}
+
+async function ask<T>(stub: Stub, question: string): Promise<T | undefined> {
+  let answer: unknown
+  try {
+    // No committed write has the ID of the running transaction, so nobody can plant an answer on the ledger.
+    for await (const { txId, value } of stub.getHistoryForKey(QUESTION_PREFIX + question))
+      if (txId === stub.getTxID()) answer = parseJson(textOf(value))
+  } catch (error) {
+    if (!String(error).includes('history database is not enabled')) throw error
+  }
+  return answer as T | undefined
+}
