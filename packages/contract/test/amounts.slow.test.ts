@@ -64,6 +64,7 @@ describe.each([
     const result = await client.raw.evaluate('richest', `{"gt": "${BIG}", "lte": ${BIG + 1n}}`)
     expect(JSON.parse(String(result))).toEqual([String(BIG + 1n)])
     await expect(client.raw.submit('close', '9'.repeat(100_000))).rejects.toThrow('at most 1000 digits')
+    await expect(client.submit.close((2 ** 53 + 2) as never)).rejects.toThrow('pass a bigint')
   })
 
   it('takes every double, and no number that it would round', async () => {

@@ -160,6 +160,15 @@ describe.each(['in the process', 'over gRPC'])('a call with an idempotency key %
     expect(await stored(key)).toBe('1')
   })
 
+  it('takes another spelling of the same JSON for a repetition, and compares every digit', async () => {
+    const [key, options] = fresh()
+    const { contract } = await open()
+    const submit = (json: string) => contract.submit('create', key, json, { ...options, transient: { json } })
+    await submit('{"a":9007199254740993,"b":1.5}')
+    expect(String(await submit('{ "b": 1.50, "a": "9007199254740993" }'))).toBe('created')
+    await expect(submit('{"a":9007199254740992,"b":1.5}')).rejects.toMatchObject(failure('IDEMPOTENCY_KEY_REUSED'))
+  })
+
   it('is free again after a refusal, an invalid transaction and a conflict', async () => {
     const [key, keyed] = fresh()
     const options = { ...keyed, avoidConflicts: false }
@@ -246,6 +255,16 @@ it('fails as already committed if the block is pruned, and goes on after a prune
   await expect(add('valid')).rejects.toMatchObject(committed)
   expect(String(await repeat(joined, 'later'))).toBe('1')
   for (const key of ['valid', 'invalid', 'later']) expect(String(await contract.evaluate('get', key))).toBe('1')
+})
+
+it('says that nothing was sent if the peer is down', async () => {
+  const stopped = await serveFabric(network)
+  const target = { address: stopped.address('peer0.org1')!, tls: false as const }
+  await using gateway = await connect(target, { identity: user(), channel: 'main' })
+  await stopped.stop()
+  await expect(gateway.contract('shop').submit('add', 'down', { idempotencyKey: 'down' })).rejects.toMatchObject(
+    failure('ENDORSE_UNAVAILABLE', 'has sent nothing'),
+  )
 })
 
 it('calls the peer that is named, also in the process', async () => {

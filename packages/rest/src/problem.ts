@@ -71,7 +71,7 @@ function statusOf({ code, duty, data, cause }: HeddleError): number {
 /** The validator's own message for an unknown name says neither which one it is nor which are allowed. */
 function messageOf({ message, validation = [], validationContext }: FastifyError): string {
   const name = validation.find(({ keyword }) => keyword === 'propertyNames')?.params.propertyName
-  const allowed = validation[0]?.params.allowedValues
+  const allowed = validation[0]?.params.allowedValues ?? ['none']
   if (typeof name !== 'string' || !Array.isArray(allowed)) return message
   return `the ${validationContext} has the unknown name ${JSON.stringify(name.slice(0, 250))}; it may have ${allowed.join(', ')}`
 }

@@ -22,7 +22,7 @@ export const object = (properties: Readonly<Record<string, Schema>>, required: r
 /** An object that rejects unknown names. Fastify would silently drop them for `additionalProperties: false`. */
 export const strict = (properties: Readonly<Record<string, Schema>>, required: readonly string[] = []): Schema => ({
   ...object(properties, required),
-  propertyNames: { enum: Object.keys(properties) },
+  propertyNames: Object.keys(properties).length > 0 && { enum: Object.keys(properties) },
 })
 
 const STRING = { type: 'string' }

@@ -31,6 +31,9 @@ it('evaluates as of a block', async () => {
   const get = (asOfBlock: unknown) => post('evaluate/get', { args: ['past'], asOfBlock })
   expect((await get(blockNumber)).body.result.text).toBe('1')
   expect([(await get(blockNumber + 2)).status, (await get(null)).status]).toEqual([422, 400])
+  expect((await post(`evaluate/get?asOfBlock=${blockNumber}`, { args: ['past'] })).body.detail).toContain(
+    'unknown name "asOfBlock"',
+  )
   expect((await post('submit/add', { args: ['past'], asOfBlock: blockNumber })).status).toBe(422)
 })
 

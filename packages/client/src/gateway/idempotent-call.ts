@@ -21,7 +21,7 @@ import { newProposal } from './proposal.ts'
 import { type RecordedTransaction, recordedIn, SERVER, type SubmitServer } from './recorded-transaction.ts'
 import { resultOf } from './result.ts'
 import type { Submission } from './submitted-transaction.ts'
-import { bytesOf, transientDigest } from './transient-digest.ts'
+import { comparable, transientDigest } from './transient-digest.ts'
 
 /** How many invalid transactions a key may leave on the ledger. A repetition looks each of them up. */
 const MAX_ATTEMPTS = 100
@@ -77,7 +77,7 @@ export class IdempotentCall {
         utf8Bytes(JSON.stringify(['idempotency key', channel, this.call.options.idempotencyKey, this.attempt])),
       )
       const id = transactionIdOf(nonce, context.identity.identity)
-      const found = await this.find(id)
+      const found = await this.find(id).catch(beforeSending)
       if (found === undefined && doubt !== undefined) throw doubt
       const submission = found === undefined ? await this.order(id, nonce, awaitsStatus) : undefined
       if (submission !== undefined) return submission
@@ -177,7 +177,7 @@ export class IdempotentCall {
     const [recordedName = new Uint8Array(0), ...recorded] = input?.args ?? []
     if (chaincodeId?.name !== this.chaincode) return 'another chaincode'
     if (!equalBytes(recordedName, utf8Bytes(name)) || input?.isInit !== (options.isInit ?? false)) return 'another function'
-    if (recorded.length !== args.length || args.some((each, i) => !equalBytes(bytesOf(each), recorded[i]!)))
+    if (recorded.length !== args.length || args.some((each, i) => !equalBytes(comparable(each), comparable(recorded[i]!))))
       return 'other arguments'
     const decoration = input.decorations.get(DECORATION) ?? new Uint8Array(0)
     const [first, now] = [decoration.subarray(SALT_BYTES), this.digest(decoration.subarray(0, SALT_BYTES))]
@@ -220,6 +220,13 @@ export class IdempotentCall {
     const block = await lookUp(this.target, 'GetBlockByTxID', transactionId)
     return typeof block === 'object' ? recordedIn(Block.decode(block), transactionId) : block
   }
+}
+
+/** The error of a failed lookup would say that a transaction was sent, and that the call must not be repeated. */
+function beforeSending(error: unknown): never {
+  if (!(error instanceof CommitStatusError) || error.code !== 'COMMIT_STATUS_UNAVAILABLE') throw error
+  const message = `this call has sent nothing; repeat it with the same idempotency key (${error.message})`
+  throw new EndorseError('ENDORSE_UNAVAILABLE', message, error.data, { cause: error })
 }
 
 /** Returns what the payload of a valid transaction has asked of its chaincode, and the answer. */

@@ -19,11 +19,25 @@ export function transientDigest(
   if (secret === undefined) return new Uint8Array(0)
   const entries = Object.keys(transient)
     .sort()
-    .map((name) => [name, sha256Hex(bytesOf(transient[name]!))])
+    .map((name) => [name, sha256Hex(comparable(transient[name]!))])
   // Both parts have a fixed length, so one digest cannot be extended to another.
   return sha256(secret, sha256(salt, utf8Bytes(JSON.stringify(entries))))
 }
 
-export function bytesOf(value: string | Uint8Array): Uint8Array {
-  return typeof value === 'string' ? utf8Bytes(value) : value
+/**
+ * Returns the bytes by which two calls compare an argument. Clients spell the same JSON differently, as in the order of its fields, or
+ * with and without quotes around digits. A repetition that passed for another call would make its sender try a new key.
+ */
+export function comparable(value: string | Uint8Array): Uint8Array {
+  const bytes = typeof value === 'string' ? utf8Bytes(value) : value
+  const normalize = (_: string, member: unknown, context?: { source: string }): unknown => {
+    if (typeof member === 'number') return /^-?\d+$/.test(context!.source) ? context!.source : String(member)
+    if (typeof member !== 'object' || member === null || Array.isArray(member)) return member
+    return Object.fromEntries(Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1)))
+  }
+  try {
+    return utf8Bytes(JSON.stringify(JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes), normalize)))
+  } catch {
+    return bytes
+  }
 }

@@ -3,7 +3,7 @@ import { adoptDeadline } from '../invocation/deadline.ts'
 import { EVALUATE_ONLY } from '../invocation/disclosure.ts'
 import type { Stub } from '../invocation/stub.ts'
 import type { Transaction } from '../invocation/transaction.ts'
-import { canonicalJson, parseJson, textOf } from '../values/json.ts'
+import { argumentJson, canonicalJson, parseJson, textOf } from '../values/json.ts'
 import { accepts } from '../values/schema.ts'
 import { CALL_PREFIX, type Report, SECRET, splitReport } from './call-report.ts'
 import type { Results } from './uses.ts'
@@ -34,7 +34,7 @@ export class Calls {
     const { transaction } = this
     const call = `${chaincode}.${name}`
     // The contract may change its object before the operations ahead of this one have ended.
-    const json = args === undefined ? '' : canonicalJson(args)
+    const json = args === undefined ? '' : argumentJson(args)
     return this.inTurn(async () => {
       const sent = [CALL_PREFIX + name, json, transaction.hasSecrets ? SECRET : '']
       // Such a failure may be this peer's alone, as when a worker restarts. A transaction must not record it as the callee's answer.

@@ -1,7 +1,7 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Definition, Signature } from '../definition.ts'
 import { type BuiltInErrors, type ContractError, decodeReason } from '../errors.ts'
-import { canonicalJson, NotJsonError, parseJson, textOf } from '../values/json.ts'
+import { argumentJson, NotJsonError, parseJson, textOf } from '../values/json.ts'
 import { accepts, type Input, type Member, type Output, type Plain, type Received } from '../values/schema.ts'
 import { explain } from './explain.ts'
 import { type BlockChanges, type ContractEvent, changesOf, eventsOf, type FeedHost, type UnreadableOption } from './feeds.ts'
@@ -173,7 +173,7 @@ export function createClient(host: Host, model?: Definition): object {
       try {
         return await send(name, encode(name, call))
       } catch (error) {
-        if (isError(error)) explain(error, host.refusalOf(error)!.message, name)
+        if (isError(error)) explain(error, host.refusalOf(error)!.message, name, Object(call[1]).asOfBlock !== undefined)
         throw error
       }
     }
@@ -234,7 +234,7 @@ function encodeCall(
     throw refuse('the option transient must be a plain object of values by key')
   const json = (value: unknown, key?: string): string => {
     try {
-      return canonicalJson(value)
+      return argumentJson(value)
     } catch (error) {
       if (!(error instanceof NotJsonError)) throw error
       const path = key === undefined ? ['args', ...error.path] : ['transient', key]

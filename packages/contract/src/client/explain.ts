@@ -7,7 +7,7 @@ export const listIssues = (issues: readonly Issue[]): string =>
   issues.map(({ path, message }) => (path.length === 0 ? message : `${path.join('.')}: ${message}`)).join('; ')
 const record = ({ table, key }: KeyDescription): string => `record ${JSON.stringify(key)} of table ${table}`
 
-const SENTENCES: { readonly [N in keyof BuiltInErrors]: (data: BuiltInErrors[N], call: string) => string } = {
+const SENTENCES: { readonly [N in keyof BuiltInErrors]: (data: BuiltInErrors[N], call: string, isPast: boolean) => string } = {
   UnknownFunction: ({ functions }, call) =>
     `the deployed contract has no function '${call}'; call one of ${functions.join(', ')}, or deploy the version that has it`,
   InvalidArguments: ({ issues }, call) => `the argument of '${call}' is invalid (${listIssues(issues)})`,
@@ -26,7 +26,8 @@ const SENTENCES: { readonly [N in keyof BuiltInErrors]: (data: BuiltInErrors[N],
   AlreadyExists: (data) => `${record(data)} already exists; choose another key`,
   NotUnique: (data) =>
     `${record(data)} has the same values in the unique index ${data.index} as ${data.otherKey ? `record ${JSON.stringify(data.otherKey)}` : 'another record'}; change one of the two`,
-  IndexNotReady: ({ table, index, advice }) => `index ${index} of table ${table} does not cover all records yet; ${advice}`,
+  IndexNotReady: ({ table, index, advice }, _, isPast) =>
+    `index ${index} of table ${table} does not cover all records yet; ${isPast ? 'choose a block after it was last filled, or list the table' : advice}`,
   NewerRecord: (data) => `${record(data)} was written by a later version of the contract; deploy that version again`,
   InvalidPageToken: ({ table }) => `the start of the page belongs to another query of table ${table}; begin at the first page`,
   IncompleteHistory: ({ table }) =>
@@ -34,11 +35,11 @@ const SENTENCES: { readonly [N in keyof BuiltInErrors]: (data: BuiltInErrors[N],
 }
 
 /** Replaces the JSON of a built-in error with a sentence, in the error's message and stack. Programs read `reason` instead. */
-export function explain(error: Error & Pick<ContractError, 'reason'>, encoded: string, call: string): void {
+export function explain(error: Error & Pick<ContractError, 'reason'>, encoded: string, call: string, isPast: boolean): void {
   const { name, data } = error.reason
   if (!Object.hasOwn(SENTENCES, name)) return
   try {
-    const sentence = `[${name}] ${SENTENCES[name as keyof BuiltInErrors](data as never, (data as { call?: string }).call ?? call)}`
+    const sentence = `[${name}] ${SENTENCES[name as keyof BuiltInErrors](data as never, (data as { call?: string }).call ?? call, isPast)}`
     // JSON had escaped the control characters, with which a peer could forge lines in the client's log.
     const reword = (text = '') => text.replace(encoded, () => sentence.replace(/\p{Cc}/gu, ' '))
     Object.assign(error, { stack: reword(error.stack), message: reword(error.message) })

@@ -66,7 +66,10 @@ export function resolveInput(schema: Schema, value: unknown, refuse: (path: Path
       throw fail('is a number that would be rounded; send fewer digits, or use a bigint or a string in the schema')
     }
     const exact = Number.isSafeInteger(plain) ? BigInt(plain as number) : parseBigint(text)
-    if (exact === undefined) throw fail(`expected bigint: an integer of at most ${MAX_BIGINT_DIGITS} digits, without an exponent`)
+    if (exact === undefined)
+      throw fail(
+        `expected bigint: an integer of at most ${MAX_BIGINT_DIGITS} digits, without an exponent; in JavaScript, pass a bigint`,
+      )
     return exact
   })
 }

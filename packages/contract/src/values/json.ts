@@ -29,10 +29,19 @@ export class NotJsonError extends TypeError {
  * bigint of more than 1,000 digits
  */
 export function canonicalJson(value: unknown): string {
-  return encode(value, [])
+  return encode(value, [], false)
 }
 
-function encode(value: unknown, path: (string | number)[]): string {
+/**
+ * Like `canonicalJson`, for an argument. A number beyond the safe integers may have been rounded already, so it gets an exponent, with which
+ * a contract takes it for a number but never for a bigint.
+ */
+export function argumentJson(value: unknown): string {
+  return encode(value, [], true)
+}
+
+function encode(value: unknown, path: (string | number)[], isArgument: boolean): string {
+  if (isArgument && Number.isInteger(value) && !Number.isSafeInteger(value)) return (value as number).toExponential()
   if (value === null || typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value))
     return JSON.stringify(value)
   if (typeof value === 'number') throw new NotJsonError('a number that is not finite', path)
@@ -44,7 +53,7 @@ function encode(value: unknown, path: (string | number)[]): string {
   if (path.length === MAX_DEPTH) throw new NotJsonError(`a value with more than ${MAX_DEPTH} levels`, path.slice(0, 1))
   const member = (key: string | number): string => {
     path.push(key)
-    const text = encode(Reflect.get(value, key), path)
+    const text = encode(Reflect.get(value, key), path, isArgument)
     path.pop()
     return text
   }

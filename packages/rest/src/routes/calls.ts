@@ -63,7 +63,7 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
   app.post<CallRoute>(
     `${PATH}/evaluate/:function`,
     {
-      ...route('evaluate', 'Run a query', FUNCTION, object({ result: RESULT }), { body: callBody() }),
+      ...route('evaluate', 'Run a query', FUNCTION, object({ result: RESULT }), { body: callBody(), querystring: strict({}) }),
       preValidation,
       preHandler,
     },
