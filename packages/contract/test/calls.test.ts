@@ -1,6 +1,6 @@
 import { contractReference, defineContract, type Stub } from '@heddle/contract'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import * as z from 'zod'
 import { collect } from '../src/invocation/stub.ts'
 import { bonds, cash, trades, unaided } from './settlement.fixture.ts'
@@ -173,6 +173,53 @@ describe('a typed call', () => {
   })
 })
 
+describe('private data in calls', () => {
+  const Secret = z.object({ id: z.string(), iban: z.string() })
+  const secret = { id: 'a', iban: 'DE89 3704 0044' }
+  const vault = defineContract({
+    name: 'vault',
+    tables: { secrets: { key: ['id'], value: Secret, collection: '_implicit_org_Org1MSP' } },
+    functions: {
+      put: { transient: { secret: Secret }, run: (ctx) => ctx.tables.secrets.put(ctx.transient.secret) },
+      get: { readOnly: true, returns: Secret, run: (ctx) => ctx.tables.secrets.require({ id: 'a' }) },
+      purge: { run: (ctx) => ctx.tables.secrets.purge({ id: 'a' }) },
+      delete: { run: (ctx) => ctx.tables.secrets.delete({ id: 'a' }) },
+    },
+  })
+  async function submit(run: (ctx: any) => unknown) {
+    await using app = await start({ vault, probe: running(run, { uses: { vault, cash } }) })
+    await app.gateway.contract(vault).submit.put(undefined, { transient: { secret } })
+    await app.gateway.contract('probe').submit('run')
+  }
+
+  it('stays purged', async () => {
+    const submitted = submit(({ contracts: { vault } }) => vault.purge().then(() => vault.delete()))
+    await expect(submitted).rejects.toThrow('would cancel the purge of an earlier call')
+  })
+
+  it('is reported in the block, whichever contract has read it', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    onTestFinished(() => warn.mockRestore())
+    await submit(async ({ contracts }) => {
+      const { iban } = await contracts.vault.get()
+      await contracts.cash.open({ id: iban, units: 0 })
+      return iban
+    })
+    const leaks = warn.mock.calls.map(([message]) =>
+      /of chaincode (\w+) has the field 'iban' .* in (.*),/.exec(String(message))?.slice(1),
+    )
+    expect(leaks).toContainEqual(['cash', 'a public key'])
+    expect(leaks).toContainEqual(['probe', 'its result'])
+  })
+
+  it('is hidden in the error of a callee that was called through the stub', async () => {
+    const move = async ({ stub }: any, from: string) =>
+      void (await stub.invokeChaincode('cash', ['move', JSON.stringify({ ...pay(1), from })], ''))
+    await expect(submit((ctx) => move(ctx, 'nobody'))).rejects.toThrow('{"key":["nobody"]')
+    await expect(submit(async (ctx) => move(ctx, (await ctx.contracts.vault.get()).iban))).rejects.toThrow('{"key":["*"]')
+  })
+})
+
 describe('invokeChaincode', () => {
   const counter = defineChaincode({
     async add(stub) {
@@ -184,6 +231,8 @@ describe('invokeChaincode', () => {
     },
     get: async (stub) => String(await stub.getState('n')),
     query: async (stub) => void (await stub.getHistoryForKey('n')),
+    list: async (stub) => void (await collect(stub.getStateByRange('', ''))),
+    decorations: (stub) => stub.putState('n', String(stub.getDecorations().size)),
   })
 
   it("makes a typed callee of an untyped caller part of one unit, and keeps Fabric's results between untyped chaincodes", async () => {
@@ -195,6 +244,21 @@ describe('invokeChaincode', () => {
     expect(String(await app.gateway.contract('counter').evaluate('get'))).toBe('1')
     await run(['counter', 'fail'])
     expect(String(await app.gateway.contract('counter').evaluate('get'))).toBe('9')
+    await run(['counter', 'decorations'])
+    expect(String(await app.gateway.contract('counter').evaluate('get'))).toBe('0')
+  })
+
+  it('gives a typed contract no stale result of an untyped callee, whoever has made the earlier call', async () => {
+    const calling = (name: string) => running(async ({ stub }) => void (await stub.invokeChaincode('counter', [name], '')))
+    await using app = await start({ batch, counter, adder: calling('add'), lister: calling('list') })
+    for (const first of [
+      ['counter', 'add'],
+      ['adder', 'run'],
+    ] as [string, string][])
+      for (const second of ['adder', 'lister']) {
+        const submitted = app.gateway.contract('batch').submit('run', calls(first, [second, 'run']))
+        await expect(submitted).rejects.toThrow('counter reads a key that an earlier call of this transaction has written')
+      }
   })
 
   it('waits for a typed callee that its caller does not await', async () => {

@@ -8,6 +8,7 @@ import { unaided } from './settlement.fixture.ts'
 
 const Row = z.object({ id: z.string(), n: z.int().default(0) })
 const FAR = new Date('2100-01-01T00:00:00.000Z')
+const OWN = '_implicit_org_Org1MSP'
 let body: (ctx: any) => unknown
 const run = { returns: z.any(), run: (ctx: unknown) => body(ctx) }
 const probe = defineContract({
@@ -16,7 +17,7 @@ const probe = defineContract({
   tables: {
     rows: { key: ['id'], value: Row },
     ranks: { key: ['id'], value: Row, indexes: { byN: { fields: ['n'] } } },
-    secrets: { key: ['id'], value: Row, collection: '_implicit_org_Org1MSP' },
+    secrets: { key: ['id'], value: Row, collection: OWN },
   },
   events: { seen: z.int() },
   functions: { write: run, read: { ...run, readOnly: true } },
@@ -66,6 +67,7 @@ describe.each([
   afterAll(() => network?.stop())
 
   const put = (ctx: any) => ctx.tables.rows.put({ id: 'a', n: 1 })
+  const purge = (ctx: any) => ctx.tables.secrets.purge({ id: 'a' })
   const putRaw = (ctx: any) => ctx.stub.putState(key(ctx), '{"id":"a","n":2}')
   it.each<[string, (typeof body)[], string]>([
     ['a write after a rich query', [query, put], 'cannot use a rich query'],
@@ -89,6 +91,17 @@ describe.each([
       '[NotFound]',
     ],
     ['the policy of an absent key', [(ctx) => ctx.stub.setStateValidationParameter('k', Buffer.alloc(0))], 'has no effect'],
+    [
+      'the policy of a deleted key',
+      [(ctx) => ctx.stub.deleteState(key(ctx)), (ctx) => ctx.stub.setStateValidationParameter(key(ctx), Buffer.alloc(0))],
+      'has no effect',
+    ],
+    ['a write after a purge', [purge, purge, (ctx) => ctx.tables.secrets.put({ id: 'a' })], 'would cancel the purge'],
+    [
+      "the stub's deletion after its purge",
+      [(ctx) => ctx.stub.purgePrivateData(OWN, 'k'), (ctx) => ctx.stub.deletePrivateData(OWN, 'k')],
+      'would cancel the purge',
+    ],
     ["a table's read of the stub's write", [putRaw, (ctx) => ctx.tables.rows.get({ id: 'a' })], 'use only one of them'],
     ["a table's list over the stub's write", [putRaw, (ctx) => ctx.tables.rows.list()], 'use only one of them'],
     ["the stub's read of a table's write", [put, (ctx) => ctx.stub.getState(key(ctx))], 'use only one of them'],
@@ -139,7 +152,7 @@ describe.each([
       .gateway('Org1')
       .contract('proxy')
       .newProposal('until', { arguments: [`{"time":${FAR.getTime()}}`] })
-    expect(Buffer.from((await untyped.endorse()).getBytes()).includes(`order by ${FAR.toISOString()}`)).toBe(true)
+    expect(Buffer.from((await untyped.endorse()).getBytes()).includes(`order by ${FAR.toISOString()}`)).toBe(wrap !== unaided)
   })
 
   it('refuses the history of a peer that has joined by a snapshot, unless a part is enough', async () => {

@@ -405,7 +405,8 @@ const REMEDIES: Record<Part, string> = {
   signatures: 'collect fewer signatures',
   certificates: 'collect fewer signatures',
   ranges: 'query fewer or shorter ranges, which do not overlap, and use few keys above 8,000 bytes and none above 64 KiB',
-  metadata: 'give each key a smaller endorsement policy and fewer metadata entries, or define fewer collections',
+  metadata:
+    'give each key a smaller endorsement policy and fewer metadata entries, define fewer collections, or let a called contract emit less',
 }
 
 /** Returns why orderers refuse a transaction of this cost, or undefined if they accept it. */

@@ -8,6 +8,16 @@ interface Secret {
   readonly source: string
 }
 
+/** What the invocations of one transaction have seen. Any of them may pass it on to another. */
+interface Seen {
+  readonly secrets: Secret[]
+  /** What gives nothing away: public values that were read, and private keys, which usually are the IDs of public records. */
+  harmless: string
+}
+
+/** The invocations of a transaction get the same object as their proposal. */
+const seenByProposal = new WeakMap<Uint8Array, Seen>()
+
 /** The search takes the product of these two, for each place. What is beyond them is not examined. */
 const MAX_SECRETS = 256
 const MAX_PLACE_BYTES = 256 * 1024
@@ -28,18 +38,20 @@ const IDENTITY = /^[\w.-]+MSP$|^x509::|^eDUwOTo6/
 const DIGIT_GROUPS = /\d{4}-\d\d-\d\d|[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/gi
 
 /**
- * Finds the transient and private values of one invocation in what its block would contain. It compares bytes, and so misses a value
+ * Finds the transient and private values of a transaction in what one invocation adds to its block. It compares bytes, and so misses a value
  * that the chaincode transforms. All texts here have one character for each byte.
  */
 export class LeakCheck {
   private readonly invocation: Invocation
-  private readonly secrets: Secret[] = []
+  private readonly seen: Seen
   private readonly places = new Map<string, string>()
-  /** What gives nothing away: public values that were read, and private keys, which usually are the IDs of public records. */
-  private harmless = ''
 
   constructor(invocation: Invocation) {
     this.invocation = invocation
+    const earlier = invocation.isCalled === true ? seenByProposal.get(invocation.signedProposal) : undefined
+    this.seen = earlier ?? { secrets: [], harmless: '' }
+    if (earlier !== undefined) return
+    seenByProposal.set(invocation.signedProposal, this.seen)
     for (const [name, value] of invocation.transient) this.addSecret(value, `the transient value ${show(name)}`, false)
   }
 
@@ -51,12 +63,12 @@ export class LeakCheck {
     const keys = [isRead || method === 'putStateMetadata' ? (args[0] as string | string[]) : (writtenKey(call) ?? [])].flat()
     const read = isRead ? [result as Uint8Array | undefined].flat() : rows.map(({ value }) => value)
     if (collection !== undefined) {
-      for (const key of [...keys, ...rows.map(({ key }) => key)]) this.harmless = appended(this.harmless, key)
+      for (const key of [...keys, ...rows.map(({ key }) => key)]) this.seen.harmless = appended(this.seen.harmless, key)
       for (const value of method === 'putState' ? [args[1] as Uint8Array] : read)
         if (value !== undefined) this.addSecret(value, `a value of collection ${collection}`, true)
       return
     }
-    for (const value of read) this.harmless = appended(this.harmless, value)
+    for (const value of read) this.seen.harmless = appended(this.seen.harmless, value)
     this.publish('a public key', method === 'getStateByRange' ? (args.slice(0, 2) as string[]) : keys)
     if (method === 'putState') this.publish('a public value', [args[1] as Uint8Array])
     // Only the last event counts.
@@ -69,13 +81,13 @@ export class LeakCheck {
   /** Returns a message for each source and place with a match. No message contains a value or a key. */
   findings({ payload, message }: ChaincodeResponse): readonly string[] {
     const { chaincode, args, isCalled } = this.invocation
-    if (this.secrets.length === 0) return []
+    if (this.seen.secrets.length === 0) return []
     if (isCalled !== true) {
       this.publish('its arguments', args.slice(1))
       this.publish('its result', [payload, message])
     }
-    const isHarmless = searchIn(`${this.harmless}\n${publicFacts(this.invocation)}`)
-    const secrets = this.secrets.filter(({ text }) => !isHarmless(text))
+    const isHarmless = searchIn(`${this.seen.harmless}\n${publicFacts(this.invocation)}`)
+    const secrets = this.seen.secrets.filter(({ text }) => !isHarmless(text))
     const name = show(Buffer.from(args[0] ?? []).toString())
     return [...this.places].flatMap(([place, text]) => {
       const has = searchIn(text)
@@ -93,12 +105,12 @@ export class LeakCheck {
 
   /** A JSON value counts field by field, because a chaincode usually passes on only a part of it. */
   private addSecret(bytes: Uint8Array, source: string, isStored: boolean): void {
-    if (this.secrets.length >= MAX_SECRETS) return
+    if (this.seen.secrets.length >= MAX_SECRETS) return
     const add = (text: string, from: string): void => {
-      if (this.secrets.length < MAX_SECRETS && isTelling(text)) this.secrets.push({ text, source: from })
+      if (this.seen.secrets.length < MAX_SECRETS && isTelling(text)) this.seen.secrets.push({ text, source: from })
     }
     const start = Buffer.from(bytes.subarray(0, MAX_PLACE_BYTES))
-    const before = this.secrets.length
+    const before = this.seen.secrets.length
     try {
       JSON.parse(start.toString(), (field, value: unknown) => {
         const isField = field !== ''
@@ -115,7 +127,7 @@ export class LeakCheck {
       return
     }
     // Fields that say little on their own may still be copied together.
-    if (this.secrets.length === before && /^[[{].{15}/s.test(start.toString())) add(latin1(start, MAX_SECRET_BYTES), source)
+    if (this.seen.secrets.length === before && /^[[{].{15}/s.test(start.toString())) add(latin1(start, MAX_SECRET_BYTES), source)
   }
 }
 

@@ -137,7 +137,9 @@ export class ChaincodeStub {
 
   /** Returns the data that the peer added to the invocation. */
   getDecorations(): Map<string, Buffer> {
-    return bufferMap(this[CONTEXT]().invocation.decorations)
+    const decorations = bufferMap(this[CONTEXT]().invocation.decorations)
+    decorations.delete(CALLER_DECORATION)
+    return decorations
   }
 
   /**

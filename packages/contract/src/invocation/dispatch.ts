@@ -42,11 +42,13 @@ export async function dispatch(definition: Definition, stub: Stub): Promise<Resp
   if (seemsCalled !== false) transaction.isCalled = (await transaction.join())?.caller !== undefined || seemsCalled === true
   // A client could use a typed call to get past the guards for private data.
   const isTyped = prefix === CALL_PREFIX && transaction.isCalled
+  // A typed call says whether its argument may derive from private data. For any other call, only the peer can tell.
+  if (transaction.isCalled)
+    transaction.hasSecrets ||= isTyped ? texts[1] === SECRET : transaction.peer?.hasReadPrivateData !== false
   try {
     if (Object.hasOwn(MAINTENANCE, qualified))
       return success(JSON.stringify(await MAINTENANCE[qualified]!(definition, transaction, texts[0])))
     if (!isTyped) return await call(definition, transaction, { name: prefix === CALL_PREFIX ? qualified : name, texts, isTyped })
-    transaction.hasSecrets ||= texts[1] === SECRET
     return await call(definition, transaction, { name, texts: texts[0] ? [texts[0]] : [], isTyped })
   } catch (thrown) {
     const error = await publicError(definition, thrown).catch((invalid: unknown) => invalid)
@@ -82,7 +84,7 @@ async function call(definition: Definition, transaction: Transaction, request: R
   const refuse = (issues: readonly Issue[]) => builtInError('InvalidArguments', { issues })
   if (texts.length > (called.args ? 1 : 0))
     throw refuse([{ path: [], message: `${name} takes ${called.args ? 'one argument, as JSON' : 'no arguments'}` }])
-  const isSecret = isTyped && transaction.hasSecrets
+  const isSecret = transaction.isCalled && transaction.hasSecrets
   const args = called.args && (await decodeInput(called.args, texts[0], isSecret, refuse))
   const isGuarded = hasPrivateTable(definition.tables)
   // A caller that was written for another version of this contract may rely on a field that this one ignores.

@@ -34,9 +34,8 @@ async function checkPolicies(transaction: Transaction): Promise<void> {
 
 async function hasValue(transaction: Transaction, key: string, collection: string | undefined): Promise<boolean> {
   const { stub } = transaction
-  const own = transaction.written(collection).get(key)
-  if (own !== undefined) return own !== ''
-  if (transaction.isWrittenByStub(key, collection)) return true
+  const own = transaction.hasOwnValue(key, collection)
+  if (own !== undefined) return own
   // A read would enter the read set, which must equal that of a peer whose contract does not make this check.
   if (await transaction.join()) return exists(stub, key, collection)
   return (await (collection === undefined ? stub.getState(key) : stub.getPrivateDataHash(collection, key))).length > 0

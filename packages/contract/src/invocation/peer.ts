@@ -13,6 +13,8 @@ export interface Joined {
   /** Whether an earlier call of the transaction has written to this contract. The stub's reads then see those writes. */
   readonly hasEarlierWrites: boolean
   readonly hasWholeHistory: boolean
+  /** Whether any chaincode of the transaction has read private data so far. */
+  readonly hasReadPrivateData: boolean
 }
 
 /**

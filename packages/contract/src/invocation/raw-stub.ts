@@ -6,6 +6,7 @@ import type { Stub } from './stub.ts'
 import type { Transaction } from './transaction.ts'
 
 type Check = (...args: never[]) => void
+type Value = string | Uint8Array
 
 /** Returns the stub for the contract's own code. */
 export function checkedStub(transaction: Transaction, tables: Readonly<Record<string, TableDefinition>> = {}): Stub {
@@ -22,10 +23,10 @@ export function checkedStub(transaction: Transaction, tables: Readonly<Record<st
     transaction.checkWritable()
     transaction.hasWritten = true
   }
-  const write = (key: string, collection?: string): void => {
+  const write = (key: string, collection?: string, value?: Value, isPurge = false): void => {
     read(key, collection)
     change()
-    transaction.noteStubWrite(key, collection)
+    transaction.noteStubWrite(key, collection, Boolean(value?.length), isPurge)
   }
   const setPolicy = (key: string, collection?: string): void => {
     change()
@@ -48,16 +49,16 @@ export function checkedStub(transaction: Transaction, tables: Readonly<Record<st
       const prefix = stub.createCompositeKey(type, attributes)
       for (const key of transaction.written().keys()) if (key.startsWith(prefix)) read(key)
     },
-    putState(key: string) {
+    putState(key: string, value: Value) {
       const [start, table = ''] = String(key).split('\0', 2)
       if (start === '' && Object.hasOwn(tables, table) && Object.keys(tables[table]!.indexes ?? {}).length > 0)
         throw fail(`ctx.stub would not update the indexes of table ${table}; write its records through ctx.tables`)
-      write(key)
+      write(key, undefined, value)
     },
     deleteState: (key: string) => write(key),
-    putPrivateData: (collection: string, key: string) => write(key, collection),
+    putPrivateData: (collection: string, key: string, value: Value) => write(key, collection, value),
     deletePrivateData: (collection: string, key: string) => write(key, collection),
-    purgePrivateData: (collection: string, key: string) => write(key, collection),
+    purgePrivateData: (collection: string, key: string) => write(key, collection, undefined, true),
     setStateValidationParameter: (key: string) => setPolicy(key),
     setPrivateDataValidationParameter: (collection: string, key: string) => setPolicy(key, collection),
     getQueryResult: () => readUnchecked('a rich query'),

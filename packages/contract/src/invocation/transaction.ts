@@ -42,7 +42,9 @@ export class Transaction {
   /** The keys that have got a policy, and have not been written since. Each has the error for the case that it has no value. */
   policies: Map<string, { readonly key: string; readonly collection: string | undefined; absent(): Error }> | undefined
   private joining: Promise<Joined | undefined> | undefined
-  private stubWrites: Map<string | undefined, Set<string>> | undefined
+  /** By collection and key, whether the stub's last write has left a value. */
+  private stubWrites: Map<string | undefined, Map<string, boolean>> | undefined
+  private purged: Set<string> | undefined
   private parsedCaller: Caller | undefined
   private observedStub: Stub | undefined
   private readonly writes = new Map<string | undefined, Map<string, string>>()
@@ -125,10 +127,19 @@ export class Transaction {
     return this.writes.get(collection)!
   }
 
-  noteStubWrite(key: string, collection: string | undefined): void {
+  noteStubWrite(key: string, collection: string | undefined, hasValue: boolean, isPurge: boolean): void {
     this.stubWrites ??= new Map()
-    this.stubWrites.set(collection, (this.stubWrites.get(collection) ?? new Set<string>()).add(key))
+    this.stubWrites.set(collection, (this.stubWrites.get(collection) ?? new Map<string, boolean>()).set(key, hasValue))
+    this.noteChange(key, collection, isPurge)
+  }
+
+  private noteChange(key: string, collection: string | undefined, isPurge: boolean): void {
+    if (isPurge) this.purged = (this.purged ?? new Set<string>()).add(`${collection} ${key}`)
+    // Only the last write of a key counts.
+    else if (this.purged?.has(`${collection} ${key}`))
+      throw this.fail(new Error('this write would cancel the purge of its key; write in a later transaction'))
     this.policies?.delete(`${collection} ${key}`)
+    this.hasWritten = true
   }
 
   notePolicy(key: string, collection: string | undefined, absent: () => Error): void {
@@ -142,11 +153,16 @@ export class Transaction {
   }
 
   /** Remembers the JSON that a table is about to write, which is empty for a deletion. */
-  noteWrite(key: string, json: string, collection: string | undefined): void {
+  noteWrite(key: string, json: string, collection: string | undefined, isPurge = false): void {
     if (this.isWrittenByStub(key, collection)) throw this.mixedAccess()
     this.written(collection).set(key, json)
-    this.policies?.delete(`${collection} ${key}`)
-    this.hasWritten = true
+    this.noteChange(key, collection, isPurge)
+  }
+
+  /** Returns whether the call's own write of a key has left a value, or undefined if it has made none. */
+  hasOwnValue(key: string, collection: string | undefined): boolean | undefined {
+    const json = this.written(collection).get(key)
+    return json === undefined ? this.stubWrites?.get(collection)?.get(key) : json !== ''
   }
 
   /** Returns the JSON of a key, including the transaction's own write, or an empty text. */
@@ -175,7 +191,7 @@ export class Transaction {
     contains: (key: string) => boolean,
     { limit = Number.POSITIVE_INFINITY, collection }: { limit?: number; collection?: string | undefined } = {},
   ): Promise<Entry[]> {
-    for (const key of this.stubWrites?.get(collection) ?? []) if (contains(key)) throw this.mixedAccess()
+    for (const key of this.stubWrites?.get(collection)?.keys() ?? []) if (contains(key)) throw this.mixedAccess()
     const own = [...this.written(collection)].filter(([key]) => contains(key))
     // Each own write may hide one stored entry.
     const stored = await collect(query, limit + own.length)

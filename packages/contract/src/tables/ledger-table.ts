@@ -160,7 +160,7 @@ export class LedgerTable {
   purge(fields: Fields): Promise<void> {
     return this.writeKey(fields, (key) => {
       this.requireKind('private', 'purge')
-      this.transaction.noteWrite(key, '', this.collection)
+      this.transaction.noteWrite(key, '', this.collection, true)
       return this.stub.purgePrivateData(this.collection!, key)
     })
   }

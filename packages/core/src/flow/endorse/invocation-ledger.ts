@@ -190,6 +190,7 @@ export class InvocationLedger implements LedgerAccess {
   private use<T>(collection: string | undefined, use: CollectionUse, operation: () => Awaitable<T>): Awaitable<T> {
     this.check()
     if (collection === undefined) return operation()
+    if (use === 'read') this.options.frame.tree.hasReadPrivateData = true
     this.access ??= this.options.access()
     const checking = this.access.check(collection, use)
     if (!(checking instanceof Promise)) return operation()

@@ -110,6 +110,12 @@ export class ReadWriteSetBuilder {
     this.writable(namespace, collection).writes.set(key, { value: value ?? NONE, isPurge })
   }
 
+  /** Returns the writes to a namespace or one of its collections so far, by key. */
+  writesTo(namespace: string, collection: string | undefined): ReadonlyMap<string, unknown> | undefined {
+    const entries = this.namespaces.get(namespace)
+    return collection === undefined ? entries?.writes : entries?.collections?.get(collection)?.writes
+  }
+
   /** Returns the private writes in plaintext, in byte order. */
   privateSets(): readonly PrivateWriteSet[] {
     if (!this.hasCollections) return NO_PRIVATE_SETS

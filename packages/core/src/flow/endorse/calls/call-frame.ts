@@ -18,6 +18,8 @@ export class CallFrame {
   readonly caller: CallFrame | undefined
   /** The name of the calling chaincode. It is empty for one on another channel, where the same name means another chaincode. */
   readonly callerName: string | undefined
+  /** What all invocations of the transaction share, on any channel. */
+  readonly tree: { hasReadPrivateData: boolean }
   isTyped = false
   /** Whether this invocation or one above it is typed. */
   isWithinTyped: boolean
@@ -37,6 +39,7 @@ export class CallFrame {
     this.chaincode = chaincode
     this.caller = otherChannel === undefined ? caller : undefined
     this.callerName = otherChannel === undefined ? caller?.chaincode : ''
+    this.tree = caller?.tree ?? { hasReadPrivateData: false }
     this.isWithinTyped = caller?.isWithinTyped ?? false
     this.readOnlyReason = otherChannel === undefined ? caller?.readOnlyReason : `it is on another channel, ${otherChannel}`
   }
@@ -75,12 +78,15 @@ export class CallFrame {
 
   /**
    * Returns what earlier calls have written to this chaincode, newest first. Between two calls of an untyped chaincode, Fabric's rule
-   * holds unless a typed contract has made both.
+   * holds unless a typed contract has made the second.
    */
   earlierWrites(): PendingWrites[] {
     const found: PendingWrites[] = []
-    for (let frame = this.caller; frame !== undefined; frame = frame.caller)
-      if ((this.isTyped || frame.isTyped) && frame.ofCallees?.has(this.chaincode)) found.push(frame.ofCallees)
+    let hasTyped = this.isTyped
+    for (let frame = this.caller; frame !== undefined; frame = frame.caller) {
+      hasTyped ||= frame.isTyped
+      if (hasTyped && frame.ofCallees?.has(this.chaincode)) found.push(frame.ofCallees)
+    }
     return found
   }
 
@@ -113,7 +119,7 @@ export class CallFrame {
     const { caller } = this
     const isRefused = response === undefined || response.status >= 400
     if (caller === undefined || (isRefused && (this.isTyped || caller.isTyped))) return
-    const declared = isRefused ? undefined : orderingDeadlineOf(response.message)
+    const declared = isRefused || !this.isWithinTyped ? undefined : orderingDeadlineOf(response.message)
     caller.deadline = Math.min(caller.deadline, this.deadline, declared ?? Number.POSITIVE_INFINITY)
     for (const writes of [this.ofCallees, this.own]) {
       if (writes === undefined) continue

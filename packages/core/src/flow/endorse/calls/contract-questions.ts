@@ -31,7 +31,7 @@ export async function answerQuestion(key: string, questioner: Questioner): Promi
 function answerTo(question: string, { frame, state, hasWholeHistory }: Questioner): unknown {
   if (question === 'join' || question === 'join read-only') {
     frame.join(question !== 'join')
-    return { caller: frame.callerName, hasEarlierWrites: frame.earlierWrites().length > 0, hasWholeHistory }
+    return { caller: frame.callerName, hasEarlierWrites: frame.earlierWrites().length > 0, hasWholeHistory, ...frame.tree }
   }
   const [, collection, key] = /^exists (\S*) (.+)$/s.exec(question) ?? []
   if (key === undefined) throw new ChaincodeError('CHAINCODE_BAD_KEY', 'this key is reserved for typed contracts')

@@ -71,6 +71,7 @@ export class IsolatedState implements CallState {
 
   getStateMetadata(namespace: string, key: string, collection?: string): ReturnType<CallState['getStateMetadata']> {
     const entries = this.earlier(collection, ({ metadata }) => metadata.get(key))
+    if (entries !== undefined && !this.frame.isTyped) this.refuseStaleRead()
     return entries ?? this.simulator.getStateMetadata(namespace, key, collection)
   }
 
@@ -81,10 +82,14 @@ export class IsolatedState implements CallState {
 
   /** The simulator refuses a paged or private range after any write, so only other ranges can have earlier writes. */
   range(namespace: string, start: string, end: string, page?: Page, collection?: string): Scan {
+    const isInRange = (key: string) => compareUtf8(key, start) >= 0 && (end === '' || compareUtf8(key, end) < 0)
+    if (this.unseenWrites(collection).some((writes) => writes.keys().some(isInRange))) this.refuseStaleRead()
     const stored = this.simulator.range(namespace, start, end, page, collection)
     const spaces = this.spaces(collection)
     if (spaces.length === 0) return stored
-    const entries = merged(stored, this.earlierRange(spaces, start, end))
+    const entries = merged(stored, this.earlierRange(spaces, start, isInRange), (key) =>
+      spaces.some(({ values }) => values.has(key)),
+    )
     let next: IteratorResult<Entry> | undefined
     return {
       // It reads one entry ahead, because fabric-shim fails on a batch that was announced and is empty.
@@ -107,6 +112,10 @@ export class IsolatedState implements CallState {
   }
 
   putPrivateData(_namespace: string, collection: string, key: string, value: Uint8Array = NONE, isPurge = false): void {
+    if (!isPurge && this.spaces(collection).some(({ values }) => values.get(key)?.isPurge))
+      this.refuse(
+        `a write of chaincode ${this.frame.chaincode} would cancel the purge of an earlier call; write in a later transaction`,
+      )
     this.writable(key, value.length, collection).setValue(key, { value, isPurge })
   }
 
@@ -130,50 +139,68 @@ export class IsolatedState implements CallState {
 
   /** Returns the newest earlier write that `find` selects. */
   private earlier<T>(collection: string | undefined, find: (space: KeySpace) => T | undefined): T | undefined {
-    const found = this.spaces(collection)
+    return this.spaces(collection)
       .map(find)
       .find((each) => each !== undefined)
+  }
+
+  /** Returns what earlier calls have written to this chaincode, if it is untyped. */
+  private unseenWrites(collection: string | undefined): ReadonlyMap<string, unknown>[] {
     const { chaincode, isTyped } = this.frame
-    // An untyped chaincode must get Fabric's result, which is the old value. Its typed caller must not build on that.
-    if (found !== undefined && !isTyped)
-      this.refuse(
-        `chaincode ${chaincode} reads a key that an earlier call of this transaction has written, and would get the old value; ` +
-          'call it only once, or make it a typed contract of this release',
-      )
-    return found
+    if (isTyped) return []
+    // An untyped caller above the first typed contract has let its callees write directly.
+    const direct = this.simulator.set.writesTo(chaincode, collection) ?? new Map()
+    return [direct, ...this.spaces(collection).map(({ values }) => values)]
+  }
+
+  /** An untyped chaincode must get Fabric's result, which is the old value. Its typed caller must not build on that. */
+  private refuseStaleRead(): never {
+    this.refuse(
+      `chaincode ${this.frame.chaincode} reads a key that an earlier call of this transaction has written, and would get the old value; ` +
+        'call it only once, or make it a typed contract of this release',
+    )
   }
 
   /** Returns undefined if no earlier call has written the key, and no bytes if one has deleted it. */
   private earlierValue(key: string, collection?: string): Uint8Array | undefined {
+    if (this.unseenWrites(collection).some((writes) => writes.has(key))) this.refuseStaleRead()
     const value = this.earlier(collection, ({ values }) => values.get(key)?.value)
     if (value !== undefined) this.simulator.budget.charge(key.length + value.length + READ_OVERHEAD_BYTES)
     return value
   }
 
-  private *earlierRange(spaces: readonly KeySpace[], start: string, end: string): Generator<Entry, undefined> {
+  private *earlierRange(
+    spaces: readonly KeySpace[],
+    start: string,
+    isInRange: (key: string) => boolean,
+  ): Generator<Entry, undefined> {
     for (let from = start; ; ) {
       const [key] = spaces.flatMap((space) => space.firstKeyFrom(from) ?? []).sort(compareUtf8)
-      if (key === undefined || (end !== '' && compareUtf8(key, end) >= 0)) return
-      yield { key, value: this.earlierValue(key)! }
+      if (key === undefined || !isInRange(key)) return
+      const value = this.earlierValue(key)!
+      if (value.length > 0) yield { key, value }
       from = `${key}\0`
     }
   }
 }
 
-/** Yields the entries of both sources in key order. A written entry replaces a stored one, and hides it if it is empty. */
-async function* merged(stored: Scan, written: Iterator<Entry, undefined>): AsyncGenerator<Entry> {
+/** Yields the entries of both sources in key order, without the stored ones that have been replaced or deleted. */
+async function* merged(
+  stored: Scan,
+  written: Iterator<Entry, undefined>,
+  isWritten: (key: string) => boolean,
+): AsyncGenerator<Entry> {
   let next = written.next().value
-  function* writtenUpTo(last: string | undefined): Generator<Entry, boolean> {
-    let isReplaced = false
-    for (; next !== undefined && (last === undefined || compareUtf8(next.key, last) <= 0); next = written.next().value) {
-      isReplaced = next.key === last
-      if (next.value.length > 0) yield next
-    }
-    return isReplaced
+  function* writtenUpTo(last: string | undefined): Generator<Entry> {
+    for (; next !== undefined && (last === undefined || compareUtf8(next.key, last) <= 0); next = written.next().value) yield next
   }
   for (let more = true; more; ) {
     const batch = await stored.next()
-    for (const entry of batch.results) if (!(yield* writtenUpTo(entry.key))) yield entry
+    for (const entry of batch.results) {
+      if (isWritten(entry.key)) continue
+      yield* writtenUpTo(entry.key)
+      yield entry
+    }
     more = batch.more
   }
   yield* writtenUpTo(undefined)

@@ -12,18 +12,22 @@ export interface PendingValue {
 export class KeySpace {
   readonly values = new Map<string, PendingValue>()
   readonly metadata = new Map<string, ReadonlyMap<string, Uint8Array>>()
-  /** The keys of `values` in byte order, from the first range query on. */
+  /** The keys that are not deleted, in byte order, from the first range query on. */
   private sorted: string[] | undefined
 
   setValue(key: string, value: PendingValue): void {
-    if (this.sorted !== undefined && !this.values.has(key)) this.sorted.splice(indexOf(this.sorted, key), 0, key)
+    this.sorted?.splice(indexOf(this.sorted, key), this.hasValue(key) ? 1 : 0, ...(value.value.length > 0 ? [key] : []))
     this.values.set(key, value)
   }
 
   /** Returns the first key with a value that does not sort before `start`. */
   firstKeyFrom(start: string): string | undefined {
-    this.sorted ??= sortUtf8([...this.values.keys()])
+    this.sorted ??= sortUtf8([...this.values.keys()].filter((key) => this.hasValue(key)))
     return this.sorted[indexOf(this.sorted, start)]
+  }
+
+  private hasValue(key: string): boolean {
+    return Boolean(this.values.get(key)?.value.length)
   }
 }
 
