@@ -117,12 +117,21 @@ export class PostgresStateDB extends RemoteStateDB implements RetainableReader {
     return this.indexes.set(namespace, indexes)
   }
 
-  /** Frees the space of dead rows for reuse. */
+  /** Frees the space of dead rows for reuse, and replaces the planner's statistics, which hold samples of whole values. */
   async erase(): Promise<void> {
     // VACUUM keeps the rows that an open snapshot can see.
     await this.connections.snapshots.drain()
-    const tables = `${this.schema}.state, ${this.schema}.index_entries`
-    await this.use((session) => session.query(`VACUUM ${tables}`, [], { hasTimeout: false }))
+    const entries = `${this.schema}.index_entries`
+    const tables = `${this.schema}.state, ${entries}`
+    await this.use(async (session) => {
+      await session.query(`VACUUM ${tables}`, [], { hasTimeout: false })
+      // ANALYZE keeps the old statistics of an empty table. No other session sees this row. The state always has the queue of erasures.
+      await inTransaction(session, async () => {
+        await session.query(`INSERT INTO ${entries} VALUES (0, '', '', '', '')`)
+        await session.query(`ANALYZE ${tables}`, [], { hasTimeout: false })
+        await session.query(`DELETE FROM ${entries} WHERE head = ''`)
+      })
+    })
   }
 
   protected async scan(

@@ -17,12 +17,12 @@ export type StoreTest = (title: string, body: (store: Store, context: TestContex
 /** Only detects hangs. */
 const RULE_TIMEOUT_MS = 600_000
 
-/** Registers the tests that each state database passes on its real server, which they share. */
+/** Registers the tests that each state database passes on its real server, which they share. Returns the function that adds one. */
 export function storeSuite(
   name: string,
   plugin: PluginFactory<'stateDb', StateServerOptions>,
   start: () => Promise<Store>,
-): void {
+): StoreTest {
   let store: Store
   beforeAll(async () => {
     store = await start()
@@ -38,6 +38,7 @@ export function storeSuite(
     test(`${ledger} replays with Fabric's flags and commit hashes`, () =>
       withStore(store.open(), (db) => replayRecorded(ledger, db)))
   conformance(plugin, { describe, it, timeoutMs: RULE_TIMEOUT_MS, backend: () => backend(store) })
+  return test
 }
 
 async function backend(store: ServerStore) {
