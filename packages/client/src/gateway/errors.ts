@@ -143,7 +143,7 @@ export class EndorseError extends errorFamily('EndorseError', {
   ENDORSE_TRANSIENT_PROTECTED: {
     duty: 'fix-input',
     meaning:
-      'The transaction has transient data and writes to private data collections, but its policies need an organization that is not a member of them. The gateway did not send it the proposal. To allow that, name the endorsing organizations.',
+      'The transaction has transient data and uses private data collections, but its policies need an organization that is not a member of them. The gateway did not send it the proposal. To allow that, name the endorsing organizations.',
   },
   ENDORSE_UNKNOWN_ORGANIZATION: {
     duty: 'fix-input',

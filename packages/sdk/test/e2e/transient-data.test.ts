@@ -25,7 +25,14 @@ const chaincode = defineChaincode({
     record(stub)
     await stub.putPrivateData(collection, 'price', stub.getTransient().get('secret') ?? 'public')
   },
+  async protect(stub, collection = '', mspId = '') {
+    const policy = new KeyEndorsementPolicy()
+    policy.addOrgs('PEER', mspId)
+    await stub.putPrivateData(collection, 'price', 'public')
+    await stub.setPrivateDataValidationParameter(collection, 'price', policy.getPolicy())
+  },
   async publish(stub, collection = '', how = '') {
+    record(stub)
     const read = how === 'hash' ? stub.getPrivateDataHash(collection, 'price') : stub.getPrivateData(collection, 'price')
     await stub.putState('published', await read)
   },
@@ -50,6 +57,7 @@ beforeAll(async () => {
         endorsement: "AND('Org1MSP.peer',OR('Org2MSP.peer','Org3MSP.peer'))",
         collections: [
           { name: 'withThird', policy: "OR('Org1MSP.member','Org3MSP.member')" },
+          { name: 'guarded', policy: "OR('Org1MSP.member')" },
           { name: 'alone', policy: "OR('Org1MSP.member')" },
         ],
       },
@@ -113,10 +121,34 @@ it("stays in the organization whose implicit collection it is written to, whatev
 it('is withheld if the policy needs a non-member, which may endorse the same write without it', async () => {
   await expect(contract('trade').submit('quote', 'alone', { transient })).rejects.toMatchObject({
     code: 'ENDORSE_TRANSIENT_PROTECTED',
-    data: { collections: ['alone'] },
+    data: { collections: ['alone'], missing: ['Org2MSP'] },
   })
   expect(seenBy).toEqual(['Org1MSP'])
   await contract('trade').submit('quote', 'alone')
+})
+
+it('goes only to members of a collection whose hash it is compared with, unless the client names others', async () => {
+  await contract('trade').submit('publish', 'withThird', 'hash', { transient })
+  expect(seenBy.splice(0)).toEqual(['Org1MSP', 'Org3MSP'])
+  const compare = (options = {}) => contract('trade').submit('publish', 'alone', 'hash', { transient, ...options })
+  await expect(compare()).rejects.toMatchObject({ code: 'ENDORSE_TRANSIENT_PROTECTED' })
+  expect(seenBy.splice(0)).toEqual(['Org1MSP'])
+  await compare({ endorsingOrganizations: ['Org1MSP', 'Org2MSP'] })
+  expect(seenBy.sort()).toEqual(['Org1MSP', 'Org2MSP'])
+})
+
+it("counts the endorsement of the client's own organization, which need not be a member", async () => {
+  await contract('both').submit('publish', '_implicit_org_Org2MSP', 'hash', { transient })
+  expect(seenBy).toEqual(['Org1MSP', 'Org2MSP'])
+})
+
+it('is withheld from a non-member that the policy of a private key names', async () => {
+  await contract('trade').submit('protect', 'guarded', 'Org2MSP')
+  await expect(contract('trade').submit('quote', 'guarded', { transient })).rejects.toMatchObject({
+    code: 'ENDORSE_TRANSIENT_PROTECTED',
+    message: expect.stringContaining('not members of guarded, such as Org2MSP'),
+  })
+  expect(seenBy).toEqual(['Org1MSP'])
 })
 
 it('needs members to endorse the read of a private value, but not that of its hash', async () => {

@@ -72,9 +72,14 @@ export function transientWithheldMessage({ channel }: ProposalCall, mspId: strin
 }
 
 /** Returns the error for a policy that only peers outside the written collections can satisfy, which must not see the transient data. */
-export function transientProtectedError({ transactionId }: ProposalCall, collections: readonly string[]): EndorseError {
-  const message = `the endorsement policy needs organizations that are not members of ${collections.join(', ')}; name the endorsing organizations that may see the transient data`
-  return new EndorseError('ENDORSE_TRANSIENT_PROTECTED', message, { transactionId, collections })
+export function transientProtectedError(
+  { transactionId }: ProposalCall,
+  collections: readonly string[],
+  outsiders: readonly string[],
+): EndorseError {
+  const missing = [...new Set(outsiders)]
+  const message = `the endorsement policy needs organizations that are not members of ${collections.join(', ')}, such as ${missing.join(' and ')}; name the endorsing organizations that may see the transient data`
+  return new EndorseError('ENDORSE_TRANSIENT_PROTECTED', message, { transactionId, collections, missing })
 }
 
 /**

@@ -86,9 +86,10 @@ export class EndorsementPlanner {
       call.chaincode,
       first.response.interest,
     )
-    // Only members can read a collection. If there is transient data, it probably holds the values that are written.
-    const restricting = hasTransient ? collections : collections.filter(({ isRead }) => isRead)
-    const eligible = membersOf(restricting, withFirst(first.candidate, all))
+    const able = membersOf(collections, withFirst(first.candidate, all))
+    // Transient data probably holds the private values that the call writes, or compares with their hashes.
+    const touched = hasTransient ? await this.policiesOf(peer).touchedCollections(peer.ledger.state, first.response.payload) : []
+    const eligible = membersOf(touched, able, this.mspId)
     // A transaction needs one endorsement even if its policies need none.
     const choose = (usable: readonly Candidate[]) => {
       const plan = this.plan(policies, usable)
@@ -98,13 +99,13 @@ export class EndorsementPlanner {
     const gathered = await collector.gather(eligible, choose, check)
     if (gathered.endorsed !== undefined) return collected(collector, eligible, choose, first, gathered.endorsed, check)
     if (gathered.failures.length > 0) throw endorseFailedError(call, 'others', gathered.failures)
-    const error = await this.unsatisfiable(peer, call, eligible, policies, restricting, first)
-    const [read, written] = [restricting.filter(({ isRead }) => isRead), restricting.filter(({ isRead }) => !isRead)]
-    if (error.code !== 'ENDORSE_POLICY_UNSATISFIABLE' || written.length === 0 || choose(membersOf(read, all)) === undefined)
-      throw error
+    const error = await this.unsatisfiable(peer, call, eligible, policies, hasTransient ? touched : collections, first)
+    const outsiders = choose(able)?.filter((each) => !eligible.includes(each)) ?? []
+    if (error.code !== 'ENDORSE_POLICY_UNSATISFIABLE' || outsiders.length === 0) throw error
     throw transientProtectedError(
       call,
-      written.map(({ name }) => name),
+      touched.filter(({ isMember }) => !outsiders.every(({ identity }) => isMember(identity))).map(({ name }) => name),
+      outsiders.map(({ endpoint }) => endpoint.mspId),
     )
   }
 
@@ -289,11 +290,14 @@ function withFirst(first: Candidate, all: readonly Candidate[]): readonly Candid
   return all[0]?.endpoint === first.endpoint ? all : [first, ...all.filter(({ endpoint }) => endpoint !== first.endpoint)]
 }
 
+/** @param exempt an organization whose peers are returned even if they are no members */
 function membersOf<T extends Pick<Candidate, 'identity'>>(
   collections: readonly CollectionRequirement[],
   peers: readonly T[],
+  exempt?: string,
 ): readonly T[] {
-  return collections.length === 0 ? peers : peers.filter(({ identity }) => collections.every((each) => each.isMember(identity)))
+  if (collections.length === 0) return peers
+  return peers.filter(({ identity }) => identity.mspId === exempt || collections.every((each) => each.isMember(identity)))
 }
 
 function isSame(a: readonly Candidate[], b: readonly Candidate[]): boolean {

@@ -23,14 +23,13 @@ const COMPILED_POLICY_FACTOR = 30
 /** A collection that a transaction uses. */
 export interface CollectionRequirement {
   readonly name: string
-  /** Whether the transaction reads values, and does not only write them or read their hashes. */
-  readonly isRead: boolean
   isMember(peer: Identity): boolean
 }
 
 /** What a simulated transaction requires of its endorsers. */
 export interface Requirements {
   readonly policies: readonly Policy[]
+  /** The collections whose values it reads, which only their members have. */
   readonly collections: readonly CollectionRequirement[]
 }
 
@@ -76,12 +75,26 @@ export class GatewayPolicies {
     for (const call of calls.some(({ name }) => name === chaincode) ? calls : [...calls, plainCall(chaincode)]) {
       const defined = await this.defined(state, call.name)
       if (defined !== undefined) for (const policy of policiesOfCall(call, defined.policies, this.compiled)) policies.add(policy)
-      for (const name of call.collectionNames) {
-        const isMember = (peer: Identity) => mayHoldCollection(defined?.definition, name, peer, this.config.membership)
-        collections.push({ name, isRead: !call.noPrivateReads, isMember })
-      }
+      if (!call.noPrivateReads) for (const name of call.collectionNames) collections.push(this.collection(defined, name))
     }
     return { policies: [...policies], collections }
+  }
+
+  /**
+   * Returns every collection that a simulation has touched. An interest lacks those in which it has read only hashes, or written only keys
+   * with a policy of their own.
+   *
+   * @param payload the serialized ProposalResponsePayload
+   */
+  async touchedCollections(state: StateReader, payload: Uint8Array): Promise<CollectionRequirement[]> {
+    const touched: CollectionRequirement[] = []
+    for (const { namespace, collections } of decoded(() => namespacesOf(payload)) ?? [])
+      for (const { name } of collections) touched.push(this.collection(await this.defined(state, namespace), name))
+    return touched
+  }
+
+  private collection(defined: DefinedChaincode | undefined, name: string): CollectionRequirement {
+    return { name, isMember: (peer) => mayHoldCollection(defined?.definition, name, peer, this.config.membership) }
   }
 
   /**
@@ -135,10 +148,13 @@ export class GatewayPolicies {
   }
 }
 
+function namespacesOf(payload: Uint8Array) {
+  return decodeTxRwSet(ChaincodeAction.decode(ProposalResponsePayload.decode(payload).extension).results).namespaces
+}
+
 /** Returns the keys whose value or metadata a response writes. A private key is given as its hash. */
 function writtenKeys(payload: Uint8Array): (PolicySubject & { readonly key: string })[] {
-  const { results } = ChaincodeAction.decode(ProposalResponsePayload.decode(payload).extension)
-  return decodeTxRwSet(results).namespaces.flatMap(({ namespace: chaincode, kv, collections }) => [
+  return namespacesOf(payload).flatMap(({ namespace: chaincode, kv, collections }) => [
     ...[...kv.writes, ...kv.metadataWrites].map(({ key }) => ({ chaincode, key })),
     ...collections.flatMap(({ name: collection, hashed }) =>
       [...hashed.hashedWrites, ...hashed.metadataWrites].map(({ keyHash }) => ({
