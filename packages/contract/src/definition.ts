@@ -16,6 +16,8 @@ export interface Signature {
   readonly returns?: Schema
   /** Marks a query: it cannot write or emit events, and clients evaluate it. */
   readonly readOnly?: boolean
+  /** Lets the function put private records and transient objects into a block, which every organization can read. */
+  readonly publishes?: boolean
   /** The names under which the only contracts are deployed that may call it. No client can call it, and no other chaincode. */
   readonly callableBy?: readonly string[]
 }
@@ -92,7 +94,7 @@ export function checkDefinition(definition: Definition): void {
   check(Array.isArray(counters), 'counters must be a list of names')
   members('counters', Object.fromEntries(counters.map((each) => [each, each])))
   for (const [path, each] of members('functions', functions)) {
-    checkKeys(path, each, 'description args transient returns readOnly callableBy run')
+    checkKeys(path, each, 'description args transient returns readOnly publishes callableBy run')
     check(
       !('callableBy' in each) ||
         (Array.isArray(each.callableBy) && each.callableBy.length > 0 && each.callableBy.every(isChaincodeName)),

@@ -186,8 +186,13 @@ describe('private data in calls', () => {
       delete: { run: (ctx) => ctx.tables.secrets.delete({ id: 'a' }) },
     },
   })
+  const board = defineContract({
+    name: 'board',
+    events: { said: z.any() },
+    functions: { announce: { args: z.any(), run: (ctx, value) => ctx.emit.said(value) } },
+  })
   async function submit(run: (ctx: any) => unknown) {
-    await using app = await start({ vault, probe: running(run, { uses: { vault, cash } }) })
+    await using app = await start({ vault, board, probe: running(run, { uses: { vault, board, cash } }) })
     await app.gateway.contract(vault).submit.put(undefined, { transient: { secret } })
     await app.gateway.contract('probe').submit('run')
   }
@@ -195,6 +200,17 @@ describe('private data in calls', () => {
   it('stays purged', async () => {
     const submitted = submit(({ contracts: { vault } }) => vault.purge().then(() => vault.delete()))
     await expect(submitted).rejects.toThrow('would cancel the purge of an earlier call')
+  })
+
+  it('is refused in the block as a whole record, whichever contract has read it', async () => {
+    const publish = submit(async ({ contracts }) => {
+      await contracts.cash.move(pay(1))
+      return { holder: await contracts.vault.get() }
+    })
+    await expect(publish).rejects.toThrow('the result contains a record of the private table secrets')
+    const announce = submit(async ({ contracts }) => contracts.board.announce(await contracts.vault.get()))
+    await expect(announce).rejects.toThrow('an event contains a record of the private table secrets')
+    await expect(submit(async ({ contracts }) => (await contracts.vault.get()).iban)).rejects.toThrow('evaluate the function')
   })
 
   it('is reported in the block, whichever contract has read it', async () => {

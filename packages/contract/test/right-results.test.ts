@@ -60,7 +60,7 @@ describe.each([
     }
     network = await createNetwork({ organizations: ['Org1'], chaincodes })
     const seed = await endorse(({ tables }) =>
-      Promise.all([tables.rows.put({ id: 'a' }), tables.secrets.put({ id: 'a' })]).then(() => {}),
+      Promise.all([tables.rows.put({ id: 'a' }), tables.secrets.put({ id: 'a', n: 7 })]).then(() => {}),
     )
     await (await seed.submit()).getStatus()
   })
@@ -136,7 +136,7 @@ describe.each([
   it('sets the policy of a record that exists, or that the call writes afterward', async () => {
     const transaction = await endorse(async ({ tables: { rows, secrets } }) => {
       for (const table of [rows, secrets]) for (const id of ['a', 'c']) await table.setEndorsers({ id }, ['Org1MSP'])
-      for (const table of [rows, secrets]) await table.put({ id: 'c' })
+      for (const table of [rows, secrets]) await table.put({ id: 'c', n: table === rows ? 1 : 2 })
     })
     expect((await (await transaction.submit()).getStatus()).successful).toBe(true)
   })

@@ -37,7 +37,7 @@ export function checkSubmittable(
 ): void {
   if (response.message !== 'evaluate only') return
   const message =
-    'this call may contain private data, which a block would show to every organization; evaluate the function instead'
+    'this call may contain private data, which a block would show to every organization; evaluate the function instead, or declare `publishes: true` on it'
   const details = gateway === undefined ? [] : [{ node: gateway.node, mspId: gateway.mspId, message }]
   throw new EndorseError('ENDORSE_REFUSED', message, { transactionId, details })
 }

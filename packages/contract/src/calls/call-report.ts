@@ -1,11 +1,12 @@
 // The encoding of a typed call. The caller invokes `heddle:call:NAME` with the JSON of the argument, and the callee puts a line with a
 // report before its result, or before the message of its refusal.
 
+import type { Secret } from '../invocation/secrets.ts'
 import type { Transaction } from '../invocation/transaction.ts'
 import { parseJson } from '../values/json.ts'
 
 export const CALL_PREFIX = 'heddle:call:'
-/** The last argument of a call whose argument may derive from private data. */
+/** Follows the argument of a call if that may derive from private data. The JSON of the whole secrets in it comes last. */
 export const SECRET = 'secret'
 
 const REPORT_PREFIX = 'heddle:report '
@@ -22,11 +23,15 @@ export interface Report {
   readonly uncheckedRead?: string | undefined
   /** Whether the schema of the result does not accept its own output, so that the caller's copy cannot check the result either. */
   readonly isTransformed?: boolean
+  /** Whether the result comes from private data. */
+  readonly isEvaluateOnly?: boolean
+  /** The whole private records and transient objects in the result. */
+  readonly secrets?: readonly Secret[]
 }
 
-export function withReport(transaction: Transaction, text: string, isTransformed = false): string {
+export function withReport(transaction: Transaction, text: string, ofResult: Partial<Report> = {}): string {
   const { callees: { entered = [], written = [] } = {}, hasWritten, hasSecrets, uncheckedRead } = transaction
-  const report: Report = { entered: [...entered], written: [...written], hasWritten, hasSecrets, uncheckedRead, isTransformed }
+  const report: Report = { entered: [...entered], written: [...written], hasWritten, hasSecrets, uncheckedRead, ...ofResult }
   return `${REPORT_PREFIX}${JSON.stringify(report)}\n${text}`
 }
 

@@ -36,7 +36,12 @@ export class Calls {
     // The contract may change its object before the operations ahead of this one have ended.
     const json = args === undefined ? '' : argumentJson(args)
     return this.inTurn(async () => {
-      const sent = [CALL_PREFIX + name, json, transaction.hasSecrets ? SECRET : '']
+      const sent = [
+        CALL_PREFIX + name,
+        json,
+        transaction.hasSecrets ? SECRET : '',
+        JSON.stringify(transaction.disclosure.passedIn(json)),
+      ]
       // Such a failure may be this peer's alone, as when a worker restarts. A transaction must not record it as the callee's answer.
       const response = await transaction.stub.invokeChaincode(chaincode, sent, '').catch((cause: Error) => {
         throw transaction.fail(new Error(`${call} cannot be called: ${withCycleHint(cause.message)}`, { cause }))
@@ -75,6 +80,7 @@ export class Calls {
       if (isJoint && transaction.peer === undefined) this.account(chaincode, report, response)
       else this.noteMessage(response)
       const { status, message, payload } = response
+      transaction.disclosure.mayHaveWritten ||= message !== EVALUATE_ONLY
       if (status < 400) return response
       const refusal = transaction.refuse(errorOf(chaincode, message ?? ''))
       return {
@@ -123,13 +129,15 @@ export class Calls {
     for (const each of entered) callees.entered.add(each)
     if (!isRefused || transaction.peer === undefined) for (const each of written) callees.written.add(each)
     transaction.hasSecrets ||= report.hasSecrets
+    transaction.disclosure.hasRead ||= report.isEvaluateOnly === true
+    transaction.disclosure.adopt(report.secrets ?? [])
     transaction.uncheckedRead ??= report.uncheckedRead
     this.noteMessage(response)
   }
 
   private noteMessage({ status, message = '' }: Response): void {
     if (status >= 400) return
-    this.transaction.isEvaluateOnly ||= message === EVALUATE_ONLY
+    this.transaction.disclosure.hasRead ||= message === EVALUATE_ONLY
     adoptDeadline(this.transaction, message)
   }
 }

@@ -1,10 +1,78 @@
-// A block shows the argument and the result of a transaction to every organization. A contract with a private table guards both against mistakes of its clients.
+// A block shows the argument, result, events and public writes of a transaction to every organization. These guards keep private data out.
+
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { TableDefinition } from '../tables/table.ts'
+import { parseJson, textOf } from '../values/json.ts'
 import { parseInput } from '../values/schema.ts'
+import { type Secret, Secrets } from './secrets.ts'
+import type { Transaction } from './transaction.ts'
 
 /** The message of a successful response that Heddle's gateway and client refuse to submit. */
 export const EVALUATE_ONLY = 'evaluate only'
+
+/** What one call has done with private data, and where that may have gone. */
+export class Disclosure {
+  /** Whether the call has used a private table or a collection, if only through a hash. */
+  hasTouched = false
+  /** Whether it has read private values, or has a result from a callee that must not reach a block. */
+  hasRead = false
+  /** Whether a call through the stub may have written. */
+  mayHaveWritten = false
+  /** The public values and events that have gone through the stub. */
+  readonly published: (string | Uint8Array)[] = []
+  /** False where the call needs no search: if it declares that it publishes, or is refused for any private read. */
+  tracksRecords = false
+  private secrets: Secrets | undefined
+
+  add(value: unknown, source: string): void {
+    this.secrets ??= new Secrets()
+    this.secrets.add(value, source)
+  }
+
+  /** Returns the secrets in the argument or result of a call between contracts, which the other side must go on guarding. */
+  passedIn(json: string): Secret[] {
+    return [...(this.secrets?.within(json) ?? [])]
+  }
+
+  adopt(secrets: readonly Secret[]): void {
+    if (this.tracksRecords) for (const [json, source] of secrets) this.add(parseJson(json), source)
+  }
+
+  /**
+   * Returns whether a call that has succeeded may only be evaluated. A call cannot tell whether it is submitted, so one that is useful
+   * as a query gets the mark instead of an error.
+   *
+   * @param args the argument as it was sent, and as its schema has returned it
+   * @throws Error if the call has effects, and its block would contain a secret
+   */
+  check(transaction: Transaction, args: readonly unknown[], result: string): boolean {
+    const { hasWritten, callees, events, isCalled } = transaction
+    const writes = hasWritten || this.mayHaveWritten || Boolean(callees?.written.size)
+    const isQuery = !writes && this.hasRead && result !== ''
+    if (this.secrets === undefined) return isQuery
+    const refuseIn = (place: string, value: unknown): void => {
+      const [, source] = this.secrets!.within(value).next().value ?? []
+      if (source === undefined) return
+      const advice = 'keep it in transient data and private tables, or declare `publishes: true` on the function'
+      throw new Error(`${place} contains ${source}, which the block would show to every organization; ${advice}`)
+    }
+    refuseIn(
+      'an event',
+      events.map(({ json }) => json),
+    )
+    refuseIn('a public value', [...transaction.written().values()])
+    refuseIn(
+      'a value or an event of the stub',
+      this.published.map((each) => (typeof each === 'string' ? each : textOf(each))),
+    )
+    // The block has neither the argument nor the result of a callee.
+    if (isCalled) return isQuery
+    if (!writes) return isQuery || !this.secrets.within([args, result]).next().done
+    refuseIn('the argument', args)
+    refuseIn('the result', result)
+    return false
+  }
+}
 
 export function hasPrivateTable(tables: Readonly<Record<string, TableDefinition>> = {}): boolean {
   return Object.values(tables).some(({ collection }) => collection !== undefined)

@@ -12,6 +12,7 @@ import { deadlineMessage } from './deadline.ts'
 import { EVALUATE_ONLY, hasPrivateTable, ignoredField } from './disclosure.ts'
 import { finish } from './effects.ts'
 import { isCalled } from './proposal.ts'
+import type { Secret } from './secrets.ts'
 import type { Stub } from './stub.ts'
 import { Transaction } from './transaction.ts'
 
@@ -27,6 +28,8 @@ interface Request {
   readonly texts: readonly string[]
   /** Whether it comes from `ctx.contracts` of another contract. */
   readonly isTyped: boolean
+  /** The JSON of the secrets that such a caller has found in the argument. */
+  readonly secrets?: string | undefined
 }
 
 const success = (json: string, message = ''): Response => ({ status: 200, message, payload: Buffer.from(json) })
@@ -49,7 +52,7 @@ export async function dispatch(definition: Definition, stub: Stub): Promise<Resp
     if (Object.hasOwn(MAINTENANCE, qualified))
       return success(JSON.stringify(await MAINTENANCE[qualified]!(definition, transaction, texts[0])))
     if (!isTyped) return await call(definition, transaction, { name: prefix === CALL_PREFIX ? qualified : name, texts, isTyped })
-    return await call(definition, transaction, { name, texts: texts[0] ? [texts[0]] : [], isTyped })
+    return await call(definition, transaction, { name, texts: texts[0] ? [texts[0]] : [], isTyped, secrets: texts[2] })
   } catch (thrown) {
     const error = await publicError(definition, thrown).catch((invalid: unknown) => invalid)
     if (!isTyped) throw error
@@ -88,18 +91,23 @@ async function call(definition: Definition, transaction: Transaction, request: R
   const args = called.args && (await decodeInput(called.args, texts[0], isSecret, refuse))
   const isGuarded = hasPrivateTable(definition.tables)
   // A caller that was written for another version of this contract may rely on a field that this one ignores.
-  if (texts[0] !== undefined && (isTyped ? !isJsonOf(args, texts[0]) : isGuarded && !called.readOnly)) {
-    const field = await ignoredField(called.args!, texts[0])
+  const mayIgnore = texts[0] !== undefined && (isTyped || isGuarded) && !isJsonOf(args, texts[0])
+  const field = mayIgnore ? await ignoredField(called.args!, texts[0]!) : undefined
+  if (field !== undefined && (isTyped || !called.readOnly)) {
     const advice = isTyped ? 'or deploy the version that has it' : 'because every organization can read the argument'
-    const path = [isSecret ? '*' : (field?.slice(0, MAX_NAME_CHARS) ?? '')]
-    if (field !== undefined) throw refuse([{ path, message: `is not in the schema; remove it, ${advice}` }])
+    const path = [isSecret ? '*' : field.slice(0, MAX_NAME_CHARS)]
+    throw refuse([{ path, message: `is not in the schema; remove it, ${advice}` }])
   }
+  const { disclosure } = transaction
+  disclosure.tracksRecords = !called.publishes && (!called.readOnly || transaction.isCalled)
+  if (request.secrets) disclosure.adopt(parseJson(request.secrets) as Secret[])
   const transient: Record<string, unknown> = {}
   for (const [key, schema] of Object.entries(called.transient ?? {})) {
     const bytes = transaction.stub.getTransient().get(key)
     transient[key] = await decodeInput(schema, bytes && textOf(bytes), true, (issues) =>
       builtInError('InvalidTransient', { issues: issues.map(({ path, message }) => ({ path: [key, ...path], message })) }),
     )
+    if (!called.publishes) disclosure.add(transient[key], `the transient value ${key}`)
   }
 
   let result: unknown
@@ -122,13 +130,18 @@ async function call(definition: Definition, transaction: Transaction, request: R
   if (called.returns === undefined && result !== undefined)
     throw builtInError('InvalidOutput', { of, issues: [{ path: [], message: 'has no schema; declare `returns`' }] })
   const json = called.returns === undefined ? '' : await encode(called.returns, result, of)
-  const isEvaluateOnly = called.readOnly === true && (isGuarded || transaction.isEvaluateOnly)
+  // Beside a private table, a query may be submitted only if nothing suggests that it has to do with private data.
+  const isSuspect = disclosure.hasTouched || field !== undefined || transaction.stub.getTransient().size > 0
+  const isEvaluateOnly =
+    !called.publishes &&
+    ((called.readOnly === true && (disclosure.hasRead || (isGuarded && isSuspect))) ||
+      disclosure.check(transaction, [texts[0], args], json))
   // The result of a callee is not in the block, whereas its deadline must reach the orderers.
   const deadline = isEvaluateOnly && !transaction.isCalled ? undefined : deadlineMessage(transaction)
   const message = deadline ?? (isEvaluateOnly ? EVALUATE_ONLY : '')
   if (!isTyped) return success(json, message)
   const isTransformed = called.returns !== undefined && !accepts(called.returns, json === '' ? undefined : parseJson(json))
-  return success(withReport(transaction, json, isTransformed), message)
+  return success(withReport(transaction, json, { isTransformed, isEvaluateOnly, secrets: disclosure.passedIn(json) }), message)
 }
 
 /** @throws ContractError NotCallable */

@@ -8,9 +8,11 @@ import type { Transaction } from './transaction.ts'
 type Check = (...args: never[]) => void
 type Value = string | Uint8Array
 
+const PRIVATE_READS = /^get(Multiple)?PrivateData($|By|Query)/
+
 /** Returns the stub for the contract's own code. */
 export function checkedStub(transaction: Transaction, tables: Readonly<Record<string, TableDefinition>> = {}): Stub {
-  const { stub } = transaction
+  const { stub, disclosure } = transaction
   const calls = new Calls(transaction)
   const fail = (problem: string) => transaction.fail(new Error(problem))
   const read = (key: string, collection?: string): void => {
@@ -54,6 +56,7 @@ export function checkedStub(transaction: Transaction, tables: Readonly<Record<st
       if (start === '' && Object.hasOwn(tables, table) && Object.keys(tables[table]!.indexes ?? {}).length > 0)
         throw fail(`ctx.stub would not update the indexes of table ${table}; write its records through ctx.tables`)
       write(key, undefined, value)
+      if (value) disclosure.published.push(value)
     },
     deleteState: (key: string) => write(key),
     putPrivateData: (collection: string, key: string, value: Value) => write(key, collection, value),
@@ -63,11 +66,12 @@ export function checkedStub(transaction: Transaction, tables: Readonly<Record<st
     setPrivateDataValidationParameter: (collection: string, key: string) => setPolicy(key, collection),
     getQueryResult: () => readUnchecked('a rich query'),
     getHistoryForKey: () => readUnchecked('the history of a key'),
-    setEvent() {
+    setEvent(_name: string, payload: Value) {
       transaction.checkWritable()
       // The events of several calls are joined as JSON.
       if (transaction.isCalled) throw fail('a contract that another one has called must use ctx.emit instead of stub.setEvent')
       transaction.hasStubEvent = true
+      if (payload) disclosure.published.push(payload)
     },
   }
   return new Proxy(stub, {
@@ -76,6 +80,8 @@ export function checkedStub(transaction: Transaction, tables: Readonly<Record<st
       const member = Reflect.get(stub, name)
       if (typeof member !== 'function' || name === 'constructor') return member
       return (...args: never[]) => {
+        disclosure.hasTouched ||= String(name).includes('PrivateData')
+        disclosure.hasRead ||= PRIVATE_READS.test(String(name))
         if (Object.hasOwn(checks, name)) checks[name as string]!(...args)
         return member.apply(stub, args)
       }

@@ -3,6 +3,7 @@ import type { EncodedEvent } from '../events.ts'
 import { textOf } from '../values/json.ts'
 import { type Awaitable, andThen } from '../values/schema.ts'
 import { type Caller, callerOf } from './caller.ts'
+import { Disclosure } from './disclosure.ts'
 import { type Joined, join } from './peer.ts'
 import { collect, type Entry, observed, type Stub } from './stub.ts'
 
@@ -17,6 +18,7 @@ const FABRIC_QUERY_LIMITS = [10_000, 100_000]
 export class Transaction {
   readonly stub: Stub
   readonly events: EncodedEvent[] = []
+  readonly disclosure = new Disclosure()
   /** The errors that fail the call although it has not thrown them, oldest first. */
   readonly refusals = new Set<unknown>()
   /** For each table that the call has used, whether it has read a stored record that fits the table's key. */
@@ -31,8 +33,6 @@ export class Transaction {
   /** Whether this call has sent the peer a write. */
   hasWritten = false
   hasStubEvent = false
-  /** Whether a callee has marked its result as one that must not reach a block. */
-  isEvaluateOnly = false
   /** The name of a read whose result no peer checks when the transaction commits, if the call has made one. */
   uncheckedRead: string | undefined
   /** The time after which orderers must refuse the transaction, in epoch milliseconds. */

@@ -210,6 +210,7 @@ export class LedgerTable {
   private beforeReadingValues(): void {
     const { collection, transaction } = this
     transaction.hasSecrets ||= collection !== undefined
+    transaction.disclosure.hasRead ||= collection !== undefined
     if (collection?.startsWith(IMPLICIT) && collection !== IMPLICIT + transaction.caller.mspId)
       throw new Error(`only clients of its own organization may read table ${this.records.table} in an implicit collection`)
   }

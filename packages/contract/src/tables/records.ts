@@ -39,6 +39,7 @@ export class Records {
           'is changed by the schema of the whole record, which a lookup cannot apply; change it in the schema of the field'
         throw builtInError('InvalidOutput', { of, issues: [{ path: [field], message }] })
       }
+      this.noteSecret(record)
       return { key, json: storedJson(json), record }
     })
   }
@@ -62,6 +63,7 @@ export class Records {
       // A key with two equal parts would also fit if their fields had changed places.
       if (new Set(parts).size === parts.length && !transaction.written(definition.collection).has(key))
         transaction.hasFoundRecord.set(this.table, true)
+      this.noteSecret(record as Fields)
       return record
     })
   }
@@ -77,7 +79,8 @@ export class Records {
   }
 
   join(parts: string[]): string {
-    const { stub, hasFoundRecord } = this.transaction
+    const { stub, hasFoundRecord, disclosure } = this.transaction
+    disclosure.hasTouched ||= this.definition.collection !== undefined
     if (!hasFoundRecord.has(this.table)) hasFoundRecord.set(this.table, false)
     return stub.createCompositeKey(this.table, parts)
   }
@@ -94,6 +97,15 @@ export class Records {
 
   invalidKey(field: string): ContractError {
     return this.transaction.error('InvalidKey', { table: this.table, field })
+  }
+
+  /** A record that has no more than its key is no secret, since the hash of a key has no salt. */
+  private noteSecret(record: Fields): void {
+    const { disclosure } = this.transaction
+    const { collection, key } = this.definition
+    if (collection === undefined || !disclosure.tracksRecords) return
+    if (Object.entries(record).some(([field, value]) => value !== undefined && !key.includes(field)))
+      disclosure.add(record, `a record of the private table ${this.table}`)
   }
 
   private partsOf(fields: Fields, names: readonly string[]): string[] {

@@ -1,0 +1,104 @@
+import { defineContract } from '@heddle/contract'
+import { createNetwork, type Network } from '@heddle/sdk'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import * as z from 'zod'
+
+const OWN = '_implicit_org_Org1MSP'
+const Price = z.object({
+  item: z.string(),
+  cents: z.bigint(),
+  terms: z.object({ days: z.int(), unit: z.string().default('kg') }),
+})
+const price = { item: 'coffee', cents: 4217n, terms: { days: 30, unit: 'kg' } }
+const offer = { item: 'tea', cents: 9871n, terms: { days: 7 } }
+
+type Body = (ctx: any) => unknown
+let body: Body
+const run = {
+  args: z.union([Price, z.object({ item: z.string() })]).optional(),
+  transient: { offer: Price.optional() },
+  returns: z.any(),
+  run: async (ctx: unknown) => (await body(ctx)) ?? null,
+}
+const trade = defineContract({
+  name: 'trade',
+  tables: {
+    prices: { key: ['item'], value: Price, collection: OWN },
+    watched: { key: ['item'], value: z.object({ item: z.string() }), collection: OWN },
+    notes: { key: ['item'], value: z.looseObject({ item: z.string() }) },
+  },
+  events: { seen: z.any() },
+  functions: { write: run, read: { ...run, readOnly: true }, reveal: { ...run, publishes: true } },
+})
+
+let network: Network
+const propose = (name: string, action: Body, args?: unknown, transient?: object) => {
+  body = action
+  return (network.gateway('Org1').contract(trade).newProposal as any)[name](args, { transient })
+}
+beforeAll(async () => {
+  network = await createNetwork({ organizations: ['Org1'], debug: false, chaincodes: { trade: { chaincode: trade } } })
+  const seed = await propose('write', ({ tables }) => tables.prices.put(price)).endorse()
+  await (await seed.submit()).getStatus()
+})
+afterAll(() => network?.stop())
+
+const stored: Body = (ctx) => ctx.tables.prices.require({ item: 'coffee' })
+const note = (ctx: any, more: unknown = {}) => ctx.tables.notes.put({ item: 'n', ...(more as object) })
+const RECORD = 'contains a record of the private table prices'
+
+it.each<[string, Body, string, unknown?, object?]>([
+  ['a record as the argument', (ctx) => ctx.tables.prices.put(offer), `the argument ${RECORD}`, offer],
+  ['a record as the result', (ctx) => note(ctx).then(() => stored(ctx)), `the result ${RECORD}`],
+  ['a record in an event', async (ctx) => ctx.emit.seen([{ was: await stored(ctx) }]), `an event ${RECORD}`],
+  [
+    'a record with further fields',
+    async (ctx) => note(ctx, { ...((await stored(ctx)) as object), by: 'ann' }),
+    `a public value ${RECORD}`,
+  ],
+  [
+    'a record as text',
+    async (ctx) => note(ctx, { text: JSON.stringify({ ...((await stored(ctx)) as object), cents: 4217 }) }),
+    `a public value ${RECORD}`,
+  ],
+  [
+    'a record through the stub',
+    async (ctx) =>
+      void ctx.stub.putState('k', Buffer.from(JSON.stringify({ ...((await stored(ctx)) as object), cents: '4217' }))),
+    RECORD,
+  ],
+  ['a transient object', (ctx) => note(ctx, ctx.transient.offer), 'contains the transient value offer', undefined, { offer }],
+])('refuses %s, unless the function publishes', async (_, action, message, args, transient) => {
+  const error = await propose('write', action, args, transient)
+    .endorse()
+    .catch((thrown: Error) => thrown)
+  expect(error.message).toContain(message)
+  expect(error.message).not.toMatch(/4217|9871/)
+  await propose('reveal', action, args, transient).endorse()
+})
+
+it.each<[string, string, Body, unknown?, object?]>([
+  ['a field of a record', 'write', async (ctx) => ((await stored(ctx)) as typeof price).cents],
+  ['a value of the stub', 'write', async (ctx) => (await ctx.stub.getPrivateData(OWN, 'k')).length],
+  ['a check of a record in the argument', 'write', (ctx) => ctx.tables.prices.matches(price), price],
+  ['a read-only use of a hash', 'read', (ctx) => ctx.tables.prices.has({ item: 'coffee' })],
+  ['a read-only call with transient data', 'read', () => 1, undefined, { offer }],
+  ['a read-only call with an undeclared field', 'read', () => 1, { item: 'coffee', secret: 1 }],
+])('evaluates %s, but does not submit it', async (_, name, action, args, transient) => {
+  await propose(name, action, args, transient).evaluate()
+  await expect(propose(name, action, args, transient).endorse()).rejects.toThrow('evaluate the function instead')
+})
+
+it('endorses what shares only some fields with a secret, or only a key', async () => {
+  const action: Body = async (ctx) => {
+    const { item, cents } = (await stored(ctx)) as typeof price
+    await ctx.tables.watched.put({ item })
+    await note(ctx, { item, cents, terms: ctx.transient.offer.terms })
+    return cents
+  }
+  expect(String((await propose('write', action, { item: 'coffee' }, { offer }).endorse()).getResult())).toContain('4217')
+})
+
+it('gives a receipt for a read of public data', async () => {
+  expect((await propose('read', (ctx) => ctx.tables.notes.list()).receipt()).length).toBeGreaterThan(0)
+})
