@@ -131,11 +131,10 @@ async function call(definition: Definition, transaction: Transaction, request: R
     throw builtInError('InvalidOutput', { of, issues: [{ path: [], message: 'has no schema; declare `returns`' }] })
   const json = called.returns === undefined ? '' : await encode(called.returns, result, of)
   // Beside a private table, a query may be submitted only if nothing suggests that it has to do with private data.
-  const isSuspect = disclosure.hasTouched || field !== undefined || transaction.stub.getTransient().size > 0
+  const isSuspect = isGuarded && (disclosure.hasTouched || field !== undefined || transaction.stub.getTransient().size > 0)
   const isEvaluateOnly =
     !called.publishes &&
-    ((called.readOnly === true && (disclosure.hasRead || (isGuarded && isSuspect))) ||
-      disclosure.check(transaction, [texts[0], args], json))
+    ((called.readOnly === true && (disclosure.hasRead || isSuspect)) || disclosure.check(transaction, [texts[0], args], json))
   // The result of a callee is not in the block, whereas its deadline must reach the orderers.
   const deadline = isEvaluateOnly && !transaction.isCalled ? undefined : deadlineMessage(transaction)
   const message = deadline ?? (isEvaluateOnly ? EVALUATE_ONLY : '')
