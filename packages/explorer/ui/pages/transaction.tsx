@@ -106,7 +106,7 @@ function Write({ write }: { readonly write: WriteView }) {
         <Badge variant="default" tt="none" flex="none">
           {label}
         </Badge>
-        <Key of={write} />
+        {kind === 'event' ? <Data>{`${write.chaincode} › ${write.key}`}</Data> : <Key of={write} />}
       </Group>
       {before !== undefined && (before ?? after) !== undefined ? (
         <ValueChange before={before} after={after} />
