@@ -25,7 +25,7 @@ const trade = defineContract({
   tables: {
     prices: { key: ['item'], value: Price, collection: OWN },
     watched: { key: ['item'], value: z.object({ item: z.string() }), collection: OWN },
-    notes: { key: ['item'], value: z.looseObject({ item: z.string() }) },
+    notes: { key: ['item'], value: z.object({ item: z.string(), more: z.unknown() }) },
   },
   events: { seen: z.any() },
   functions: { write: run, read: { ...run, readOnly: true }, reveal: { ...run, publishes: true } },
@@ -44,7 +44,7 @@ beforeAll(async () => {
 afterAll(() => network?.stop())
 
 const stored: Body = (ctx) => ctx.tables.prices.require({ item: 'coffee' })
-const note = (ctx: any, more: unknown = {}) => ctx.tables.notes.put({ item: 'n', ...(more as object) })
+const note = (ctx: any, more: unknown = {}) => ctx.tables.notes.put({ item: 'n', more })
 const RECORD = 'contains a record of the private table prices'
 
 it.each<[string, Body, string, unknown?, object?]>([

@@ -24,6 +24,7 @@ function release(name: string, rows: TableDefinition, more: object = {}) {
     ...({ tables: { rows }, ...more } as object),
     functions: {
       call: {
+        publishes: true,
         args: z.tuple([z.string(), z.unknown()]),
         returns: z.unknown(),
         run(ctx, [method, argument]) {
