@@ -76,6 +76,8 @@ const interpreter = defineContract({
   ...model,
   functions: {
     run: {
+      // The steps contain the private records.
+      publishes: true,
       args: Steps,
       returns: Log,
       async run(ctx, steps: Step[]) {
