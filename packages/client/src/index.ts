@@ -11,7 +11,8 @@ export type { Credentials, Pem } from './connect/credentials.ts'
 export type { PeerEndpoint } from './connect/endpoint.ts'
 export type { ConnectOptions, GatewaySource } from './connect/options.ts'
 export { fileCheckpointer } from './file-checkpointer.ts'
-export type { ChaincodeWrite } from './gateway/block-writes.ts'
+export type { CollectionWrites } from './gateway/block-contents.ts'
+export type { ChaincodeEventPart, ChaincodeWrite, EventSplitter } from './gateway/block-writes.ts'
 export {
   type BlockAndPrivateData,
   ChannelClient,
@@ -21,6 +22,7 @@ export {
   type Positioned,
   type PrivateDataWrite,
 } from './gateway/channel-client.ts'
+export type { StatusOptions } from './gateway/channel-queries.ts'
 export { type Checkpointer, inMemoryCheckpointer } from './gateway/checkpointer.ts'
 export { Commit, type CommitStatus } from './gateway/commit.ts'
 export type { ChaincodeEvent, Conflict } from './gateway/connection.ts'

@@ -4,7 +4,7 @@
 // `@heddle/core`: the container, the four main interfaces, and the components of the pipeline, for code that replaces or wraps them.
 
 export type { ChaincodeInstance, ChaincodeRuntime, Identity, IdentityProvider, OrderingService, StateDB } from '@heddle/api'
-export type { HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
+export type { HistoryKey, HistoryStore, HistoryWrite } from '@heddle/api/internal/ports/history'
 export type { BlockWriteSet, PrivateDataStore, PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
 export { createToken, type Token } from '@heddle/api/internal/ports/tokens'
 export type { Container, Overrides, Resolver } from './compose/container.ts'

@@ -8,25 +8,23 @@ import type { Block } from '@heddle/api/ledger'
 /** Divides a chaincode's event into the events of a typed contract. */
 export type EventSplitter = (event: { eventName: string; payload: Uint8Array }) => { name: string; payload: unknown }[]
 
-/** The valid transaction to which a write or an event belongs. */
-interface Origin {
+/** A write or deletion by a valid transaction. Of a private one, a block has only hashes. */
+export type ChaincodeWrite = {
   readonly blockNumber: number
   readonly transactionId: string
   /** The time that the client gave to the transaction. */
   readonly time: Date
   /** The client, with its certificate as PEM. */
   readonly creator: { readonly mspId: string; readonly certificate: Uint8Array }
-}
-
-/** A write or deletion by a valid transaction. Of a private one, a block has only hashes. */
-export type ChaincodeWrite = Origin &
-  (
-    | { readonly collection?: undefined; readonly key: string; readonly value: Uint8Array | undefined }
-    | { readonly collection: string; readonly keyHash: string; readonly isDelete: boolean }
-  )
+} & (
+  | { readonly collection?: undefined; readonly key: string; readonly value: Uint8Array | undefined }
+  | { readonly collection: string; readonly keyHash: string; readonly isDelete: boolean }
+)
 
 /** One of the parts into which an `EventSplitter` has divided the event of a valid transaction. */
-export type ChaincodeEventPart = Origin & { readonly event: { readonly name: string; readonly payload: unknown } }
+export type ChaincodeEventPart = Omit<ChaincodeWrite, 'collection'> & {
+  readonly event: { readonly name: string; readonly payload: unknown }
+}
 
 /**
  * Yields the writes of each valid transaction of a block to a chaincode's keys, including those of a call from another chaincode. With
