@@ -9,6 +9,8 @@ import { dateOf, type Stub } from './invocation/stub.ts'
 import type { Transaction } from './invocation/transaction.ts'
 import { type Counter, LedgerCounter, type ReadCounter } from './tables/counter.ts'
 import { LedgerTable } from './tables/ledger-table.ts'
+import { PartyTable } from './tables/private/party-table.ts'
+import { PrivateTable } from './tables/private/private-table.ts'
 import type { TableDefinition, TableOf } from './tables/table.ts'
 import type { Input, Member, Received, Schemas } from './values/schema.ts'
 import { encodeVersioned } from './values/versions.ts'
@@ -91,7 +93,7 @@ export function createContext(model: Model, transaction: Transaction, transient:
     [MODEL]: model,
     transient,
     transactionId: transaction.stub.getTxID(),
-    tables: mapValues(tables, (table, name) => transaction.guard(new LedgerTable(transaction, name, table, hasCatalog))),
+    tables: mapValues(tables, (table, name) => transaction.guard(openTable(transaction, name, table, hasCatalog))),
     errors: mapValues(errors, (_, name) => (data: unknown) => transaction.refuse(new ContractError(name, data))),
     contracts: mapValues(uses, (callee) => transaction.guard(calleeOf(transaction, callee))),
     isError,
@@ -106,6 +108,12 @@ export function createContext(model: Model, transaction: Transaction, transient:
     }),
   }
   return Object.defineProperties(context, GETTERS)
+}
+
+function openTable(transaction: Transaction, name: string, table: TableDefinition, hasCatalog: boolean): LedgerTable {
+  if (table.visibleTo !== undefined) return new PartyTable(transaction, name, table)
+  if (table.collection !== undefined) return new PrivateTable(transaction, name, table)
+  return new LedgerTable(transaction, name, table, hasCatalog)
 }
 
 /** Returns an object with a method of every name, because a reference does not know the functions. */

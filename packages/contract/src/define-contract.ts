@@ -44,13 +44,15 @@ export function defineContract<
   definition: Plain<ContractOptions> & {
     /** The name of the chaincode that `gateway.contract(definition)` calls. */
     readonly name: Name
-    readonly tables?: Tables & NoInfer<{ [N in keyof Tables]: FieldRules<Tables[N]> }>
+    // The compiler infers through two mapped types before it checks `visibleTo` and `run`, which can therefore depend on the schemas beside them.
+    readonly tables?: {
+      [N in keyof Tables]: { [K in keyof Tables[N]]: Tables[N][K] } & NoInfer<FieldRules<Tables[N]>>
+    }
     readonly counters?: Counters
     readonly events?: Events
     readonly errors?: Errors
     /** The contracts that this one calls through `ctx.contracts`. */
     readonly uses?: Callees
-    // The compiler infers through the two mapped types before it checks `run`, which can therefore depend on the schemas beside it.
     readonly functions: {
       [N in keyof Functions]: { [K in keyof Functions[N]]: Functions[N][K] } & Signature &
         NoInfer<

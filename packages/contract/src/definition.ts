@@ -1,6 +1,7 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Context, Model, ReadContext } from './context.ts'
 import { BUILT_IN_ERRORS } from './errors.ts'
+import { isPrivate } from './tables/private/private-record.ts'
 import type { IndexDefinition } from './tables/table.ts'
 import type { Input, Member, Output, Schemas } from './values/schema.ts'
 import type { Versioned } from './values/versions.ts'
@@ -77,11 +78,26 @@ export function checkDefinition(definition: Definition): void {
   }
   for (const each of BUILT_IN_ERRORS) check(errors?.[each] === undefined, `errors.${each} is built in; choose another name`)
   for (const [path, table] of members('tables', tables)) {
-    checkVersioned(path, table, 'key value collection indexes upgrades')
+    checkVersioned(path, table, 'key value collection visibleTo saltField indexes upgrades')
     check(Array.isArray(table.key), `${path}.key must be a list of field names`)
     check(!('collection' in table) || Boolean(table.collection), `${path}.collection must be the name of a collection`)
+    if ('visibleTo' in table) {
+      check(
+        typeof table.visibleTo === 'function',
+        `${path}.visibleTo must be a function, such as (trade) => [trade.buyer, trade.seller]`,
+      )
+      check(!('collection' in table), `${path} has visibleTo, which chooses its collections; remove its collection`)
+    }
+    if ('saltField' in table) {
+      const { saltField } = table
+      check(isPrivate(table), `${path} has saltField but is public; give it a collection or visibleTo`)
+      check(
+        saltField === false || (typeof saltField === 'string' && saltField !== ''),
+        `${path}.saltField must be a field name or false`,
+      )
+    }
     check(
-      !(table.collection && table.indexes),
+      !(isPrivate(table) && table.indexes),
       `${path} is private and cannot have indexes, because anyone could test guesses against the hashes of their keys`,
     )
     for (const [indexPath, index] of members(`${path}.indexes`, table.indexes)) checkIndex(indexPath, index)

@@ -48,6 +48,10 @@ export interface BuiltInErrors {
   InvalidPageToken: { readonly table: string }
   /** The peer lacks the first blocks, because it has joined by a snapshot or has pruned them. */
   IncompleteHistory: { readonly table: string }
+  /** A disclosure is malformed or differs from the ledger, or `matches` has got a record without its salt. */
+  InvalidDisclosure: { readonly table: string; readonly problem: string }
+  /** The parties of a record are none, not on the channel or other than before, or do not include the caller or the peer. */
+  InvalidParties: { readonly table: string; readonly problem: string }
 }
 
 export const BUILT_IN_ERRORS: readonly string[] = [
@@ -66,6 +70,8 @@ export const BUILT_IN_ERRORS: readonly string[] = [
   'NewerRecord',
   'InvalidPageToken',
   'IncompleteHistory',
+  'InvalidDisclosure',
+  'InvalidParties',
 ] satisfies (keyof BuiltInErrors)[]
 
 /** A declared or built-in error inside a contract. Create one with `ctx.errors.NAME(data)`. */

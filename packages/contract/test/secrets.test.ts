@@ -80,7 +80,7 @@ it.each<[string, Body, string, unknown?, object?]>([
 it.each<[string, string, Body, unknown?, object?]>([
   ['a field of a record', 'write', async (ctx) => ((await stored(ctx)) as typeof price).cents],
   ['a value of the stub', 'write', async (ctx) => (await ctx.stub.getPrivateData(OWN, 'k')).length],
-  ['a check of a record in the argument', 'write', (ctx) => ctx.tables.prices.matches(price), price],
+  ['a check of a record in the argument', 'write', (ctx) => ctx.tables.prices.matches(offer), offer],
   ['a read-only use of a hash', 'read', (ctx) => ctx.tables.prices.has({ item: 'coffee' })],
   ['a read-only call with transient data', 'read', () => 1, undefined, { offer }],
   ['a read-only call with an undeclared field', 'read', () => 1, { item: 'coffee', secret: 1 }],

@@ -6,7 +6,7 @@ import type { Transaction } from '../invocation/transaction.ts'
 import { parseJson } from '../values/json.ts'
 
 export const CALL_PREFIX = 'heddle:call:'
-/** Follows the argument of a call if that may derive from private data. The JSON of the whole secrets in it comes last. */
+/** Follows the argument of a call if that may derive from private data. Then come the JSON of the whole secrets in it, and the digest for salts. */
 export const SECRET = 'secret'
 
 const REPORT_PREFIX = 'heddle:report '
@@ -19,6 +19,8 @@ export interface Report {
   readonly written: readonly string[]
   readonly hasWritten: boolean
   readonly hasSecrets: boolean
+  /** The digest of the private values that it has read, on which the caller's salts depend. */
+  readonly digest?: string
   /** The name of a read that no peer checks again, if it has made one. */
   readonly uncheckedRead?: string | undefined
   /** Whether the schema of the result does not accept its own output, so that the caller's copy cannot check the result either. */
@@ -31,7 +33,16 @@ export interface Report {
 
 export function withReport(transaction: Transaction, text: string, ofResult: Partial<Report> = {}): string {
   const { callees: { entered = [], written = [] } = {}, hasWritten, hasSecrets, uncheckedRead } = transaction
-  const report: Report = { entered: [...entered], written: [...written], hasWritten, hasSecrets, uncheckedRead, ...ofResult }
+  const { digest } = transaction.salts
+  const report: Report = {
+    entered: [...entered],
+    written: [...written],
+    hasWritten,
+    hasSecrets,
+    digest,
+    uncheckedRead,
+    ...ofResult,
+  }
   return `${REPORT_PREFIX}${JSON.stringify(report)}\n${text}`
 }
 

@@ -41,6 +41,7 @@ export class Calls {
         json,
         transaction.hasSecrets ? SECRET : '',
         JSON.stringify(transaction.disclosure.passedIn(json)),
+        transaction.salts.digest,
       ]
       // Such a failure may be this peer's alone, as when a worker restarts. A transaction must not record it as the callee's answer.
       const response = await transaction.stub.invokeChaincode(chaincode, sent, '').catch((cause: Error) => {
@@ -81,6 +82,7 @@ export class Calls {
       else this.noteMessage(response)
       const { status, message, payload } = response
       transaction.disclosure.mayHaveWritten ||= message !== EVALUATE_ONLY
+      if (payload) transaction.salts.add(textOf(payload))
       if (status < 400) return response
       const refusal = transaction.refuse(errorOf(chaincode, message ?? ''))
       return {
@@ -129,6 +131,7 @@ export class Calls {
     for (const each of entered) callees.entered.add(each)
     if (!isRefused || transaction.peer === undefined) for (const each of written) callees.written.add(each)
     transaction.hasSecrets ||= report.hasSecrets
+    transaction.salts.add(report.digest ?? '')
     transaction.disclosure.hasRead ||= report.isEvaluateOnly === true
     transaction.disclosure.adopt(report.secrets ?? [])
     transaction.uncheckedRead ??= report.uncheckedRead

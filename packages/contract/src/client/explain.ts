@@ -19,7 +19,9 @@ const SENTENCES: { readonly [N in keyof BuiltInErrors]: (data: BuiltInErrors[N],
     `the value of '${field}' cannot be part of a key or an index of table ${table}; use a non-empty string, a non-negative integer or a bigint`,
   KeyChanged: ({ table }) => `the records of table ${table} were stored with another key; ${KEY_REMEDY}`,
   InvalidRecord: (data) =>
-    `the stored ${record(data)} is invalid (${listIssues(data.issues)}); ${data.issues[0]?.message === MISPLACED.message ? KEY_REMEDY : 'if the schema has changed, add an upgrade to the table'}`,
+    data.issues[0]?.message.includes('disclose()')
+      ? `the stored ${record(data)} ${listIssues(data.issues)}`
+      : `the stored ${record(data)} is invalid (${listIssues(data.issues)}); ${data.issues[0]?.message === MISPLACED.message ? KEY_REMEDY : 'if the schema has changed, add an upgrade to the table'}`,
   InvalidOutput: ({ of, issues }) =>
     `the contract produced an invalid value for ${of} (${listIssues(issues)}); fix its code or the schema`,
   NotFound: (data) => `${record(data)} does not exist; check the key, or create the record first`,
@@ -32,6 +34,8 @@ const SENTENCES: { readonly [N in keyof BuiltInErrors]: (data: BuiltInErrors[N],
   InvalidPageToken: ({ table }) => `the start of the page belongs to another query of table ${table}; begin at the first page`,
   IncompleteHistory: ({ table }) =>
     `the peer lacks the first blocks, and so a part of the history of table ${table}; ask a peer that has all blocks, or pass { acceptPartial: true } to history()`,
+  InvalidDisclosure: ({ table, problem }) => `what the call has shown of table ${table} ${problem}`,
+  InvalidParties: ({ table, problem }) => `in table ${table}, ${problem}`,
 }
 
 /** Replaces the JSON of a built-in error with a sentence, in the error's message and stack. Programs read `reason` instead. */

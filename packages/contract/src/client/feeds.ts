@@ -6,8 +6,9 @@ import { type PayloadSchema, unpackEvents, versionedEvent } from '../events.ts'
 import { type Caller, callerOf } from '../invocation/caller.ts'
 import { additionAt, type CounterChange, isAdditionKey, isCounterKey } from '../tables/counter.ts'
 import { hasKey, keysWith, MISPLACED, splitKey } from '../tables/keys.ts'
+import { isPrivate } from '../tables/private/private-record.ts'
 import { parseStored } from '../tables/record-json.ts'
-import type { KeyOf, TableDefinition } from '../tables/table.ts'
+import type { IsPrivate, KeyOf, TableDefinition } from '../tables/table.ts'
 import { textOf } from '../values/json.ts'
 import { type Member, type Output, type Plain, type Received, validate } from '../values/schema.ts'
 import { decodeVersioned, type Fields, type Versioned } from '../values/versions.ts'
@@ -34,7 +35,7 @@ export type ContractChange<M, Tables = Member<M, 'tables'>> = Positioned & {
   readonly caller: Caller
 } & (
     | {
-        [N in keyof Tables]: Tables[N] extends { readonly collection: string }
+        [N in keyof Tables]: IsPrivate<Tables[N]> extends true
           ? never
           : Tables[N] extends TableDefinition
             ? {
@@ -185,7 +186,7 @@ async function changeOf(model: Model, write: Written): Promise<object[]> {
   const raw = [{ kind: 'raw', key, value }]
   const table = key.startsWith('\0') && key.endsWith('\0') ? key.split('\0')[1]! : ''
   const definition = Object.hasOwn(tables, table) ? tables[table] : undefined
-  if (definition === undefined || definition.collection !== undefined) return raw
+  if (definition === undefined || isPrivate(definition)) return raw
   const parts = splitKey(key)
   if (value === undefined) {
     const keys = await keysWith(definition, parts)

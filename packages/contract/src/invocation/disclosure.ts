@@ -1,14 +1,25 @@
 // A block shows the argument, result, events and public writes of a transaction to every organization. These guards keep private data out.
 
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
+import type { EncodedEvent } from '../events.ts'
+import { isPrivate } from '../tables/private/private-record.ts'
 import type { TableDefinition } from '../tables/table.ts'
 import { parseJson, textOf } from '../values/json.ts'
 import { parseInput } from '../values/schema.ts'
 import { type Secret, Secrets } from './secrets.ts'
-import type { Transaction } from './transaction.ts'
 
 /** The message of a successful response that Heddle's gateway and client refuse to submit. */
 export const EVALUATE_ONLY = 'evaluate only'
+
+/** What a call has added to its transaction. */
+interface Effects {
+  readonly isCalled: boolean
+  readonly hasWritten: boolean
+  readonly callees: { readonly written: ReadonlySet<string> } | undefined
+  readonly events: readonly EncodedEvent[]
+  /** Returns the JSON of the public records, by key. */
+  written(): ReadonlyMap<string, string>
+}
 
 /** What one call has done with private data, and where that may have gone. */
 export class Disclosure {
@@ -45,8 +56,8 @@ export class Disclosure {
    * @param args the argument as it was sent, and as its schema has returned it
    * @throws Error if the call has effects, and its block would contain a secret
    */
-  check(transaction: Transaction, args: readonly unknown[], result: string): boolean {
-    const { hasWritten, callees, events, isCalled } = transaction
+  check(effects: Effects, args: readonly unknown[], result: string): boolean {
+    const { hasWritten, callees, events, isCalled } = effects
     const writes = hasWritten || this.mayHaveWritten || Boolean(callees?.written.size)
     const isQuery = !writes && this.hasRead && result !== ''
     if (this.secrets === undefined) return isQuery
@@ -60,7 +71,7 @@ export class Disclosure {
       'an event',
       events.map(({ json }) => json),
     )
-    refuseIn('a public value', [...transaction.written().values()])
+    refuseIn('a public value', [...effects.written().values()])
     refuseIn(
       'a value or an event of the stub',
       this.published.map((each) => (typeof each === 'string' ? each : textOf(each))),
@@ -75,7 +86,7 @@ export class Disclosure {
 }
 
 export function hasPrivateTable(tables: Readonly<Record<string, TableDefinition>> = {}): boolean {
-  return Object.values(tables).some(({ collection }) => collection !== undefined)
+  return Object.values(tables).some(isPrivate)
 }
 
 /**

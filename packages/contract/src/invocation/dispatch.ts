@@ -46,8 +46,10 @@ export async function dispatch(definition: Definition, stub: Stub): Promise<Resp
   // A client could use a typed call to get past the guards for private data.
   const isTyped = prefix === CALL_PREFIX && transaction.isCalled
   // A typed call says whether its argument may derive from private data. For any other call, only the peer can tell.
-  if (transaction.isCalled)
+  if (transaction.isCalled) {
     transaction.hasSecrets ||= isTyped ? texts[1] === SECRET : transaction.peer?.hasReadPrivateData !== false
+    for (const text of isTyped ? texts.slice(3) : texts) transaction.salts.add(text)
+  }
   try {
     if (Object.hasOwn(MAINTENANCE, qualified))
       return success(JSON.stringify(await MAINTENANCE[qualified]!(definition, transaction, texts[0])))
@@ -140,7 +142,8 @@ async function call(definition: Definition, transaction: Transaction, request: R
   const message = deadline ?? (isEvaluateOnly ? EVALUATE_ONLY : '')
   if (!isTyped) return success(json, message)
   const isTransformed = called.returns !== undefined && !accepts(called.returns, json === '' ? undefined : parseJson(json))
-  return success(withReport(transaction, json, { isTransformed, isEvaluateOnly, secrets: disclosure.passedIn(json) }), message)
+  const ofResult = { isTransformed, isEvaluateOnly, secrets: disclosure.passedIn(json) }
+  return success(withReport(transaction, json, ofResult), message)
 }
 
 /** @throws ContractError NotCallable */

@@ -15,6 +15,8 @@ export interface Joined {
   readonly hasWholeHistory: boolean
   /** Whether any chaincode of the transaction has read private data so far. */
   readonly hasReadPrivateData: boolean
+  /** Whether the chaincode was deployed before private records had salts, so that other endorsers may still write them without. */
+  readonly predatesSalts?: boolean
 }
 
 /**
@@ -28,6 +30,19 @@ export function join(stub: Stub, isReadOnly: boolean): Promise<Joined | undefine
 /** Asks a peer that has answered `join` whether a key has a value. */
 export async function exists(stub: Stub, key: string, collection = ''): Promise<boolean> {
   return (await ask(stub, `exists ${collection} ${key}`)) === true
+}
+
+/**
+ * Tells the peer that a table has a copy of each record in the implicit collection of each party, and checks its callers itself. The peer
+ * then lets the clients of other parties read its copy, and tells its gateway who the parties are. Returns the peer's MSP ID.
+ */
+export async function shareCopies(stub: Stub, table: string): Promise<string> {
+  return (await ask<string>(stub, `share ${table}`)) ?? stub.getMspID()
+}
+
+/** Asks a replay for the private value that the transaction has written, which has the salt. */
+export function replayedValue(stub: Stub, key: string, collection: string): Promise<string | undefined> {
+  return ask(stub, `replayed ${collection} ${key}`)
 }
 
 async function ask<T>(stub: Stub, question: string): Promise<T | undefined> {

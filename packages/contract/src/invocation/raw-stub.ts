@@ -2,6 +2,7 @@
 
 import { Calls } from '../calls/calls.ts'
 import type { TableDefinition } from '../tables/table.ts'
+import { textOf } from '../values/json.ts'
 import type { Stub } from './stub.ts'
 import type { Transaction } from './transaction.ts'
 
@@ -9,6 +10,14 @@ type Check = (...args: never[]) => void
 type Value = string | Uint8Array
 
 const PRIVATE_READS = /^get(Multiple)?PrivateData($|By|Query)/
+
+/** Adds values in the order of the calls, since the order of their answers may differ between endorsers. */
+function addToSalts(transaction: Transaction, read: Promise<Uint8Array | Uint8Array[]>): void {
+  const values = read.catch(() => [])
+  void transaction.read(async () => {
+    for (const value of [await values].flat()) transaction.salts.add(textOf(value))
+  })
+}
 
 /** Returns the stub for the contract's own code. */
 export function checkedStub(transaction: Transaction, tables: Readonly<Record<string, TableDefinition>> = {}): Stub {
@@ -83,7 +92,9 @@ export function checkedStub(transaction: Transaction, tables: Readonly<Record<st
         disclosure.hasTouched ||= String(name).includes('PrivateData')
         disclosure.hasRead ||= PRIVATE_READS.test(String(name))
         if (Object.hasOwn(checks, name)) checks[name as string]!(...args)
-        return member.apply(stub, args)
+        const result = member.apply(stub, args)
+        if (name === 'getPrivateData' || name === 'getMultiplePrivateData') addToSalts(transaction, result)
+        return result
       }
     },
   })

@@ -7,6 +7,7 @@ export interface Stub {
   getChannelID(): string
   getMspID(): string
   getCreator(): { mspid: string; idBytes: Uint8Array }
+  getSignedProposal(): { signature: Uint8Array }
   getTransient(): Map<string, Uint8Array>
   getTxTimestamp(): { seconds: unknown; nanos: number }
   createCompositeKey(objectType: string, attributes: string[]): string

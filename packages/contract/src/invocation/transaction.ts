@@ -5,6 +5,7 @@ import { type Awaitable, andThen } from '../values/schema.ts'
 import { type Caller, callerOf } from './caller.ts'
 import { Disclosure } from './disclosure.ts'
 import { type Joined, join } from './peer.ts'
+import { Salts } from './salts.ts'
 import { collect, type Entry, observed, type Stub } from './stub.ts'
 
 /** Resolves when no promise can continue without the ledger or a timer. In the sandbox, `nextTick` is only one more microtask. */
@@ -19,6 +20,7 @@ export class Transaction {
   readonly stub: Stub
   readonly events: EncodedEvent[] = []
   readonly disclosure = new Disclosure()
+  readonly salts: Salts
   /** The errors that fail the call although it has not thrown them, oldest first. */
   readonly refusals = new Set<unknown>()
   /** For each table that the call has used, whether it has read a stored record that fits the table's key. */
@@ -56,6 +58,7 @@ export class Transaction {
 
   constructor(stub: Stub, isReadOnly: boolean) {
     this.stub = stub
+    this.salts = new Salts(stub)
     this.isReadOnly = isReadOnly
     this.hasSecrets = stub.getTransient().size > 0
   }
@@ -153,10 +156,16 @@ export class Transaction {
   }
 
   /** Remembers the JSON that a table is about to write, which is empty for a deletion. */
-  noteWrite(key: string, json: string, collection: string | undefined, isPurge = false): void {
+  private noteWrite(key: string, json: string, collection: string | undefined, isPurge = false): void {
     if (this.isWrittenByStub(key, collection)) throw this.mixedAccess()
     this.written(collection).set(key, json)
     this.noteChange(key, collection, isPurge)
+  }
+
+  /** Returns whether a table has written a key, in any collection. */
+  hasWrittenKey(key: string): boolean {
+    for (const written of this.writes.values()) if (written.has(key)) return true
+    return false
   }
 
   /** Returns whether the call's own write of a key has left a value, or undefined if it has made none. */
@@ -170,7 +179,11 @@ export class Transaction {
     const { stub } = this
     if (this.isWrittenByStub(key, collection)) throw this.mixedAccess()
     const own = this.written(collection).get(key)
-    return own ?? textOf(await (collection === undefined ? stub.getState(key) : stub.getPrivateData(collection, key)))
+    if (own !== undefined) return own
+    if (collection === undefined) return textOf(await stub.getState(key))
+    const json = textOf(await stub.getPrivateData(collection, key))
+    this.salts.add(json)
+    return json
   }
 
   /** Writes JSON, or deletes the key if that is empty. */
@@ -179,6 +192,11 @@ export class Transaction {
     this.noteWrite(key, json, collection)
     if (collection === undefined) return json === '' ? stub.deleteState(key) : stub.putState(key, Buffer.from(json))
     return json === '' ? stub.deletePrivateData(collection, key) : stub.putPrivateData(collection, key, Buffer.from(json))
+  }
+
+  purge(key: string, collection: string): Promise<void> {
+    this.noteWrite(key, '', collection, true)
+    return this.stub.purgePrivateData(collection, key)
   }
 
   /**

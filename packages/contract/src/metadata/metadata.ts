@@ -2,12 +2,16 @@ import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
 import type { Definition } from '../definition.ts'
 import { versionedEvent } from '../events.ts'
 import { versionOf } from '../values/versions.ts'
+import { fingerprint } from './fingerprint.ts'
 import { jsonSchemaOf, type Side } from './json-schema.ts'
 import { normalizationOf } from './samples.ts'
 import { readingOf } from './schema-profile.ts'
 
 /** The function through which Fabric's contract APIs publish their metadata. */
 export const GET_METADATA = 'org.hyperledger.fabric:GetMetadata'
+
+/** Stands for the collections of a table with `visibleTo`, so that no tool takes the table for a public one. */
+const OF_THE_PARTIES = '_implicit_org_*'
 
 /** Returns Fabric's contract metadata. Transient data, tables, counters, events and errors are extensions, whose keys start with `x-`. */
 export async function metadataOf(definition: Definition): Promise<object> {
@@ -52,7 +56,9 @@ export async function metadataOf(definition: Definition): Promise<object> {
     key: table.key,
     schema: convert(table.value, 'output'),
     version: versionOf(table),
-    collection: table.collection,
+    collection: table.visibleTo ? OF_THE_PARTIES : table.collection,
+    visibleTo: table.visibleTo && fingerprint(table.visibleTo),
+    saltField: table.saltField,
     indexes: table.indexes,
     ...normalizationOf(table),
   }))

@@ -2,6 +2,7 @@
 // and in the steps that change values. Release 0.5 wrote no profile, so both must stay as that release computes them.
 
 import { fieldOutput, fieldsOf, lookupFields } from '../tables/keys.ts'
+import { isPrivate } from '../tables/private/private-record.ts'
 import { sha256 } from '../tables/records.ts'
 import type { TableDefinition } from '../tables/table.ts'
 
@@ -25,7 +26,7 @@ type Parts = { readonly type?: string } & Partial<
 /** Describes how values change in the fields by which records are looked up, and in all whose hash may be compared. */
 export function normalizationOf(table: TableDefinition): { samples: object; steps: object } {
   const branches = fieldsOf(table.value)
-  const fields = table.collection === undefined ? lookupFields(table) : [...table.key, ...branches.flatMap(Object.keys)]
+  const fields = isPrivate(table) ? [...table.key, ...branches.flatMap(Object.keys)] : lookupFields(table)
   const schemasOf = (field: string) => branches.flatMap((each) => (Object.hasOwn(each, field) ? (each[field] as Step) : []))
   const storedFor = (field: string, sample: string): string | null => {
     try {

@@ -2,22 +2,18 @@ import { builtInError } from '../errors.ts'
 import { collect, dateOf, type Entry, type Stub } from '../invocation/stub.ts'
 import type { Transaction } from '../invocation/transaction.ts'
 import { canonicalJson, textOf } from '../values/json.ts'
-import { type Fields, jsonOf, versionOf } from '../values/versions.ts'
+import { type Fields, jsonOf } from '../values/versions.ts'
 import { endorsementPolicy } from './endorsement-policy.ts'
-import { storedJson } from './record-json.ts'
+import { isPrivate } from './private/private-record.ts'
 import { checkPageSize, Records, sha256 } from './records.ts'
 import type { Change, TableDefinition } from './table.ts'
 import { TableIndexes } from './table-indexes.ts'
 
-/** The start of the name of an organization's implicit collection, before its MSP ID. */
-const IMPLICIT = '_implicit_org_'
-
-/** Implements `Table` for one transaction. */
+/** Implements `Table` for one transaction, on the public state. The private tables replace its protected methods. */
 export class LedgerTable {
-  private readonly transaction: Transaction
-  private readonly stub: Stub
-  private readonly records: Records
-  private readonly collection: string | undefined
+  protected readonly transaction: Transaction
+  protected readonly stub: Stub
+  protected readonly records: Records
   /** Undefined for a private table, and in a contract without indexes. */
   private readonly indexes: TableIndexes | undefined
 
@@ -25,19 +21,23 @@ export class LedgerTable {
     this.transaction = transaction
     this.stub = transaction.stub
     this.records = new Records(transaction, name, definition)
-    this.collection = definition.collection
-    this.indexes = hasCatalog && this.collection === undefined ? new TableIndexes(transaction, this.records) : undefined
+    this.indexes = hasCatalog ? new TableIndexes(transaction, this.records) : undefined
   }
 
-  in(collection: string): LedgerTable {
-    this.requireKind('private', 'in')
-    if (!collection) throw new TypeError('in() needs the name of a collection')
-    const { transaction, records } = this
-    return transaction.guard(new LedgerTable(transaction, records.table, { ...records.definition, collection }, false))
+  in(_collection: string): LedgerTable {
+    throw this.wrongKind('private', 'in')
+  }
+
+  disclose(_fields: Fields): Promise<string> {
+    throw this.wrongKind('private', 'disclose')
+  }
+
+  verify(_disclosure: string): Promise<unknown> {
+    throw this.wrongKind('private', 'verify')
   }
 
   index(name: string): object {
-    this.requireKind('public', 'index')
+    this.requirePublic('index')
     const { table, definition } = this.records
     if (!Object.hasOwn(definition.indexes ?? {}, name)) throw new TypeError(`table ${table} has no index ${name}`)
     return this.transaction.guard(this.indexes!.open(name))
@@ -63,15 +63,14 @@ export class LedgerTable {
 
   matches(value: unknown): Promise<boolean> {
     const { records, transaction } = this
-    transaction.hasSecrets ||= this.collection !== undefined
     // The contract may change its object before the operations ahead of this one have ended.
     const encoded = (async () => records.encode(value))()
     encoded.catch(() => {})
     return transaction.read(async () => {
       const { key, json, record } = await encoded
-      const hash = await this.loadHash(key)
+      const hash = await this.hashFor(key, record)
       if (hash === undefined || hash === sha256(json)) return hash !== undefined
-      const stored = await this.olderForm(key, hash, record)
+      const stored = await this.storedForm(key, hash, record)
       return (
         stored !== undefined && canonicalJson(await records.decode(key, stored, transaction.hasSecrets)) === jsonOf(record, 1)
       )
@@ -94,7 +93,7 @@ export class LedgerTable {
 
   page({ prefix = {}, size, from }: { prefix?: Fields; size: number; from?: Fields }): Promise<object> {
     const { records, transaction } = this
-    this.requireKind('public', 'page')
+    this.requirePublic('page')
     checkPageSize(size)
     const parts = records.prefixOf(prefix)
     // The bookmark of a range is its first key. Fabric does not check that it lies in the range.
@@ -113,7 +112,7 @@ export class LedgerTable {
 
   history(fields: Fields, { acceptPartial = false } = {}): Promise<Change<unknown>[]> {
     const { records, transaction } = this
-    this.requireKind('public', 'history')
+    this.requirePublic('history')
     const key = records.keyOf(fields)
     return transaction.read(async () => {
       const peer = await transaction.join()
@@ -158,11 +157,7 @@ export class LedgerTable {
   }
 
   purge(fields: Fields): Promise<void> {
-    return this.writeKey(fields, (key) => {
-      this.requireKind('private', 'purge')
-      this.transaction.noteWrite(key, '', this.collection, true)
-      return this.stub.purgePrivateData(this.collection!, key)
-    })
+    return this.writeKey(fields, () => Promise.reject(this.wrongKind('private', 'purge')))
   }
 
   setEndorsers(fields: Fields, mspIds: readonly string[]): Promise<void> {
@@ -179,62 +174,54 @@ export class LedgerTable {
   }
 
   private find(fields: Fields, isRequired: boolean): Promise<unknown> {
-    const { records, transaction, collection } = this
+    const { records, transaction } = this
     const key = records.keyOf(fields)
     // A key that was chosen before any private data was read cannot derive from it.
     const { hasSecrets } = transaction
     this.beforeReadingValues()
     return transaction.read(async () => {
-      const record = await records.decode(key, await transaction.load(key, collection), hasSecrets)
+      const record = await records.decode(key, await this.load(key), hasSecrets)
       if (record === undefined && isRequired) throw transaction.error('NotFound', records.describe(key, hasSecrets))
       return record
     })
   }
 
-  /**
-   * Returns the stored JSON of a record whose hash is not that of the expected one, if a read may still turn it into that. An upgrade cannot
-   * be inverted, so a peer that cannot read a private record knows its JSON only if no more than the version differs.
-   */
-  private async olderForm(key: string, hash: string, expected: Fields): Promise<string | undefined> {
-    const { records, transaction, collection } = this
-    if (collection === undefined) return transaction.load(key)
-    const older = Array.from({ length: versionOf(records.definition) - 1 }, (_, i) => storedJson(jsonOf(expected, i + 1)))
-    if (older.length === 0) return undefined
-    const json = older.find((each) => sha256(each) === hash) ?? (await transaction.load(key, collection).catch(() => ''))
-    if (json !== '') return json
-    const message = 'differs or has an older version, which its hash cannot show; only a member of the collection can tell'
-    throw records.invalidRecord(key, true, [{ path: [], message }])
+  protected get collection(): string | undefined {
+    return this.records.definition.collection
   }
 
-  /** An implicit collection has no `memberOnlyRead`, so the table does that check itself. */
-  private beforeReadingValues(): void {
-    const { collection, transaction } = this
-    transaction.hasSecrets ||= collection !== undefined
-    transaction.disclosure.hasRead ||= collection !== undefined
-    if (collection?.startsWith(IMPLICIT) && collection !== IMPLICIT + transaction.caller.mspId)
-      throw new Error(`only clients of its own organization may read table ${this.records.table} in an implicit collection`)
+  /** Returns the stored JSON of a record whose hash is not that of the expected one, if a read may still turn it into that. */
+  protected storedForm(key: string, _hash: string, _expected: Fields): Promise<string | undefined> {
+    return this.load(key)
   }
 
-  private writeKey(fields: Fields, store: (key: string) => Promise<void>): Promise<void> {
+  protected beforeReadingValues(): void {}
+
+  protected writeKey(fields: Fields, store: (key: string) => Promise<void>): Promise<void> {
     return this.transaction.write(() => this.records.keyOf(fields), store)
   }
 
-  private async loadHash(key: string): Promise<string | undefined> {
-    const { stub, collection } = this
-    if (this.transaction.isWrittenByStub(key, collection)) throw this.transaction.mixedAccess()
-    if (collection !== undefined && !this.transaction.written(collection).has(key))
-      return Buffer.from(await stub.getPrivateDataHash(collection, key)).toString('hex') || undefined
-    const json = await this.transaction.load(key, collection)
+  protected load(key: string): Promise<string> {
+    return this.transaction.load(key, this.collection)
+  }
+
+  protected async loadHash(key: string): Promise<string | undefined> {
+    const json = await this.load(key)
     return json === '' ? undefined : sha256(json)
   }
 
-  private async exists(key: string): Promise<boolean> {
-    return Boolean(await (this.collection === undefined ? this.transaction.load(key) : this.loadHash(key)))
+  /** Returns the hash with which to compare a record that a client has shown. */
+  protected hashFor(key: string, _record: Fields): Promise<string | undefined> {
+    return this.loadHash(key)
   }
 
-  private async store(key: string, json: string, record: Fields | undefined): Promise<void> {
+  protected async exists(key: string): Promise<boolean> {
+    return (await this.load(key)) !== ''
+  }
+
+  protected async store(key: string, json: string, record: Fields | undefined): Promise<void> {
     await this.indexes?.update(key, record)
-    await this.transaction.store(key, json, this.collection)
+    await this.transaction.store(key, json)
   }
 
   private async decodeAll(entries: readonly Entry[]): Promise<unknown[]> {
@@ -243,8 +230,11 @@ export class LedgerTable {
     return values
   }
 
-  private requireKind(kind: 'public' | 'private', method: string): void {
-    if ((kind === 'public') !== (this.collection === undefined))
-      throw new TypeError(`${method}() needs a ${kind} table, and ${this.records.table} is not one`)
+  private requirePublic(method: string): void {
+    if (isPrivate(this.records.definition)) throw this.wrongKind('public', method)
+  }
+
+  private wrongKind(kind: 'public' | 'private', method: string): TypeError {
+    return new TypeError(`${method}() needs a ${kind} table, and ${this.records.table} is not one`)
   }
 }

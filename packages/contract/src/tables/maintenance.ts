@@ -15,6 +15,7 @@ import type { Transaction } from '../invocation/transaction.ts'
 import { parseJson } from '../values/json.ts'
 import { type Addition, fold, listAdditions } from './counter.ts'
 import { KEY_PART } from './keys.ts'
+import { isPrivate } from './private/private-record.ts'
 import { recordKeys } from './recorded-keys.ts'
 import { Records } from './records.ts'
 import { TableIndexes } from './table-indexes.ts'
@@ -28,7 +29,7 @@ export const MAINTENANCE: Readonly<Record<string, (model: Model, transaction: Tr
     async [FILL_INDEXES]({ tables = {} }, transaction, text): Promise<Step> {
       const size = sizeIn(text)
       const all = Object.entries(tables)
-        .filter(([, { collection }]) => collection === undefined)
+        .filter(([, definition]) => !isPrivate(definition))
         .map(([name, definition]) => new TableIndexes(transaction, new Records(transaction, name, definition)))
       for (const work of ['fill', 'removeDropped'] as const)
         for (const indexes of all) {

@@ -7,6 +7,7 @@ import { collect, type Stub } from '../invocation/stub.ts'
 import type { Transaction } from '../invocation/transaction.ts'
 import { canonicalJson, parseJson, textOf } from '../values/json.ts'
 import { MISPLACED, splitKey } from './keys.ts'
+import { isPrivate } from './private/private-record.ts'
 import { Records } from './records.ts'
 
 /** Its value has the names of the key fields, by table. */
@@ -45,7 +46,7 @@ export async function recordKeys({ tables = {} }: Model, transaction: Transactio
   const recorded = parseKeys(await transaction.load(RECORDED_KEYS))
   const outdated = Object.entries(tables).filter(([table, { key }]) => !recorded.has(table) || differs(recorded.get(table), key))
   for (const [table, definition] of outdated) {
-    const isPublic = definition.collection === undefined
+    const isPublic = !isPrivate(definition)
     const isChange = recorded.has(table)
     if (isPublic ? await hasMisfit(transaction, new Records(transaction, table, definition), isChange) : isChange)
       throw builtInError('KeyChanged', { table })

@@ -4,6 +4,7 @@ import type { Transaction } from '../invocation/transaction.ts'
 import { type Awaitable, andThen, MAX_NAME_CHARS } from '../values/schema.ts'
 import { decodeVersioned, encodeVersioned, type Fields } from '../values/versions.ts'
 import { hasKey, integerIn, keyPart, lookupFields, MISPLACED, normalized, splitKey } from './keys.ts'
+import { isPrivate, SALT } from './private/private-record.ts'
 import { parseStored, storedJson } from './record-json.ts'
 import type { TableDefinition } from './table.ts'
 
@@ -39,6 +40,8 @@ export class Records {
           'is changed by the schema of the whole record, which a lookup cannot apply; change it in the schema of the field'
         throw builtInError('InvalidOutput', { of, issues: [{ path: [field], message }] })
       }
+      if (isPrivate(definition) && Object.hasOwn(record, SALT))
+        throw builtInError('InvalidOutput', { of, issues: [{ path: [], message: `the field ${SALT} is reserved` }] })
       this.noteSecret(record)
       return { key, json: storedJson(json), record }
     })
@@ -52,8 +55,8 @@ export class Records {
   decode(key: string, json: string, isKeySecret: boolean): Awaitable<unknown> {
     if (json === '') return undefined
     const { transaction, definition } = this
-    const decoded = decodeVersioned(definition, parseStored(json), {
-      isSecret: definition.collection !== undefined,
+    const decoded = decodeVersioned(definition, this.unsalted(parseStored(json)), {
+      isSecret: isPrivate(definition),
       invalid: (issues) => this.invalidRecord(key, isKeySecret, issues),
       newer: (version) => transaction.error('NewerRecord', { ...this.describe(key, isKeySecret), version }),
     })
@@ -61,11 +64,22 @@ export class Records {
       const parts = splitKey(key)
       if (!hasKey(definition, record, parts)) throw this.invalidRecord(key, isKeySecret, [MISPLACED])
       // A key with two equal parts would also fit if their fields had changed places.
-      if (new Set(parts).size === parts.length && !transaction.written(definition.collection).has(key))
+      if (new Set(parts).size === parts.length && !transaction.hasWrittenKey(key))
         transaction.hasFoundRecord.set(this.table, true)
       this.noteSecret(record as Fields)
       return record
     })
+  }
+
+  /** Upgrades and validates a parsed record that is not from the ledger. Returns undefined if it does not fit, which fails no call. */
+  async tryDecode(stored: unknown): Promise<Fields | undefined> {
+    const refuse = () => new Error('the record does not fit')
+    try {
+      const refusals = { isSecret: true, invalid: refuse, newer: refuse }
+      return (await decodeVersioned(this.definition, this.unsalted(stored), refusals)) as Fields
+    } catch {
+      return undefined
+    }
   }
 
   /** Returns the key for a lookup. */
@@ -80,7 +94,7 @@ export class Records {
 
   join(parts: string[]): string {
     const { stub, hasFoundRecord, disclosure } = this.transaction
-    disclosure.hasTouched ||= this.definition.collection !== undefined
+    disclosure.hasTouched ||= isPrivate(this.definition)
     if (!hasFoundRecord.has(this.table)) hasFoundRecord.set(this.table, false)
     return stub.createCompositeKey(this.table, parts)
   }
@@ -100,12 +114,17 @@ export class Records {
   }
 
   /** A record that has no more than its key is no secret, since the hash of a key has no salt. */
-  private noteSecret(record: Fields): void {
+  noteSecret(record: Fields): void {
     const { disclosure } = this.transaction
-    const { collection, key } = this.definition
-    if (collection === undefined || !disclosure.tracksRecords) return
+    const { key } = this.definition
+    if (!isPrivate(this.definition) || !disclosure.tracksRecords) return
     if (Object.entries(record).some(([field, value]) => value !== undefined && !key.includes(field)))
       disclosure.add(record, `a record of the private table ${this.table}`)
+  }
+
+  private unsalted(stored: unknown): unknown {
+    if (isPrivate(this.definition) && typeof stored === 'object' && stored !== null) Reflect.deleteProperty(stored, SALT)
+    return stored
   }
 
   private partsOf(fields: Fields, names: readonly string[]): string[] {

@@ -4,10 +4,21 @@ import type { IndexValue } from './index-keys.ts'
 
 /** A set of records that have one schema. Each is stored as JSON under a composite key, whose object type is the name of the table. */
 export interface TableDefinition extends Versioned {
-  /** The fields of a record that form its key, most significant first. Each is a string, a non-negative integer or a bigint. It can never change. */
+  /**
+   * The fields of a record that form its key, most significant first. Each is a string, a non-negative integer or a bigint. It can never change.
+   *
+   * A key is never secret, even in a private table: blocks have its hash without a salt. Use a public or random ID.
+   */
   readonly key: readonly string[]
   /** The private data collection that holds the records. Default: the public state. */
   readonly collection?: string
+  /** Makes the table private without a collection. It is a function from a record to the MSP IDs of its parties, which cannot change. */
+  readonly visibleTo?: unknown
+  /**
+   * The string field in which clients supply the salt of a private record, so that two of them can compare equal records. The table salts
+   * any record that lacks the field. Default: `salt`. Use `false` if your field `salt` means something else.
+   */
+  readonly saltField?: string | false
   /** The indexes by name. A private table cannot have any. */
   readonly indexes?: { readonly [name: string]: IndexDefinition }
 }
@@ -22,13 +33,18 @@ export interface IndexDefinition {
   readonly unique?: boolean
 }
 
+/** Whether a table has a collection or parties. */
+export type IsPrivate<D> = D extends { readonly collection: string } | { readonly visibleTo: unknown } ? true : false
+
 /** The fields of a record that have a type. If the record's type is unknown, as after another mistake, any name will do. */
 type FieldsWith<Row, Type> = unknown extends Row ? string : { [F in keyof Row]-?: Row[F] extends Type ? F : never }[keyof Row]
 
 /** Restricts the field names in a table's definition to those of its records. */
 export type FieldRules<D extends TableDefinition, Row = Output<D['value']>> = Plain<{
   readonly key: readonly FieldsWith<Row, string | number | bigint>[]
-  readonly indexes?: D extends { readonly collection: string }
+  readonly visibleTo?: (record: Row) => readonly string[]
+  readonly saltField?: FieldsWith<Row, string | undefined> | false
+  readonly indexes?: IsPrivate<D> extends true
     ? 'a private table cannot have indexes'
     : {
         readonly [name: string]: {
@@ -110,11 +126,24 @@ export interface ReadTable<D extends TableDefinition> {
   /** Returns the SHA-256 of a record's stored JSON, in hex. Every peer has that of a private record. */
   hash(key: KeyOf<D>): Promise<string | undefined>
   /**
-   * Returns whether a read would return exactly this record. It compares hashes, so it can check a private record that a client reveals.
+   * Returns whether a read would return exactly this record. It compares hashes, so it also checks a private record that has its own salt.
    *
+   * @throws ContractError InvalidDisclosure if the table has salted the record; use `verify` then
    * @throws ContractError InvalidRecord if the table has upgrades, the hashes differ, and the peer cannot read the record to find out why
    */
   matches(value: Input<D['value']>): Promise<boolean>
+  /**
+   * Returns a private record as it is stored, with its salt. Whoever gets this text can read the record, and check it with `verify`.
+   *
+   * @throws ContractError NotFound
+   */
+  disclose(key: KeyOf<D>): Promise<string>
+  /**
+   * Checks a disclosure against the ledger, and returns its record in the current version. It also works outside the collection.
+   *
+   * @throws ContractError InvalidDisclosure
+   */
+  verify(disclosure: string): Promise<Output<D['value']>>
   /** Returns the records whose keys start with a prefix, in key order. A transaction that lists a private table cannot write. */
   list<Given>(prefix?: Where<KeyOf<D>, D['key'], Given, 'key'>): Promise<Output<D['value']>[]>
   /** Returns up to `size` public records, from the key `from` on, and the key of the next one. The transaction cannot write. */
@@ -147,7 +176,7 @@ export interface Table<D extends TableDefinition> extends ReadTable<D> {
   /** @throws ContractError AlreadyExists */
   insert(value: Input<D['value']>): Promise<void>
   delete(key: KeyOf<D>): Promise<void>
-  /** Deletes a private record, and erases its earlier values from every peer. */
+  /** Deletes a private record, and erases its earlier values from every peer. With `visibleTo`, the record must exist. */
   purge(key: KeyOf<D>): Promise<void>
   /** Requires a peer of each organization to endorse later changes of a record. An empty list restores the usual policy. The call fails with NotFound if the record does not exist by its end. */
   setEndorsers(key: KeyOf<D>, mspIds: readonly string[]): Promise<void>
@@ -158,7 +187,9 @@ export type TableOf<D, IsReadOnly> = D extends TableDefinition
   ? Plain<
       Omit<
         IsReadOnly extends true ? ReadTable<D> : Table<D>,
-        D extends { readonly collection: string } ? 'page' | 'history' | 'index' : 'in' | 'purge'
+        IsPrivate<D> extends true
+          ? 'page' | 'history' | 'index' | (D extends { readonly collection: string } ? never : 'in' | 'setEndorsers')
+          : 'in' | 'purge' | 'disclose' | 'verify'
       >
     >
   : never

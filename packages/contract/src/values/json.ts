@@ -68,6 +68,15 @@ function encode(value: unknown, path: (string | number)[], isArgument: boolean):
   return `{${fields}}`
 }
 
+/** Returns JSON text in its canonical form, since a database may return it with other spacing or escapes. Other text stays as it is. */
+export function canonicalText(text: string): string {
+  try {
+    return canonicalJson(JSON.parse(text))
+  } catch {
+    return text
+  }
+}
+
 /** Decodes UTF-8. */
 export function textOf(bytes: Uint8Array): string {
   // A client in a browser has no Buffer, and the sandbox has no global TextDecoder.

@@ -83,6 +83,8 @@ export interface EndorserChannel {
   readonly onQuery?: ((namespace: string, query: string) => void) | undefined
   /** Yields the modifications of a key, by default newest first; absent if history is disabled. */
   readonly history?: ((namespace: string, key: string, options?: HistoryOptions) => AsyncIterable<HistoryEntry>) | undefined
+  /** In a replay, returns the private value that the committed transaction has written to a key. */
+  readonly replayedValue?: ((namespace: string, collection: string, key: string) => Promise<Uint8Array | undefined>) | undefined
   readonly blocks?: EndorserBlocks | undefined
   /** Absent if history is disabled. */
   readonly past?: EndorserPast | undefined

@@ -287,6 +287,8 @@ export class Endorser {
         checkKeyPolicies(simulator.keyPolicies(), channel!.config)
       }
       answer.interest = interest && !unsigned ? await simulator.interest((name) => this.isSystem(name)) : undefined
+      const parties = answer.interest && outcome.parties?.interest(proposal.chaincode, creator.mspId)
+      if (parties !== undefined) answer.interest = { chaincodes: [...answer.interest!.chaincodes, parties] }
       if (results!.privateSets.length === 0 || outcome.response.status >= 400) return answer
       // Distribution waits for other peers, and an open snapshot makes the store keep old values.
       simulator.release()

@@ -7,8 +7,9 @@ import { calledEventWrite, type EmittedEvent } from '@heddle/api/internal/model/
 import { invocationEnded } from '@heddle/api/internal/ports/chaincode-errors'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { CallFrame } from './calls/call-frame.ts'
-import { answerQuestion, QUESTION_PREFIX } from './calls/contract-questions.ts'
+import { answerQuestion, type PeerFacts, QUESTION_PREFIX } from './calls/contract-questions.ts'
 import { type CallState, IsolatedState } from './calls/isolated-state.ts'
+import { PartyRecords } from './calls/party-records.ts'
 import type { CollectionAccess, CollectionUse } from './collection-access.ts'
 import type { Scan, ScanBatch } from './range-scan.ts'
 import type { Page, TransactionSimulator } from './simulator.ts'
@@ -28,8 +29,7 @@ export interface InvocationLedgerOptions {
   readonly frame: CallFrame
   readonly limits: SimulationLimits
   readonly history: ((namespace: string, key: string) => AsyncIterable<KeyModification>) | undefined
-  /** Whether `history` reaches back to the first block. */
-  readonly hasWholeHistory: boolean
+  readonly facts: PeerFacts
   readonly applyIndex: (query: string, collection?: string) => string
   /** Called on the first use of private data. */
   readonly access: () => CollectionAccess
@@ -46,6 +46,7 @@ export class InvocationLedger implements LedgerAccess {
   private isolated: IsolatedState | undefined
   private cursors: Map<string, Scan | HistoryCursor> | undefined
   private access: CollectionAccess | undefined
+  private noteUse: ReturnType<PartyRecords['observe']> | undefined
   private cursorCount = 0
   private ended = false
   /** Settles when the private writes that wait for their access check are done. The chaincode need not have awaited them. */
@@ -88,7 +89,8 @@ export class InvocationLedger implements LedgerAccess {
   getState(key: string, collection?: string): Awaitable<Uint8Array | undefined> {
     this.check()
     if (collection === undefined) return this.state.getState(this.namespace, key)
-    return this.use(collection, 'read', () => this.state.getPrivateData(this.namespace, collection, key))
+    const isCopy = this.options.frame.isCopy(key)
+    return this.use(collection, 'read', () => this.state.getPrivateData(this.namespace, collection, key, isCopy), key)
   }
 
   getStates(keys: readonly string[], collection?: string): Awaitable<readonly (Uint8Array | undefined)[]> {
@@ -102,13 +104,13 @@ export class InvocationLedger implements LedgerAccess {
   putState(key: string, value: Uint8Array, collection?: string): Awaitable<void> {
     this.check()
     if (collection === undefined) return this.state.putState(this.namespace, key, value)
-    return this.use(collection, 'write', () => this.state.putPrivateData(this.namespace, collection, key, value))
+    return this.use(collection, 'write', () => this.state.putPrivateData(this.namespace, collection, key, value), key)
   }
 
   deleteState(key: string, collection?: string): Awaitable<void> {
     this.check()
     if (collection === undefined) return this.state.deleteState(this.namespace, key)
-    return this.use(collection, 'write', () => this.state.putPrivateData(this.namespace, collection, key, undefined))
+    return this.use(collection, 'write', () => this.state.putPrivateData(this.namespace, collection, key, undefined), key)
   }
 
   getStateMetadata(key: string, collection?: string): Awaitable<ReadonlyMap<string, Uint8Array> | undefined> {
@@ -134,8 +136,8 @@ export class InvocationLedger implements LedgerAccess {
 
   async getHistoryForKey(key: string): Promise<HistoryPage> {
     this.check()
-    const { history, limits, txId, frame, hasWholeHistory } = this.options
-    if (key.startsWith(QUESTION_PREFIX)) return answerQuestion(key, { txId, frame, state: this.state, hasWholeHistory })
+    const { history, limits, txId, frame, facts } = this.options
+    if (key.startsWith(QUESTION_PREFIX)) return answerQuestion(key, { txId, frame, state: this.state, facts })
     checkKey(key, limits)
     // A typed contract compares its tables with the history of this key, and only ever refuses because of it.
     if (key !== 'heddle/keys') frame.noteUncheckedRead()
@@ -165,11 +167,11 @@ export class InvocationLedger implements LedgerAccess {
   }
 
   getPrivateDataHash(collection: string, key: string): Awaitable<Uint8Array | undefined> {
-    return this.use(collection, 'hash', () => this.state.getPrivateDataHash(this.namespace, collection, key))
+    return this.use(collection, 'hash', () => this.state.getPrivateDataHash(this.namespace, collection, key), key)
   }
 
   purgePrivateData(collection: string, key: string): Awaitable<void> {
-    return this.use(collection, 'purge', () => this.state.putPrivateData(this.namespace, collection, key, undefined, true))
+    return this.use(collection, 'purge', () => this.state.putPrivateData(this.namespace, collection, key, undefined, true), key)
   }
 
   invokeChaincode(chaincode: string, args: readonly Uint8Array[], channel: string): Promise<ChaincodeResponse> {
@@ -187,10 +189,14 @@ export class InvocationLedger implements LedgerAccess {
   }
 
   /** Runs an operation on the public state, or on a collection if the invocation may use it. */
-  private use<T>(collection: string | undefined, use: CollectionUse, operation: () => Awaitable<T>): Awaitable<T> {
+  private use<T>(collection: string | undefined, use: CollectionUse, operation: () => Awaitable<T>, key = ''): Awaitable<T> {
     this.check()
     if (collection === undefined) return operation()
-    if (use === 'read') this.options.frame.tree.hasReadPrivateData = true
+    const { frame } = this.options
+    if (use === 'read') frame.tree.hasReadPrivateData = true
+    frame.tree.parties ??= new PartyRecords()
+    this.noteUse ??= frame.tree.parties.observe()
+    this.noteUse(collection, frame.isCopy(key) ? key : undefined, use !== 'hash')
     this.access ??= this.options.access()
     const checking = this.access.check(collection, use)
     if (!(checking instanceof Promise)) return operation()

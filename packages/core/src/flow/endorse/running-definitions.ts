@@ -4,15 +4,21 @@ import { ChaincodeEndorsementInfo, LifecycleStateData, LifecycleStateMetadata, s
 import type { Height, VersionedValue } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'
 import { BoundedMap } from '@heddle/api/utilities'
+import { configuredPackageId } from '../lifecycle/packages/configured-package.ts'
+import { predatesSalts } from '../lifecycle/salt-marker.ts'
 import { approvalName, CHAINCODE_SOURCES, fieldKey, metadataKey, NAMESPACES, RECORDS } from '../lifecycle/state-layout.ts'
-import type { RunningDefinition } from './endorser-channel.ts'
+import type { EndorserChannelConfig, RunningDefinition } from './endorser-channel.ts'
 import type { TransactionSimulator } from './simulator.ts'
 
 /** A committed definition, combined with the approval of this peer's organization. */
 export interface EndorsementDefinition extends RunningDefinition {
   readonly initRequired: boolean
   readonly endorsementPlugin: string
+  /** Whether its private tables must store records without salts, as the peers of release 0.5 do. */
+  readonly predatesSalts?: boolean
 }
+
+type Organizations = EndorserChannelConfig['organizations']['application']
 
 interface CachedDefinition {
   readonly definition: EndorsementDefinition
@@ -50,23 +56,35 @@ export class RunningDefinitions {
     this.approvals = hashedNamespace(LIFECYCLE_NAMESPACE, this.collection)
   }
 
-  /** @throws ChaincodeError CHAINCODE_NOT_DEFINED, CHAINCODE_NOT_APPROVED */
-  async find(simulator: TransactionSimulator, chaincode: string): Promise<EndorsementDefinition> {
+  /**
+   * @param organizations those of the channel, which only `predatesSalts` needs
+   * @throws ChaincodeError CHAINCODE_NOT_DEFINED, CHAINCODE_NOT_APPROVED
+   */
+  async find(
+    simulator: TransactionSimulator,
+    chaincode: string,
+    organizations: Organizations = [],
+  ): Promise<EndorsementDefinition> {
     const found = await simulator.read(LIFECYCLE_NAMESPACE, fieldKey(NAMESPACES, chaincode, 'Sequence'))
     if (found === undefined) {
       const message = cannotRun(chaincode, this.channel, `chaincode ${chaincode} not found`)
       throw new ChaincodeError('CHAINCODE_NOT_DEFINED', message, { chaincode })
     }
     const known = this.known.get(chaincode)
-    if (known === undefined || !same(known.committed, found.version)) return this.load(simulator, chaincode, found)
+    if (known === undefined || !same(known.committed, found.version)) return this.load(simulator, chaincode, found, organizations)
     const approved = await simulator.peek(this.approvals, known.packageKey)
-    if (!same(known.approved, approved?.version)) return this.load(simulator, chaincode, found)
+    if (!same(known.approved, approved?.version)) return this.load(simulator, chaincode, found, organizations)
     if (!known.isPackageUnresolved) return known.definition
     const source = await this.sourceOf(simulator, approvalName(chaincode, known.definition.sequence), approved)
-    return source === undefined ? known.definition : this.load(simulator, chaincode, found)
+    return source === undefined ? known.definition : this.load(simulator, chaincode, found, organizations)
   }
 
-  private async load(simulator: TransactionSimulator, chaincode: string, found: VersionedValue): Promise<EndorsementDefinition> {
+  private async load(
+    simulator: TransactionSimulator,
+    chaincode: string,
+    found: VersionedValue,
+    organizations: Organizations,
+  ): Promise<EndorsementDefinition> {
     const sequence = Number(LifecycleStateData.decode(found.value).int64 ?? 0)
     const name = approvalName(chaincode, sequence)
     await this.checkApproved(simulator, chaincode, name, sequence)
@@ -74,11 +92,14 @@ export class RunningDefinitions {
     const approved = await simulator.peek(this.approvals, packageKey)
     const source = await this.sourceOf(simulator, name, approved)
     const info = ChaincodeEndorsementInfo.decode(await field(simulator, chaincode, 'EndorsementInfo'))
+    const packageId = (source && LifecycleStateData.decode(source).string) || undefined
+    const isConfigured = packageId === configuredPackageId(chaincode, info.version)
     const definition: EndorsementDefinition = {
       name: chaincode,
       version: info.version,
       sequence,
-      packageId: (source && LifecycleStateData.decode(source).string) || undefined,
+      packageId,
+      predatesSalts: isConfigured && (await predatesSalts(simulator, chaincode, found.version, organizations)),
       initRequired: info.initRequired,
       endorsementPlugin: info.endorsementPlugin,
     }

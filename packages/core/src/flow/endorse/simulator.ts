@@ -215,10 +215,13 @@ export class TransactionSimulator {
     return andThen(this.readHashed(namespace, collection, key), (found) => found?.value)
   }
 
-  /** @throws ChaincodeError PRIVATE_DATA_UNAVAILABLE if the ledger has the hash but the peer does not have the value */
-  getPrivateData(namespace: string, collection: string, key: string): Awaitable<Uint8Array | undefined> {
+  /**
+   * @param isCopy whether other organizations have the value in their own collections, and so can endorse the read too
+   * @throws ChaincodeError PRIVATE_DATA_UNAVAILABLE if the ledger has the hash but the peer does not have the value
+   */
+  getPrivateData(namespace: string, collection: string, key: string, isCopy = false): Awaitable<Uint8Array | undefined> {
     return andThen(this.readHashed(namespace, collection, key), (hash) => {
-      this.set.noteValueRead(namespace, collection)
+      if (!isCopy) this.set.noteValueRead(namespace, collection)
       if (hash === undefined) return undefined
       return andThen(this.peekPrivate(namespace, collection, key, hash), (value) => {
         if (value !== undefined) return value

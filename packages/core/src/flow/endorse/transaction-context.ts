@@ -9,6 +9,7 @@ import { CALLER_DECORATION } from '@heddle/api/internal/model/namespace'
 import type { Awaitable } from '@heddle/api/utilities'
 import { checkAccess, checkPeerAccess, isPeerResource } from './access-control.ts'
 import { CallFrame } from './calls/call-frame.ts'
+import type { PartyRecords } from './calls/party-records.ts'
 import { CollectionAccess } from './collection-access.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import { InvocationLedger } from './invocation-ledger.ts'
@@ -51,6 +52,8 @@ export interface Outcome {
   readonly response: ChaincodeResponse
   readonly event: EmittedEvent | undefined
   readonly version: string
+  /** Present if the transaction has used a collection. */
+  readonly parties?: PartyRecords | undefined
 }
 
 /** One simulated transaction: its chaincode, the chaincodes that it calls, and the simulators that they share. */
@@ -111,7 +114,7 @@ export class TransactionContext {
         name,
       })
     }
-    const definition = await this.host.definitions(channel.name).find(simulator, name)
+    const definition = await this.host.definitions(channel.name).find(simulator, name, channel.config.organizations.application)
     if (isInit || definition.initRequired) await this.checkInit(simulator, definition, isInit)
     const instance = channel.chaincode(definition)
     if (instance === undefined) {
@@ -131,7 +134,12 @@ export class TransactionContext {
       frame,
       limits: simulator.limits,
       history: channel.history,
-      hasWholeHistory: channel.history !== undefined && !channel.blocks?.first,
+      facts: {
+        mspId: this.host.mspId,
+        hasWholeHistory: channel.history !== undefined && !channel.blocks?.first,
+        predatesSalts: definition.predatesSalts === true,
+        replayedValue: channel.replayedValue,
+      },
       applyIndex: (query, collection) => channel.applyIndex?.(definition, query, collection) ?? query,
       access: () => new CollectionAccess({ simulator, channel, namespace: name, creator: scope.creator, isInit }),
       invoke: (target, targetArgs, targetChannel) => this.invoke(scope, frame, target, targetArgs, targetChannel, depth + 1),
@@ -167,7 +175,8 @@ export class TransactionContext {
       frame.end(checked, simulator)
     }
     if (this.failure !== undefined) throw this.failure
-    return { response: depth === 1 ? frame.withDeadline(checked) : checked, event: ledger.event, version: definition.version }
+    const response = depth === 1 ? frame.withDeadline(checked) : checked
+    return { response, event: ledger.event, version: definition.version, parties: frame.tree.parties }
   }
 
   private endLedger(ledger: InvocationLedger): void {

@@ -4,7 +4,16 @@ import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '@heddle/api/internal/environment/clock'
 import { utf8Bytes } from '@heddle/api/ledger'
 import { sha256Hex } from '@heddle/api/model'
-import { type Described, defaultsIn, fieldTypes, type JsonSchema, type Misfit, misfits, type Resolve } from './schema-fit.ts'
+import {
+  type Described,
+  defaultsIn,
+  fieldNames,
+  fieldTypes,
+  type JsonSchema,
+  type Misfit,
+  misfits,
+  type Resolve,
+} from './schema-fit.ts'
 
 /** A table or an event in the metadata that `@heddle/contract` writes. Release 0.4 gives events no version, and tables no samples. */
 interface Stored {
@@ -18,6 +27,9 @@ interface Stored {
   readonly upgrades?: readonly { readonly code: string; readonly words: readonly string[] }[]
   readonly key?: readonly string[]
   readonly collection?: string
+  /** A hash of the code that names the parties of a record. */
+  readonly visibleTo?: string
+  readonly saltField?: string | false
   readonly indexes?: Readonly<Record<string, { readonly fields: readonly string[] }>>
   /** What becomes of some strings in each field by which records are looked up or hashed. */
   readonly samples?: Readonly<Record<string, readonly (string | null)[]>>
@@ -83,8 +95,11 @@ function compare(old: Side, next: Side, step: () => void): string[] {
   const moved = movedRecords(old, next, found)
   if (moved !== undefined) return [`${moved}; ${COPY}`]
   // What an upgrade returns is checked when a value is read.
-  if (to > from)
-    return before && next.upgrades ? forgottenDefaults(defaultsIn(before, step), found, next.upgrades.slice(from - 1)) : []
+  if (to > from) {
+    if (before === undefined || next.upgrades === undefined) return []
+    const words = new Set(next.upgrades.slice(from - 1).flatMap((each) => each.words))
+    return [...forgottenDefaults(defaultsIn(before, step), found, words), ...strandedMatches(old, before, found, words)]
+  }
   const upgrade = old.key
     ? 'append to its upgrades'
     : 'declare it as { value, upgrades } with an object as its value, and append to the upgrades'
@@ -125,6 +140,8 @@ function movedRecords(old: Side, next: Side, found: readonly Misfit[]): string |
   if (!isDeepStrictEqual(old.key, next.key)) return `its key changes from (${old.key!.join(', ')}) to (${next.key!.join(', ')})`
   const placeOf = ({ collection }: Side) => (collection === undefined ? 'the public state' : `collection ${collection}`)
   if (old.collection !== next.collection) return `it moves from ${placeOf(old)} to ${placeOf(next)}`
+  if (old.visibleTo !== next.visibleTo)
+    return 'its visibleTo has changed, so stored records may name other parties than have them'
   for (const field of old.key ?? []) {
     const [was = [], is = []] = descriptionsOf(old, next).map((each) => each && fieldTypes(each, field))
     // A bigint has the key of the equal number.
@@ -144,11 +161,9 @@ function movedRecords(old: Side, next: Side, found: readonly Misfit[]): string |
 function forgottenDefaults(
   defaults: readonly (readonly [string, unknown])[],
   found: readonly Misfit[],
-  upgrades: NonNullable<Stored['upgrades']>,
+  words: ReadonlySet<string>,
 ): string[] {
-  const words = new Set(upgrades.flatMap((each) => each.words))
-  const mentions = (value: unknown): boolean =>
-    (JSON.stringify(value).match(/[\p{L}\p{N}_$]+/gu) ?? []).every((word) => words.has(sha256Hex(utf8Bytes(word)).slice(0, 8)))
+  const mentions = (value: unknown): boolean => isMentioned(value, words)
   const changes = new Map(
     found.flatMap(({ defaults }) => (defaults?.was === undefined ? [] : [[defaults.name, defaults.is] as const])),
   )
@@ -158,6 +173,26 @@ function forgottenDefaults(
     if (mentions(name) ? isFilled : !changes.has(name)) return []
     return `values from before the default of field ${name} lack it, and the new upgrade gets them so; let it fill in ${JSON.stringify(value)}`
   })
+}
+
+/** Outside its collection, `matches` confirms an older record only if the upgrades have done no more than add fields. */
+function strandedMatches(old: Side, before: Described, found: readonly Misfit[], words: ReadonlySet<string>): string[] {
+  const { collection, saltField = 'salt' } = old
+  const fields = fieldNames(before)
+  if (collection === undefined || saltField === false || !fields.includes(saltField)) return []
+  const converted = found.find(({ kind }) => kind === 'removed')?.field ?? fields.find((field) => isMentioned(field, words))
+  if (converted === undefined) return []
+  return [
+    `its upgrade may convert field ${converted}, so matches() could not confirm older records outside the collection; ` +
+      'only add fields, or accept the loss once the contract checks such records with disclose() and verify()',
+  ]
+}
+
+/** @param words the hashes of the words in some upgrades */
+function isMentioned(value: unknown, words: ReadonlySet<string>): boolean {
+  return (JSON.stringify(value).match(/[\p{L}\p{N}_$]+/gu) ?? []).every((word) =>
+    words.has(sha256Hex(utf8Bytes(word)).slice(0, 8)),
+  )
 }
 
 /** Says whether a field's value is also kept elsewhere: in an index, or in the hash of a private record. */

@@ -182,6 +182,11 @@ export function fieldTypes({ schema, resolve }: Described, field: string): strin
   return leavesOf(schemas, resolve).flatMap((each) => (/int/.test(`${each.format}`) ? 'bigint' : (typeOf(each) ?? [])))
 }
 
+/** Returns the names of the fields of a record. */
+export function fieldNames({ schema, resolve }: Described): string[] {
+  return leavesOf([schema], resolve).flatMap(({ properties = {} }) => Object.keys(properties))
+}
+
 /** Returns the fields at any depth that have a default, each by its name in its own object. */
 export function defaultsIn({ schema, resolve }: Described, step: () => void): (readonly [name: string, value: unknown])[] {
   const found: (readonly [string, unknown])[] = []

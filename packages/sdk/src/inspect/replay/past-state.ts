@@ -186,14 +186,28 @@ export class PastState implements StateSnapshot {
     const current = await this.unchanged(namespace, key, before)
     if (current !== undefined && !isAbove(hash.version, current.version)) return current
     const at = (await this.lastChange(hashes, keyHash, before, ({ metadata }) => metadata === undefined))?.at ?? hash.version
-    const write = ((await this.ledger.privateWrites?.(at.blockNumber)) ?? [])
-      .filter((set) => set.txNumber === at.txNumber && set.namespace === chaincode && set.collection === collection)
-      .flatMap(({ rwset }) => KVRWSet.decode(rwset).writes)
-      .findLast((each) => each.key === key)
-    if (write !== undefined) return { ...hash, value: write.value }
+    const value = await this.writtenAt(at, chaincode, collection, key)
+    if (value !== undefined) return { ...hash, value }
     throw this.lacks(
       `the private value of ${show(key)} in ${collection}: only a member's Heddle peer has it, beside its folder of blocks, until it expires or is purged`,
     )
+  }
+
+  /** Returns the private value that the transaction has written. A typed contract takes the salt from it. */
+  async writtenValue(chaincode: string, collection: string, key: string): Promise<Uint8Array | undefined> {
+    const value = await this.writtenAt(this.height, chaincode, collection, key)
+    if (value === undefined)
+      this.doubts.add(
+        `the salt of ${show(key)} in ${collection}: only a member's Heddle peer has it, and only for a valid transaction`,
+      )
+    return value
+  }
+
+  private async writtenAt(at: Height, chaincode: string, collection: string, key: string): Promise<Uint8Array | undefined> {
+    return ((await this.ledger.privateWrites?.(at.blockNumber)) ?? [])
+      .filter((set) => set.txNumber === at.txNumber && set.namespace === chaincode && set.collection === collection)
+      .flatMap(({ rwset }) => KVRWSet.decode(rwset).writes)
+      .findLast((each) => each.key === key)?.value
   }
 
   private async *entries(namespace: string, keys: AsyncIterable<string> | Iterable<string>): AsyncGenerator<KeyedValue> {

@@ -97,6 +97,7 @@ export async function replayTransaction(transactionId: string, { ledger, transie
     applyIndex: ({ name }, query, collection) => applyNamedIndex(query, loaded.get(name)?.indexes ?? [], collection),
     distribute: async () => {},
     history: (namespace, key) => state.history(namespace, key),
+    replayedValue: (namespace, collection, key) => state.writtenValue(namespace, collection, key),
   }
   const host: TransactionHost = {
     mspId: creator.mspId,

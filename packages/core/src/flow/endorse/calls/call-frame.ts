@@ -1,6 +1,7 @@
 import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { orderingDeadlineOf } from '@heddle/api/internal/model/ordering-deadline'
 import type { TransactionSimulator } from '../simulator.ts'
+import type { PartyRecords } from './party-records.ts'
 import { PendingWrites } from './pending-writes.ts'
 
 const ignore = (): void => {}
@@ -19,7 +20,7 @@ export class CallFrame {
   /** The name of the calling chaincode. It is empty for one on another channel, where the same name means another chaincode. */
   readonly callerName: string | undefined
   /** What all invocations of the transaction share, on any channel. */
-  readonly tree: { hasReadPrivateData: boolean }
+  readonly tree: { hasReadPrivateData: boolean; parties?: PartyRecords }
   isTyped = false
   /** Whether this invocation or one above it is typed. */
   isWithinTyped: boolean
@@ -31,6 +32,7 @@ export class CallFrame {
   hasUncheckedRead = false
   /** Resolves when the calls that this invocation has made have ended. It need not have awaited them. */
   pendingCalls: Promise<void> | undefined
+  private sharedTables: Set<string> | undefined
   private own: PendingWrites | undefined
   /** The writes of the calls that this invocation has made, once they have succeeded. */
   private ofCallees: PendingWrites | undefined
@@ -74,6 +76,16 @@ export class CallFrame {
     this.isTyped = true
     this.isWithinTyped = true
     if (isReadOnly) this.readOnlyReason ??= `a read-only function of ${this.chaincode} has called it`
+  }
+
+  /** Notes that the contract keeps a copy of a table's records for each party, and checks itself that the client is of one. */
+  share(table: string): void {
+    this.sharedTables = (this.sharedTables ?? new Set<string>()).add(table)
+  }
+
+  /** Returns whether a key belongs to such a table. */
+  isCopy(key: string): boolean {
+    return this.sharedTables !== undefined && key[0] === '\0' && this.sharedTables.has(key.slice(1, key.indexOf('\0', 1)))
   }
 
   /**

@@ -4,6 +4,7 @@
 
 import type { HistoryPage } from '@heddle/api/chaincode-runtime'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
+import type { EndorserChannel } from '../endorser-channel.ts'
 import type { CallFrame } from './call-frame.ts'
 import type { CallState } from './isolated-state.ts'
 
@@ -14,12 +15,21 @@ export interface Questioner {
   readonly txId: string
   readonly frame: CallFrame
   readonly state: CallState
+  readonly facts: PeerFacts
+}
+
+/** What a peer knows of itself and of the contract. */
+export interface PeerFacts {
+  readonly mspId: string
+  /** Whether its history reaches back to the first block. */
   readonly hasWholeHistory: boolean
+  readonly predatesSalts: boolean
+  readonly replayedValue: EndorserChannel['replayedValue']
 }
 
 /**
- * Answers `join`, `join read-only`, or `exists COLLECTION KEY` with an empty name for the public state. The answer has the ID of the
- * running transaction, which no committed history can have.
+ * Answers `join`, `join read-only`, `share TABLE`, `replayed COLLECTION KEY`, or `exists COLLECTION KEY` with an empty name for the public
+ * state. The answer has the ID of the running transaction, which no committed history can have.
  *
  * @throws ChaincodeError CHAINCODE_BAD_KEY for another question
  */
@@ -28,12 +38,20 @@ export async function answerQuestion(key: string, questioner: Questioner): Promi
   return { results: [{ txId: questioner.txId, value, timestamp: { seconds: 0, nanos: 0 }, isDelete: false }], cursor: undefined }
 }
 
-function answerTo(question: string, { frame, state, hasWholeHistory }: Questioner): unknown {
+async function answerTo(question: string, { frame, state, facts }: Questioner): Promise<unknown> {
   if (question === 'join' || question === 'join read-only') {
     frame.join(question !== 'join')
-    return { caller: frame.callerName, hasEarlierWrites: frame.earlierWrites().length > 0, hasWholeHistory, ...frame.tree }
+    const { hasWholeHistory, predatesSalts } = facts
+    const { hasReadPrivateData } = frame.tree
+    const hasEarlierWrites = frame.earlierWrites().length > 0
+    return { caller: frame.callerName, hasEarlierWrites, hasWholeHistory, hasReadPrivateData, predatesSalts }
   }
-  const [, collection, key] = /^exists (\S*) (.+)$/s.exec(question) ?? []
+  if (question.startsWith('share ')) {
+    frame.share(question.slice('share '.length))
+    return facts.mspId
+  }
+  const [, verb, collection = '', key] = /^(exists|replayed) (\S*) (.+)$/s.exec(question) ?? []
   if (key === undefined) throw new ChaincodeError('CHAINCODE_BAD_KEY', 'this key is reserved for typed contracts')
-  return state.exists(frame.chaincode, key, collection || undefined)
+  if (verb === 'exists') return state.exists(frame.chaincode, key, collection || undefined)
+  return Buffer.from((await facts.replayedValue?.(frame.chaincode, collection, key)) ?? []).toString()
 }

@@ -59,9 +59,9 @@ export class IsolatedState implements CallState {
     return earlier.map((value) => (value === undefined ? stored.next().value : present(value)))
   }
 
-  getPrivateData(namespace: string, collection: string, key: string): Awaitable<Uint8Array | undefined> {
+  getPrivateData(namespace: string, collection: string, key: string, isCopy = false): Awaitable<Uint8Array | undefined> {
     const value = this.earlierValue(key, collection)
-    return value === undefined ? this.simulator.getPrivateData(namespace, collection, key) : present(value)
+    return value === undefined ? this.simulator.getPrivateData(namespace, collection, key, isCopy) : present(value)
   }
 
   getPrivateDataHash(namespace: string, collection: string, key: string): Awaitable<Uint8Array | undefined> {

@@ -5,6 +5,8 @@ import { LifecycleStateMetadata } from '@heddle/api/model'
 import type { EndorserChannelConfig } from '../../endorse/endorser-channel.ts'
 import type { TransactionSimulator } from '../../endorse/simulator.ts'
 import { LEGACY_LIFECYCLE_NAMESPACE } from '../definitions.ts'
+import { configuredPackageId } from '../packages/configured-package.ts'
+import { markSalted } from '../salt-marker.ts'
 import { approvalName, CHAINCODE_SOURCES, metadataKey, NAMESPACES } from '../state-layout.ts'
 import {
   type DefinitionParameters,
@@ -89,6 +91,7 @@ export class DefinitionFlow {
     }
     await writeRecord(own, NAMESPACES, approval, parametersRecord(definition))
     await writeRecord(own, CHAINCODE_SOURCES, approval, packageRecord(packageId))
+    if (packageId === configuredPackageId(name, definition.version)) await markSalted(this.simulator, name, this.mspId)
   }
 
   /** Checks that a definition has the next sequence, and returns its `approvals`. */

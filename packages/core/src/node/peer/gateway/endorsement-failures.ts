@@ -82,6 +82,14 @@ export function transientProtectedError(
   return new EndorseError('ENDORSE_TRANSIENT_PROTECTED', message, { transactionId, collections, missing })
 }
 
+/** Returns the error for a policy that the parties of a transaction's private records cannot satisfy among themselves. */
+export function noPartyError({ transactionId }: ProposalCall, outsiders: readonly string[]): EndorseError {
+  const missing = [...new Set(outsiders)]
+  const problem = `the transaction needs the endorsement of ${missing.join(' and ')}, which would have to see a private record of which it is not a party`
+  const advice = 'change public data, and the records of other parties, in transactions of their own'
+  return new EndorseError('ENDORSE_POLICY_UNSATISFIABLE', `${problem}; ${advice}`, { transactionId, missing })
+}
+
 /**
  * Returns the lagging endpoints whose chaincode rejected the proposal, or that do not have the chaincode. A peer is left out if the
  * chaincode of an up-to-date peer of its organization rejected the proposal too.

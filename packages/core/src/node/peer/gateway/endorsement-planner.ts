@@ -1,3 +1,4 @@
+import type { Identity } from '@heddle/api'
 import { acceptedSigner } from '@heddle/api/internal/channel/preverify'
 import { BoundedMap } from '@heddle/api/utilities'
 import type { ProposalCall } from '@heddle/client/internal/gateway/connection'
@@ -11,6 +12,7 @@ import type { Choice, EndorsementCheck, EndorsementCollector } from './endorseme
 import {
   endorseFailedError,
   noMemberPeerError,
+  noPartyError,
   transientProtectedError,
   transientWithheldError,
   unsatisfiableError,
@@ -18,7 +20,7 @@ import {
 import { type Candidate, planEndorsers } from './endorsement-plan.ts'
 import { canFailOver, type Endorsed, type Failed, isUndistributed } from './endorser-outcome.ts'
 import { MAX_CACHED_PLANS } from './limits.ts'
-import { type CollectionRequirement, GatewayPolicies } from './policies.ts'
+import { type CollectionRequirement, GatewayPolicies, partiesOf } from './policies.ts'
 
 /** The endorsements of one round. Their results have not been compared yet. */
 export interface Collected {
@@ -88,8 +90,16 @@ export class EndorsementPlanner {
     )
     const able = membersOf(collections, withFirst(first.candidate, all))
     // Transient data probably holds the private values that the call writes, or compares with their hashes.
-    const touched = hasTransient ? await this.policiesOf(peer).touchedCollections(peer.ledger.state, first.response.payload) : []
-    const eligible = membersOf(touched, able, this.mspId)
+    const parties = partiesOf(first.response.interest)
+    const touched = hasTransient
+      ? await this.policiesOf(peer).touchedCollections(peer.ledger.state, first.response.payload, parties !== undefined)
+      : []
+    const ofParties = parties && {
+      name: `that of ${parties.join(' and ')}`,
+      isMember: ({ mspId }: Identity) => parties.includes(mspId),
+    }
+    const restrictions = ofParties ? [...touched, ofParties] : touched
+    const eligible = membersOf(restrictions, able, this.mspId)
     // A transaction needs one endorsement even if its policies need none.
     const choose = (usable: readonly Candidate[]) => {
       const plan = this.plan(policies, usable)
@@ -99,9 +109,18 @@ export class EndorsementPlanner {
     const gathered = await collector.gather(eligible, choose, check)
     if (gathered.endorsed !== undefined) return collected(collector, eligible, choose, first, gathered.endorsed, check)
     if (gathered.failures.length > 0) throw endorseFailedError(call, 'others', gathered.failures)
-    const error = await this.unsatisfiable(peer, call, eligible, policies, hasTransient ? touched : collections, first)
+    const error = await this.unsatisfiable(
+      peer,
+      call,
+      eligible,
+      policies,
+      hasTransient ? restrictions : [...collections, ...restrictions],
+      first,
+    )
     const outsiders = choose(able)?.filter((each) => !eligible.includes(each)) ?? []
     if (error.code !== 'ENDORSE_POLICY_UNSATISFIABLE' || outsiders.length === 0) throw error
+    const strangers = outsiders.map(({ endpoint }) => endpoint.mspId).filter((mspId) => parties?.includes(mspId) === false)
+    if (strangers.length > 0) throw noPartyError(call, strangers)
     throw transientProtectedError(
       call,
       touched.filter(({ isMember }) => !outsiders.every(({ identity }) => isMember(identity))).map(({ name }) => name),
@@ -131,7 +150,9 @@ export class EndorsementPlanner {
     const preferred = all[0]?.endpoint.mspId === this.mspId ? all[0] : likely?.[0]
     const ordered = preferred === undefined ? all : withFirst(preferred, all)
     if (ordered[0] !== undefined) collector.start(ordered[0])
-    for (const candidate of likely ?? []) collector.start(candidate)
+    // The salts of private records derive from the proposal's signature, so an outsider gets it only once the plan needs that peer.
+    const declared = await this.policiesOf(peer).declaredCollections(peer.ledger.state, call.chaincode)
+    for (const candidate of membersOf(declared, likely ?? [])) collector.start(candidate)
     const gathered = await collector.gather(ordered, (usable, failures) => {
       const refusing = failures.find(({ error }) => !canFailOver(error))?.candidate.endpoint.mspId
       return anyOne(refusing === undefined ? usable : usable.filter(({ endpoint }) => endpoint.mspId === refusing))

@@ -1,13 +1,14 @@
 import type { Identity } from '@heddle/api'
 import type { PolicySubject } from '@heddle/api/internal/channel/policy-failure'
 import { andThen } from '@heddle/api/internal/concurrency/awaitable'
-import { hashedNamespace, LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
+import { hashedNamespace, implicitCollectionOwner, LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
 import type { ChaincodeCall, ChaincodeInterest } from '@heddle/api/model'
 import { ChaincodeAction, decoded, decodeTxRwSet, ProposalResponsePayload } from '@heddle/api/model'
 import type { Height, StateReader } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../../channel/config/channel-config.ts'
 import type { Policy } from '../../../channel/policy/policy.ts'
+import { namesParties } from '../../../flow/endorse/calls/party-records.ts'
 import { type LedgerDefinition, readDefinition } from '../../../flow/lifecycle/definitions.ts'
 import { fieldKey, NAMESPACES } from '../../../flow/lifecycle/state-layout.ts'
 import { keyOfHash } from '../../../flow/validate/block-state.ts'
@@ -61,9 +62,16 @@ export class GatewayPolicies {
     return andThen(this.defined(state, chaincode), (defined) => defined?.policies.chaincode)
   }
 
+  /** Returns the collections that a chaincode's definition declares. */
+  declaredCollections(state: StateReader, chaincode: string): Awaitable<CollectionRequirement[]> {
+    return andThen(this.defined(state, chaincode), (defined) =>
+      (defined?.definition?.collections ?? []).map(({ name }) => this.collection(defined, name)),
+    )
+  }
+
   /** Returns the requirements of a transaction of `chaincode`, given the interest that its first endorser reported. */
   ofInterest(state: StateReader, chaincode: string, interest: ChaincodeInterest | undefined): Awaitable<Requirements> {
-    const calls = interest?.chaincodes ?? []
+    const calls = interest?.chaincodes.filter((call) => !namesParties(call)) ?? []
     if (!calls.every((call) => call.name === chaincode && isPlain(call))) return this.ofCalls(state, chaincode, calls)
     return andThen(this.ofChaincode(state, chaincode), (policy) => ({ policies: policy ? [policy] : [], collections: [] }))
   }
@@ -85,11 +93,14 @@ export class GatewayPolicies {
    * with a policy of their own.
    *
    * @param payload the serialized ProposalResponsePayload
+   * @param hasParties whether to leave out the implicit collections, because they hold only the copies of records with parties
    */
-  async touchedCollections(state: StateReader, payload: Uint8Array): Promise<CollectionRequirement[]> {
+  async touchedCollections(state: StateReader, payload: Uint8Array, hasParties: boolean): Promise<CollectionRequirement[]> {
     const touched: CollectionRequirement[] = []
     for (const { namespace, collections } of decoded(() => namespacesOf(payload)) ?? [])
-      for (const { name } of collections) touched.push(this.collection(await this.defined(state, namespace), name))
+      for (const { name } of collections)
+        if (!hasParties || implicitCollectionOwner(name) === undefined)
+          touched.push(this.collection(await this.defined(state, namespace), name))
     return touched
   }
 
@@ -146,6 +157,11 @@ export class GatewayPolicies {
     this.known.set(chaincode, defined)
     return defined
   }
+}
+
+/** Returns the MSP IDs that are parties of all the records that a simulation has used, if its tables have `visibleTo`. */
+export function partiesOf(interest: ChaincodeInterest | undefined): readonly string[] | undefined {
+  return interest?.chaincodes.find(namesParties)?.collectionNames.flatMap((name) => implicitCollectionOwner(name) ?? [])
 }
 
 function namespacesOf(payload: Uint8Array) {

@@ -1,0 +1,163 @@
+// Each party of a record has a copy in its implicit collection, so no collection has to be declared for a pair of organizations, and each
+// party must endorse a write. An endorser can read only its own copy. To agree with the others on the read set, it reads the hashes of all.
+
+import { shareCopies } from '../../invocation/peer.ts'
+import type { Fields } from '../../values/versions.ts'
+import { IMPLICIT, PrivateTable } from './private-table.ts'
+
+/** How the peers of Heddle and of Fabric refuse the implicit collection of an organization that is not on the channel. */
+const UNKNOWN_COLLECTION = /collection \S+ could not be found|collection (config|\[.*\]) not defined/
+
+/** What a party's collection has under a key: the hash of a value, nothing, or null if the party is not on the channel. */
+type Copy = string | undefined | null
+
+/** A record of which the caller's organization is a party. */
+interface Shared {
+  readonly json: string
+  readonly parties: readonly string[]
+  /** The parties that have the same copy. A party can change its own collection without the others, or leave the channel. */
+  readonly holders: readonly string[]
+}
+
+/** A table with `visibleTo`. Each client sees the records of its own organization, and for it the others do not exist. */
+export class PartyTable extends PrivateTable {
+  private sharing: Promise<string> | undefined
+  /** The parties of each key that this call has written, which must not change even if it deletes the record in between. */
+  private readonly writtenFor = new Map<string, readonly string[]>()
+
+  protected override get collection(): string {
+    return IMPLICIT + this.transaction.caller.mspId
+  }
+
+  override in(): never {
+    throw new TypeError(`in() needs a table with a collection, and ${this.records.table} has visibleTo`)
+  }
+
+  override setEndorsers(): never {
+    throw new TypeError(`the parties endorse each change of table ${this.records.table}, so it has no setEndorsers()`)
+  }
+
+  override async list(prefix?: Fields): Promise<unknown[]> {
+    const { transaction } = this
+    // Another party's peer has only the records that it shares with the caller.
+    const checked = transaction.read(async () => this.checkPeer([transaction.caller.mspId]))
+    const [, records] = await Promise.all([checked, super.list(prefix)])
+    return records
+  }
+
+  override purge(fields: Fields): Promise<void> {
+    const { records, transaction } = this
+    const { hasSecrets } = transaction
+    return this.writeKey(fields, async (key) => {
+      const shared = await this.findShared(key)
+      // Only the record says who else has its earlier values.
+      if (shared === undefined) throw transaction.error('NotFound', records.describe(key, hasSecrets))
+      this.writtenFor.set(key, shared.parties)
+      for (const party of shared.holders) await transaction.purge(key, IMPLICIT + party)
+    })
+  }
+
+  protected override async load(key: string): Promise<string> {
+    return (await this.findShared(key))?.json ?? ''
+  }
+
+  protected override async loadHash(key: string): Promise<string | undefined> {
+    await this.peerMspId()
+    return super.loadHash(key)
+  }
+
+  /** Anyone can write a record into its own collection, so a disclosure counts only if all its parties have it. */
+  protected override async hashFor(key: string, record: Fields): Promise<string | undefined> {
+    await this.peerMspId()
+    const copies = await this.copiesOf(key, this.partiesOf(record))
+    const [hash, ...others] = copies.values()
+    return hash && others.every((each) => each === hash) ? hash : undefined
+  }
+
+  protected override async store(key: string, json: string, record: Fields | undefined): Promise<void> {
+    const { transaction } = this
+    const shared = await this.findShared(key)
+    const before = shared?.parties ?? this.writtenFor.get(key)
+    const parties = record === undefined ? before : this.partiesOf(record)
+    if (parties === undefined) return
+    if (before !== undefined && String(before) !== String(parties))
+      throw this.invalid('the parties of a record cannot change; purge it, and write a new one in another transaction')
+    this.writtenFor.set(key, parties)
+    const holders = shared?.holders ?? (record === undefined ? [] : await this.checkNew(key, parties))
+    const stored = record === undefined ? '' : await this.salted(key, json, record, this.collection)
+    for (const party of holders) await transaction.store(key, stored, IMPLICIT + party)
+  }
+
+  /** No earlier release has such tables. */
+  protected override async isSalted(): Promise<boolean> {
+    return true
+  }
+
+  private async findShared(key: string): Promise<Shared | undefined> {
+    const { records, transaction } = this
+    const hash = await this.loadHash(key)
+    if (hash === undefined) return undefined
+    const own = IMPLICIT + (await this.peerMspId())
+    if ((await this.hashIn(own, key)) !== hash) throw await this.notAtParty()
+    transaction.hasSecrets = true
+    const json = await transaction.load(key, own)
+    const parties = this.partiesOf((await records.decode(key, json, true)) as Fields)
+    // A hash is public, so an outsider's own peer can write it into the outsider's collection.
+    this.checkCaller(parties)
+    await this.checkPeer(parties)
+    const copies = await this.copiesOf(key, parties)
+    return { json, parties, holders: parties.filter((party) => copies.get(party) === hash) }
+  }
+
+  /** Checks that a new record replaces nobody's, and returns its parties. */
+  private async checkNew(key: string, parties: readonly string[]): Promise<readonly string[]> {
+    this.checkCaller(parties)
+    const copies = [...(await this.copiesOf(key, parties)).values()]
+    if (copies.includes(null)) throw this.invalid('a party is not an organization of the channel; name each by its MSP ID')
+    await this.checkPeer(parties)
+    if (copies.some(Boolean)) throw this.transaction.error('AlreadyExists', this.records.describe(key, true))
+    return parties
+  }
+
+  private async copiesOf(key: string, parties: readonly string[]): Promise<Map<string, Copy>> {
+    const copies = new Map<string, Copy>()
+    const unlessUnknown = (error: unknown) => (UNKNOWN_COLLECTION.test(String(error)) ? null : Promise.reject(error))
+    for (const party of parties) copies.set(party, await this.hashIn(IMPLICIT + party, key).catch(unlessUnknown))
+    return copies
+  }
+
+  /** Returns the distinct MSP IDs in order. */
+  private partiesOf(record: Fields): readonly string[] {
+    const parties = (this.records.definition.visibleTo as (record: Fields) => unknown)(record)
+    if (
+      !Array.isArray(parties) ||
+      parties.length === 0 ||
+      !parties.every((each) => typeof each === 'string' && /^\S+$/.test(each))
+    )
+      throw this.invalid('visibleTo must return the MSP IDs of one or more organizations')
+    return [...new Set(parties)].sort()
+  }
+
+  private checkCaller(parties: readonly string[]): void {
+    const { mspId } = this.transaction.caller
+    if (!parties.includes(mspId)) throw this.invalid(`the caller's organization ${mspId} is not a party of the record`)
+  }
+
+  private async checkPeer(parties: readonly string[]): Promise<void> {
+    if (!parties.includes(await this.peerMspId())) throw await this.notAtParty()
+  }
+
+  private async notAtParty(): Promise<Error> {
+    const problem = `a peer of ${await this.peerMspId()} would have to see a record of which it is not a party`
+    return this.transaction.fail(this.invalid(`${problem}; only the parties can endorse or evaluate a call that uses it`))
+  }
+
+  private peerMspId(): Promise<string> {
+    this.sharing ??= shareCopies(this.stub, this.records.table)
+    return this.sharing
+  }
+
+  private invalid(problem: string): Error {
+    return this.transaction.error('InvalidParties', { table: this.records.table, problem })
+  }
+}
