@@ -22,14 +22,10 @@ chaincodes:
     module: ./dist/chaincode.js
     # Neither bank can change a letter alone. The bill of lading has its own key-level policy: see `issue` in the chaincode.
     endorsement: AND('ImporterBankMSP.peer', 'ExporterBankMSP.peer')
-    # The commercial terms and the accounts. The carrier and the orderers get only their hashes.
+    # The commercial terms, the accounts and the reasons for refusals. The carrier and the orderers get only their hashes.
     collections:
       - name: banks
         policy: OR('ImporterBankMSP.member', 'ExporterBankMSP.member')
-        requiredPeerCount: 1
-        maxPeerCount: 2
-        memberOnlyRead: true
-        memberOnlyWrite: true
 
 storage:
   folder: ./.heddle

@@ -203,6 +203,7 @@ describe('the letter of credit in the browser', () => {
     await page.getByLabel('reason to refuse').fill(SCRIPT)
     await commit(page, 'Refuse the documents', 'refuse')
     await seeStage(page, 'refused')
+    await seeText(page, 'Refused because')
     await checkPage(page, 'letter-hostile')
     expect(await page.evaluate('globalThis.planted')).toBeUndefined()
   })

@@ -9,7 +9,7 @@ import {
   DatedChange,
   Letter,
   LetterWithBill,
-  Salt,
+  Refusal,
   StoredTerms,
   Terms,
 } from './letter.ts'
@@ -17,13 +17,17 @@ import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from './organizations.ts'
 
 const PAGE_SIZE = 25
 
+/** Older ledgers have records with a salt from the client. The tables replace it with their own. */
+const salted = { saltField: false, upgrades: [({ salt: _, ...record }: { salt: string }) => record] } as const
+
 const model = {
   tables: {
     letter: { key: ['id'], value: Letter, indexes: { byApplicant: { fields: ['applicant'] } } },
     bill: { key: ['letter'], value: Bill },
     // network.yaml defines the collection.
-    terms: { key: ['id'], value: StoredTerms, collection: 'banks' },
-    account: { key: ['bank'], value: Account, collection: 'banks' },
+    terms: { key: ['id'], value: StoredTerms, collection: 'banks', ...salted },
+    account: { key: ['bank'], value: Account, collection: 'banks', ...salted },
+    refusal: { key: ['id'], value: Refusal, collection: 'banks', ...salted },
   },
   events: { issued: ById, shipped: ById, paid: ById },
   errors: { NotAuthorized: z.string(), WrongStatus: z.string(), NotCovered: z.string() },
@@ -43,7 +47,7 @@ export default defineContract({
   functions: {
     open: {
       args: Account.pick({ bank: true }),
-      transient: { balance: Cents, salt: Salt },
+      transient: { balance: Cents },
       async run(ctx, { bank }) {
         requireCaller(ctx, IMPORTER_BANK, EXPORTER_BANK)
         await ctx.tables.account.insert({ bank, ...ctx.transient })
@@ -51,11 +55,11 @@ export default defineContract({
     },
     apply: {
       args: Application,
-      transient: { terms: Terms, salt: Salt },
+      transient: { terms: Terms },
       async run(ctx, application) {
         requireCaller(ctx, IMPORTER_BANK)
         await ctx.tables.letter.insert({ ...application, status: 'applied', amendments: 0, presented: [] })
-        await ctx.tables.terms.put({ ...ctx.transient.terms, id: application.id, salt: ctx.transient.salt })
+        await ctx.tables.terms.put({ ...ctx.transient.terms, id: application.id })
       },
     },
     issue: {
@@ -71,7 +75,7 @@ export default defineContract({
     },
     amend: {
       args: ById,
-      transient: { amount: Cents, salt: Salt },
+      transient: { amount: Cents },
       async run(ctx, { id }) {
         const { amendments } = await ctx.tables.letter.require({ id })
         await transition(ctx, IMPORTER_BANK, id, 'issued', { amendments: amendments + 1 })
@@ -106,9 +110,11 @@ export default defineContract({
       },
     },
     refuse: {
-      args: ById.extend({ discrepancy: z.string() }),
-      async run(ctx, { id, discrepancy }) {
-        await transition(ctx, IMPORTER_BANK, id, 'presented', { status: 'refused', discrepancy })
+      args: ById,
+      transient: { discrepancy: z.string() },
+      async run(ctx, { id }) {
+        await transition(ctx, IMPORTER_BANK, id, 'presented', { status: 'refused' })
+        await ctx.tables.refusal.put({ id, ...ctx.transient })
         await reserve(ctx, -(await ctx.tables.terms.require({ id })).amount)
       },
     },
@@ -165,7 +171,9 @@ export default defineContract({
     },
     // The collection's `memberOnlyRead` rejects a caller that is not a bank.
     terms: { readOnly: true, args: ById, returns: StoredTerms, run: (ctx, key) => ctx.tables.terms.require(key) },
-    // A party that is shown the terms can check them against this.
+    refusal: { readOnly: true, args: ById, returns: Refusal.optional(), run: (ctx, key) => ctx.tables.refusal.get(key) },
+    // A bank can show the stored terms, with their salt, to the carrier. They must then have the hash that the carrier's peer has.
+    disclose: { readOnly: true, args: ById, returns: z.string(), run: (ctx, key) => ctx.tables.terms.disclose(key) },
     termsHash: { readOnly: true, args: ById, returns: z.string().default(''), run: (ctx, key) => ctx.tables.terms.hash(key) },
     balance: {
       readOnly: true,

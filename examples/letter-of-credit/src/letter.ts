@@ -3,9 +3,6 @@ import * as z from 'zod'
 /** In the smallest unit of the currency, so that sums are exact. */
 export const Cents = z.int().positive()
 
-/** Every member of the channel sees the hash of a private value. Without a salt, it could find the value by hashing guesses. */
-export const Salt = z.string().min(16)
-
 export const ById = z.object({ id: z.string().min(1) })
 
 /** `documents` are those that the beneficiary has to present. */
@@ -16,6 +13,7 @@ export const Letter = Application.extend({
   status: z.enum(['applied', 'issued', 'presented', 'accepted', 'refused', 'paid']),
   amendments: z.int(),
   presented: z.array(z.string()),
+  // Only the letters of older ledgers have this in public.
   discrepancy: z.string().optional(),
 })
 
@@ -23,9 +21,12 @@ export const Letter = Application.extend({
 export const Terms = z.object({ amount: Cents, currency: z.string(), goods: z.string() })
 
 // The defaults are for records from before these fields existed.
-export const StoredTerms = Terms.extend({ id: z.string().default(''), salt: Salt })
+export const StoredTerms = Terms.extend({ id: z.string().default('') })
 /** `reserved` is the part of the balance that issued letters need. */
-export const Account = z.object({ bank: z.string(), balance: z.int().min(0), reserved: z.int().default(0), salt: Salt })
+export const Account = z.object({ bank: z.string(), balance: z.int().min(0), reserved: z.int().default(0) })
+
+/** Why the importer's bank has refused the documents. Only the banks' peers have it. */
+export const Refusal = ById.extend({ discrepancy: z.string() })
 
 /** The carrier's bill of lading. It exists once the letter is issued, and has its own endorsement policy. */
 export const Bill = z.object({ letter: z.string(), status: z.enum(['awaited', 'shipped']), vessel: z.string().optional() })

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto'
 import type { Commit, CommitStatus, Proposal, Transaction } from '@heddle/client'
-import { canonicalJson } from '@heddle/contract'
 import type { Gateway } from '@heddle/sdk'
 import { LETTERS, type Letters } from './client.ts'
 import type { LettersFile } from './letters-file.ts'
@@ -59,9 +58,9 @@ export async function runScenario(parties: Parties, file: LettersFile, reporter:
 
   let funds = file.accounts[IMPORTER_BANK] ?? 0
   reporter.heading('Accounts')
-  reporter.note('balances and terms are private to the banks; this script uses fixed salts, an application must use random ones')
+  reporter.note('balances and terms are private to the banks')
   for (const [bank, balance] of Object.entries(file.accounts)) {
-    const transient = { balance, salt: fixedSalt(bank) }
+    const transient = { balance }
     await act(
       `${short(bank)} opens an account of ${money(balance)}`,
       importer.newProposal.open({ bank }, { ...BANKS, transient }),
@@ -76,7 +75,7 @@ export async function runScenario(parties: Parties, file: LettersFile, reporter:
     const ship = (endorsers: typeof BANKS) => carrier.newProposal.ship({ id, vessel }, endorsers)
     reporter.heading(`${id} · ${applicant} → ${beneficiary}`)
     reporter.note(`${goods}, ${currency} ${money(amount)}; documents: ${documents.join(', ')}`)
-    const transient = { terms: { amount, currency, goods }, salt: fixedSalt(id) }
+    const transient = { terms: { amount, currency, goods } }
     await act('importer applies for the letter', apply({ id, applicant, beneficiary, documents }, { ...BANKS, transient }))
     if (amount > funds) {
       await act('importer’s bank would promise more than it has', issue({ id }, BANKS), 'ENDORSE_REFUSED')
@@ -89,7 +88,7 @@ export async function runScenario(parties: Parties, file: LettersFile, reporter:
     await act('importer’s bank issues it, both banks endorse', issue({ id }, BANKS))
     const due = amendTo !== undefined && amendTo <= funds ? amendTo : amount
     if (amendTo !== undefined) {
-      const amendment = amend({ id }, { ...BANKS, transient: { amount: amendTo, salt: fixedSalt(`${id} amended`) } })
+      const amendment = amend({ id }, { ...BANKS, transient: { amount: amendTo } })
       await act(`both banks amend it to ${money(amendTo)}`, amendment, due === amendTo ? 'VALID' : 'ENDORSE_REFUSED')
     }
     if (index === 0) {
@@ -102,7 +101,7 @@ export async function runScenario(parties: Parties, file: LettersFile, reporter:
     const presents = act('exporter’s bank presents the documents', present())
     await (index === Math.floor(file.letters.length / 2) ? Promise.all([presents, parties.injectFault()]) : presents)
     if (letter.decision === 'refuse') {
-      await act('importer’s bank refuses the documents', refuse({ id, discrepancy }, BANKS))
+      await act('importer’s bank refuses the documents', refuse({ id }, { ...BANKS, transient: { discrepancy } }))
       await act('importer’s bank is asked to pay all the same', pay({ id }, BANKS), 'ENDORSE_REFUSED')
       continue
     }
@@ -122,7 +121,7 @@ export async function runScenario(parties: Parties, file: LettersFile, reporter:
 
 /** Shows the terms as a bank's peer has them, and their hash, which is all that the carrier's peer has. */
 async function compareViews(bank: Letters, carrier: Letters, id: string, reporter: Reporter): Promise<void> {
-  const terms = canonicalJson(await withRetry(() => bank.evaluate.terms({ id }, by(EXPORTER_BANK))))
+  const terms = await withRetry(() => bank.evaluate.disclose({ id }, by(EXPORTER_BANK)))
   const hash = await withRetry(() => carrier.evaluate.termsHash({ id }, by(CARRIER)))
   if (hash !== createHash('sha256').update(terms).digest('hex'))
     throw new Error(`the carrier has another hash for ${id}: ${hash}`)
@@ -201,12 +200,6 @@ function stepOf(
     asExpected: status.status === expected,
   }
 }
-
-/**
- * Returns a predictable salt, so that every run ends with the same content hash. It protects nothing: an application must use a
- * random one, such as `randomBytes(16).toString('hex')`.
- */
-const fixedSalt = (name: string): string => `fixed salt for ${name}`
 
 /** Formats a composite key without its separators. */
 const readable = (key: string): string =>

@@ -9,16 +9,15 @@ it('issues and amends letters only as far as the funds cover all of them', async
     chaincodes: { letters: { chaincode, endorsement: "AND('ImporterBankMSP.peer', 'ExporterBankMSP.peer')", collections } },
   })
   const { submit, evaluate } = network.gateway('ImporterBank').contract(chaincode)
-  const salt = 'sixteen characters'
-  const transient = { terms: { amount: 60, currency: 'USD', goods: 'tea' }, salt }
+  const transient = { terms: { amount: 60, currency: 'USD', goods: 'tea' } }
   const application = { applicant: 'a', beneficiary: 'b', documents: [] }
   const notCovered = { reason: { name: 'NotCovered' } }
-  await submit.open({ bank: 'ImporterBankMSP' }, { transient: { balance: 100, salt } })
+  await submit.open({ bank: 'ImporterBankMSP' }, { transient: { balance: 100 } })
   for (const id of ['A', 'B']) await submit.apply({ ...application, id }, { transient })
   await submit.issue({ id: 'A' })
   await expect(submit.issue({ id: 'B' })).rejects.toMatchObject(notCovered)
-  await expect(submit.amend({ id: 'A' }, { transient: { amount: 101, salt } })).rejects.toMatchObject(notCovered)
-  await submit.amend({ id: 'A' }, { transient: { amount: 40, salt } })
+  await expect(submit.amend({ id: 'A' }, { transient: { amount: 101 } })).rejects.toMatchObject(notCovered)
+  await submit.amend({ id: 'A' }, { transient: { amount: 40 } })
   await submit.issue({ id: 'B' })
   await submit.apply({ ...application, id: 'Z', applicant: 'another' }, { transient })
   expect((await evaluate.ofApplicant({ applicant: 'a' })).values).toMatchObject([{ id: 'A' }, { id: 'B', status: 'issued' }])

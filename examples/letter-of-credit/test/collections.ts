@@ -1,11 +1,2 @@
 /** The collection of network.yaml, for networks that tests define in code. */
-export const collections = [
-  {
-    name: 'banks',
-    policy: "OR('ImporterBankMSP.member', 'ExporterBankMSP.member')",
-    requiredPeerCount: 1,
-    maxPeerCount: 2,
-    memberOnlyRead: true,
-    memberOnlyWrite: true,
-  },
-]
+export const collections = [{ name: 'banks', policy: "OR('ImporterBankMSP.member', 'ExporterBankMSP.member')" }]

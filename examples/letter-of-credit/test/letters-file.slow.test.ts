@@ -54,13 +54,15 @@ async function runInMemory(
   return { steps, facts, unexpected, chain }
 }
 
-it("the carrier's blocks have the parties of a letter, but no terms, balance or salt", async () => {
+it("the carrier's blocks have the parties of a letter, but no terms, balance, salt or reason for a refusal", async () => {
   const file = await letters(() => {})
   const { chain, unexpected } = await runInMemory(file)
   expect(unexpected).toEqual([])
   for (const { applicant } of file.letters) expect(chain).toContain(applicant)
   const terms = file.letters.flatMap(({ amount, amendTo = amount, goods }) => [amount, amendTo, goods])
-  for (const secret of [...terms, ...Object.values(file.accounts), 'fixed salt'])
+  const reasons = file.letters.flatMap(({ discrepancy }) => discrepancy ?? [])
+  expect(reasons).not.toEqual([])
+  for (const secret of [...terms, ...Object.values(file.accounts), ...reasons, '$salt'])
     expect(chain.includes(String(secret)), String(secret)).toBe(false)
 })
 

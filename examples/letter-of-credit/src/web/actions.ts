@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto'
 import type { Proposal } from '@heddle/client'
 import type { Letters } from '../client.ts'
 import { CARRIER, EXPORTER_BANK, IMPORTER_BANK } from '../organizations.ts'
@@ -16,9 +15,6 @@ interface Definition<A extends Action> {
 
 export const BANKS: readonly string[] = [IMPORTER_BANK, EXPORTER_BANK]
 
-/** Every member sees the hashes of private values. A random salt keeps it from finding a value by hashing guesses. */
-export const randomSalt = (): string => randomBytes(16).toString('hex')
-
 const text = { type: 'string', maxLength: MAX_TEXT_LENGTH, pattern: '^[^\\p{Cc}\\p{Cs}]+$' }
 const amount = { type: 'integer', minimum: 1, maximum: MAX_AMOUNT }
 const documents = { type: 'array', items: text, maxItems: 20, uniqueItems: true }
@@ -31,21 +27,21 @@ export const ACTIONS: { readonly [A in Action]: Definition<A> } = {
   apply: {
     fields: { applicant: text, beneficiary: text, goods: text, amount, documents },
     propose(apply, { id, applicant, beneficiary, documents, amount, goods }, options) {
-      const transient = { terms: { amount, currency: CURRENCY, goods }, salt: randomSalt() }
+      const transient = { terms: { amount, currency: CURRENCY, goods } }
       return apply({ id, applicant, beneficiary, documents }, { ...options, transient })
     },
   },
   issue: { fields: {}, propose: (issue, { id }, options) => issue({ id }, options) },
   amend: {
     fields: { amount },
-    propose: (amend, { id, amount }, options) => amend({ id }, { ...options, transient: { amount, salt: randomSalt() } }),
+    propose: (amend, { id, amount }, options) => amend({ id }, { ...options, transient: { amount } }),
   },
   ship: { fields: { vessel: text }, propose: (ship, { id, vessel }, options) => ship({ id, vessel }, options) },
   present: { fields: { documents }, propose: (present, { id, documents }, options) => present({ id, documents }, options) },
   accept: { fields: {}, propose: (accept, { id }, options) => accept({ id }, options) },
   refuse: {
     fields: { discrepancy: text },
-    propose: (refuse, { id, discrepancy }, options) => refuse({ id, discrepancy }, options),
+    propose: (refuse, { id, discrepancy }, options) => refuse({ id }, { ...options, transient: { discrepancy } }),
   },
   pay: { fields: {}, propose: (pay, { id }, options) => pay({ id }, options) },
 }

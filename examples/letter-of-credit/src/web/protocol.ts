@@ -41,7 +41,7 @@ export interface PhaseResult {
   readonly failure?: { readonly code: string; readonly explanation: string }
 }
 
-/** A letter as a role sees it. Only the banks get `terms`. */
+/** A letter as a role sees it. Only the banks get `terms`, and the `discrepancy` of a refused letter. */
 export interface LetterView extends LetterWithBill {
   readonly terms?: Terms
   readonly termsHash: string

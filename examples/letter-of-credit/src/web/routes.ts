@@ -43,8 +43,9 @@ export function addRoleRoutes(app: FastifyInstance, { gateway, channel, contract
 
   app.get<{ Querystring: { id: string } }>('/letter', parameter('id'), async (request): Promise<LetterDetails> => {
     const letter = await withTerms(await contract.evaluate.show({ id: request.query.id }, own))
+    const refusal = isBank && letter.status === 'refused' && (await contract.evaluate.refusal({ id: letter.id }, own))
     const history = await contract.evaluate.history({ id: letter.id }, own)
-    return { ...letter, history: history.map((change) => ({ ...change, link: ledger.linkTo(change.transactionId) })) }
+    return { ...letter, ...refusal, history: history.map((change) => ({ ...change, link: ledger.linkTo(change.transactionId) })) }
   })
 
   for (const action of Object.keys(ACTIONS) as Action[])

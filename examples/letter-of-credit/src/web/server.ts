@@ -5,7 +5,7 @@ import { startServer } from '@heddle/rest'
 import type { Network } from '@heddle/sdk'
 import type { FastifyInstance } from 'fastify'
 import { LETTERS } from '../client.ts'
-import { BANKS, randomSalt } from './actions.ts'
+import { BANKS } from './actions.ts'
 import { ROLES } from './protocol.ts'
 import { addRoleRoutes, type Party } from './routes.ts'
 import { addSigningRoutes } from './signing.ts'
@@ -85,7 +85,7 @@ export async function serveWeb(network: Network, options: WebOptions): Promise<W
 async function openAccounts({ contract }: Party, accounts: WebOptions['accounts']): Promise<void> {
   for (const [bank, balance] of Object.entries(accounts)) {
     try {
-      await contract.submit.open({ bank }, { transient: { balance, salt: randomSalt() }, endorsingOrganizations: BANKS })
+      await contract.submit.open({ bank }, { transient: { balance }, endorsingOrganizations: BANKS })
     } catch (error) {
       if (!contract.isError(error, 'AlreadyExists')) throw error
     }

@@ -88,11 +88,6 @@ export class PartyTable extends PrivateTable {
     for (const party of holders) await transaction.store(key, stored, IMPLICIT + party)
   }
 
-  /** No earlier release has such tables. */
-  protected override async isSalted(): Promise<boolean> {
-    return true
-  }
-
   private async findShared(key: string): Promise<Shared | undefined> {
     const { records, transaction } = this
     const hash = await this.loadHash(key)

@@ -125,9 +125,13 @@ export class PrivateTable extends LedgerTable {
     return canonicalJson({ ...JSON.parse(json), [SALT]: salt })
   }
 
-  /** Salts start with a deployment, since the endorsers of one definition must agree while they are upgraded one by one. */
-  protected async isSalted(): Promise<boolean> {
-    return (await this.transaction.join())?.predatesSalts !== true
+  /**
+   * Salts start with a deployment, since the endorsers of one definition must agree while they are upgraded one by one. A table with one of
+   * these options cannot be running on an endorser that knows no salts.
+   */
+  private async isSalted(): Promise<boolean> {
+    const { visibleTo, saltField } = this.records.definition
+    return (visibleTo ?? saltField) !== undefined || (await this.transaction.join())?.predatesSalts !== true
   }
 
   private isInArguments(record: Fields): boolean {
