@@ -32,17 +32,20 @@ function chaincode(members: readonly string[], sequence: number) {
 /** Three organizations and a Raft orderer. Each node is a `heddle node start` process whose log and received messages are recorded. */
 export class PrivateNetwork extends NodeProcesses {
   private readonly isGossip: boolean
+  private readonly overrides: object
   private definition: object = {}
   private client: Network | undefined
 
-  private constructor(folder: string, isGossip: boolean) {
+  private constructor(folder: string, isGossip: boolean, overrides: object) {
     // Gossip spreads blocks within an organization, so it needs one with a second peer.
     super(folder, [ORDERER], ['peer0.org1', 'peer0.org2', ...(isGossip ? ['peer1.org2'] : []), 'peer0.org3'])
     this.isGossip = isGossip
+    this.overrides = overrides
   }
 
-  static async create(isGossip: boolean): Promise<PrivateNetwork> {
-    return new PrivateNetwork(await createNetworkFolder('private-data'), isGossip)
+  /** @param overrides settings of the network that replace the usual ones, such as its chaincodes */
+  static async create(isGossip: boolean, overrides: object = {}): Promise<PrivateNetwork> {
+    return new PrivateNetwork(await createNetworkFolder('private-data'), isGossip, overrides)
   }
 
   async open(): Promise<void> {
@@ -85,7 +88,7 @@ export class PrivateNetwork extends NodeProcesses {
   }
 
   /** Returns the places in which a node has a marker, as it is or in hex or base64. */
-  async search(name: string, marker: string): Promise<Place[]> {
+  async search(name: string, marker: string | Buffer): Promise<Place[]> {
     const bytes = Buffer.from(marker)
     // Base64 has three alignments, and its last characters depend on what follows.
     const base64 = [0, 1, 2].map((skip) => bytes.subarray(skip).toString('base64').slice(0, -4))
@@ -126,7 +129,8 @@ export class PrivateNetwork extends NodeProcesses {
   }
 
   private async configure(members: readonly string[], sequence: number) {
-    await writeFile(this.config, JSON.stringify({ ...this.definition, chaincodes: { vault: chaincode(members, sequence) } }))
+    const chaincodes = { vault: chaincode(members, sequence) }
+    await writeFile(this.config, JSON.stringify({ ...this.definition, chaincodes, ...this.overrides }))
     const config = await loadConfigFile(this.config)
     return { ...config, log: { ...config.log, level: 'silent' as const } }
   }
