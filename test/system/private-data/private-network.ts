@@ -88,28 +88,36 @@ export class PrivateNetwork extends NodeProcesses {
   }
 
   /** Returns the places in which a node has a marker, as it is or in hex or base64. */
-  async search(name: string, marker: string | Buffer): Promise<Place[]> {
-    const bytes = Buffer.from(marker)
-    // Base64 has three alignments, and its last characters depend on what follows.
-    const base64 = [0, 1, 2].map((skip) => bytes.subarray(skip).toString('base64').slice(0, -4))
-    const needles = [marker, bytes.toString('hex'), ...base64]
+  async search(name: string, marker: string): Promise<Place[]> {
+    return (await this.searcher(name))(marker)
+  }
+
+  /** Reads all that a node has now, and returns a function that searches it. */
+  async searcher(name: string): Promise<(marker: string | Buffer) => Place[]> {
     const entries = await readdir(join(this.folder, 'data/nodes', name), { recursive: true, withFileTypes: true })
     const paths: Record<Place, string[]> = {
       files: entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name)),
       log: [this.pathOf(name, 'log')],
       messages: [this.pathOf(name, 'messages')],
     }
-    const found = new Set<Place>()
+    const contents: [Place, Buffer][] = []
     for (const place of ['files', 'log', 'messages'] as const)
       for (const path of paths[place]) {
         // A file that vanished may have been rewritten under another name.
         const content = await readFile(path).catch((error) =>
           error.code === 'ENOENT' && place === 'files' ? undefined : Promise.reject(error),
         )
-        if (content === undefined) return this.search(name, marker)
-        if (needles.some((needle) => content.includes(needle))) found.add(place)
+        if (content === undefined) return this.searcher(name)
+        contents.push([place, content])
       }
-    return [...found]
+    return (marker) => {
+      const bytes = Buffer.from(marker)
+      // Base64 has three alignments, and its last characters depend on what follows.
+      const base64 = [0, 1, 2].map((skip) => bytes.subarray(skip).toString('base64').slice(0, -4))
+      const needles = [bytes, bytes.toString('hex'), ...base64]
+      const found = contents.filter(([, content]) => needles.some((needle) => content.includes(needle)))
+      return [...new Set(found.map(([place]) => place))]
+    }
   }
 
   override async close(keep: boolean): Promise<void> {

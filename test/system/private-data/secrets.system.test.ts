@@ -81,16 +81,17 @@ it.for(seedRange(isFull ? 5 : 1))('no outsider gets a secret or its unsalted has
   await net.settled()
 
   expect([...committedTables].sort()).toEqual(TABLES.toSorted())
+  const searchers = new Map(await Promise.all([ORDERER, ...net.peers].map(async (node) => [node, await net.searcher(node)] as const)))
   const placesOfMembers = new Set<string>()
   for (const { record, marker, audience, isCommitted } of secrets) {
     const hashes = [record, { ...record, id: `${record.id}-copy` }].map((each) => hash('sha256', canonicalJson(each), 'buffer'))
     const outsiders = ORGANIZATIONS.filter((name) => !audience.includes(name))
     for (const name of outsiders) expect(told.get(name), `the client of ${name}`).not.toContain(marker)
     for (const node of [ORDERER, ...outsiders.flatMap((name) => net.of(name))])
-      for (const needle of [marker, ...hashes]) expect(await net.search(node, needle), `${node} has ${marker}`).toEqual([])
+      for (const needle of [marker, ...hashes]) expect(searchers.get(node)!(needle), `${node} has ${marker}`).toEqual([])
     if (isCommitted)
       for (const node of audience.flatMap((name) => net.of(name)))
-        for (const place of await net.search(node, marker)) placesOfMembers.add(place)
+        for (const place of searchers.get(node)!(marker)) placesOfMembers.add(place)
   }
   // The search would be worthless if it did not find the secrets where they belong. No log may have one.
   expect([...placesOfMembers].sort()).toEqual(['files', 'messages'])
