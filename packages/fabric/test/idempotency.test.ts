@@ -250,6 +250,10 @@ it('fails as already committed if the block is pruned, and goes on after a prune
   const committed = failure('TRANSACTION_ALREADY_COMMITTED', 'already committed')
   await expect(repeat(pruned, 'valid')).rejects.toMatchObject({ ...committed, data: { blockNumber: expect.any(Number) } })
   expect(String(await repeat(pruned, 'invalid'))).toBe('1')
+  const readFrom = async (startBlock: number) => {
+    for await (const { number } of pruned.channel('main').blockEvents({ startBlock })) expect(number).toBe(0)
+  }
+  for (const startBlock of [0, 1]) await expect(readFrom(startBlock)).rejects.toThrow('has pruned block 1 ')
   await peer.stop()
   await expect(repeat(joined, 'valid')).rejects.toMatchObject(committed)
   await expect(add('valid')).rejects.toMatchObject(committed)

@@ -34,7 +34,8 @@ it('evaluates as of a block', async () => {
   expect((await post(`evaluate/get?asOfBlock=${blockNumber}`, { args: ['past'] })).body.detail).toContain(
     'unknown name "asOfBlock"',
   )
-  expect((await post('submit/add', { args: ['past'], asOfBlock: blockNumber })).status).toBe(422)
+  const submitted = await post('submit/add', { args: ['past'], asOfBlock: blockNumber })
+  expect(submitted).toMatchObject({ status: 400, body: { detail: expect.stringContaining('asOfBlock is only for a query') } })
 })
 
 it('needs no access to qscc for a key, unlike a client, and answers without the result of a pruned block', async () => {

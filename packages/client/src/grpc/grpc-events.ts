@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { signedEnvelope } from '@heddle/api/internal/channel/signed-envelope'
 import { Block } from '@heddle/api/internal/model/block'
-import { HeaderType } from '@heddle/api/internal/model/messages/common'
+import { Status as FabricStatus, HeaderType } from '@heddle/api/internal/model/messages/common'
 import {
   ChaincodeEventsRequest,
   ChaincodeEventsResponse,
@@ -58,23 +58,27 @@ export async function* blocksAt(
   call: EventsCall,
   signal: AbortSignal,
 ): AsyncGenerator<BlockWithWriteSets, void, undefined> {
-  const { channel, startBlock = 0 } = call
+  const { channel } = call
   const seek = SeekInfo.encode({ start: startOf(call), stop: { specified: { number: Number.MAX_SAFE_INTEGER } } })
-  let hasBegun = false
-  try {
-    for await (const item of deliver(link, method, call, seek, signal)) {
-      hasBegun = true
-      yield item
+  let next = call.startBlock
+  for (let isFirstAttempt = true; ; isFirstAttempt = false)
+    try {
+      for await (const item of deliver(link, method, call, seek, signal)) {
+        next = item.block.number + 1
+        yield item
+      }
+      return
+    } catch (cause) {
+      if (next === undefined || !isNotFound(cause)) throw cause
+      // Fabric gives this status for an unknown channel, for a block that it has pruned, and for one that is beyond its next block.
+      const newest = await newestBlockAt(link, call, signal)
+      if (newest !== undefined && newest.number + 1 < next)
+        throw new Error(`block ${next} of channel ${channel} is beyond its newest block, ${newest.number}`)
+      // The peer may have caught up just now.
+      if (isFirstAttempt && next === call.startBlock) continue
+      const message = `the peer has pruned block ${next} of channel ${channel}; start at a later block, or ask a peer that has all blocks`
+      throw new EventsError('EVENTS_REFUSED', message, { channel, status: FabricStatus.NOT_FOUND }, { cause })
     }
-  } catch (error) {
-    if (hasBegun || startBlock === 0 || !isNotFound(error)) throw error
-    // Fabric gives this status both for a block that it has pruned and for one that is beyond its next block.
-    const newest = await newestBlockAt(link, call, signal)
-    if (newest !== undefined && newest.number + 1 < startBlock)
-      throw new Error(`block ${startBlock} of channel ${channel} is beyond its newest block, ${newest.number}`)
-    // The peer may have caught up just now.
-    yield* deliver(link, method, call, seek, signal)
-  }
 }
 
 /** Reads the block `startBlock` or else the newest at one peer. Returns undefined if the peer has the channel, but has pruned that block. */

@@ -94,6 +94,8 @@ export function callRoutes(app: FastifyInstance, callerOf: CallerOf): void {
       preHandler,
     },
     async (request, reply) => {
+      if (request.body.asOfBlock !== undefined)
+        throw new RestError('REST_BAD_REQUEST', 'asOfBlock is only for a query; a transaction reads the current state')
       const caller = callerOf(request)
       const gateway = caller.gateway()
       // A held proposal must not outlast its client.
