@@ -34,6 +34,7 @@ const store = defineChaincode({
     await stub.setStateValidationParameter(key, policy.getPolicy())
     return new KeyEndorsementPolicy(await stub.getStateValidationParameter(key)).listOrgs()
   },
+  touch: async (stub, key) => stub.putState(key, `${(await stub.getStateValidationParameter(key))?.length}`),
   hide: (stub) => stub.putPrivateData(OWN, 'p', stub.getTransient().get('value')!),
   reveal: (stub) => stub.getPrivateData(OWN, 'p'),
 })
@@ -195,6 +196,7 @@ it('replays from the folder of a pruned peer, with the values of its snapshot', 
   const ledger = join(folder, 'nodes/peer0.org2')
   for (const key of ['old', 'old', 'new'])
     expect(await channel.replay(await submit('append', key), { ledger })).toMatchObject(SAME)
+  expect(await channel.replay(await submit('touch', 'new'), { ledger })).toMatchObject(SAME)
   await expect(channel.replay(before, { ledger })).rejects.toMatchObject({ code: 'REPLAY_UNKNOWN_TRANSACTION' })
 })
 

@@ -90,6 +90,7 @@ export class PastState implements StateSnapshot {
     const isMatch = ({ isDelete, metadata }: PastChange) => isDelete || metadata !== undefined
     const current = await this.unchanged(namespace, key, before)
     if (current !== undefined) return current.metadata
+    if (await this.isKeptSince(namespace, key, before, isMatch)) return (await this.ledger.state.get(namespace, key))?.metadata
     const change = await this.lastChange(namespace, key, before, isMatch)
     // A commit ignores the metadata of a key that has no value.
     const value = change?.metadata && (await this.valueBefore(namespace, key, { ...change.at, txNumber: change.at.txNumber + 1 }))
@@ -148,6 +149,16 @@ export class PastState implements StateSnapshot {
   private async unchanged(namespace: string, key: string, before: Height): Promise<VersionedValue | undefined> {
     const current = await this.ledger.state.get(namespace, key)
     return current !== undefined && isAbove(before, current.version) ? current : undefined
+  }
+
+  /** Whether no such change has happened from a position on. For a recent transaction, that is a shorter search than into the past. */
+  private async isKeptSince(namespace: string, key: string, from: Height, isMatch: (change: PastChange) => boolean) {
+    const end = { blockNumber: this.ledger.height - 1, txNumber: Number.POSITIVE_INFINITY }
+    for await (const change of this.past.changesBefore(end, new WorkBudget())) {
+      if (isAbove(from, change.at)) return true
+      if (change.namespace === namespace && change.key === key && isMatch(change)) return false
+    }
+    return false
   }
 
   private async lastChange(namespace: string, key: string, before: Height, isMatch: (change: PastChange) => boolean) {
