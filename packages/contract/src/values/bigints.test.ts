@@ -97,6 +97,13 @@ it.each(['9007199254740993', '1234567890123456789', '1.123456789012345678', '0.1
   },
 )
 
+it('refuses digits in a string that the schema would coerce to a rounded number', () => {
+  const schema = z.object({ n: z.coerce.number(), id: z.string() })
+  for (const digits of ['9007199254740993', ' +0.10000000000000001 '])
+    expect(() => decode(schema, `{"n":"${digits}","id":""}`)).toThrow('would be rounded')
+  expect(decode(schema, '{"n":"9007199254740991","id":"9007199254740993"}')).toEqual({ n: 2 ** 53 - 1, id: '9007199254740993' })
+})
+
 it('takes every spelling of a double that keeps its digits', () => {
   for (const text of [
     '0.1',

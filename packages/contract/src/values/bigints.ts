@@ -50,6 +50,8 @@ export function mayHaveBigints(schema: Schema): boolean {
 export function resolveInput(schema: Schema, value: unknown, refuse: (path: Path, message: string) => Error): unknown {
   return convertAll(schema, value, (given, position) => {
     const fail = (message: string) => refuse(pathOf(position), message)
+    const rounded = () => fail('is a number that would be rounded; send fewer digits, or use a bigint or a string in the schema')
+    if (typeof given === 'string' && isRoundedBy(position.schemas, given)) throw rounded()
     // A schema that coerces would also convert a long text that has more than digits.
     if (typeof given === 'string' && given.length <= MAX_BIGINT_DIGITS && !DIGITS.test(given)) return given
     const alternatives = alternativesOf(position.schemas)
@@ -63,7 +65,7 @@ export function resolveInput(schema: Schema, value: unknown, refuse: (path: Path
     const plain = given instanceof LongNumber ? (survivesParsing(text) ? Number(text) : undefined) : given
     if (!needsBigint(alternatives, plain)) {
       if (plain !== undefined) return plain
-      throw fail('is a number that would be rounded; send fewer digits, or use a bigint or a string in the schema')
+      throw rounded()
     }
     const exact = Number.isSafeInteger(plain) ? BigInt(plain as number) : parseBigint(text)
     if (exact === undefined)
@@ -72,6 +74,14 @@ export function resolveInput(schema: Schema, value: unknown, refuse: (path: Path
       )
     return exact
   })
+}
+
+/** Whether a text has the digits of a number that a double cannot hold, and the schemas take nothing but numbers. */
+function isRoundedBy(schemas: readonly Schema[], text: string): boolean {
+  if (text.length < 16 || !/^\s*[-+]?[\d.]+(e[-+]?\d+)?\s*$/i.test(text) || survivesParsing(text.trim().replace(/^\+/, '')))
+    return false
+  const types = alternativesOf(schemas).map(([, { type }]) => type)
+  return types.includes('number') && !types.some((type) => ['string', 'bigint', 'any', 'opaque'].includes(type))
 }
 
 /** Whether a schema expects a bigint, and takes the plain value in no other way. */

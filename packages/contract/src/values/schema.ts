@@ -29,6 +29,9 @@ export const MAX_NAME_CHARS = 64
 /** Libraries collect an issue for every value before they return, which takes a thousand times the memory of its text. */
 const MAX_INPUT_VALUES = 50_000
 
+/** A string that a schema would round if it coerces it to a number. */
+const LONG_DIGITS = /"[-+ ]*[\d.]{16,}(?:[eE][-+]?\d+)? *"/
+
 /** Continues synchronously if it can, so that an error is thrown at the contract's own line. */
 export function andThen<T, R>(value: Awaitable<T>, next: (value: T) => Awaitable<R>): Awaitable<R> {
   return value instanceof Promise ? value.then(next) : next(value)
@@ -54,7 +57,7 @@ export function parseInput(schema: Schema, text: string, refuse: (path: Path, me
   const isExact = needsExactParsing(text)
   const value = parseExactly(text, isExact)
   if (value === undefined) throw refuse([], 'is not JSON; a string needs quotation marks')
-  return isExact || mayHaveBigints(schema) ? resolveInput(schema, value, refuse) : value
+  return isExact || mayHaveBigints(schema) || LONG_DIGITS.test(text) ? resolveInput(schema, value, refuse) : value
 }
 
 /**
