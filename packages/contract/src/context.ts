@@ -1,5 +1,5 @@
 import { Calls } from './calls/calls.ts'
-import { type Callee, resultsOf, type Uses, type WithCalleeErrors } from './calls/uses.ts'
+import { type Callee, outputsOf, type Uses, type WithCalleeErrors } from './calls/uses.ts'
 import { type BuiltInErrors, ContractError } from './errors.ts'
 import { type Events, type PayloadSchema, versionedEvent } from './events.ts'
 import type { Caller } from './invocation/caller.ts'
@@ -119,7 +119,7 @@ function openTable(transaction: Transaction, name: string, table: TableDefinitio
 /** Returns an object with a method of every name, because a reference does not know the functions. */
 function calleeOf(transaction: Transaction, callee: Uses[string]): object {
   const isFunction = (name: string | symbol): name is string => typeof name === 'string' && name !== 'then' && name !== 'toJSON'
-  const method = (name: string) => (args: unknown) => new Calls(transaction).typed(callee.name, name, args, resultsOf.get(callee))
+  const method = (name: string) => (args: unknown) => new Calls(transaction).typed(callee.name, name, args, outputsOf.get(callee))
   return new Proxy({}, { get: (_, name) => (isFunction(name) ? method(name) : undefined) })
 }
 

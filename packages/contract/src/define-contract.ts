@@ -1,4 +1,4 @@
-import { resultsOf, type Uses, type WithCalleeErrors } from './calls/uses.ts'
+import { outputsOf, type Uses, type WithCalleeErrors } from './calls/uses.ts'
 import { type ContractReference, createClient } from './client/client.ts'
 import type { Model } from './context.ts'
 import { type ContractOptions, checkDefinition, type Definition, type Implementation, type Signature } from './definition.ts'
@@ -82,6 +82,6 @@ export function defineContract<
         .invoke(stub)
         .catch((thrown) => ({ status: 500, message: String(thrown?.message ?? thrown), payload: Buffer.alloc(0), thrown })),
   }
-  resultsOf.set(contract, untyped.functions)
+  outputsOf.set(contract, untyped)
   return contract as never
 }

@@ -223,3 +223,11 @@ it('stops if only one version of a typed contract is known, and leaves other cha
   ])
     expect(await verdict(before, after)).toBe('')
 })
+
+it.each([
+  [z.bigint().default(1n), z.bigint().default(2n), '({ fee: 1n, ...old })'],
+  [z.string().default('1'), z.string().default('2'), '({ fee: "1", ...old })'],
+  [z.array(z.bigint()).default([1n]), z.array(z.bigint()).default([]), 'a function that fills in the old default'],
+])('advises an upgrade that gives the old default its type, %#', async (before, after, advice) => {
+  expect(await compared(table(record({ fee: before })), table(record({ fee: after })))).toContain(advice)
+})

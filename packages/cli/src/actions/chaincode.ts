@@ -125,6 +125,7 @@ export function approve(name: string, options: DefinitionOptions, output: Output
         chaincode: name,
         deployed: () => described(keptPackage(own, { ...definition, ...deployed }), deployed.version),
         proposed: () => described(packageId, definition.version),
+        callers: () => lifecycle.uncheckedCallers(name),
         acceptDataLoss: options.acceptDataLoss === true,
       })
       for (const warning of warnings) output.log(warning)

@@ -6,7 +6,7 @@ import type { Transaction } from '../invocation/transaction.ts'
 import { argumentJson, canonicalJson, parseJson, textOf } from '../values/json.ts'
 import { accepts } from '../values/schema.ts'
 import { CALL_PREFIX, type Report, SECRET, splitReport } from './call-report.ts'
-import type { Results } from './uses.ts'
+import { mayDeclare, type Outputs } from './uses.ts'
 
 type Response = Awaited<ReturnType<Stub['invokeChaincode']>>
 
@@ -29,8 +29,8 @@ export class Calls {
     this.transaction = transaction
   }
 
-  /** @param known the callee's functions, if the caller has more than their types */
-  typed(chaincode: string, name: string, args: unknown, known: Results | undefined): Promise<unknown> {
+  /** @param known the callee's schemas, if the caller has more than their types */
+  typed(chaincode: string, name: string, args: unknown, known: Outputs | undefined): Promise<unknown> {
     const { transaction } = this
     const call = `${chaincode}.${name}`
     // The contract may change its object before the operations ahead of this one have ended.
@@ -55,12 +55,20 @@ export class Calls {
         throw transaction.fail(new Error(isRefused ? `${problem} (it has responded: ${text})` : problem))
       }
       this.account(chaincode, report, response)
-      if (isRefused) throw errorOf(call, text)
+      const mismatch = (what: string) => {
+        const problem = `${what} of ${call} does not match its schema in the caller, so another version of ${chaincode} is deployed`
+        return transaction.fail(new Error(`${problem}; deploy versions that fit together`))
+      }
+      if (isRefused) {
+        const error = errorOf(call, text)
+        throw error instanceof CalleeError && !mayDeclare(known, error.reason)
+          ? mismatch(`the error ${error.reason.name}`)
+          : error
+      }
       const result = text === '' ? undefined : parseJson(text)
-      const returns = known?.[name]?.returns
+      const returns = known?.functions[name]?.returns
       if (returns === undefined || report.isTransformed || accepts(returns, result)) return result
-      const problem = `the result of ${call} does not match its schema in the caller, so another version of ${chaincode} is deployed`
-      throw transaction.fail(new Error(`${problem}; deploy versions that fit together`))
+      throw mismatch('the result')
     })
   }
 

@@ -1,16 +1,28 @@
 // What a contract knows of those that it calls.
 
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
-import type { Input, Member, Output } from '../values/schema.ts'
+import { accepts, type Input, type Member, type Output, type Schemas } from '../values/schema.ts'
 
 /** The contracts that a contract calls, by the names that they have in `ctx.contracts`. Each is a contract or a `contractReference`. */
 export type Uses = Readonly<Record<string, { readonly name: string; readonly types?: unknown }>>
 
-/** The schemas of a contract's results, by function. */
-export type Results = Readonly<Record<string, { readonly returns?: Schema }>>
+/** The schemas of what a contract hands to its callers. */
+export interface Outputs {
+  readonly functions: Readonly<Record<string, { readonly returns?: Schema }>>
+  readonly errors?: Schemas
+  readonly uses?: Uses
+}
 
 /** For each result of `defineContract`. A reference has no entry. */
-export const resultsOf = new WeakMap<object, Results>()
+export const outputsOf = new WeakMap<object, Outputs>()
+
+/** Whether an error may come from a contract or its callees. A reference may declare any error, and an unknown name is built in or newer. */
+export function mayDeclare(contract: Outputs | undefined, { name, data }: { name: string; data: unknown }): boolean {
+  const reachable = [contract]
+  for (const each of reachable) reachable.push(...Object.values(each?.uses ?? {}).map((callee) => outputsOf.get(callee)))
+  const schemas = reachable.flatMap((each) => (each?.errors && Object.hasOwn(each.errors, name) ? each.errors[name]! : []))
+  return reachable.includes(undefined) || schemas.length === 0 || schemas.some((schema) => accepts(schema, data))
+}
 
 type TypesOf<C> = NonNullable<Member<C, 'types'>>
 

@@ -1,8 +1,9 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
+import { mayDeclare } from '../calls/uses.ts'
 import type { Definition, Signature } from '../definition.ts'
 import { type BuiltInErrors, type ContractError, decodeReason } from '../errors.ts'
 import { argumentJson, NotJsonError, parseJson, textOf } from '../values/json.ts'
-import { accepts, type Input, type Member, type Output, type Plain, type Received } from '../values/schema.ts'
+import type { Input, Member, Output, Plain, Received } from '../values/schema.ts'
 import { explain } from './explain.ts'
 import { type BlockChanges, type ContractEvent, changesOf, eventsOf, type FeedHost, type UnreadableOption } from './feeds.ts'
 import { type MaintenanceOptions, maintenanceClient } from './maintenance-client.ts'
@@ -150,12 +151,11 @@ export function contractReference<
 /** @param model undefined for a reference */
 export function createClient(host: Host, model?: Definition): object {
   const { raw } = host
-  const errors = model?.errors ?? {}
   const isError = (error: unknown, name?: string): error is Error & Pick<ContractError, 'reason'> => {
     const refusal = host.refusalOf(error)
     const reason = decodeReason(refusal?.message ?? '')
     if (refusal === undefined || reason === undefined) return false
-    if (!refusal.isOwn && Object.hasOwn(errors, reason.name) && !accepts(errors[reason.name]!, reason.data)) return false
+    if (!refusal.isOwn && !mayDeclare(model, reason)) return false
     Object.assign(error as Error, { reason, refusedBy: refusal.mspId })
     return name === undefined || name === reason.name
   }

@@ -1,4 +1,5 @@
 import type { StandardSchemaV1 as Schema } from '@standard-schema/spec'
+import { outputsOf } from '../calls/uses.ts'
 import type { Definition } from '../definition.ts'
 import { versionedEvent } from '../events.ts'
 import { versionOf } from '../values/versions.ts'
@@ -74,6 +75,7 @@ export async function metadataOf(definition: Definition): Promise<object> {
     'x-tables': tables,
     'x-counters': definition.counters ?? [],
     'x-events': events,
+    'x-references': definition.uses && Object.values(definition.uses).flatMap((each) => (outputsOf.has(each) ? [] : each.name)),
     'x-errors': Object.entries(definition.errors ?? {}).map(([name, each]) => ({ name, schema: convert(each, 'output') })),
   }
   return { info, contracts: { [name]: { name, info, default: true, transactions, ...extensions } }, components: { schemas } }

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { systemClock } from '@heddle/api/internal/environment/clock'
 import { utf8Bytes } from '@heddle/api/ledger'
 import { sha256Hex } from '@heddle/api/model'
+import { changedOutputs, type Outputs } from './result-changes.ts'
 import {
   type Described,
   defaultsIn,
@@ -37,11 +38,11 @@ interface Stored {
   readonly steps?: Readonly<Record<string, string>>
 }
 
-interface Contract {
+interface Contract extends Outputs {
   readonly tables: readonly Stored[]
   readonly events: readonly Stored[]
   readonly counters: readonly string[]
-  readonly resolve: Resolve
+  readonly references: readonly string[]
 }
 
 type Side = Stored & Contract
@@ -60,10 +61,7 @@ const COPY = 'keep the table as it is, and copy its records into a new one'
  */
 export function contractChanges(deployed: string, proposed: string): string[] {
   const losses: string[] = []
-  const end = systemClock.monotonic() + TIME_LIMIT_MS
-  const step = (): void => {
-    if (systemClock.monotonic() > end) throw new RangeError('the schemas are too large')
-  }
+  const step = timeLimit()
   try {
     const [before, after] = [parse(deployed), parse(proposed)]
     for (const group of ['tables', 'events'] as const)
@@ -80,6 +78,32 @@ export function contractChanges(deployed: string, proposed: string): string[] {
     losses.push('the metadata of one version is malformed or too large to compare; compare the schemas yourself')
   }
   return printable(losses)
+}
+
+/** Names the results and errors that a caller with the types of the deployed version could misread. */
+export function outputChanges(deployed: string, proposed: string): string[] {
+  try {
+    return printable(changedOutputs(parse(deployed), parse(proposed), timeLimit()))
+  } catch {
+    return ['a result that cannot be compared']
+  }
+}
+
+/** Returns the chaincodes that a contract calls through a reference. Other code has no metadata, and names none. */
+export function referencesIn(metadata = ''): readonly unknown[] {
+  try {
+    return [...parse(metadata).references]
+  } catch {
+    return []
+  }
+}
+
+/** Returns a function for each step of a comparison, which throws once the time is over. */
+function timeLimit(): () => void {
+  const end = systemClock.monotonic() + TIME_LIMIT_MS
+  return () => {
+    if (systemClock.monotonic() > end) throw new RangeError('the schemas are too large')
+  }
 }
 
 /** Returns what cannot be shown to fit. */
@@ -214,10 +238,13 @@ function describeMisfit({ field, kind, detail, defaults }: Misfit, role: string 
   if (kind === 'removed') return `field ${field} is removed; to keep its values, ${moved}; to discard them, leave it out there`
   const subject = field === '' ? 'the whole value' : `${role ? `the ${role} ` : ''}field ${field}`
   if (kind === 'default' || kind === 'added') {
-    const was = JSON.stringify(defaults?.was)
-    const filled =
-      was === undefined ? `${upgrade}: (old) => old` : example(`(old) => ({ ${field}: ${was}, ...old })`, `fills in ${was}`)
-    return `${subject} has another default, so values that lack it would read differently; ${filled}`
+    const problem = `${subject} has another default, so values that lack it would read differently`
+    if (defaults?.was === undefined) return `${problem}; ${upgrade}: (old) => old`
+    const was = defaults.isBigint ? `${defaults.was}n` : JSON.stringify(defaults.was)
+    // The metadata has a bigint within a default as digits, which would be the wrong code.
+    if (typeof defaults.was === 'object' && /"-?\d+"/.test(was))
+      return `${problem}; ${upgrade} a function that fills in the old default`
+    return `${problem}; ${example(`(old) => ({ ${field}: ${was}, ...old })`, `fills in ${was}`)}`
   }
   const checked = `${upgrade} a function that converts old values, or (old) => old if they may stay as they are`
   if (kind === 'changed') return `the schema changes ${subject} in another way than before; ${checked}`
@@ -235,7 +262,22 @@ function parse(json: string): Contract {
       .split('/')
       .slice(1)
       .reduce((parent, name) => parent?.[name.replaceAll('~1', '/').replaceAll('~0', '~')], document)
-  return { tables: contract!['x-tables']!, events: contract!['x-events']!, counters: contract!['x-counters'] ?? [], resolve }
+  const {
+    'x-tables': tables,
+    'x-events': events,
+    'x-counters': counters = [],
+    'x-errors': errors = [],
+    transactions = [],
+  } = contract!
+  return {
+    tables: tables!,
+    events: events!,
+    counters,
+    errors,
+    transactions,
+    references: contract!['x-references'] ?? [],
+    resolve,
+  }
 }
 
 /** The names come from code that another organization may have written, and end up on a terminal. */

@@ -58,7 +58,10 @@ export async function compareCode(chaincode: ChaincodeConfig, previous: Definiti
   if (previous === undefined) return void (peers.isInMemory || (await proposed()))
   const deployed = () =>
     describe(async (runner) => (await installedPackage(runner, name, previous)) ?? configuredPackageId(name, previous.version))
-  for (const warning of await checkUpgrade({ chaincode: name, deployed, proposed, acceptDataLoss }))
+  const callers = async () => [
+    ...new Set((await Promise.all(peers.approvers().map((each) => each.uncheckedCallers(name)))).flat()),
+  ]
+  for (const warning of await checkUpgrade({ chaincode: name, deployed, proposed, callers, acceptDataLoss }))
     process.emitWarning(warning, { type: 'ChaincodeWarning', code: 'HEDDLE_UNCHECKED_UPGRADE' })
 }
 

@@ -21,9 +21,11 @@ import {
 } from '@heddle/api/model'
 import { collectionPackage } from '@heddle/core/internal/config/collections'
 import { codeFiles, parseChaincodePackage } from '@heddle/core/internal/flow/lifecycle/packages/chaincode-package'
+import { configuredPackageId } from '@heddle/core/internal/flow/lifecycle/packages/configured-package'
 import type { ChannelConnection, LifecycleCalls } from '../connection.ts'
 import { LOST_RESPONSE_TIMEOUT_MS } from '../limits.ts'
 import { poll } from '../poll.ts'
+import { referencesIn } from './contract-changes.ts'
 import type { Definition, DefinitionParameters } from './definition-parameters.ts'
 import { differences } from './definition-parameters.ts'
 
@@ -116,6 +118,18 @@ export class LifecycleClient {
   async isTypedContract(packageId: string): Promise<boolean> {
     const result = await this.calls.callPeer('IsTypedContract', QueryInstalledChaincodeArgs.encode({ packageId }))
     return Buffer.from(result).toString() === 'true'
+  }
+
+  /** Returns the typed contracts of the organization that call a chaincode through a reference, and so cannot check its results. */
+  async uncheckedCallers(chaincode: string): Promise<string[]> {
+    const approvals = await this.ownApprovals()
+    const callers: string[] = []
+    for (const { name, version, sequence } of await this.definitions()) {
+      const approved = approvals.find((each) => each.name === name && each.sequence === sequence)?.packageId
+      const metadata = await this.contractMetadata(approved ?? configuredPackageId(name, version))
+      if (referencesIn(metadata).includes(chaincode)) callers.push(name)
+    }
+    return callers
   }
 
   /**

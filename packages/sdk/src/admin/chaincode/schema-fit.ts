@@ -37,7 +37,7 @@ export interface Misfit {
   readonly kind: 'removed' | 'required' | 'narrower' | 'default' | 'added' | 'changed' | 'unknown'
   readonly detail?: string
   /** For `default`, the name of the field in its object, and its old and new default. */
-  readonly defaults?: { readonly name: string; readonly was: unknown; readonly is: unknown }
+  readonly defaults?: { readonly name: string; readonly was: unknown; readonly is: unknown; readonly isBigint: boolean }
 }
 
 /** A schema, and the way to follow its references. */
@@ -148,7 +148,9 @@ export function misfits(before: Described, after: Described, step: () => void): 
       if (to?.isAlwaysStored && !from?.isAlwaysStored) return [{ field: at(name), kind: 'required' }]
       const found = fit(name, from?.schema ?? oldRest, to?.schema ?? nextRest)
       if (to === undefined || from?.isAlwaysStored || isDeepStrictEqual(from?.fallback, to.fallback)) return found
-      const defaults = { name, was: from?.fallback, is: to.fallback }
+      const isBigint =
+        typeof from?.fallback === 'string' && fieldTypes({ schema: old, resolve: resolveBefore }, name).includes('bigint')
+      const defaults = { name, was: from?.fallback, is: to.fallback, isBigint }
       return [...found, from === undefined ? { field: at(name), kind: 'added' } : { field: at(name), kind: 'default', defaults }]
     }
     return [...[...new Set([...was.keys(), ...is.keys()])].flatMap(compareField), ...fit('*', oldRest, nextRest)]
