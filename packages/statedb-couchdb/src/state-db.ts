@@ -1,5 +1,12 @@
 import { hash } from 'node:crypto'
-import { type Height, type IndexDefinition, STATE_PAGE_BYTES, StateError, type StateWrite } from '@heddle/api/state-db'
+import {
+  type ErasedValues,
+  type Height,
+  type IndexDefinition,
+  STATE_PAGE_BYTES,
+  StateError,
+  type StateWrite,
+} from '@heddle/api/state-db'
 import { BoundedMap, Mutex } from '@heddle/api/utilities'
 import {
   type Candidates,
@@ -26,6 +33,7 @@ import {
   VALUES_END,
   type ValueDocument,
 } from './documents.ts'
+import { compact, displacePurges, erasedIds, type Request } from './erasure.ts'
 import { CouchQueries } from './queries.ts'
 
 const MAX_DOCUMENTS_PER_REQUEST = 256
@@ -74,6 +82,8 @@ export class CouchStateDB extends RemoteStateDB {
   private readonly revisions = new BoundedMap<string, string>(MAX_CACHED_REVISIONS)
   /** The paths of the values that are too large for queries in the server. */
   private readonly oversized = new Set<string>()
+  /** The IDs of the documents that recovery has written. An earlier request for one of them may still be on its way. */
+  private readonly repeated = new BoundedMap<string, true>(MAX_CACHED_REVISIONS)
   /** The connections on which the save point has been checked. */
   private readonly trusted = new WeakSet<object>()
   private ledger: LedgerDocument
@@ -123,15 +133,20 @@ export class CouchStateDB extends RemoteStateDB {
     return this.queries.setIndexes(namespace, indexes)
   }
 
-  /** Drops the last batch and starts a compaction, which removes all old revisions in the background. */
-  async erase(): Promise<void> {
-    await this.mutex.run(async () => {
+  /** Purges the tombstones of the values, drops the last batch and removes all old revisions. */
+  async erase(namespaces: readonly string[], values?: ErasedValues): Promise<void> {
+    const request: Request = (...args) => this.request(...args)
+    for await (const ids of erasedIds(request, namespaces, values)) await this.mutex.run(() => this.purge(ids))
+    await displacePurges(request)
+    const replaced = await this.mutex.run(async () => {
       await this.recover()
-      await this.replaceLedger(this.ledger.savePoint)
+      const { _rev, savePoint } = this.ledger
+      await this.replaceLedger(savePoint)
       this.needsRecovery = false
+      return _rev!
     })
-    await this.request('POST', '_compact', {})
     await this.queries.compact()
+    await compact(request, replaced)
   }
 
   protected async scan(from: string, to: string | undefined, limit: number): Promise<RowPage<StateEntry>> {
@@ -169,6 +184,19 @@ export class CouchStateDB extends RemoteStateDB {
       this.ledger = { ...this.ledger }
       this.needsRecovery = false
     })
+  }
+
+  /** Purges those of some documents that are deleted. A tombstone stays where it may have to stop a late request; see `revisionHistory`. */
+  private async purge(ids: readonly string[]): Promise<void> {
+    await this.recover()
+    const tombstones: Record<string, string[]> = {}
+    for await (const { key, value } of this.rows(ids, false))
+      if (value?.deleted && !this.repeated.has(key)) tombstones[key] = [value.rev]
+    if (Object.keys(tombstones).length === 0) return
+    await this.request('POST', '_purge', tombstones)
+    for (const id of Object.keys(tombstones)) this.revisions.delete(id)
+    // Tells reads that overlapped the purge that their revisions may be old.
+    this.ledger = { ...this.ledger }
   }
 
   /** Changes the ledger document. The caller clears `needsRecovery` when the database agrees with it. */
@@ -222,6 +250,8 @@ export class CouchStateDB extends RemoteStateDB {
         const checksum = value && valueChecksum(namespace, key, value, metadata, version)
         return stored[i]!.checksum !== checksum || stored[i]!.blockNumber !== (value && version.blockNumber)
       })
+      for (const { namespace, key, value } of missing)
+        if (value !== undefined) this.repeated.set((VALUE_PREFIX + statePath(namespace, key)).toWellFormed(), true)
       await this.apply(missing, revisions)
     }
     this.ledger = { ...ledger, _attachments: undefined }

@@ -76,7 +76,7 @@ export class CouchStore extends ServerStore {
     const { origin, username, password } = new URL(this.server.url)
     const authorization = `Basic ${btoa(decodeURIComponent(`${username}:${password}`))}`
     // A connection that is kept would be dead after a crash of the server.
-    const headers = { authorization, 'content-type': 'application/json', connection: 'close' }
+    const headers = { authorization, accept: 'application/json', 'content-type': 'application/json', connection: 'close' }
     const response = await fetch(`${origin}/${path}`, { method, headers, body: body === undefined ? null : JSON.stringify(body) })
     if (!response.ok) throw new Error(`${method} ${path}: ${await response.text()}`)
     return (await response.json()) as T
