@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { keyPart } from '@heddle/contract'
 import type { Caller } from '@heddle/rest'
+import { HeddleError } from '@heddle/sdk'
 import { type ChaincodeView, type KeyView, listState, privateNamespace, type StatePage } from '@heddle/sdk/inspect'
 import { bigintIn } from './tables.ts'
 
@@ -50,7 +51,7 @@ export async function search(caller: Caller, channel: string, text: string): Pro
     if (collection !== undefined && !(await caller.mayReadCollection(channel, chaincode, collection))) continue
     const namespace = collection === undefined ? chaincode : privateNamespace(chaincode, collection)
     const list = (by: { prefix?: string; parts?: string }) =>
-      listState(ledger.state, namespace, { ...by, limit: MAX_KEYS_PER_LOOKUP })
+      listState(ledger.state, namespace, { ...by, limit: MAX_KEYS_PER_LOOKUP }).catch(unlessIncomplete)
     const pages: (StatePage | undefined)[] = [await list({ prefix: text })]
     for (const parts of spellings) {
       const scan = examined < MAX_EXAMINED_KEYS ? await list({ parts }) : undefined
@@ -64,6 +65,12 @@ export async function search(caller: Caller, channel: string, text: string): Pro
     await setImmediate()
   }
   return { matches, unfinished }
+}
+
+/** A collection of which the peer lacks values is reported as unfinished. It must not keep the search from the rest of the ledger. */
+function unlessIncomplete(error: unknown): undefined {
+  if (error instanceof HeddleError && error.code === 'PRIVATE_DATA_UNAVAILABLE') return undefined
+  throw error
 }
 
 function keySpaces(chaincodes: readonly ChaincodeView[], { identity }: Caller): readonly KeySpace[] {

@@ -42,6 +42,7 @@ const BY_CODE: ReadonlyMap<string, number> = new Map([
   ['REST_IDEMPOTENCY_KEY_REUSED', 422],
   ['REST_OVERLOADED', 429],
   ['GATEWAY_OVERLOADED', 429],
+  ['PRIVATE_DATA_UNAVAILABLE', 503],
 ])
 
 const BY_DUTY: Readonly<Record<Duty, number>> = {

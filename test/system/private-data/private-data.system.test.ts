@@ -119,10 +119,21 @@ describe.for(isFull ? ['deliver', 'gossip'] : ['deliver'])('private data among t
       const missing = [{ chaincode: 'vault', collection: 'pulled', transactions: 1, blocks: [block] }]
       const report = await net.heddle('private-data', 'missing', '--config', 'network.json', '--organization', 'Org2')
       assert.deepEqual(report, { peer: org2[0], channel: 'main', missing })
+      await assert.rejects(ask('Org2', 'count', 'pulled'), /lacks one value of collection pulled/)
+      await assert.rejects(net.contract('Org2').evaluate('get', 'pulled', 'while down'), /public hash version is not available/)
       await net.start(...org1)
       await hasAll('Org2')
+      assert.equal(String(await ask('Org2', 'count', 'pulled')), '2')
     },
   )
+
+  step(`${dissemination}: a gateway asks a peer in another process if its own lacks the values`, async () => {
+    const count = async (options = {}) =>
+      String(Buffer.from(await throughOrg3.channel('main').contract('vault').evaluate('count', 'pulled', options)))
+    using throughOrg3 = await connect(net.network, { organization: 'Org1', peer: org3 })
+    await assert.rejects(count({ endorsingOrganizations: ['Org3MSP'] }), /lacks 2 values of collection pulled/)
+    assert.equal(await eventually('a member answers', count), '2')
+  })
 
   step(
     `${dissemination}: an acknowledged push survives kill -9 of all holders, and commits while the endorser is down`,

@@ -33,7 +33,39 @@ async function start(folder: string, options: Partial<NetworkOptions>) {
   }
 }
 
+const vault = defineChaincode({
+  put: (stub, key) => stub.putPrivateData(COLLECTION, key, '{}'),
+  purge: (stub, key) => stub.purgePrivateData(COLLECTION, key),
+  range: async (stub) => String((await Array.fromAsync(stub.getPrivateDataByRange(COLLECTION, '', ''))).length),
+  query: async (stub) => String((await Array.fromAsync(stub.getPrivateDataQueryResult(COLLECTION, '{"selector":{}}'))).length),
+})
+
 export function peerTests(test: StoreTest): void {
+  test('a peer refuses ranges and queries of a collection for as long as it lacks a live value', async (store) => {
+    await using network = await createNetwork({
+      organizations: ['Org1', 'Org2'],
+      chaincodes: { vault: { chaincode: vault } },
+      stateDb: store.plugin(store.options()),
+      log: { level: 'silent' },
+    })
+    const contract = network.gateway('Org1').contract('vault')
+    const answersAfter = async (fcn: string, key: string): Promise<string[]> => {
+      await contract.submit(fcn, key)
+      await network.channel('main').synchronize()
+      const ask = (read: string, mspId: string) =>
+        contract.evaluate(read, { endorsingOrganizations: [mspId] }).then(
+          (result) => Buffer.from(result).toString(),
+          (error) => error.data.details[0].code,
+        )
+      return Promise.all(['Org1MSP', 'Org2MSP'].flatMap((mspId) => [ask('range', mspId), ask('query', mspId)]))
+    }
+    const refused = ['PRIVATE_DATA_UNAVAILABLE', 'PRIVATE_DATA_UNAVAILABLE']
+    assert.deepEqual(await answersAfter('put', 'a'), ['1', '1', ...refused])
+    assert.deepEqual(await answersAfter('put', 'a'), ['1', '1', ...refused])
+    assert.deepEqual(await answersAfter('purge', 'b'), ['1', '1', ...refused])
+    assert.deepEqual(await answersAfter('purge', 'a'), ['0', '0', '0', '0'])
+  })
+
   test('a peer waits for its server, reads definitions once, and is not ready during an outage', async (store) => {
     using folder = mkdtempDisposableSync(join(tmpdir(), 'heddle-state-'))
     using proxy = await TcpProxy.to(store.server.url)

@@ -141,7 +141,7 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
   PRIVATE_DATA_UNAVAILABLE: {
     duty: 'tell-operator',
     meaning:
-      'The hash of a private value is committed, but this peer does not have the value: it is not a member of the collection, or has not received the value yet.',
+      'The hash of a private value is committed, but this peer does not have the value: it is not a member of the collection, or has not received the value yet. A range or query fails if the peer lacks any current value of the collection. A gateway tries the other peers of the members.',
   },
   CHAINCODE_INVOCATION_ENDED: { duty: 'fix-chaincode', meaning: 'The stub was used after its invocation had ended.' },
 }) {}

@@ -12,7 +12,10 @@ export interface ServiceLedger {
   readonly height: number
   /** The number of the first stored block. It is above 0 on a peer that joined by a snapshot or pruned its blocks. */
   readonly first: number
-  /** The world state. A block may commit between two reads; `snapshot` gives a consistent view. A namespace is a chaincode name. */
+  /**
+   * The world state. A block may commit between two reads; `snapshot` gives a consistent view. A namespace is a chaincode name, or the
+   * `privateNamespace` of a collection. A read fails if it would leave out a private value that the peer lacks.
+   */
   readonly state: StateReader
   /** Returns a committed block; undefined at or above `height`, and below `first` unless it is a config block that pruning kept. */
   block(number: number): Promise<Block | undefined>

@@ -12,6 +12,7 @@ import { silentLogger } from '@heddle/api/utilities'
 import { channelConfigFromBlock } from '@heddle/core/internal/channel/config/load-config'
 import { historyWrites, keyHistory } from '@heddle/core/internal/flow/commit/key-history'
 import { StateWriter } from '@heddle/core/internal/flow/commit/state-writer'
+import { completeState } from '@heddle/core/internal/flow/private-data/complete-reads'
 import { restoreState } from '@heddle/core/internal/flow/snapshot/restore-state'
 import { replay } from '@heddle/core/internal/flow/validate/replay'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
@@ -138,7 +139,7 @@ async function copyLedger(
     ...(baseState && { baseState }),
     config,
     identityProvider,
-    state,
+    state: completeState(state),
     damage,
     needsIdentityPlugin,
     block: (number) => copy.get(number),

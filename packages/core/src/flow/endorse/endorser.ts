@@ -275,6 +275,8 @@ export class Endorser {
       const outcome = await this.simulate(proposal, { channel, simulator, creator, isEvaluated: evaluate })
       if (memory.refusal !== undefined) throw memory.refusal
       const results = simulator?.results()
+      // A gateway compares an endorsement with that of a member's peer, but nothing checks an evaluation.
+      simulator?.missed.check(outcome.response, [this.signer.mspId, ...(evaluate ? [creator.mspId] : [])])
       const refusal = results && !unsigned ? channel?.refusalOf?.(results.bytes) : undefined
       if (refusal !== undefined) throw new EndorserError('ENDORSER_REFUSED_FOR_FABRIC', refusal)
       const answer = respond(proposal, outcome, results, unsigned)

@@ -17,10 +17,13 @@ import type { ChaincodeInterest } from '@heddle/api/model'
 import { KVMetadataWrite } from '@heddle/api/model'
 import { isAbove, type StateIterator, type StateSnapshot, type VersionedValue } from '@heddle/api/state-db'
 import type { Awaitable } from '@heddle/api/utilities'
+import { completeScan, isUnavailable, refuseValue } from '../private-data/complete-reads.ts'
+import type { CollectionName } from '../private-data/index-layout.ts'
 import { approvedPackage } from './approved-package.ts'
 import type { EndorserChannel } from './endorser-channel.ts'
 import { interestOf } from './interest.ts'
 import type { KeyPolicyWrite } from './key-policy-check.ts'
+import { MissedReads } from './missed-reads.ts'
 import { openScan, RangeRecord, type Scan, type ScanBatch } from './range-scan.ts'
 import { ReadBudget } from './read-budget.ts'
 import { ReadWriteSetBuilder } from './read-write-set.ts'
@@ -57,7 +60,8 @@ const ENTRY_BYTES = 24
  * collected. A transaction therefore never reads its own writes, and only its last write to a key counts.
  *
  * The chaincode may handle a ChaincodeError, and a store's error with the duty `fix-input`, such as that for a bad query. Any
- * other error is a failure of the store: `results` rethrows it, so a chaincode that swallows it is not endorsed.
+ * other error is a failure of the store: `results` rethrows it, so a chaincode that swallows it is not endorsed. So it
+ * does if the peer lacks values of a collection that the chaincode scans.
  */
 export class TransactionSimulator {
   private readonly snapshot: StateSnapshot
@@ -67,6 +71,7 @@ export class TransactionSimulator {
   private onRefusedRead: SimulatorOptions['onRefusedRead']
   /** A write that goes directly into it must have passed `checkWrite`. */
   readonly set = new ReadWriteSetBuilder()
+  readonly missed = new MissedReads()
   private readonly ranges: RangeRecord[] = []
   private scans: Set<Scan> | undefined
   private bytes = 0
@@ -158,7 +163,7 @@ export class TransactionSimulator {
     this.checkReadKey(start)
     this.checkReadKey(end)
     if (collection !== undefined)
-      return this.scanPrivate(page, undefined, () => this.snapshot.range(privateNamespace(namespace, collection), start, end))
+      return this.scanPrivate({ namespace, collection }, page, undefined, (values) => this.snapshot.range(values, start, end))
     const size = this.openPage(page)
     const from = page === undefined || page.bookmark === '' ? start : page.bookmark
     this.checkReadKey(from)
@@ -188,7 +193,8 @@ export class TransactionSimulator {
     this.budget.charge(query.length * QUERY_CHAR_BYTES)
     const queried = collection === undefined ? namespace : privateNamespace(namespace, collection)
     this.channel?.onQuery?.(queried, query)
-    if (collection !== undefined) return this.scanPrivate(page, query, () => this.snapshot.query!(queried, query))
+    if (collection !== undefined)
+      return this.scanPrivate({ namespace, collection }, page, query, () => this.snapshot.query!(queried, query))
     const size = this.openPage(page)
     const iterator = this.snapshot.query(namespace, query, size === undefined ? undefined : { size, bookmark: page!.bookmark })
     let count = 0
@@ -225,10 +231,12 @@ export class TransactionSimulator {
       if (hash === undefined) return undefined
       return andThen(this.peekPrivate(namespace, collection, key, hash), (value) => {
         if (value !== undefined) return value
-        const { blockNumber, txNumber } = hash.version
-        // Fabric's message, which chaincode and clients match.
-        const message = `private data matching public hash version is not available. Public hash version = {BlockNum: ${blockNumber}, TxNum: ${txNumber}}, Private data version = <nil>`
-        throw new ChaincodeError('PRIVATE_DATA_UNAVAILABLE', message, { namespace, collection })
+        return refuseValue(this.snapshot, { namespace, collection }, hash.version).catch((error: unknown) => {
+          if (!isUnavailable(error)) return this.fail(error)
+          // The lifecycle does without approvals that the peer has lost.
+          if (namespace !== LIFECYCLE_NAMESPACE) this.missed.add(error)
+          throw error
+        })
       })
     })
   }
@@ -287,6 +295,7 @@ export class TransactionSimulator {
 
   /** Fails this simulation too if the store has failed in one on another channel, whose own results are discarded. */
   inheritFailure(other: TransactionSimulator): void {
+    this.missed.addAll(other.missed)
     if (this.failed || !other.failed) return
     this.failed = true
     this.failure = other.failure
@@ -334,14 +343,21 @@ export class TransactionSimulator {
   }
 
   /** Peers that are not members could not validate a query of private data, so it is not recorded and excludes all writes. */
-  private scanPrivate(page: Page | undefined, query: string | undefined, open: () => StateIterator): Scan {
+  private scanPrivate(
+    name: CollectionName,
+    page: Page | undefined,
+    query: string | undefined,
+    open: (values: string) => StateIterator,
+  ): Scan {
     if (page !== undefined) throw new ChaincodeError('CHAINCODE_BAD_ARGUMENT', 'a query of private data cannot be paginated')
     if (this.wrote) throw privateQueryAndWrite('Queries on pvt data is supported only in a read-only transaction')
     this.openPage(undefined)
     this.queriedPrivate = true
     let count = 0
     const options = { size: undefined, budget: this.budget, isRichQuery: query !== undefined }
-    const scan = openScan(open(), options, (result) => result && this.countResult(++count, 0))
+    const stored = open(privateNamespace(name.namespace, name.collection))
+    const iterator = name.namespace === LIFECYCLE_NAMESPACE ? stored : completeScan(this.snapshot, name, stored)
+    const scan = openScan(iterator, options, (result) => result && this.countResult(++count, 0))
     return this.track(query === undefined ? scan : this.budget.richQueries.admit(scan, query.length))
   }
 
@@ -427,8 +443,8 @@ export class TransactionSimulator {
   }
 
   private fail(error: unknown): never {
-    if (error instanceof ChaincodeError || (error instanceof HeddleError && error.duty === 'fix-input')) {
-      this.onRefusedRead?.(error.code)
+    if (error instanceof ChaincodeError ? !isUnavailable(error) : error instanceof HeddleError && error.duty === 'fix-input') {
+      this.onRefusedRead?.((error as HeddleError).code)
       this.onRefusedRead = undefined
     } else if (!this.failed) {
       this.failed = true

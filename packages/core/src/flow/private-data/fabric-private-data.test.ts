@@ -1,8 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs'
+import type { StateDB } from '@heddle/api'
 import { ManualClock } from '@heddle/api/internal/environment/clock'
+import { hashedNamespace } from '@heddle/api/internal/model/namespace'
 import type { BlockWriteSet, PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
 import { Block, implicitCollectionOwner, privateNamespace } from '@heddle/api/ledger'
-import { BlockMetadataIndex, KVRWSet, StaticCollectionConfig } from '@heddle/api/model'
+import { BlockMetadataIndex, KVRWSet, ProposalResponse, StaticCollectionConfig } from '@heddle/api/model'
 import { silentLogger as logger, noMetrics, seededRandom } from '@heddle/api/utilities'
 import type { ChaincodeStub } from '@heddle/chaincode-node'
 import { InlineRuntime } from '@heddle/chaincode-node/internal/runtimes/inline/inline-runtime'
@@ -25,8 +27,12 @@ import { collectionConfigs } from '../../config/collections.ts'
 import { PeerLedger } from '../commit/peer-ledger.ts'
 import { Endorser } from '../endorse/endorser.ts'
 import { readDefinition } from '../lifecycle/definitions.ts'
+import { entriesIn } from '../state-scan.ts'
 import { replay } from '../validate/replay.ts'
 import { readCollection } from './collections.ts'
+import { NOT_AVAILABLE } from './complete-reads.ts'
+import { gapCountKey, INDEX_NAMESPACE, indexDelete } from './index-layout.ts'
+import { missingValues } from './missing-values.ts'
 
 interface Recorded {
   readonly note: string
@@ -66,6 +72,8 @@ const delivered = lines<{
   rwset: string
 }>('private-data.jsonl')
 
+const COLLECTIONS = ['shared', 'short', 'long', 'org1only']
+
 /** The chaincode `kv` of the recorded network: each argument is a stub call, and the response is all that was read. */
 async function kv(stub: ChaincodeStub): Promise<string> {
   const seen: string[] = []
@@ -101,8 +109,8 @@ class TestPeer {
     this.mspId = `Org${organization}MSP`
   }
 
-  /** Opens the ledger with an empty state, which is rebuilt from the disk. */
-  async open(): Promise<void> {
+  /** Opens the ledger. An empty state is rebuilt from the disk. */
+  async open(state: StateDB = new MemoryStateDB()): Promise<void> {
     const { disk } = this
     const random = seededRandom(1)
     const stored = await BlockFileStore.open({ disk, folder: 'blocks', random, logger })
@@ -110,7 +118,7 @@ class TestPeer {
     this.ledger = await PeerLedger.open({
       channel: 'ch1',
       blocks: stored,
-      state: new MemoryStateDB(),
+      state,
       privateStore,
       clock: new ManualClock(),
       logger,
@@ -142,7 +150,11 @@ class TestPeer {
       creator: identityBytes(`Org${client}MSP`),
       transient: { value: Buffer.from(value) },
     }
-    return { response: await endorser.processProposal(signedProposal(proposal)), sets }
+    const response = await endorser.processProposal(signedProposal(proposal)).catch((error) => {
+      expect(error.code).toBe('PRIVATE_DATA_UNAVAILABLE')
+      return ProposalResponse.decode(ProposalResponse.encode({ response: { status: 500, message: error.message } }))
+    })
+    return { response, sets }
   }
 
   /** Commits a block with those of its write sets whose collections this peer is a member of. */
@@ -155,6 +167,19 @@ class TestPeer {
       sets.filter((_, i) => collections[i]!.members.includes(this.mspId)),
     )
     await ledger.commit({ block, flags, updates: await replay(block, ledger.state) })
+    await this.gaps()
+  }
+
+  /** Returns the number of missing values of each collection, after checking it against the hashes and the values. */
+  async gaps(): Promise<number[]> {
+    const { state } = this.ledger
+    const size = async (namespace: string) => (await Array.fromAsync(entriesIn(state.range(namespace, '', ''), 100))).length
+    const gaps: number[] = []
+    for (const collection of COLLECTIONS) {
+      gaps.push((await size(hashedNamespace('kv', collection))) - (await size(privateNamespace('kv', collection))))
+      expect(await missingValues(state, { namespace: 'kv', collection })).toBe(gaps.at(-1))
+    }
+    return gaps
   }
 
   async missing(collection: string): Promise<string[]> {
@@ -203,7 +228,8 @@ describe('the private data of a recorded Fabric network', () => {
         ? message === '' &&
           Buffer.from(payload).toString() === answer &&
           (action === undefined || Buffer.from(action.results).equals(actionOf(response).results))
-        : message !== '' && error.replace('unsuppored', 'unsupported').endsWith(message)
+        : message !== '' &&
+          error.replace('unsuppored', 'unsupported').endsWith(message.replace(/^cannot read collection .*?: /, ''))
     if (!isSame) different.push(`${block}:${tx} ${note}: ${message || Buffer.from(payload)}`)
     // An endorser sends nothing to another organization's implicit collection.
     const sent = sets.filter(({ collection }) =>
@@ -239,8 +265,8 @@ describe('the private data of a recorded Fabric network', () => {
     }
   })
 
-  it('gives the read-write sets, answers and errors that Fabric gave', () => {
-    expect(different).toEqual([])
+  it('gives the read-write sets, answers and errors that Fabric gave, but no empty range for values that it lacks', () => {
+    expect(different).toEqual([expect.stringContaining(`range at a peer that is no member: ${NOT_AVAILABLE}`)])
     expect(compared).toBe(transactions.length + answers.length)
     expect(compared).toBeGreaterThan(90)
   })
@@ -273,7 +299,29 @@ describe('the private data of a recorded Fabric network', () => {
       await peer.open()
     }
     await stillDelivers()
-    for (const collection of ['shared', 'short', 'long', 'org1only']) expect(await one.missing(collection)).toEqual([])
+    for (const collection of COLLECTIONS) expect(await one.missing(collection)).toEqual([])
+    expect(await one.gaps()).toEqual([0, 0, 0, 0])
+  })
+
+  it('counts the missing values when it opens a state of release 0.5', async () => {
+    const old = new TestPeer(1)
+    await old.open()
+    for (const block of blocks) await old.commit(block, [])
+    const { state } = old.ledger
+    const expected = await old.gaps()
+    const keys = COLLECTIONS.map((collection) => gapCountKey({ namespace: 'kv', collection }))
+    const version = { blockNumber: blocks.length - 1, txNumber: 1000 }
+    await state.commit(
+      keys.map((key) => indexDelete(key, version)),
+      version,
+    )
+    expect(await old.gaps()).toEqual(expected)
+    await old.ledger.blocks.close()
+    await old.open(state)
+    expect((await state.getMany(INDEX_NAMESPACE, keys)).map((each) => Number(Buffer.from(each!.value).toString()))).toEqual(
+      expected,
+    )
+    expect(Math.max(...expected)).toBeGreaterThan(0)
   })
 
   it('restores no purged key, no expired value and no stale value to a peer that missed everything', async () => {
@@ -284,7 +332,8 @@ describe('the private data of a recorded Fabric network', () => {
     await late.ledger.privateData.restore(
       [...written].flatMap(([blockNumber, sets]) => sets.map((set) => ({ ...set, blockNumber }))),
     )
-    for (const collection of ['shared', 'short', 'long', 'org1only']) {
+    expect(await late.gaps()).toEqual([0, 0, 0, 0])
+    for (const collection of COLLECTIONS) {
       expect(await late.missing(collection)).toEqual([])
       const values = async ({ ledger }: TestPeer) =>
         (await ledger.state.range(privateNamespace('kv', collection), '', '').next(100)).map(({ key, value, version }) => [

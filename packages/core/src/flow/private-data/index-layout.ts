@@ -4,6 +4,7 @@
 //   written CHAINCODE COLLECTION KEY_HASH BLOCK TX     a write set contains this key; a purge finds old values by it
 //   missing CHAINCODE COLLECTION BLOCK TX KEY_HASH     the peer lacks this write; the value is the hash to match
 //   purged  CHAINCODE COLLECTION KEY_HASH              the version is that of the key's last purge
+//   gaps    CHAINCODE COLLECTION                       the value is the number of live keys whose values the peer lacks
 //   erase   DUE CHAINCODE COLLECTION KEY_HASH BLOCK TX this write has expired, or purges its key, once block DUE is committed
 //
 // No key here is a hex string, so the hashed reads of a crafted transaction cannot reach one.
@@ -46,6 +47,7 @@ function parse(namespace?: string, collection?: string, keyHash?: string, block?
 }
 
 export const writtenEntry = {
+  all: join('written'),
   prefix: (ref: WriteRef): string => join('written', ref.namespace, ref.collection, ref.keyHash),
   key: (ref: WriteRef): string => join('written', ref.namespace, ref.collection, ref.keyHash, ref.blockNumber, ref.txNumber),
   parse: (key: string): WriteRef => parse(...key.split('\u0000').slice(1)),
@@ -63,6 +65,10 @@ export const missingEntry = {
 
 export function purgedKey({ namespace, collection }: CollectionName, keyHash: string): string {
   return join('purged', namespace, collection, keyHash)
+}
+
+export function gapCountKey({ namespace, collection }: CollectionName): string {
+  return join('gaps', namespace, collection)
 }
 
 export const eraseEntry = {
@@ -153,6 +159,20 @@ export async function* scanIndex(
     yield* page
     from = `${page.at(-1)!.key}\u0000`
   }
+}
+
+/** Returns the collections that have entries of a kind, with one read for each. */
+export async function collectionsWith(
+  state: StateReader,
+  { all }: typeof writtenEntry | typeof missingEntry,
+): Promise<CollectionName[]> {
+  const found: CollectionName[] = []
+  for (let entry = await firstEntry(state, all); entry !== undefined; ) {
+    const [kind, namespace, collection] = entry.key.split('\u0000') as [string, string, string]
+    found.push({ namespace, collection })
+    entry = await firstEntry(state, all, after(join(kind, namespace, collection)))
+  }
+  return found
 }
 
 /** Returns the first index entry with a prefix, from `start` on. */

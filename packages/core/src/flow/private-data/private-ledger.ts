@@ -10,19 +10,21 @@ import { type HashedWriteSet, hashedWriteSets } from './block-writes.ts'
 import { Eraser, type PrivateLedgerDeps } from './eraser.ts'
 import type { WantedWriteSet } from './exchange.ts'
 import {
-  after,
   type CollectionName,
+  collectionsWith,
   distinctWrites,
   EXPIRE,
   eraseEntry,
-  firstEntry,
   INDEX_NAMESPACE,
   indexDelete,
   indexPut,
+  keysNamespace,
   missingEntry,
   scanIndex,
   type WriteRef,
+  writtenEntry,
 } from './index-layout.ts'
+import { gapCountWrites } from './missing-values.ts'
 import { PrivateState } from './private-state.ts'
 import { BlockWrites, decodeWriteSet, encodeWriteSet, expectedHashes, type KeyWrite, matches, setId } from './write-set.ts'
 
@@ -52,8 +54,11 @@ export class PrivateLedger {
   }
 
   /** Starts background erasure. Call it after recovery. */
-  start(): Promise<void> {
-    return this.eraser.start()
+  async start(): Promise<void> {
+    const { state, amend } = this.deps
+    // A state that comes from a snapshot or from an earlier release has not stored its numbers of missing values.
+    await amend(async () => this.gapCounts(await collectionsWith(state, writtenEntry), []))
+    await this.eraser.start()
   }
 
   /** Erases what is due, and stops. */
@@ -135,14 +140,8 @@ export class PrivateLedger {
   }
 
   /** Returns the collections of which the peer lacks data, whether or not it is a member. */
-  async incompleteCollections(): Promise<CollectionName[]> {
-    const found: CollectionName[] = []
-    for (let from = missingEntry.all; ; from = after(missingEntry.prefix(found.at(-1)!))) {
-      const entry = await firstEntry(this.deps.state, missingEntry.all, from)
-      if (entry === undefined) return found
-      const { namespace, collection } = missingEntry.parse(entry.key)
-      found.push({ namespace, collection })
-    }
+  incompleteCollections(): Promise<CollectionName[]> {
+    return collectionsWith(this.deps.state, missingEntry)
   }
 
   /** Yields the unexpired write sets of a collection that the peer lacks, oldest first. */
@@ -322,9 +321,21 @@ export class PrivateLedger {
           writes.push(indexDelete(missingEntry.key(ref), ref), ...(await this.privateState.lateValueWrites(ref, write)))
         }
         await store.put(blockNumber, held.encode())
-        return inSlices(distinctWrites(writes))
+        const distinct = await inSlices(distinctWrites(writes))
+        const names = new Map(late.map(({ ref }) => [keysNamespace(ref), ref]))
+        return distinct.concat(await this.gapCounts(names.values(), distinct))
       }),
     )
+  }
+
+  /** Returns the writes that bring the numbers of missing values up to date with an amendment of the state. */
+  private async gapCounts(names: Iterable<CollectionName>, amendment: readonly StateWrite[]): Promise<StateWrite[]> {
+    const { state, height } = this.deps
+    const batch = Map.groupBy(amendment, ({ namespace }) => namespace)
+    const writes: StateWrite[] = []
+    for (const name of names)
+      writes.push(...(await gapCountWrites(state, name, batch, { blockNumber: height() - 1, txNumber: 0 })))
+    return writes
   }
 }
 

@@ -21,6 +21,7 @@ import {
   valueWrites,
   type WriteRef,
 } from './index-layout.ts'
+import { gapCountWrites } from './missing-values.ts'
 import { type BlockWrites, expectedHashes, type KeyWrite, matches } from './write-set.ts'
 
 /** The capacity of the cache of `blockToLive` values. */
@@ -117,7 +118,14 @@ export class PrivateState {
     }
     for (const [namespace, updates] of Map.groupBy(withoutPlaintext, (update) => update.namespace))
       await this.followHashes(namespace, updates, writes, slices)
-    return slices.run(distinctWrites(writes))
+    const derived = await slices.run(distinctWrites(writes))
+    const batch = Map.groupBy([...hashWrites, ...derived], (write) => write.namespace)
+    for (const hashes of new Set(hashWrites.map((write) => write.namespace))) {
+      const [namespace, collection] = hashes.split('\u0000') as [string, string]
+      await slices.spend(KEY_STEPS)
+      derived.push(...(await gapCountWrites(this.state, { namespace, collection }, batch, { blockNumber, txNumber: 0 })))
+    }
+    return derived
   }
 
   /** Returns the writes that put a late value into the state; none unless it is still the key's current value. */

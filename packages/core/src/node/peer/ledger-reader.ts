@@ -1,5 +1,6 @@
 import type { IdentityProvider } from '@heddle/api'
 import { PrunedError, type TransactionLocation } from '@heddle/api/block-store'
+import { andThen } from '@heddle/api/internal/concurrency/awaitable'
 import type { HistoryEntry, HistoryOptions } from '@heddle/api/internal/ports/history'
 import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import { coreToken, PortTokens } from '@heddle/api/internal/ports/tokens'
@@ -9,6 +10,7 @@ import type { Height, StateReader, StateSnapshot } from '@heddle/api/state-db'
 import type { Awaitable, Tenant } from '@heddle/api/utilities'
 import type { ChannelConfig } from '../../channel/config/channel-config.ts'
 import { type PeerLedger, PeerLedgerToken } from '../../flow/commit/peer-ledger.ts'
+import { completeSnapshot, completeState } from '../../flow/private-data/complete-reads.ts'
 import type { SnapshotInfo } from '../../flow/snapshot/format.ts'
 import { inject, injectable } from '../../injection.ts'
 import { type Committer, CommitterToken } from './committer.ts'
@@ -20,13 +22,21 @@ export const LedgerReaderToken = coreToken<LedgerReader>('LedgerReader')
 /** Read-only access to the ledger of one channel on one peer. It applies no access control. */
 @injectable()
 export class LedgerReader implements ServiceLedger {
+  /**
+   * The world state. A block may commit between two reads; `snapshot` gives a consistent view. A namespace is a chaincode name, or the
+   * `privateNamespace` of a collection. A read that would leave out a private value which the peer lacks throws PRIVATE_DATA_UNAVAILABLE.
+   */
+  readonly state: StateReader
+
   constructor(
     @inject(PeerLedgerToken) private readonly ledger: PeerLedger,
     @inject(CommitterToken) private readonly committer: Committer,
     /** The identity plugin, which interprets the identities and configs in the blocks. */
     @inject(PortTokens.IdentityProvider) readonly identityProvider: IdentityProvider,
     @inject(KeyHoldsToken) private readonly holds: KeyHolds,
-  ) {}
+  ) {
+    this.state = completeState(ledger.state)
+  }
 
   /** The number of committed blocks. */
   get height(): number {
@@ -51,11 +61,6 @@ export class LedgerReader implements ServiceLedger {
   /** Fabric's running hash over all validation codes and state updates. It is empty after the genesis block. */
   get commitHash(): Uint8Array {
     return this.ledger.commitHash
-  }
-
-  /** The world state. A block may commit between two reads; `snapshot` gives a consistent view. A namespace is a chaincode name. */
-  get state(): StateReader {
-    return this.ledger.state
   }
 
   /** Returns a committed block; undefined at or above `height`, and below `first` unless it is a config block that pruning kept. */
@@ -116,6 +121,11 @@ export class LedgerReader implements ServiceLedger {
 
   /** Returns a view of the state that later commits do not change. Release it promptly: the peer keeps old values for it. */
   snapshot(): Awaitable<StateSnapshot> {
+    return andThen(this.ledger.snapshot(), completeSnapshot)
+  }
+
+  /** Like `snapshot`, for a simulator, which decides for itself what a missing private value means. @internal */
+  rawSnapshot(): Awaitable<StateSnapshot> {
     return this.ledger.snapshot()
   }
 

@@ -175,7 +175,7 @@ export class PeerChannel {
         return committer.config
       },
       nodeLists: () => encodeLists(committer.config),
-      snapshot: () => ledger.snapshot(),
+      snapshot: () => ledger.rawSnapshot(),
       hasTransaction: (txId) => ledger.hasTransaction(txId),
       chaincode: (definition) => {
         const { notYetMember } = this

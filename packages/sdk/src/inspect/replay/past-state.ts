@@ -15,6 +15,7 @@ import {
 } from '@heddle/api/state-db'
 import { show } from '@heddle/chaincode-node/internal/debug/ledger-call'
 import { keyHistory } from '@heddle/core/internal/flow/commit/key-history'
+import { isUnavailable } from '@heddle/core/internal/flow/private-data/complete-reads'
 import { keyOfHash } from '@heddle/core/internal/flow/validate/block-state'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { actionOf } from '../block-view.ts'
@@ -194,7 +195,10 @@ export class PastState implements StateSnapshot {
     const hash = await this.get(hashes, keyHash)
     if (hash === undefined) return undefined
     const before = { ...hash.version, txNumber: hash.version.txNumber + 1 }
-    const current = await this.unchanged(namespace, key, before)
+    // The peer may lack the present value, and still have the earlier one.
+    const current = await this.unchanged(namespace, key, before).catch((error) =>
+      isUnavailable(error) ? undefined : Promise.reject(error),
+    )
     if (current !== undefined && !isAbove(hash.version, current.version)) return current
     const at = (await this.lastChange(hashes, keyHash, before, ({ metadata }) => metadata === undefined))?.at ?? hash.version
     const value = await this.writtenAt(at, chaincode, collection, key)

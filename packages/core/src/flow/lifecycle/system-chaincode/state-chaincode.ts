@@ -8,6 +8,7 @@ import type { EndorserChannel } from '../../endorse/endorser-channel.ts'
 import { historyPage, listState, queryState, type StatePage } from '../../endorse/state-pages.ts'
 import { failure, type SystemChaincode, type SystemInvocation, success } from '../../endorse/system-chaincode.ts'
 import { readCollection } from '../../private-data/collections.ts'
+import { completeSnapshot } from '../../private-data/complete-reads.ts'
 import { fieldKey, NAMESPACES } from '../state-layout.ts'
 
 /** The system chaincode behind `heddle state`. Its functions `get`, `list`, `query`, `history` and `history-oldest-first` take a {@link StateRequest} as JSON. */
@@ -78,7 +79,7 @@ export class StateChaincode implements SystemChaincode {
 }
 
 async function current(channel: EndorserChannel, read: string, request: StateRequest, mspId: string): Promise<StateResponse> {
-  const snapshot = await channel.snapshot()
+  const snapshot = completeSnapshot(await channel.snapshot())
   try {
     await checkMember(snapshot, channel, request, mspId)
     const { entries, bookmark, statistics } = await pageOf(snapshot, read, request)

@@ -19,6 +19,8 @@ import {
   type Failed,
   isRetryable,
   lacksChaincode,
+  lacksPrivateData,
+  withMissingData,
 } from './endorser-outcome.ts'
 
 /**
@@ -175,14 +177,17 @@ export function disagreementError(
 
 export function endorseFailedError(call: ProposalCall, stage: EndorseStage, failures: readonly Failed[]): EndorseError {
   const final =
-    failures.find(({ error }) => !canFailOver(error)) ?? failures.find(({ error }) => !isRetryable(error)) ?? failures[0]!
+    failures.find(({ error }) => !canFailOver(error)) ??
+    failures.find(({ error }) => lacksPrivateData(error)) ??
+    failures.find(({ error }) => !isRetryable(error)) ??
+    failures[0]!
   const details = detailsOf(failures, final)
   const disagrees = detailOf(final.candidate, final.error).code === 'CHAINCODE_NOT_DETERMINISTIC'
   const code = isRetryable(final.error) ? 'ENDORSE_UNAVAILABLE' : disagrees ? 'ENDORSERS_DISAGREE' : 'ENDORSE_REFUSED'
   const status = final.error instanceof ChaincodeResponseError ? final.error.data : costOf(final.error)
   return new EndorseError(
     code,
-    `${final.candidate.endpoint.node}: ${messageOf(final.error)}`,
+    withMissingData(`${final.candidate.endpoint.node}: ${messageOf(final.error)}`, failures, final),
     { transactionId: call.transactionId, stage, details, ...status },
     { cause: final.error },
   )

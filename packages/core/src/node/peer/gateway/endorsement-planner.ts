@@ -18,7 +18,7 @@ import {
   unsatisfiableError,
 } from './endorsement-failures.ts'
 import { type Candidate, planEndorsers } from './endorsement-plan.ts'
-import { canFailOver, type Endorsed, type Failed, isUndistributed } from './endorser-outcome.ts'
+import { canFailOver, type Endorsed, type Failed, isUndistributed, mayHavePrivateData } from './endorser-outcome.ts'
 import { MAX_CACHED_PLANS } from './limits.ts'
 import { type CollectionRequirement, GatewayPolicies, partiesOf } from './policies.ts'
 
@@ -155,7 +155,8 @@ export class EndorsementPlanner {
     for (const candidate of membersOf(declared, likely ?? [])) collector.start(candidate)
     const gathered = await collector.gather(ordered, (usable, failures) => {
       const refusing = failures.find(({ error }) => !canFailOver(error))?.candidate.endpoint.mspId
-      return anyOne(refusing === undefined ? usable : usable.filter(({ endpoint }) => endpoint.mspId === refusing))
+      const able = usable.filter((each) => mayHavePrivateData(each, failures))
+      return anyOne(refusing === undefined ? able : able.filter(({ endpoint }) => endpoint.mspId === refusing))
     })
     if (gathered.endorsed !== undefined) return gathered.endorsed[0]!
     // The chaincode succeeded on a peer that could not distribute its private data. Others may refuse just because they lack that data.

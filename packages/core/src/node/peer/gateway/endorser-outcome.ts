@@ -7,6 +7,7 @@ import type { ProposalResponse } from '@heddle/api/model'
 import { messageOf } from '@heddle/api/utilities'
 import { CANNOT_READ_PAST } from '@heddle/client/internal/gateway/advice'
 import type { ErrorDetail, StepErrorData } from '@heddle/client/internal/gateway/errors'
+import { isUnavailable, NOT_AVAILABLE } from '../../../flow/private-data/complete-reads.ts'
 import type { Candidate } from './endorsement-plan.ts'
 
 export interface Endorsed {
@@ -43,8 +44,36 @@ export function isSuccess(response: ChaincodeResponse | undefined): boolean {
 
 /** Returns whether another peer may succeed where this one failed. Not every organization runs every chaincode of a channel. */
 export function canFailOver(error: unknown): boolean {
-  return isRetryable(error) || lacksPast(error) || (error instanceof HeddleError && CANNOT_RUN.has(error.code))
+  return isRetryable(error) || lacksData(error) || (error instanceof HeddleError && CANNOT_RUN.has(error.code))
 }
+
+/** Returns whether the peer lacks private values that a call reads. Peers of Fabric and of Heddle 0.5 leave it to the chaincode to say so. */
+export function lacksPrivateData(error: unknown): boolean {
+  return error instanceof ChaincodeResponseError ? error.message.includes(NOT_AVAILABLE) : isUnavailable(error)
+}
+
+/** Returns whether a peer may have the private values that others have lacked, because it belongs to a member of their collections. */
+export function mayHavePrivateData({ endpoint }: Candidate, failures: readonly Failed[]): boolean {
+  return failures.every(({ error }) => {
+    const members = isUnavailable(error) ? error.data.members : undefined
+    return !Array.isArray(members) || members.includes(endpoint.mspId)
+  })
+}
+
+/**
+ * Returns the message for a call that `decisive` has ended. If the call has reached another organization for lack of private values, the
+ * message says that too, because many chaincodes refuse a client on any other organization's peer.
+ */
+export function withMissingData(message: string, failures: readonly Failed[], decisive: Failed): string {
+  const lacking = failures.find(({ error }) => lacksPrivateData(error))
+  if (lacking === undefined || lacksPrivateData(decisive.error)) return message
+  const { node, mspId } = lacking.candidate.endpoint
+  return mspId === decisive.candidate.endpoint.mspId
+    ? message
+    : `${message} (${node} could not answer: ${messageOf(lacking.error)})`
+}
+
+const lacksData = (error: unknown): boolean => lacksPast(error) || lacksPrivateData(error)
 
 /** Returns whether the peer lacks the blocks that a call needs, or is of a release that cannot read the past. */
 export function lacksPast(error: unknown): boolean {
@@ -58,7 +87,7 @@ export function lacksPast(error: unknown): boolean {
  * among them, so those that another peer has improved on are left out.
  */
 export function detailsOf(failures: readonly Failed[], decisive: Failed): ErrorDetail[] {
-  const isOutdone = ({ error }: Failed): boolean => lacksPast(error) && !lacksPast(decisive.error)
+  const isOutdone = ({ error }: Failed): boolean => lacksData(error) && !lacksData(decisive.error)
   return failures.filter((each) => !isOutdone(each)).map(({ candidate, error }) => detailOf(candidate, error))
 }
 

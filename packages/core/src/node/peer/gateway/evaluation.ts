@@ -17,6 +17,9 @@ import {
   isRetryable,
   isSuccess,
   lacksPast,
+  lacksPrivateData,
+  mayHavePrivateData,
+  withMissingData,
 } from './endorser-outcome.ts'
 
 interface Evaluation {
@@ -30,10 +33,13 @@ interface Evaluation {
   readonly mspId: string
 }
 
+/** Stands for the failure of a peer that was not asked. */
+const SKIPPED = new Error('the peer is outside the collection')
+
 /**
  * Evaluates a query at the first peer that can. A response of the chaincode is final, and so is the rejection of the proposal. If the peer
  * is down, or its chaincode is missing, crashes or times out, the next peer is tried (Fabric: internal/pkg/gateway/evaluate.go). So it is if
- * the peer lacks blocks that the query needs.
+ * the peer lacks blocks that the query needs. If it lacks private values, the other peers of the collection's members are tried.
  *
  * @throws EvaluateError
  */
@@ -51,17 +57,20 @@ export async function evaluateAtAny(evaluation: Evaluation): Promise<ChaincodeRe
     const data = { transactionId, details: detailsOf(failures, decisive) }
     if (!(error instanceof ChaincodeResponseError))
       return new EvaluateError('EVALUATE_REFUSED', `${candidate.endpoint.node}: ${messageOf(error)}`, data, { cause: error })
-    const { message, cause } = error
+    const { cause } = error
+    const message = withMissingData(error.message, failures, decisive)
     return new EvaluateError('EVALUATE_REFUSED', message, { ...data, ...error.data }, cause === undefined ? undefined : { cause })
   }
   const answered = await firstResponse<Candidate, ChaincodeResponse>({
     nodes: candidates,
     async request(candidate, onUnresponsive) {
+      if (!mayHavePrivateData(candidate, failures)) throw SKIPPED
       const { response } = await candidate.endpoint.endorse(proposal, true, peer.committed, onUnresponsive)
       if (isSuccess(response)) return response!
       throw new ChaincodeResponseError(response)
     },
     failed: (error, candidate) => {
+      if (error === SKIPPED) return
       failures.push({ candidate, error })
       if (proposal.call?.signal.aborted || !(canFailOver(error) || error instanceof ChaincodeError))
         throw refusal({ candidate, error })
@@ -71,12 +80,20 @@ export async function evaluateAtAny(evaluation: Evaluation): Promise<ChaincodeRe
   // This cause says more than that some other peer is down, which may have no more blocks either.
   const lacking = failures.find(({ error }) => lacksPast(error))
   if (lacking !== undefined) throw refusal(lacking)
+  const all = failures.map(({ candidate, error }) => detailOf(candidate, error))
+  const gap = failures.find(({ error }) => lacksPrivateData(error))
+  if (gap !== undefined) {
+    const advice = isLimitedToOwnOrg
+      ? '; to ask the peers of other members, name the organizations that may see the transient data'
+      : ''
+    const message = `${gap.candidate.endpoint.node}: ${messageOf(gap.error)}${advice}`
+    throw new EvaluateError('EVALUATE_UNAVAILABLE', message, { transactionId, details: all }, { cause: gap.error })
+  }
   // Retrying is pointless only if no peer was merely unavailable.
   if (failures.length > 0 && !failures.some(({ error }) => isRetryable(error))) throw refusal(failures[0]!)
   // A client that names its own organization, as when it queries approvals, has no alternative to a peer that is
   // still catching up.
   const notYetMember = candidates.length === 0 ? peer.notYetMember : undefined
-  const all = failures.map(({ candidate, error }) => detailOf(candidate, error))
   if (notYetMember !== undefined)
     all.push({ node: peer.node, mspId: peer.mspId, code: notYetMember.code, message: notYetMember.message })
   const message =
