@@ -33,11 +33,17 @@ async function start(folder: string, options: Partial<NetworkOptions>) {
   }
 }
 
+async function count(results: AsyncIterable<unknown>): Promise<string> {
+  let found = 0
+  for await (const _ of results) found++
+  return String(found)
+}
+
 const vault = defineChaincode({
   put: (stub, key) => stub.putPrivateData(COLLECTION, key, '{}'),
   purge: (stub, key) => stub.purgePrivateData(COLLECTION, key),
-  range: async (stub) => String((await Array.fromAsync(stub.getPrivateDataByRange(COLLECTION, '', ''))).length),
-  query: async (stub) => String((await Array.fromAsync(stub.getPrivateDataQueryResult(COLLECTION, '{"selector":{}}'))).length),
+  range: (stub) => count(stub.getPrivateDataByRange(COLLECTION, '', '')),
+  query: (stub) => count(stub.getPrivateDataQueryResult(COLLECTION, '{"selector":{}}')),
 })
 
 export function peerTests(test: StoreTest): void {

@@ -6,7 +6,9 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 const NOT_AVAILABLE = 'private data matching public hash version is not available'
 
 async function keysOf(results: AsyncIterable<{ key: string }>): Promise<string> {
-  return (await Array.fromAsync(results)).map(({ key }) => key.split('\0')[2]).join()
+  const names = []
+  for await (const { key } of results) names.push(key.split('\0')[2])
+  return names.join()
 }
 const keyOf = (stub: ChaincodeStub, name: string) => stub.createCompositeKey('item', [name])
 const get = async (stub: ChaincodeStub, collection: string, name: string) =>

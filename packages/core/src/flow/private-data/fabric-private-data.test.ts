@@ -27,7 +27,7 @@ import { collectionConfigs } from '../../config/collections.ts'
 import { PeerLedger } from '../commit/peer-ledger.ts'
 import { Endorser } from '../endorse/endorser.ts'
 import { readDefinition } from '../lifecycle/definitions.ts'
-import { entriesIn } from '../state-scan.ts'
+import { firstPage } from '../state-scan.ts'
 import { replay } from '../validate/replay.ts'
 import { readCollection } from './collections.ts'
 import { NOT_AVAILABLE } from './complete-reads.ts'
@@ -173,7 +173,7 @@ class TestPeer {
   /** Returns the number of missing values of each collection, after checking it against the hashes and the values. */
   async gaps(): Promise<number[]> {
     const { state } = this.ledger
-    const size = async (namespace: string) => (await Array.fromAsync(entriesIn(state.range(namespace, '', ''), 100))).length
+    const size = async (namespace: string) => (await firstPage(state.range(namespace, '', ''), 100)).length
     const gaps: number[] = []
     for (const collection of COLLECTIONS) {
       gaps.push((await size(hashedNamespace('kv', collection))) - (await size(privateNamespace('kv', collection))))
