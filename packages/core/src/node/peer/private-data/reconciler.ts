@@ -1,6 +1,7 @@
 import type { Clock, Gauge, Timer } from '@heddle/api/utilities'
 import { backoffDelay } from '@heddle/api/utilities'
 import type { Collection } from '../../../flow/private-data/collections.ts'
+import { mayHaveCopies } from '../../../flow/private-data/copies.ts'
 import type { MissingWriteSet } from '../../../flow/private-data/private-ledger.ts'
 import {
   MAX_BATCH_SETS,
@@ -114,9 +115,12 @@ export class Reconciler {
     const total = (): number => gaps.reduce((sum, { left }) => sum + left, 0)
     const before = total()
     const failed = new Set<string>()
-    for (const gap of gaps)
-      for (const node of peers.of(gap.collection.members))
+    for (const gap of gaps) {
+      const { namespace, name, members } = gap.collection
+      const others = mayHaveCopies({ namespace, collection: name }) ? peers.of(undefined) : []
+      for (const node of new Set([...peers.of(members), ...others]))
         if (gap.left > 0 && !failed.has(node) && !(await this.fetch(gap, node))) failed.add(node)
+    }
     const left = total()
     if (left < before) metrics.logger.info({ restored: before - left, missing: left }, 'reconciled private data')
     return { restored: before - left, left }

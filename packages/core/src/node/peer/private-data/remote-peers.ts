@@ -38,12 +38,12 @@ export class RemotePeers {
   }
 
   /**
-   * Returns the other peers of some organizations: one of each other organization first, and those that failed recently last.
+   * Returns the other peers of some organizations, or of all: one of each other organization first, and those that failed recently last.
    * Successive calls rotate through equal candidates to spread the load.
    */
-  of(mspIds: readonly string[]): string[] {
+  of(mspIds: readonly string[] | undefined): string[] {
     const { peers, mspId: own, environment } = this.deps
-    const all = peers().filter(({ node, mspId }) => node !== environment.transport.self && mspIds.includes(mspId))
+    const all = peers().filter(({ node, mspId }) => node !== environment.transport.self && mspIds?.includes(mspId) !== false)
     if (all.length <= 1) return all.map(({ node }) => node)
     const first = this.turn++ % all.length
     const taken = new Map([[own, 1]])

@@ -7,7 +7,9 @@ import { decoded, defaultDecodeLimits, MSPRoleType, sha256 } from '@heddle/api/m
 import type { RemoteNode } from '@heddle/api/transport'
 import type { Environment } from '@heddle/api/utilities'
 import { sleep } from '@heddle/api/utilities'
+import { type HashedWriteSet, hashedWriteSets } from '../../../flow/private-data/block-writes.ts'
 import { type Collection, isCollectionMember, type TrustedMember } from '../../../flow/private-data/collections.ts'
+import { findCopy, mayHaveCopies } from '../../../flow/private-data/copies.ts'
 import { NodeError } from '../../errors.ts'
 import { channelMember } from '../channel-member.ts'
 import type { Committer } from '../committer.ts'
@@ -33,6 +35,13 @@ const REQUEST_LIMITS = { ...defaultDecodeLimits, maxElements: MAX_BATCH_SETS }
 interface Call extends Request {
   readonly from: RemoteNode
   readonly signal: AbortSignal
+}
+
+/** The write sets of the block that a pull has named last, by transaction. */
+interface ReadBlock {
+  readonly number: number
+  readonly sets: ReadonlyMap<number, readonly BlockWriteSet[]>
+  hashed?: ReadonlyMap<number, readonly HashedWriteSet[]>
 }
 
 /** Answers the offers and pulls of other peers. Every request is checked against the current channel config and collection definitions. */
@@ -169,7 +178,7 @@ export class PrivateDataServer {
   private async read(call: Call, definitions: readonly (Collection | undefined)[], height: number): Promise<AnswerInput[]> {
     const { store, ledger } = this.exchange
     const answers: AnswerInput[] = []
-    let block: { readonly number: number; readonly sets: ReadonlyMap<number, readonly BlockWriteSet[]> } | undefined
+    let block: ReadBlock | undefined
     let examinedBytes = 0
     const committed = async ({
       namespace,
@@ -184,7 +193,16 @@ export class PrivateDataServer {
         examinedBytes += sets.reduce((sum, { rwset }) => sum + rwset.length, 0)
         block = { number, sets: Map.groupBy(sets, (set) => set.txNumber) }
       }
-      const rwset = block.sets.get(txNumber)?.find((set) => set.namespace === namespace && set.collection === collection)?.rwset
+      const held = block.sets.get(txNumber) ?? []
+      let rwset = held.find((set) => set.namespace === namespace && set.collection === collection)?.rwset
+      if (rwset === undefined && mayHaveCopies({ namespace, collection }) && held.some(mayHaveCopies)) {
+        if (block.hashed === undefined) {
+          const stored = await ledger.blocks.get(number)
+          examinedBytes += stored?.dataBytes ?? 0
+          block.hashed = Map.groupBy(stored ? hashedWriteSets(stored) : [], (set) => set.txNumber)
+        }
+        rwset = findCopy({ namespace, collection }, block.hashed.get(txNumber) ?? [], held)?.rwset
+      }
       if (hash.length > 0) examinedBytes += rwset?.length ?? 0
       // A set from which keys were purged no longer has its hash. Reconciliation names no hash, and verifies key by key.
       return rwset !== undefined && (hash.length === 0 || Buffer.compare(sha256(rwset), hash) === 0) ? rwset : undefined
