@@ -136,7 +136,8 @@ export class ChaincodeError extends errorFamily('ChaincodeError', {
   },
   PRIVATE_DATA_ACCESS_DENIED: {
     duty: 'fix-input',
-    meaning: 'The collection allows only its members to read or to write, and the client is not a member.',
+    meaning:
+      "The client is not a member of the collection. To admit other clients, set `memberOnlyRead` or `memberOnlyWrite` to false. For an implicit collection, its owner lists the chaincode in the organization's `sharedImplicitCollections`.",
   },
   PRIVATE_DATA_UNAVAILABLE: {
     duty: 'tell-operator',

@@ -1,13 +1,14 @@
 import { basename, resolve } from 'node:path'
 import type { Approval, DefinitionParameters, LifecycleClient } from '@heddle/sdk/host'
 import {
+  approvalAdvice,
   checkUpgrade,
   configuredPackageId,
+  openCollections,
   readCollectionsFile,
   settingChange,
   settingChanges,
   upgradedSettings,
-  withReadDefault,
 } from '@heddle/sdk/host'
 import type { SettingChange } from '@heddle/sdk/types'
 import { stringify } from 'yaml'
@@ -101,7 +102,7 @@ export function install(file: string, options: JsonClientOptions, output: Output
 export function approve(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
     const lifecycle = lifecycleOf(client)
-    const next = await definitionOf(lifecycle, name, options, output, true)
+    const next = await definitionOf(lifecycle, name, options, output)
     const { current } = next
     const own = await ownApprovals(lifecycle, name)
     const isApproved = current?.approvals.get(client.mspId) === true
@@ -144,7 +145,8 @@ export function commit(name: string, options: DefinitionOptions, output: Output)
     const isUnchanged = current !== undefined && changes.length === 0
     if (isUnchanged && sequence === current.sequence) return printDefinition(output, options, 'committed', definition, client)
     // Only the peers of approving organizations endorse the commit. The others would reject it.
-    const approving = (await lifecycle.approvals(definition)).flatMap(({ mspId, approves }) => (approves ? mspId : []))
+    const approvals = await explainedApprovals(lifecycle, definition, output)
+    const approving = approvals.flatMap(({ mspId, approves }) => (approves ? mspId : []))
     if (approving.length === 0) {
       // The command is being repeated, unless the organization has approved something else for the next sequence.
       const isRepeated =
@@ -162,7 +164,8 @@ export function readiness(name: string, options: DefinitionOptions, output: Outp
   return asAdmin(options, async (client) => {
     const lifecycle = lifecycleOf(client)
     const definition = await definitionOf(lifecycle, name, options, output)
-    const organizations = (await lifecycle.approvals(definition)).map(({ mspId, ...rest }) => ({ organization: mspId, ...rest }))
+    const approvals = await explainedApprovals(lifecycle, definition, output)
+    const organizations = approvals.map(({ mspId, ...rest }) => ({ organization: mspId, ...rest }))
     const { sequence, version } = definition
     if (options.json === true) return output.json({ name, sequence, version, organizations, ...changesOf(definition) })
     output.print(
@@ -224,41 +227,28 @@ interface Proposed extends DefinitionParameters {
 
 /**
  * Returns the definition that the options describe, and the committed one, whose settings stay unless an option names them.
- *
- * @param isApproval whether the definition may replace the one that the organization has approved
  */
-async function definitionOf(
-  lifecycle: LifecycleClient,
-  name: string,
-  options: DefinitionOptions,
-  output: Output,
-  isApproval = false,
-) {
+async function definitionOf(lifecycle: LifecycleClient, name: string, options: DefinitionOptions, output: Output) {
   const { sequence, chaincodeVersion: version, endorsement, initRequired, collectionsConfig } = options
   if (sequence !== undefined && !/^[1-9]\d{0,14}$/.test(sequence))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--sequence ${sequence}: expected a positive integer`)
   const collections = collectionsConfig === undefined ? undefined : readCollectionsFile(collectionsConfig)
   const current = await lifecycle.definition(name)
-  const given = {
+  const parameters = {
     ...upgradedSettings({ version, endorsement, initRequired, collections }, current),
     name,
     sequence: sequence === undefined ? (current?.sequence ?? 0) + 1 : Number(sequence),
   }
-  const isTyped = async (): Promise<boolean | undefined> => {
-    const packageId = options.packageId ?? keptPackage(await ownApprovals(lifecycle, name), given)
-    return lifecycle.isTypedContract(packageId ?? configuredPackageId(name, given.version))
-  }
-  const { parameters, warnings } = await withReadDefault(given, {
-    named: collections ?? [],
-    committed: current,
-    member: lifecycle,
-    isTyped: () => isTyped().catch(() => undefined),
-  })
-  // An approval that was made without the default, as with Fabric's `peer`, can still be checked and committed.
-  const isApproved = () => lifecycle.hasApproved(given).catch(() => false)
-  const after = !isApproval && parameters !== given && (await isApproved()) ? given : parameters
-  for (const warning of warnings) output.log(warning)
-  return { ...after, changes: current === undefined ? [] : settingChanges(current, after), current }
+  for (const warning of openCollections(parameters, collections ?? [])) output.log(warning)
+  return { ...parameters, changes: current === undefined ? [] : settingChanges(current, parameters), current }
+}
+
+/** Returns the approvals of a definition, and says how to make them agree if their collections differ. */
+async function explainedApprovals(lifecycle: LifecycleClient, definition: DefinitionParameters, output: Output) {
+  const approvals = await lifecycle.approvals(definition)
+  const advice = approvalAdvice(definition, approvals)
+  if (advice !== undefined) output.log(advice)
+  return approvals
 }
 
 /** Returns the organization's approvals of a chaincode, newest first. */

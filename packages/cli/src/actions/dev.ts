@@ -41,6 +41,7 @@ export interface DevOptions {
   readonly endorsement?: string
   readonly acceptDataLoss?: true
   readonly collectionsConfig?: string
+  readonly sharedImplicitCollections?: readonly string[]
   readonly chaincodeServer?: readonly string[]
   readonly inspect?: string | true
   readonly runtime?: 'sandbox'
@@ -126,6 +127,7 @@ export async function dev(given: readonly string[], options: DevOptions, output:
     fork: fork?.snapshot,
     channels,
     mspIds,
+    sharedImplicitCollections: options.sharedImplicitCollections ?? [],
     users,
     hosts,
     log: output.log,

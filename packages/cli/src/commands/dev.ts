@@ -33,6 +33,11 @@ export function devCommand(program: Command, output: Output): void {
       collect,
     )
     .option('--collections-config <file>', "private data collections (default: collections_config.json in a chaincode's folder)")
+    .option(
+      '--shared-implicit-collections <name>',
+      "let this chaincode read each organization's implicit collection for clients of the others; may be repeated",
+      collect,
+    )
     .option('--chaincode-server <name=host:port>', 'add a chaincode that runs as an external server; may be repeated', collect)
     .option('--inspect [port]', "let debuggers attach to the chaincode: Org1's peer on this port (9229), Org2's on the next")
     .addOption(new Option('--runtime <name>', 'run Node.js chaincode in the sandbox').choices(['sandbox']).conflicts('inspect'))

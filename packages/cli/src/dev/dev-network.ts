@@ -40,6 +40,8 @@ export interface DevNetworkOptions {
   readonly channels: readonly string[]
   /** The MSP IDs of the organizations, each with one peer. */
   readonly mspIds: readonly string[]
+  /** The setting of that name, for each organization. */
+  readonly sharedImplicitCollections: readonly string[]
   readonly users: readonly DevUser[]
   readonly hosts: DevHosts
   /** Whether to use free ports instead of those of Fabric's test network. */
@@ -84,7 +86,7 @@ export interface DevNetwork extends AsyncDisposable {
  * @throws CommandError COMMAND_PORT_TAKEN; any error of `onStarted`
  */
 export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNetwork> {
-  const { folder, keep, channels, hosts, anyPorts } = options
+  const { folder, keep, channels, hosts, anyPorts, sharedImplicitCollections } = options
   const peers = options.mspIds.map((mspId, i) => testOrganization(i + 1, mspId))
   const all = [...peers, ORDERERS]
   if (await claimFolder(folder, keep)) options.log('erased the ledger of the previous run; to keep a ledger, start with --keep')
@@ -93,7 +95,7 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
   const ca = ({ ca: { port } }: TestOrganization) => ({ address: `localhost:${port}`, listen: `${HOST}:${port}` })
   const organizations = peers.map((each) => {
     const { domain: name, mspId, group, subjects } = each
-    return { name, mspId, group, subjects, clients: [USER, REGISTRAR_USER], ca: ca(each) }
+    return { name, mspId, group, subjects, clients: [USER, REGISTRAR_USER], sharedImplicitCollections, ca: ca(each) }
   })
   const { domain, mspId, group, subjects } = ORDERERS
   const orderers = { organization: domain, mspId, group, subjects, nodes: ['orderer'], ca: ca(ORDERERS) }

@@ -212,10 +212,14 @@ export const PEER_CHANNEL_PROVIDERS: readonly Provider[] = [
     stop: close,
   }),
   useFactory(PrivateDataExchangeToken, [PeerExchangeToken], { create: (exchange) => exchange }),
-  useFactory(PrivateDataServiceToken, [PeerExchangeToken, Tokens.Committer, TrustedMspsToken, Environment], {
-    create: (exchange, committer, msps, environment) => new PrivateDataService(exchange, committer, msps, environment),
-    stop,
-  }),
+  useFactory(
+    PrivateDataServiceToken,
+    [PeerExchangeToken, Tokens.Committer, TrustedMspsToken, PrivateDataOptionsToken, Environment],
+    {
+      create: (...deps) => new PrivateDataService(...deps),
+      stop,
+    },
+  ),
 
   // Avoid conflicts
   useClass(KeyHoldsToken, KeyHolds),

@@ -70,10 +70,12 @@ export const COLLECTIONS_SCHEMA: Schema = {
       blockToLive: { type: 'integer', minimum: 0, description: 'Blocks for which a value lives. Default: 0, forever.' },
       memberOnlyRead: {
         type: 'boolean',
-        description:
-          'Whether only clients of members may read values. Default: true for a new collection of a typed contract, otherwise false.',
+        description: 'Whether only clients of members may read values. Default: true, or the value on the ledger.',
       },
-      memberOnlyWrite: { type: 'boolean', description: 'Whether only clients of members may write. Default: false.' },
+      memberOnlyWrite: {
+        type: 'boolean',
+        description: 'Whether only clients of members may write, delete and purge. Default: true, or the value on the ledger.',
+      },
       endorsementPolicy: {
         type: 'object',
         additionalProperties: false,

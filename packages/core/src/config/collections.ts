@@ -18,9 +18,9 @@ export interface CollectionDefinition {
   readonly maxPeerCount?: number
   /** The number of blocks for which a value lives after the block that wrote it. An upgrade cannot change it. Default: 0, forever. */
   readonly blockToLive?: number
-  /** Whether only clients that are members may read values. Default: true for a new collection of a typed contract, otherwise false. */
+  /** Whether only clients that are members may read values. Default: true. */
   readonly memberOnlyRead?: boolean
-  /** Whether only clients that are members may write. Default: false. */
+  /** Whether only clients that are members may write, delete and purge. Default: true. */
   readonly memberOnlyWrite?: boolean
   /** The endorsement policy of writes, with one of the two properties. Default: the chaincode's policy. */
   readonly endorsementPolicy?: { readonly signaturePolicy?: string; readonly channelConfigPolicy?: string }
@@ -84,7 +84,8 @@ function isAnyOf(rule: SignaturePolicy | undefined): boolean {
 }
 
 /**
- * Converts valid collections to their form in a chaincode definition, as Fabric's `peer` does.
+ * Converts valid collections to their form in a chaincode definition, as Fabric's `peer` does, except that a new collection is for members
+ * only unless it says otherwise.
  *
  * @param current the collections of the definition that is upgraded. They and their properties stay unless they are named.
  */
@@ -100,8 +101,8 @@ export function collectionConfigs(
       requiredPeerCount: each.requiredPeerCount ?? kept?.requiredPeerCount ?? 0,
       maximumPeerCount: each.maxPeerCount ?? kept?.maximumPeerCount ?? MAX_PEER_COUNT,
       blockToLive: each.blockToLive ?? kept?.blockToLive ?? 0,
-      memberOnlyRead: each.memberOnlyRead ?? kept?.memberOnlyRead ?? false,
-      memberOnlyWrite: each.memberOnlyWrite ?? kept?.memberOnlyWrite ?? false,
+      memberOnlyRead: each.memberOnlyRead ?? kept?.memberOnlyRead ?? true,
+      memberOnlyWrite: each.memberOnlyWrite ?? kept?.memberOnlyWrite ?? true,
       endorsementPolicy:
         each.endorsementPolicy === undefined ? kept?.endorsementPolicy : applicationPolicy(each.endorsementPolicy),
     }

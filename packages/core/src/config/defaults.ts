@@ -83,6 +83,10 @@ export const DEFAULTS = {
     value: ['module', 'process', 'sandbox', 'external'],
     reason: 'Only administrators can add chaincode, and unconfined processes need a separate opt-in.',
   },
+  requireTwoPrivateCopies: {
+    value: true,
+    reason: 'Blocks have only the hashes of private values, so a value that one peer holds is lost with its disk.',
+  },
   'chaincodes.server.dialTimeout': { value: 3000, reason: "Fabric's default for connection.json, in milliseconds." },
   'dissemination.use': {
     value: 'deliver',

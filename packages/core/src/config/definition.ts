@@ -32,6 +32,11 @@ export interface OrganizationDefinition {
   readonly peers?: number | readonly string[]
   /** Names of client identities that exist from the start. An `admin` always exists. */
   readonly clients?: readonly string[]
+  /**
+   * The chaincodes that may read this organization's implicit collection for clients of other organizations. Such a chaincode alone decides
+   * what those clients learn. Default: none.
+   */
+  readonly sharedImplicitCollections?: readonly string[]
   /** The distinguished names in its certificates. They are fixed when its CA is created. */
   readonly subjects?: CertificateSubjects
   /** The type of key that its new members get. `ed25519` needs channels with the capability `V3_0`. Default: `p256`. */
@@ -230,6 +235,11 @@ export interface NetworkDefinition {
   /** How the peers may run chaincode. They refuse to load or install any other kind. Default: all. */
   readonly allowedChaincode?: readonly ChaincodeMode[]
   /**
+   * Whether a peer endorses a private value only once two member peers have stored it, if two are configured. With `false`, only the
+   * collection's `requiredPeerCount` applies, and one lost disk can lose a committed value. Default: true.
+   */
+  readonly requireTwoPrivateCopies?: boolean
+  /**
    * Aids for testing chaincode. `traces` tells the client of a failed call what the chaincode read and wrote. `determinism` runs each
    * endorsement of the inline runtime again, and refuses a result that changes. With either, the network warns about a private value in a
    * block. Default: both, only for a network in code and in memory.
@@ -300,6 +310,7 @@ export interface OrganizationConfig {
   /** Names of its peers, unique in the network. */
   readonly peers: readonly string[]
   readonly clients: readonly string[]
+  readonly sharedImplicitCollections?: readonly string[]
 }
 
 /** An orderer organization, with defaults filled in. */
@@ -430,6 +441,7 @@ export interface NetworkConfig {
   readonly externalChaincode: PluginReference<'chaincodeRuntime'> | undefined
   readonly processChaincode: PluginReference<'chaincodeRuntime'>
   readonly allowedChaincode: readonly ChaincodeMode[]
+  readonly requireTwoPrivateCopies: boolean
   readonly debug: { readonly traces: boolean; readonly determinism: boolean }
   readonly dissemination: PluginReference<'dissemination'>
   readonly blockStore: PluginReference<'blockStore'>

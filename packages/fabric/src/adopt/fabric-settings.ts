@@ -42,7 +42,7 @@ const DROPPED = [
   [
     'peer.gossip.pvtData.implicitCollectionDisseminationPolicy.requiredPeerCount',
     /^0$/,
-    'Heddle endorses a write to an implicit collection even if no other peer has stored it',
+    'Heddle endorses a write to an implicit collection once two peers have stored it, or one if the organization has no more',
   ],
   ['peer.handlers.endorsers.escc.library', /^$/, 'Heddle runs no Go plugins'],
   ['peer.handlers.validators.vscc.library', /^$/, 'Heddle runs no Go plugins, so its verdicts can differ'],

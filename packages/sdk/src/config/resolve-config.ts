@@ -122,6 +122,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
     externalChaincode: definition.externalChaincode === undefined ? undefined : reference(definition.externalChaincode, ''),
     processChaincode: reference(definition.processChaincode, DEFAULTS['processChaincode.use'].value),
     allowedChaincode: definition.allowedChaincode ?? DEFAULTS.allowedChaincode.value,
+    requireTwoPrivateCopies: definition.requireTwoPrivateCopies ?? DEFAULTS.requireTwoPrivateCopies.value,
     debug: { traces: isDebugged('traces'), determinism: isDebugged('determinism') },
     dissemination: reference(definition.dissemination, DEFAULTS['dissemination.use'].value),
     blockStore: reference(definition.blockStore, DEFAULTS['blockStore.use'].value),
@@ -173,7 +174,7 @@ export function resolveConfig(definition: NetworkDefinition, origin: ConfigOrigi
 
 /** Resolves an organization given as a name or an object. */
 function organization(given: string | OrganizationDefinition): OrganizationConfig {
-  const { name, mspId, group, peers, clients, subjects, keyType }: OrganizationDefinition =
+  const { name, mspId, group, peers, clients, subjects, keyType, sharedImplicitCollections }: OrganizationDefinition =
     typeof given === 'string' ? { name: given } : given
   const domain = name.toLowerCase()
   const names =
@@ -188,6 +189,7 @@ function organization(given: string | OrganizationDefinition): OrganizationConfi
     ...(subjects === undefined ? {} : { subjects }),
     ...(keyType && { keyType }),
     clients: clients ?? DEFAULTS['organizations.clients'].value,
+    ...(sharedImplicitCollections && { sharedImplicitCollections }),
   }
 }
 

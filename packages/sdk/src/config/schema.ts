@@ -89,6 +89,13 @@ const KEY_TYPE: Schema = {
   description: 'Type of key that new members get. ed25519 needs channels with the capability V3_0. Default: p256.',
 }
 
+const CHAINCODE_NAME: Schema = {
+  type: 'string',
+  pattern: '^[A-Za-z0-9]+([-_][A-Za-z0-9]+)*$',
+  patternAdvice: "use letters and digits, with single '-' or '_' between them",
+  maxLength: 64,
+}
+
 const ORGANIZATION: Schema = {
   type: 'object',
   additionalProperties: false,
@@ -104,6 +111,12 @@ const ORGANIZATION: Schema = {
       anyOf: [{ type: 'integer', minimum: 0, maximum: 100 }, NAMES],
     }),
     clients: withDefault('organizations.clients', { ...NAMES, description: 'Names of client identities.' }),
+    sharedImplicitCollections: {
+      type: 'array',
+      items: CHAINCODE_NAME,
+      description:
+        "Chaincodes that may read the organization's implicit collection for clients of other organizations. Default: none.",
+    },
     ca: AUTHORITY,
   },
 }
@@ -228,12 +241,7 @@ export const NETWORK_SCHEMA: Schema = {
     chaincodes: {
       type: 'object',
       description: 'Chaincodes by name.',
-      propertyNames: {
-        type: 'string',
-        pattern: '^[A-Za-z0-9]+([-_][A-Za-z0-9]+)*$',
-        patternAdvice: "use letters and digits, with single '-' or '_' between them",
-        maxLength: 64,
-      },
+      propertyNames: CHAINCODE_NAME,
       additionalProperties: CHAINCODE_SCHEMA,
     },
     ordering: plugin('ordering.use', 'The ordering service.'),
@@ -263,6 +271,10 @@ export const NETWORK_SCHEMA: Schema = {
       items: { type: 'string', enum: DEFAULTS.allowedChaincode.value },
       uniqueItems: true,
       description: 'How the peers may run chaincode: in their own process, in a child process, in a sandbox, or as a server.',
+    }),
+    requireTwoPrivateCopies: withDefault('requireTwoPrivateCopies', {
+      type: 'boolean',
+      description: 'Whether a peer endorses a private value only once two member peers have stored it, if two are configured.',
     }),
     debug: withDefault('debug', {
       description: 'Aids for testing chaincode.',

@@ -53,7 +53,7 @@ export { createFileAtomic, writeFileAtomic } from '@heddle/storage/internal/disk
 export { checkUpgrade } from '../admin/chaincode/check-upgrade.ts'
 export type { DefinitionParameters } from '../admin/chaincode/definition-parameters.ts'
 export { type Approval, CONTRACT_METADATA_FILE, LifecycleClient } from '../admin/chaincode/lifecycle-client.ts'
-export { withReadDefault } from '../admin/chaincode/member-only-read.ts'
+export { approvalAdvice, openCollections } from '../admin/chaincode/member-only.ts'
 export { describeChange, settingChange, settingChanges, upgradedSettings } from '../admin/chaincode/upgrade.ts'
 export { signUpdate } from '../admin/config-update.ts'
 export type { ChannelConnection, LifecycleCalls } from '../admin/connection.ts'

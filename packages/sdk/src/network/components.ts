@@ -251,6 +251,7 @@ function depsOfNodes(
     organizations: organizations.byName,
     channels: channels.records,
     directory,
+    organizationOf: (mspId) => organizations.configs.find((each) => each.mspId === mspId),
     isLocal: (node) => topology.isLocal(node),
     tlsKeyOf: (node) => nodes.orderers.get(node)?.member.tlsKey,
     fabricOf: (channel) => channels.fabricOf(channel),

@@ -6,6 +6,7 @@ import { Context } from '@heddle/core/internal/compose/context'
 import type { Provider } from '@heddle/core/internal/compose/provider'
 import { useStep } from '@heddle/core/internal/compose/provider'
 import type { Scope } from '@heddle/core/internal/compose/scope'
+import type { OrganizationConfig } from '@heddle/core/internal/config/definition'
 import type { FabricChannelConfig } from '@heddle/core/internal/config/fabric-channel'
 import type { ChannelRecord } from '@heddle/core/internal/node/channel-record'
 import { addressOf } from '../config/node-address.ts'
@@ -22,6 +23,8 @@ export interface NodeDeps {
   /** The channels known in this process. A node adds those that it joins at run time. */
   readonly channels: Map<string, ChannelRecord>
   readonly directory: NetworkDirectory
+  /** Returns the settings of a peer organization, which may have been added at run time. */
+  readonly organizationOf: (mspId: string) => OrganizationConfig | undefined
   /** Returns whether a node belongs to this process. */
   isLocal(node: string): boolean
   /** Returns the `tlsKey` of an orderer in this process. */

@@ -72,11 +72,13 @@ export const PEER_CHANNEL_INPUTS: readonly Provider[] = [
       }
     },
   }),
-  useFactory(PrivateDataOptionsToken, [ChannelName, Config, NodeDepsToken], {
-    create: (channel, { limits }, { directory }) => ({
+  useFactory(PrivateDataOptionsToken, [ChannelName, Config, NodeDepsToken, Tokens.Signer], {
+    create: (channel, { limits, requireTwoPrivateCopies }, { directory, organizationOf }, signer) => ({
       timeoutMs: limits.privateDataTimeout,
       transientStoreBytes: limits.transientStoreBytes,
       peers: () => directory.peers(channel).map(({ name: node, mspId }) => ({ node, mspId })),
+      twoCopies: requireTwoPrivateCopies ? { identityOf: (node: string) => directory.identityOf(node, channel) } : undefined,
+      sharedImplicitCollections: organizationOf(signer.mspId)?.sharedImplicitCollections,
     }),
   }),
 ]
@@ -121,7 +123,7 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
     },
   ),
   useFactory(ChannelObserverToken, [PeerChannelToken, PeerNodeToken, NodeDepsToken, IdentityProvider, Config], {
-    create(peer, node, deps, provider, { limits }) {
+    create(peer, node, deps, provider, { limits, requireTwoPrivateCopies }) {
       const { channel, ledger, environment, privateData } = peer
       const forecaster = new EndorsementForecaster(peer)
       const askChaincodes = chaincodeAsker(environment.transport, channel)
@@ -145,6 +147,7 @@ export const PEER_CHANNEL_SERVING: readonly Provider[] = [
             ...scrubDetails(peer.scrubber?.status),
             reason: node.reason(channel),
             timeWindow: limits.proposalTimeWindow,
+            requireTwoPrivateCopies,
             missingPrivateData: privateData.incomplete.slice(0, MAX_REPORTED_NAMES),
           },
         }),

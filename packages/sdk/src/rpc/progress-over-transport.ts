@@ -37,6 +37,7 @@ const Details = message('heddle.NodeDetails', {
   scrubFindings: string(12),
   conflict: embed(13, message('heddle.ChainConflict', { block: uint64(1), nodes: repeated(string(2)) })),
   voteVersion: uint64(14),
+  requireTwoPrivateCopies: bool(15),
 })
 const Progress = message('heddle.NodeProgress', {
   height: uint64(1),

@@ -24,8 +24,8 @@ export function endorsementFindings(
   const failing = forecasts.filter(({ canEndorse }) => !canEndorse)
   const broken = new Set(failing.flatMap(({ chaincode, collection }) => (collection === undefined ? chaincode : [])))
   const shown = failing.filter(({ chaincode, collection }) => collection === undefined || !broken.has(chaincode))
-  const alike = Map.groupBy(shown, ({ peers, lackCode, codeDown, requiredPeerCount }) =>
-    JSON.stringify([peers, lackCode, codeDown, requiredPeerCount]),
+  const alike = Map.groupBy(shown, ({ peers, lackCode, codeDown, requiredPeerCount, missingCopies }) =>
+    JSON.stringify([peers, lackCode, codeDown, requiredPeerCount, missingCopies]),
   )
   return [...alike.values()].map((same) => {
     const { peers } = same[0]!
@@ -40,7 +40,7 @@ export function endorsementFindings(
 
 /** Returns the reason, and what to do. */
 function explain(
-  { peers, lackCode, codeDown, requiredPeerCount }: EndorsementForecast,
+  { peers, lackCode, codeDown, requiredPeerCount, missingCopies }: EndorsementForecast,
   nodes: ChannelObservation['nodes'],
 ): [string, string] {
   if (peers.length === 0)
@@ -62,6 +62,11 @@ function explain(
     return [
       `each endorser must send the private data to other member peers, and requiredPeerCount is ${requiredPeerCount}`,
       "start the collection's other peers or restore the connections to them, or lower that number in the definition",
+    ]
+  if (missingCopies !== undefined)
+    return [
+      `two member peers must store each private value, and ${missingCopies.join(', ')} cannot`,
+      `start ${missingCopies.join(', ')} or restore the connections, or set requireTwoPrivateCopies: false on ${peers.join(', ')}`,
     ]
   return ['the endorsement policy or the gateway needs it', `solve the problem of ${peers.join(', ')}`]
 }

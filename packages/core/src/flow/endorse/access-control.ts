@@ -17,7 +17,6 @@ const PEER_RESOURCES: Readonly<Record<string, 'ADMIN' | 'MEMBER'>> = Object.free
   '_lifecycle/GetInstalledChaincodePackage': 'ADMIN',
   '_lifecycle/QueryInstalledChaincodes': 'ADMIN',
   '_lifecycle/DescribeContract': 'ADMIN',
-  '_lifecycle/IsTypedContract': 'ADMIN',
   '_lifecycle/ApproveChaincodeDefinitionForMyOrg': 'ADMIN',
   '_lifecycle/QueryApprovedChaincodeDefinition': 'ADMIN',
   '_lifecycle/QueryApprovedChaincodeDefinitions': 'ADMIN',

@@ -12,8 +12,8 @@ import { type Collection, findCollection, isCollectionMember, type TrustedMember
 import type { EndorserChannel } from './endorser-channel.ts'
 import type { TransactionSimulator } from './simulator.ts'
 
-/** What a chaincode does with a collection. Every client may read hashes. */
-export type CollectionUse = 'hash' | 'read' | 'write' | 'purge'
+/** What a chaincode does with a collection. Every client may read hashes. `metadata` reads a key's policy, which is in the blocks. */
+export type CollectionUse = 'hash' | 'metadata' | 'read' | 'write' | 'purge'
 
 interface Invoked {
   readonly simulator: TransactionSimulator
@@ -26,7 +26,8 @@ interface Invoked {
 
 /**
  * Decides whether one invocation may use a private data collection. The rules and messages are those of Fabric's
- * core/chaincode/handler.go: `memberOnlyRead` and `memberOnlyWrite` apply to the client that created the proposal.
+ * core/chaincode/handler.go: `memberOnlyRead` and `memberOnlyWrite` apply to the client that created the proposal. Unlike in Fabric,
+ * the values of an implicit collection are for its owner's clients, unless the owner shares them.
  */
 export class CollectionAccess {
   private readonly invoked: Invoked
@@ -38,7 +39,7 @@ export class CollectionAccess {
 
   /** @throws ChaincodeError PRIVATE_DATA_NOT_ALLOWED, PRIVATE_DATA_UNKNOWN_COLLECTION, PRIVATE_DATA_ACCESS_DENIED */
   check(name: string, use: CollectionUse): Awaitable<void> {
-    const { channel, namespace, creator, isInit } = this.invoked
+    const { channel, creator, isInit } = this.invoked
     if (isInit) throw new ChaincodeError('PRIVATE_DATA_NOT_ALLOWED', 'private data APIs are not allowed in chaincode Init()')
     if (use === 'purge' && !channel.config.capabilities.application.has('V2_5')) {
       const message = 'purge private data is not enabled, channel application capability of V2_5 or later is required'
@@ -47,17 +48,31 @@ export class CollectionAccess {
     this.configs ??= this.readConfigs()
     return andThen(this.configs, (configs) => {
       const collection = this.find(configs, name)
-      const isMemberOnly = use === 'read' ? collection.memberOnlyRead : use !== 'hash' && collection.memberOnlyWrite
-      if (!isMemberOnly && use !== 'read') return
+      if (use === 'read') this.checkImplicitRead(name)
+      const isRead = use === 'read' || use === 'metadata'
+      const isMemberOnly = isRead ? collection.memberOnlyRead : use !== 'hash' && collection.memberOnlyWrite
+      if (!isMemberOnly && !isRead) return
       // Every read needs a trusted creator, because a chaincode may guard an open or implicit collection by the creator's MSP ID.
       const member = this.trustedCreator()
       if (member !== undefined && (!isMemberOnly || isCollectionMember(collection, member.identity, member.membership))) return
       const why =
         member === undefined ? `; its certificate depends on a change of ${creator.mspId} that this peer has not accepted` : ''
-      const access = use === 'read' ? 'read' : 'write'
-      const message = `tx creator does not have ${access} access permission on privatedata in chaincodeName:${namespace} collectionName: ${name}${why}`
-      throw new ChaincodeError('PRIVATE_DATA_ACCESS_DENIED', message, { namespace, collection: name, mspId: creator.mspId })
+      throw this.denied(name, isRead ? 'read' : 'write', why)
     })
+  }
+
+  private checkImplicitRead(name: string): void {
+    const { channel, namespace, creator } = this.invoked
+    const owner = implicitCollectionOwner(name)
+    if (owner === undefined || owner === creator.mspId || channel.guardsImplicitCollection?.(namespace, owner) !== true) return
+    const remedy = `${owner} can allow that by listing ${namespace} under sharedImplicitCollections of its organization`
+    throw this.denied(name, 'read', `; it is a client of ${creator.mspId}, and ${remedy}`)
+  }
+
+  private denied(collection: string, access: 'read' | 'write', why: string): ChaincodeError {
+    const { namespace, creator } = this.invoked
+    const message = `tx creator does not have ${access} access permission on privatedata in chaincodeName:${namespace} collectionName: ${collection}${why}`
+    return new ChaincodeError('PRIVATE_DATA_ACCESS_DENIED', message, { namespace, collection, mspId: creator.mspId })
   }
 
   private trustedCreator(): TrustedMember | undefined {

@@ -73,6 +73,11 @@ export interface EndorserChannel {
   distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string, height: number): Promise<void>
   /** Returns a serialized identity's member if the peer trusts it with private data. Without this function, it trusts the config. */
   readonly trustedMember?: ((identity: Uint8Array) => TrustedMember | undefined) | undefined
+  /**
+   * Whether the peer keeps the values of a chaincode's implicit collection from clients of other organizations than its owner. A replay has
+   * no such function, because the endorsers have decided that.
+   */
+  readonly guardsImplicitCollection?: ((chaincode: string, owner: string) => boolean) | undefined
   /** Trusts the MSP definition with a fingerprint from now on, and returns its MSP ID. Rejects with a HeddleError if there is none. */
   readonly acceptMspChange?: ((fingerprint: string) => Promise<string>) | undefined
   /** Returns a rich query with the filter and order of the index that it names, among those of a definition's code. */

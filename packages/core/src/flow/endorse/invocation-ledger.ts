@@ -114,7 +114,7 @@ export class InvocationLedger implements LedgerAccess {
   }
 
   getStateMetadata(key: string, collection?: string): Awaitable<ReadonlyMap<string, Uint8Array> | undefined> {
-    return this.use(collection, 'read', () => this.state.getStateMetadata(this.namespace, key, collection))
+    return this.use(collection, 'metadata', () => this.state.getStateMetadata(this.namespace, key, collection))
   }
 
   putStateMetadata(key: string, name: string, value: Uint8Array, collection?: string): Awaitable<void> {

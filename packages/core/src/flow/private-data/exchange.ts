@@ -1,4 +1,4 @@
-import type { BlockWriteSet, PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
+import type { BlockWriteSet } from '@heddle/api/internal/ports/private-data'
 import { coreToken } from '@heddle/api/internal/ports/tokens'
 
 /** A private write set of which a block has the hash. */
@@ -17,8 +17,6 @@ export interface WantedWriteSet {
 
 /** Brings private write sets from their endorsement to the commit on the member peers. A peer has one for each channel. */
 export interface PrivateDataExchange {
-  /** Called before the peer signs an endorsement, which fails if this rejects. */
-  distribute(txId: string, sets: readonly PrivateWriteSet[], creatorMspId: string): Promise<void>
   /**
    * Called between the validation and the commit of a block, with the sets of all collections, whether or not the peer
    * is a member. The ledger verifies what is returned and records the rest as missing.

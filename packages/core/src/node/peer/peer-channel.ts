@@ -185,6 +185,7 @@ export class PeerChannel {
       packageIds: () => chaincodes.packages.list().map(({ packageId }) => packageId),
       distribute: (...parameters) => this.privateData.distribute(...parameters),
       trustedMember: (identity) => this.privateData.trust.member(identity),
+      guardsImplicitCollection: (chaincode, owner) => this.privateData.guardsImplicitCollection(chaincode, owner),
       acceptMspChange: (fingerprint) => this.privateData.acceptMspChange(fingerprint),
       applyIndex: (definition, query, collection) => this.indexes.apply(definition, query, collection),
       refusalOf: committer.fabric && ((rwset) => this.refusalOf(rwset)),

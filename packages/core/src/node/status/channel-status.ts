@@ -43,6 +43,8 @@ export interface NodeDetails {
   readonly pluginCapability?: string | undefined
   /** Whether its settings say that the channel also has nodes of Fabric. */
   readonly isSharedWithFabric?: boolean | undefined
+  /** Whether a peer endorses a private value only once two member peers have it. Those of Fabric and of release 0.5 do not. */
+  readonly requireTwoPrivateCopies?: boolean | undefined
 }
 
 /** A peer or orderer of a channel, as another node sees it. */
@@ -107,6 +109,8 @@ export interface EndorsementForecast {
   readonly codeDown: readonly string[]
   /** Set if one of `peers` reaches fewer than this many other members of the collection. */
   readonly requiredPeerCount?: number | undefined
+  /** If one of `peers` requires two copies and reaches too few members for that, the members that it misses. */
+  readonly missingCopies?: readonly string[] | undefined
 }
 
 /** What a peer knows about the transactions that clients submit through its gateway. */

@@ -111,6 +111,7 @@ export function knownDetails(details: NodeDetails, isOwn: boolean, known: Readon
     hasExternalLog,
     hasOtherVoteVersion: details.hasOtherVoteVersion,
     isSharedWithFabric: details.isSharedWithFabric,
+    requireTwoPrivateCopies: details.requireTwoPrivateCopies,
     pluginCapability: details.pluginCapability && isPlainWord(details.pluginCapability) ? details.pluginCapability : undefined,
   }
 }

@@ -14,9 +14,9 @@ import {
   differences,
   parametersOf,
 } from './definition-parameters.ts'
-import { type CodePeers, compareCode, installedPackage, isTypedContract, proposedPackage } from './deployed-code.ts'
+import { type CodePeers, compareCode, installedPackage, proposedPackage } from './deployed-code.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'
-import { withReadDefault } from './member-only-read.ts'
+import { approvalAdvice, openCollections } from './member-only.ts'
 import { describeChange, type SettingChange, settingChanges } from './upgrade.ts'
 
 /** The approvals of a definition that is not committed yet, by MSP ID. */
@@ -70,17 +70,10 @@ export async function deployChaincode(
   const { name, version } = chaincode
   const previous = await peers.definition()
   const configured = configuredPackageId(name, version)
-  const { parameters, warnings } = await withReadDefault(
-    parametersOf(chaincode, intermediate ?? chaincode.sequence ?? previous?.sequence ?? 1, previous),
-    {
-      named: chaincode.collections,
-      committed: previous,
-      member: peers.approvers()[0],
-      isTyped: (decides) => isTypedContract(chaincode, previous, peers, decides),
-    },
-  )
+  const parameters = parametersOf(chaincode, intermediate ?? chaincode.sequence ?? previous?.sequence ?? 1, previous)
   // A development network logs only errors.
-  for (const warning of warnings) process.emitWarning(warning, { type: 'ChaincodeWarning', code: 'HEDDLE_OPEN_COLLECTION' })
+  for (const warning of openCollections(parameters, chaincode.collections))
+    process.emitWarning(warning, { type: 'ChaincodeWarning', code: 'HEDDLE_OPEN_COLLECTION' })
   const isCommitted = (found: Definition | undefined): boolean => {
     if (found === undefined || found.sequence < parameters.sequence) return false
     // Another process that deploys the same configuration may already be past an intermediate sequence.
@@ -120,6 +113,13 @@ export async function deployChaincode(
     for (const approver of newApprovers()) approvals.set(approver.mspId, handled(approve(approver)))
     return [...approvals.values()]
   }
+  let advice: string | undefined
+  /** Warns once if the approvals differ in their collections. A failure of this query must not hide the deployment's own outcome. */
+  const explainApprovals = async (member: LifecycleClient): Promise<void> => {
+    if (advice !== undefined || parameters.collections.length === 0) return
+    advice = approvalAdvice(parameters, await member.approvals(parameters).catch(() => []))
+    if (advice !== undefined) logger.warn({ channel, chaincode: name }, advice)
+  }
   const approveAndCommit = async (): Promise<void> => {
     const committer = await peers.waitForApprovals(startApprovals())
     try {
@@ -130,9 +130,10 @@ export async function deployChaincode(
         async run() {
           const readiness = await peers.readiness?.(committer, parameters)
           awaiting = readiness?.awaiting ?? []
-          if (awaiting.length > 0) return
-          await committer.commit(parameters, readiness?.approving).catch((error: unknown) => {
+          if (awaiting.length > 0) return explainApprovals(committer)
+          await committer.commit(parameters, readiness?.approving).catch(async (error: unknown) => {
             if (error instanceof HeddleError && error.duty === 'ask-status') inDoubt = error
+            else await explainApprovals(committer)
             throw error
           })
         },

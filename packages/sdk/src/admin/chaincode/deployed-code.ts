@@ -31,20 +31,6 @@ interface DeploymentStep {
 }
 
 /**
- * Returns whether the code to deploy is a typed contract, or undefined if no peer can tell.
- *
- * @param decides whether to insist on an answer while all peers are unavailable
- */
-export function isTypedContract(
-  chaincode: ChaincodeConfig,
-  previous: Definition | undefined,
-  peers: CodePeers,
-  decides: boolean,
-): Promise<boolean | undefined> {
-  return askRunners(peers, decides, async (runner) => runner.isTypedContract(await proposedPackage(runner, chaincode, previous)))
-}
-
-/**
  * Checks that a typed contract fits the data of the deployed version, and emits the warnings of that check.
  *
  * @throws NetworkError NETWORK_CHAINCODE_NOT_DEPLOYED

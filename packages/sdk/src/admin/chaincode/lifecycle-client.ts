@@ -111,15 +111,6 @@ export class LifecycleClient {
     return QueryInstalledChaincodesResult.decode(result).installedChaincodes
   }
 
-  /**
-   * Returns whether a package on one of the organization's peers is a typed contract. It rejects if the peer cannot tell: it lacks the
-   * package, the code does not answer, or the peer is Fabric's.
-   */
-  async isTypedContract(packageId: string): Promise<boolean> {
-    const result = await this.calls.callPeer('IsTypedContract', QueryInstalledChaincodeArgs.encode({ packageId }))
-    return Buffer.from(result).toString() === 'true'
-  }
-
   /** Returns the typed contracts of the organization that call a chaincode through a reference, and so cannot check its results. */
   async uncheckedCallers(chaincode: string): Promise<string[]> {
     const approvals = await this.ownApprovals()

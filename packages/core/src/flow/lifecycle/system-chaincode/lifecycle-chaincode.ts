@@ -69,8 +69,6 @@ export class LifecycleChaincode implements SystemChaincode {
     this.packages = packages
     this.references = references
     this.checkPackage = checkPackage
-    const described: (...call: Parameters<LifecycleFunction>) => Promise<string> = (args, invocation) =>
-      describe(QueryInstalledChaincodeArgs.decode(args).packageId, invocation)
     this.functions = new Map<string, LifecycleFunction>([
       ['InstallChaincode', (args) => this.install(args)],
       ['QueryInstalledChaincode', (args) => this.installed(args)],
@@ -83,9 +81,11 @@ export class LifecycleChaincode implements SystemChaincode {
       ['QueryApprovedChaincodeDefinitions', (_args, invocation) => this.allApproved(invocation)],
       ['QueryChaincodeDefinition', (args, invocation) => this.defined(args, invocation)],
       ['QueryChaincodeDefinitions', (_args, invocation) => this.allDefined(invocation)],
-      // Fabric lacks these two functions, and release 0.4 the first.
-      ['DescribeContract', async (...call) => Buffer.from(await described(...call))],
-      ['IsTypedContract', async (...call) => Buffer.from(String((await described(...call)) !== ''))],
+      // Fabric and release 0.4 lack this function.
+      [
+        'DescribeContract',
+        async (args, invocation) => Buffer.from(await describe(QueryInstalledChaincodeArgs.decode(args).packageId, invocation)),
+      ],
     ])
   }
 

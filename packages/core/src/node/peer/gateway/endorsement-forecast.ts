@@ -8,6 +8,7 @@ import { findRunning } from '../../peer-state.ts'
 import type { EndorsementForecast, ForecastPeer, GatewayObservation } from '../../status/channel-status.ts'
 import { namesOf } from '../../status/channel-status.ts'
 import type { PeerChannel } from '../peer-channel.ts'
+import { otherCopiesNeeded } from '../private-data/two-copies.ts'
 import { planEndorsers } from './endorsement-plan.ts'
 import { MAX_FORECAST_CHAINCODES, MAX_FORECAST_COLLECTIONS, MAX_PLAN_ATTEMPTS } from './limits.ts'
 import { GatewayPolicies } from './policies.ts'
@@ -109,13 +110,22 @@ export class EndorsementForecaster {
     const isUp = ({ condition }: ForecastPeer): boolean => condition !== 'unavailable'
 
     const members = peers.filter(({ identity }) => collection && isCollectionMember(collection, identity, config.membership))
-    const stores = new Set(namesOf(members.filter(isUp)))
+    const others = ({ name }: ForecastPeer) => members.filter((member) => member.name !== name)
     // A member calls an endorser back for the values, unless it has them from the gateway's organization, which endorses first.
-    const canDistribute = ({ name, mspId, unreachable = [] }: ForecastPeer): boolean => {
-      const unheard = mspId === own ? namesOf(members.filter((member) => member.unreachable?.includes(name))) : []
-      const missed = new Set([name, ...unreachable, ...unheard].filter((each) => stores.has(each)))
-      return stores.size - missed.size >= (collection?.requiredPeerCount ?? 0)
-    }
+    const unreached = (peer: ForecastPeer): ForecastPeer[] =>
+      others(peer).filter(
+        (member) =>
+          !isUp(member) ||
+          peer.unreachable?.includes(member.name) ||
+          (peer.mspId === own && member.unreachable?.includes(peer.name)),
+      )
+    const reached = (peer: ForecastPeer): number => others(peer).length - unreached(peer).length
+    const lacksRequired = (peer: ForecastPeer): boolean => reached(peer) < (collection?.requiredPeerCount ?? 0)
+    const lacksCopies = (peer: ForecastPeer): boolean =>
+      collection !== undefined &&
+      peer.requireTwoPrivateCopies === true &&
+      reached(peer) < otherCopiesNeeded(collection, peer.mspId, others(peer).length)
+    const canDistribute = (peer: ForecastPeer): boolean => !lacksRequired(peer) && !lacksCopies(peer)
     const canEndorse = (peer: ForecastPeer): boolean =>
       isUp(peer) && peer.condition !== 'refuses' && hasCode(peer) && !codeOf(peer)?.isDown && canDistribute(peer)
 
@@ -140,7 +150,8 @@ export class EndorsementForecaster {
     const isMissed = ({ identity, mspId }: ForecastPeer): boolean =>
       (chosen?.includes(identity) ?? budget.evaluations <= 0) || (!hasFirst && mspId === first)
     const missed = unusable.filter(isMissed)
-    const isShortOfStores = missed.some((peer) => isUp(peer) && !canDistribute(peer))
+    const isShortOfStores = missed.some((peer) => isUp(peer) && lacksRequired(peer))
+    const shortOfCopies = missed.filter((peer) => isUp(peer) && lacksCopies(peer))
     return {
       ...result,
       canEndorse: false,
@@ -148,6 +159,7 @@ export class EndorsementForecaster {
       lackCode: namesOf(missed.filter((peer) => isUp(peer) && !hasCode(peer))),
       codeDown: namesOf(missed.filter((peer) => isUp(peer) && codeOf(peer)?.isDown)),
       requiredPeerCount: isShortOfStores ? collection?.requiredPeerCount : undefined,
+      missingCopies: shortOfCopies.length === 0 ? undefined : [...new Set(namesOf(shortOfCopies.flatMap(unreached)))],
     }
   }
 }

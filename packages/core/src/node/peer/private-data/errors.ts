@@ -5,7 +5,7 @@ export class PrivateDataError extends errorFamily('PrivateDataError', {
   PRIVATE_DATA_NOT_DISTRIBUTED: {
     duty: 'retry',
     meaning:
-      "Fewer peers than the collection's `requiredPeerCount` stored the private data, so the proposal was not endorsed. Start the members' peers, or lower the count.",
+      "Too few member peers stored the private data, so the proposal was not endorsed. Start the peers that the message names. To go on without them, lower the collection's `requiredPeerCount`, and set `requireTwoPrivateCopies: false` on the endorsers.",
   },
   PRIVATE_DATA_PEER_BEHIND: {
     duty: 'retry',
@@ -25,7 +25,7 @@ export class PrivateDataError extends errorFamily('PrivateDataError', {
   PRIVATE_DATA_PEER_BUSY: {
     duty: 'retry',
     meaning:
-      'A peer is too busy to store or serve private data, or did not answer an offer in time. If fewer than `requiredPeerCount` peers stored the data as a result, the proposal was not endorsed.',
+      'A peer is too busy to store or serve private data, or did not answer an offer in time. If too few peers stored the data as a result, the proposal was not endorsed.',
   },
   PRIVATE_DATA_TIMEOUT: {
     duty: 'retry',

@@ -18,6 +18,7 @@ import { type PeerName, RemotePeers } from './remote-peers.ts'
 import { TransientFiles } from './transient-files.ts'
 import { TransientStore, type WriteSetId } from './transient-store.ts'
 import { TransientSweeper } from './transient-sweeper.ts'
+import type { TwoCopies, TwoCopiesDeps } from './two-copies.ts'
 
 /** What the distribution of private data needs from the network's configuration. */
 export interface PrivateDataOptions {
@@ -26,6 +27,10 @@ export interface PrivateDataOptions {
   /** The timeout of a request to another peer. */
   readonly timeoutMs: number
   readonly transientStoreBytes: number
+  /** Present if the peer requires two copies of each value that it endorses. */
+  readonly twoCopies?: Pick<TwoCopiesDeps, 'identityOf'> | undefined
+  /** The chaincodes that may read the implicit collection of the peer's organization for clients of others. */
+  readonly sharedImplicitCollections?: readonly string[] | undefined
 }
 
 export interface PeerExchangeDeps extends PrivateDataOptions {
@@ -82,15 +87,26 @@ export class PeerExchange implements PrivateDataExchange {
     return exchange
   }
 
-  /** @throws PrivateDataError TRANSIENT_STORE_FULL, PRIVATE_DATA_NOT_DISTRIBUTED, PRIVATE_DATA_PEER_BUSY */
-  async distribute(txId: string, sets: readonly PrivateWriteSet[], creator: string): Promise<void> {
+  /**
+   * Stores and pushes the write sets of a transaction. The peer signs its endorsement only if this resolves.
+   *
+   * @param twoCopies undefined if the peer does not require them
+   * @throws PrivateDataError TRANSIENT_STORE_FULL, PRIVATE_DATA_NOT_DISTRIBUTED, PRIVATE_DATA_PEER_BUSY
+   */
+  async distribute(
+    txId: string,
+    sets: readonly PrivateWriteSet[],
+    creator: string,
+    twoCopies: TwoCopies | undefined,
+  ): Promise<void> {
     await Promise.all(
       sets.map(async ({ namespace, collection, rwset }) => {
         const id = { txId, namespace, collection, hash: sha256(rwset), creator }
         const definition = await this.collections.get(id)
+        const minimum = (definition && twoCopies?.needed(definition, rwset)) ?? 0
         // The local sync overlaps with those of the other peers.
         const durable = this.keep(id, rwset, definition, this.mspId)
-        await Promise.all([durable, definition && this.pusher.push(id, definition)])
+        await Promise.all([durable, definition && this.pusher.push(id, definition, minimum)])
       }),
     )
     await this.sweeper.releaseCommitted([txId])

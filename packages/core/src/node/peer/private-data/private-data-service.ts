@@ -12,10 +12,11 @@ import type { ValidatedBlock } from '../../../flow/validate/validated-block.ts'
 import type { Committer } from '../committer.ts'
 import { PrivateDataError } from './errors.ts'
 import type { MspTrust } from './msp-trust.ts'
-import type { PeerExchange } from './peer-exchange.ts'
+import type { PeerExchange, PrivateDataOptions } from './peer-exchange.ts'
 import { type MissingPrivateData, Reconciler } from './reconciler.ts'
 import { PrivateDataServer } from './server.ts'
 import type { TrustedMsps } from './trusted-msps.ts'
+import { TwoCopies } from './two-copies.ts'
 
 export const PrivateDataServiceToken = coreToken<PrivateDataService>('PrivateDataService')
 
@@ -23,14 +24,24 @@ export const PrivateDataServiceToken = coreToken<PrivateDataService>('PrivateDat
 export class PrivateDataService {
   readonly server: PrivateDataServer
   private readonly reconciler: Reconciler
+  private readonly twoCopies: TwoCopies | undefined
   private readonly streamed = new FairPool(MAX_STREAMED_BYTES)
 
   constructor(
     private readonly exchange: PeerExchange,
     private readonly committer: Committer,
     private readonly trustedMsps: TrustedMsps,
+    private readonly options: PrivateDataOptions,
     environment: Environment,
   ) {
+    this.twoCopies =
+      options.twoCopies &&
+      new TwoCopies({
+        ...options.twoCopies,
+        self: { node: environment.transport.self, mspId: exchange.mspId },
+        peers: options.peers,
+        membership: () => committer.config.membership,
+      })
     this.server = new PrivateDataServer(exchange, committer, () => this.trust, environment)
     this.reconciler = new Reconciler(exchange, environment.clock)
     committer.onCommit((block, validated) => this.committed(block, validated))
@@ -80,7 +91,12 @@ export class PrivateDataService {
         throw new PrivateDataError('PRIVATE_DATA_PEER_BEHIND', message, { transactionId: txId })
       }
     }
-    await this.exchange.distribute(txId, sets, creatorMspId)
+    await this.exchange.distribute(txId, sets, creatorMspId, this.twoCopies)
+  }
+
+  /** Only the owner's peers have the values of an implicit collection, so only they decide who may read them. */
+  guardsImplicitCollection(chaincode: string, owner: string): boolean {
+    return owner === this.exchange.mspId && this.options.sharedImplicitCollections?.includes(chaincode) !== true
   }
 
   /** Returns the gaps in the collections of which the peer's organization is a member. */

@@ -20,7 +20,7 @@ function pushTo(...members: (number | Error | Promise<never>)[]): () => Promise<
     },
   }
   const pusher = new Pusher('main', peers as unknown as RemotePeers)
-  return () => pusher.push(REFERENCE, COLLECTION)
+  return () => pusher.push(REFERENCE, COLLECTION, 0)
 }
 
 const [late, stopped] = [new PrivateDataError('PRIVATE_DATA_TIMEOUT', 'late'), new NodeError('NODE_STOPPED', 'stopped')]

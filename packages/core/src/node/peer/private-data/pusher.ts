@@ -24,6 +24,9 @@ const FAILURES: Readonly<Record<number, Failure>> = {
   [Status.STORE_FULL]: { reason: 'its transient store is full', isBusy: true },
 }
 
+const TWO_COPIES_ADVICE =
+  'A private value must survive the loss of one peer: restore the missing peers, or set requireTwoPrivateCopies: false on the endorser'
+
 /** Pushes write sets to members of their collections. Each peer has one request in flight, and the offers behind it form the next. */
 export class Pusher {
   /** The waiting offers of each peer that has a request in flight. */
@@ -38,17 +41,21 @@ export class Pusher {
    * Offers a write set of the transient store to `maxPeerCount` members, replacing each that fails with another. Resolves as soon as
    * `requiredPeerCount` of them have it on disk; the other offers continue in the background.
    *
+   * @param minimum raises both counts, for the rule of two copies
    * @throws PrivateDataError PRIVATE_DATA_NOT_DISTRIBUTED, or PRIVATE_DATA_PEER_BUSY if a member that failed was overloaded
    */
-  push(reference: WriteSetId & { readonly creator: string }, collection: Collection): Promise<void> {
-    const { requiredPeerCount: required, maxPeerCount } = collection
+  push(reference: WriteSetId & { readonly creator: string }, collection: Collection, minimum: number): Promise<void> {
+    const required = Math.max(collection.requiredPeerCount, minimum)
+    const maxPeerCount = Math.max(collection.maxPeerCount, minimum)
     const candidates = maxPeerCount === 0 ? [] : this.peers.of(collection.members)
     return new Promise((resolve, reject) => {
       const failures: Failure[] = []
       let stored = 0
       let next = 0
-      const fail = (reason: string): void =>
+      const fail = (problem: string): void => {
+        const reason = required > collection.requiredPeerCount ? `${problem}. ${TWO_COPIES_ADVICE}` : problem
         reject(this.notDistributed(reference, { reason, isBusy: failures.some(({ isBusy }) => isBusy) }, required, stored))
+      }
       const offerNext = (): void => {
         const node = candidates[next++]
         if (node !== undefined) this.enqueue(node, { reference, done: (failure) => answered(node, failure) })
