@@ -344,7 +344,7 @@ describe('a running network', () => {
       ).toMatchObject({ sequence: 2 })
     expect(json(await heddle(...to('chaincode', 'commit', ...upgrade)))).toMatchObject({ sequence: 2, collections: ['prices'] })
     expect((await heddle(...to('chaincode', 'query', 'collections'))).out).toMatch(
-      /collection: prices\n +policy: .*Org1MSP.member[\s\S]+memberOnlyRead: false/,
+      /collection: prices\n +policy: .*Org1MSP.member[\s\S]+memberOnlyRead: true\n +memberOnlyWrite: true/,
     )
     expect(await heddle(...to('chaincode', 'install', config))).toMatchObject({
       status: 1,
@@ -352,27 +352,26 @@ describe('a running network', () => {
     })
   })
 
-  it('closes the new collection of a typed contract, also for an organization without the package', async () => {
-    const source = join(folder, 'deals')
-    const file = join(folder, 'deals.tar.gz')
-    const collections = join(folder, 'deals.json')
-    await mkdir(source)
-    await writeFile(join(source, 'package.json'), JSON.stringify({ name: 'deals', type: 'module' }))
-    await cp(join(root, 'packages/contract/dist'), join(source, 'contract'), { recursive: true })
-    const code = `import { defineContract } from './contract/index.js'\nexport default defineContract({ name: 'deals', functions: {} })`
-    await writeFile(join(source, 'index.js'), code)
-    await writeFile(collections, JSON.stringify([{ name: 'prices', policy: "OR('Org1MSP.member')" }]))
-    await heddle('chaincode', 'package', source, '--output', file)
-    const { packageId } = json(await heddle(...to('chaincode', 'install', file, '--json')))
-    const run = (step: string, ...args: string[]) =>
+  it('says how to agree with an approval that leaves a new collection open', async () => {
+    const [unnamed, open] = [join(folder, 'unnamed.json'), join(folder, 'open.json')]
+    const prices = { name: 'prices', policy: "OR('Org1MSP.member')" }
+    await writeFile(unnamed, JSON.stringify([prices]))
+    // This is what Fabric's `peer` approves for the first file.
+    await writeFile(open, JSON.stringify([{ ...prices, memberOnlyRead: false, memberOnlyWrite: false }]))
+    const run = (step: string, collections: string, ...args: string[]) =>
       heddle(...to('chaincode', step, 'deals', '--collections-config', collections, ...args))
+    const advice = expect.stringMatching(/Org2MSP approved other collections.*Write both fields/)
 
-    expect((await run('approve', '--organization', 'Org2')).err).toContain('no peer could tell')
-    expect(await run('approve', '--package-id', String(packageId))).toMatchObject({ status: 0, err: '' })
-    expect((await run('readiness')).out).toMatch(/Org2MSP +not approved +differs in Collections/)
-    expect(await run('approve', '--organization', 'Org2')).toMatchObject({ status: 0, err: '' })
-    expect(await run('commit')).toMatchObject({ status: 0 })
-    expect((await heddle(...to('chaincode', 'query', 'collections', 'deals'))).out).toContain('memberOnlyRead: true')
+    expect(await run('approve', open, '--organization', 'Org2')).toMatchObject({ status: 0, err: '' })
+    expect(await run('commit', unnamed)).toMatchObject({ status: 1, err: advice })
+    expect(await run('approve', unnamed)).toMatchObject({ status: 0, err: '' })
+    expect(await run('readiness', unnamed)).toMatchObject({
+      out: expect.stringMatching(/Org2MSP +not approved +differs in Collections/),
+      err: advice,
+    })
+    expect(await run('approve', open)).toMatchObject({ status: 0, err: '' })
+    expect(await run('commit', open)).toMatchObject({ status: 0, err: '' })
+    expect((await run('readiness', unnamed)).err).toContain('was committed without memberOnlyRead and memberOnlyWrite')
   })
 
   it('refuses to approve a typed contract that drops a table, unless the loss is accepted', async () => {

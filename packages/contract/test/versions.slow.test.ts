@@ -374,3 +374,11 @@ describe('any pair of tables', () => {
     expect(Math.min(outcomes.refused, outcomes.accepted)).toBeGreaterThan(0)
   })
 })
+
+it('does not take a deployed contract whose metadata fails for other chaincode, whose upgrades are not checked', async () => {
+  const contract = release('opaque', { key: ['id'], value: z.object({ id: z.string() }) })
+  const invoke: typeof contract.invoke = (stub) =>
+    stub.getStringArgs()[0]!.endsWith('GetMetadata') ? Promise.reject(new Error('out of fuel')) : contract.invoke(stub)
+  await channel.deploy('opaque', { chaincode: { invoke }, version: '1' })
+  await expect(channel.deploy('opaque', { chaincode: contract, version: '2' })).rejects.toThrow('compare the schemas yourself')
+})

@@ -151,6 +151,9 @@ export class TestNetwork {
       name: collection,
       policy: anyOf(members),
       blockToLive,
+      // The model lets every client read and write, so that peers outside a collection are exercised too.
+      memberOnlyRead: false,
+      memberOnlyWrite: false,
       ...(endorser === undefined ? {} : { endorsementPolicy: { signaturePolicy: anyOf([endorser]) } }),
     }))
     return {

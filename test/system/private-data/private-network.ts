@@ -58,6 +58,8 @@ export class PrivateNetwork extends NodeProcesses {
       storage: { folder: './data' },
       ...(await this.assignAddresses()),
       log: { level: 'debug' },
+      // Only a value that was never pushed makes a member pull and reconcile.
+      requireTwoPrivateCopies: false,
       limits: { privateDataTimeout: 30_000 },
     }
     await prepareNetwork(await this.configure(['Org1', 'Org2'], 1))

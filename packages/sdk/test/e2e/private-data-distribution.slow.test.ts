@@ -66,6 +66,8 @@ async function start(limits: NetworkOptions['limits'] = { privateDataTimeout: 60
     chaincodes: { vault: DEFINITION },
     log: { level: 'error' },
     limits,
+    // The collections' own counts decide, so that a member can be left without a value.
+    requireTwoPrivateCopies: false,
     overrides: {
       network(container) {
         container.register(Tokens.Metrics, { useValue: metrics })

@@ -347,7 +347,11 @@ describe('in one process', () => {
     const collections = [{ ...secrets, requiredPeerCount: 0, maxPeerCount: 0, policy: "OR('AMSP.member', 'BMSP.member')" }]
     const folder = await mkdtemp(join(tmpdir(), 'heddle-prediction-'))
     await using _ = { [Symbol.asyncDispose]: () => rm(folder, { recursive: true }) }
-    await using network = await create({ chaincodes: { hidden: { ...CHAINCODES.either, collections } }, storage: { folder } })
+    await using network = await create({
+      chaincodes: { hidden: { ...CHAINCODES.either, collections } },
+      storage: { folder },
+      requireTwoPrivateCopies: false,
+    })
     await network.peer(B).stop()
     await network
       .gateway('A')

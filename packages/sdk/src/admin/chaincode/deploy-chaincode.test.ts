@@ -1,7 +1,7 @@
 import { OrderError } from '@heddle/api/ordering-service'
 import { silentLogger } from '@heddle/api/utilities'
 import type { ChaincodeConfig } from '@heddle/core/internal/config/definition'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { parametersOf } from './definition-parameters.ts'
 import { type DeploymentPeers, deployChaincode, isRepetition, notDeployed } from './deploy-chaincode.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'
@@ -43,4 +43,28 @@ it('says that the outcome is unknown if the commit may have been ordered', async
 
 it('says that the definition is not committed if the commit was never accepted', async () => {
   await expect(deploy(() => Promise.reject(unreachable))).rejects.toMatchObject({ code: 'NETWORK_DEPLOY_UNAVAILABLE' })
+})
+
+it.each([
+  ['waits for them', { readiness: async () => ({ approving: ['Org1MSP'], awaiting: ['Org2MSP'] }) }],
+  ['fails', {}],
+])("says how to agree with other organizations' collections if the commit %s", async (_, consortium) => {
+  const approver = {
+    mspId: 'Org1MSP',
+    approve: async () => {},
+    approvals: async () => [{ mspId: 'Org2MSP', approves: false, differs: ['Collections (Check the Collections)'] }],
+    commit: () => Promise.reject(new Error('not agreed')),
+  } as unknown as LifecycleClient
+  const peers: DeploymentPeers = {
+    approvers: () => [approver],
+    definition: async () => undefined,
+    complete: (step) => step.run(),
+    waitForApprovals: (approvals) => approvals[0]!,
+    waitForDefinition: async () => {},
+    ...consortium,
+  }
+  const warn = vi.fn()
+  const collections = [{ name: 'prices', policy: "OR('Org1MSP.member')" }]
+  await Promise.allSettled([deployChaincode('main', { ...chaincode, collections }, peers, { ...silentLogger, warn })])
+  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.anything(), expect.stringMatching(/^Org2MSP .* Write both fields/))
 })
