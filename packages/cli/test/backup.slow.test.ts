@@ -291,7 +291,9 @@ describe('heddle channel recover', () => {
 
 describe('a restored orderer', () => {
   it.each(['solo', 'raft'])('with %s alone waits for every peer, and continues the longest chain', async (ordering) => {
-    const site = await Site.start(`organizations: [{ name: Org1, peers: 2 }]\nordering: ${ordering}`)
+    const site = await Site.start(
+      `organizations: [{ name: Org1, peers: 2 }]\nrequireTwoPrivateCopies: false\nordering: ${ordering}`,
+    )
     const { network } = site
     await site.backup(FIRST)
     await network.peer('peer1.org1').stop()

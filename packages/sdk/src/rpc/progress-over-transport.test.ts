@@ -48,6 +48,7 @@ it('passes on the details of a node, and tells it the organization that asks', a
     scrubFindings: 'damage',
     pluginCapability: 'NEW',
     isSharedWithFabric: true,
+    requireTwoPrivateCopies: true,
   }
   serveProgress(server!, {
     channel: 'main',

@@ -12,16 +12,16 @@ const SELLER = "OR('SellerMSP.member')"
 const BOTH = "OR('SellerMSP.member', 'BuyerMSP.member')"
 const IMPLICIT = '_implicit_org_SellerMSP'
 const BEFORE = [
-  { name: 'closing', policy: SELLER },
+  { name: 'closing', policy: SELLER, memberOnlyRead: false },
   { name: 'joined', policy: SELLER, memberOnlyRead: true },
   { name: 'left', policy: BOTH, memberOnlyRead: true, requiredPeerCount: 1 },
-  { name: 'leftOpen', policy: BOTH },
+  { name: 'leftOpen', policy: BOTH, memberOnlyRead: false },
 ]
 const AFTER = [
   { name: 'closing', policy: SELLER, memberOnlyRead: true },
   { name: 'joined', policy: BOTH, memberOnlyRead: true },
   { name: 'left', policy: SELLER, memberOnlyRead: true },
-  { name: 'leftOpen', policy: SELLER },
+  { name: 'leftOpen', policy: SELLER, memberOnlyRead: false },
 ]
 const ALL = [IMPLICIT, ...BEFORE.map(({ name }) => name)]
 const endorsement = "OR('SellerMSP.peer')"
