@@ -26,6 +26,22 @@ it("runs a project with its collections' MSP IDs on two channels", async () => {
   await expect(folder.heddle('channel', 'create', 'three', '-c', String(config))).rejects.toThrow('--channel two --channel three')
 })
 
+it("lets a chaincode read the implicit collections for other organizations' clients", async () => {
+  await using folder = await DevFolder.make()
+  const project = await folder.project({
+    'package.json': JSON.stringify({ name: 'auction', main: 'index.js' }),
+    'index.js': `exports.contracts = [class Auction extends require('fabric-contract-api').Contract {
+      async bids(ctx) {
+        return (await ctx.stub.getPrivateData('_implicit_org_Org2MSP', 'bid')).length
+      }
+    }]`,
+  })
+  await folder.dev(project, '--shared-implicit-collections', 'auction', '--no-explorer').next('ready')
+  using gateway = await connect(join(folder.path, 'network'), { organization: 'Org1', timeouts })
+  const bids = await gateway.contract('auction').evaluate('bids', { endorsingOrganizations: ['Org2MSP'] })
+  expect(Buffer.from(bids).toString()).toBe('0')
+})
+
 // Linux routes all of 127.0.0.0/8 to loopback, so the test needs no other interface.
 it('opens only the peers and the orderer on another address, here without chaincode', async () => {
   await using folder = await DevFolder.make()
