@@ -4,8 +4,11 @@ import { join } from 'node:path'
 import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 
-const valuesOf = async (results: AsyncIterable<{ value: Uint8Array }>): Promise<string> =>
-  (await Array.fromAsync(results, ({ value }) => Buffer.from(value).toString())).join()
+async function valuesOf(results: AsyncIterable<{ value: Uint8Array }>): Promise<string> {
+  let values = ''
+  for await (const { value } of results) values += Buffer.from(value).toString()
+  return values
+}
 
 const chaincode = defineChaincode({
   put: (stub, collection) => stub.putPrivateData(collection, 'k', stub.getTransient().get('value')!),
