@@ -19,7 +19,6 @@ const CUSTOMIZE = 'docs/guides/customize-the-pipeline.md'
 const DEPLOY = 'docs/guides/deploy-chaincode.md'
 const QUERY = 'docs/guides/query-the-state.md'
 const PRIVATE_DATA = 'docs/guides/use-private-data.md'
-const OPERATE_PRIVATE_DATA = 'docs/guides/operate-private-data.md'
 const RECOVER = 'docs/guides/back-up-and-recover.md'
 const GOVERN = 'docs/guides/govern-a-channel.md'
 const RUN_NODES = 'docs/guides/run-nodes.md'
@@ -58,8 +57,7 @@ const SNIPPETS: Readonly<Record<string, readonly string[]>> = {
   [CUSTOMIZE]: ['wrap.ts', 'replace.ts', 'commit-log.ts'],
   [DEPLOY]: ['network.yaml', 'excerpt of package.json', 'asset-contract.cjs', 'run-contract.ts'],
   [QUERY]: ['cars.ts', 'META-INF/statedb/couchdb/indexes/by-owner.json', 'history.ts'],
-  [PRIVATE_DATA]: ['trade.ts', 'prices.ts'],
-  [OPERATE_PRIVATE_DATA]: ['stream.ts'],
+  [PRIVATE_DATA]: ['trade.ts', 'prices.ts', 'market.ts', 'stream.ts'],
   'docs/guides/deploy-a-consortium.md': ['exchange/orders.ts', 'buyer/network.yaml'],
   [RECOVER]: ['verify.ts', 'restore-a-peer.ts'],
   [GOVERN]: ['sign-in-turn.ts'],
@@ -124,7 +122,6 @@ beforeAll(async () => {
       writeFileSync(path, code + suffix)
     }
   }
-  cpSync(join(folderOf(PRIVATE_DATA), 'trade.ts'), join(folderOf(OPERATE_PRIVATE_DATA), 'trade.ts'))
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
   // Each file is emitted next to its source, because Node cannot run a snippet with decorators as TypeScript.
   const compilerOptions = { composite: false, declaration: false, declarationMap: false, sourceMap: false, rootDir: '.' }

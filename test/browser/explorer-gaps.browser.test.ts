@@ -16,6 +16,7 @@ it('the routes for state refuse a collection of which the peer lacks a value, an
   await using network = await createNetwork({
     organizations: ['Org1', 'Org2'],
     chaincodes: { shop: { chaincode, collections, endorsement: "OR('Org1MSP.peer', 'Org2MSP.peer')" } },
+    requireTwoPrivateCopies: false,
     log: { level: 'silent' },
   })
   // The only peer that has the value is gone when the transaction commits.

@@ -94,8 +94,8 @@ describe('a private record', () => {
       return ctx.tables.prices.hash({ item: 'coffee' })
     }
     const { mspId, identity, signer } = network.organization('Seller').identity('client')
-    let signature: ReturnType<typeof signer.sign> | undefined
-    const sign = (message: Uint8Array) => (signature ??= signer.sign(message))
+    let signature: Uint8Array | Promise<Uint8Array> | undefined
+    const sign = (message: Uint8Array) => (signature ??= signer!.sign(message))
     const proposal = network.gateway({ mspId, identity, signer: { sign } }).contract(trade).newProposal.write()
     const evaluate = async () => {
       body = action

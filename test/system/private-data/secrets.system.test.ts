@@ -81,7 +81,9 @@ it.for(seedRange(isFull ? 5 : 1))('no outsider gets a secret or its unsalted has
   await net.settled()
 
   expect([...committedTables].sort()).toEqual(TABLES.toSorted())
-  const searchers = new Map(await Promise.all([ORDERER, ...net.peers].map(async (node) => [node, await net.searcher(node)] as const)))
+  const searchers = new Map(
+    await Promise.all([ORDERER, ...net.peers].map(async (node) => [node, await net.searcher(node)] as const)),
+  )
   const placesOfMembers = new Set<string>()
   for (const { record, marker, audience, isCommitted } of secrets) {
     const hashes = [record, { ...record, id: `${record.id}-copy` }].map((each) => hash('sha256', canonicalJson(each), 'buffer'))

@@ -56,6 +56,7 @@ beforeAll(async () => {
   network = await createNetwork({
     organizations: [{ name: 'Org1', peers: 2 }, 'Org2', 'Org3'],
     chaincodes: { vault: { chaincode, endorsement, collections }, front: { chaincode, endorsement } },
+    requireTwoPrivateCopies: false,
     log: { level: 'silent' },
     overrides: {
       node(container, { name }) {

@@ -12,8 +12,11 @@ import { type Collection, findCollection, isCollectionMember, type TrustedMember
 import type { EndorserChannel } from './endorser-channel.ts'
 import type { TransactionSimulator } from './simulator.ts'
 
-/** What a chaincode does with a collection. Every client may read hashes. `metadata` reads a key's policy, which is in the blocks. */
-export type CollectionUse = 'hash' | 'metadata' | 'read' | 'write' | 'purge'
+/**
+ * What a chaincode does with a collection. Every client may read hashes. `metadata` reads a key's policy, which is in the blocks. `copy`
+ * reads a record of a table with parties, which checks the client itself.
+ */
+export type CollectionUse = 'hash' | 'metadata' | 'copy' | 'read' | 'write' | 'purge'
 
 interface Invoked {
   readonly simulator: TransactionSimulator
@@ -49,7 +52,7 @@ export class CollectionAccess {
     return andThen(this.configs, (configs) => {
       const collection = this.find(configs, name)
       if (use === 'read') this.checkImplicitRead(name)
-      const isRead = use === 'read' || use === 'metadata'
+      const isRead = use === 'read' || use === 'copy' || use === 'metadata'
       const isMemberOnly = isRead ? collection.memberOnlyRead : use !== 'hash' && collection.memberOnlyWrite
       if (!isMemberOnly && !isRead) return
       // Every read needs a trusted creator, because a chaincode may guard an open or implicit collection by the creator's MSP ID.

@@ -90,7 +90,12 @@ export class InvocationLedger implements LedgerAccess {
     this.check()
     if (collection === undefined) return this.state.getState(this.namespace, key)
     const isCopy = this.options.frame.isCopy(key)
-    return this.use(collection, 'read', () => this.state.getPrivateData(this.namespace, collection, key, isCopy), key)
+    return this.use(
+      collection,
+      isCopy ? 'copy' : 'read',
+      () => this.state.getPrivateData(this.namespace, collection, key, isCopy),
+      key,
+    )
   }
 
   getStates(keys: readonly string[], collection?: string): Awaitable<readonly (Uint8Array | undefined)[]> {
@@ -193,7 +198,7 @@ export class InvocationLedger implements LedgerAccess {
     this.check()
     if (collection === undefined) return operation()
     const { frame } = this.options
-    if (use === 'read') frame.tree.hasReadPrivateData = true
+    if (use === 'read' || use === 'copy') frame.tree.hasReadPrivateData = true
     frame.tree.parties ??= new PartyRecords()
     this.noteUse ??= frame.tree.parties.observe()
     this.noteUse(collection, frame.isCopy(key) ? key : undefined, use !== 'hash')
