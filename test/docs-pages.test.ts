@@ -90,6 +90,7 @@ it('every error code in the docs exists', () => {
     'NO_PROXY',
     ...['HTTPS_PROXY', 'JAVA_HOME', 'CORE_CHAINCODE_ID_NAME', 'CORE_CHAINCODE_LOGGING_LEVEL', 'HEDDLE_HOST'],
     'CHAINCODE_AS_A_SERVICE_BUILDER_CONFIG',
+    'CORE_PEER_LOCALMSPID',
     'ERR_ACCESS_DENIED',
   ])
   const named = ['README.md', ...docs.filter((path) => path !== 'docs/errors.md')].flatMap((page) =>

@@ -78,17 +78,9 @@ export class LedgerTable {
   }
 
   list(prefix: Fields = {}): Promise<unknown[]> {
-    const { stub, records, collection, transaction } = this
-    const parts = records.prefixOf(prefix)
+    const parts = this.records.prefixOf(prefix)
     this.beforeReadingValues()
-    return transaction.read(async () => {
-      const query =
-        collection === undefined
-          ? stub.getStateByPartialCompositeKey(records.table, parts)
-          : stub.getPrivateDataByPartialCompositeKey(collection, records.table, parts)
-      const start = records.join(parts)
-      return await this.decodeAll(await transaction.scan(query, (key) => key.startsWith(start), { collection }))
-    })
+    return this.transaction.read(async () => this.decodeAll(await this.scan(parts)))
   }
 
   page({ prefix = {}, size, from }: { prefix?: Fields; size: number; from?: Fields }): Promise<object> {
@@ -203,6 +195,17 @@ export class LedgerTable {
 
   protected load(key: string): Promise<string> {
     return this.transaction.load(key, this.collection)
+  }
+
+  /** Returns the stored records whose keys start with some parts. */
+  protected scan(parts: string[]): Promise<Entry[]> {
+    const { stub, records, collection } = this
+    const query =
+      collection === undefined
+        ? stub.getStateByPartialCompositeKey(records.table, parts)
+        : stub.getPrivateDataByPartialCompositeKey(collection, records.table, parts)
+    const start = records.join(parts)
+    return this.transaction.scan(query, (key) => key.startsWith(start), { collection })
   }
 
   protected async loadHash(key: string): Promise<string | undefined> {

@@ -2,6 +2,7 @@
 // party must endorse a write. An endorser can read only its own copy. To agree with the others on the read set, it reads the hashes of all.
 
 import { shareCopies } from '../../invocation/peer.ts'
+import type { Entry } from '../../invocation/stub.ts'
 import type { Fields } from '../../values/versions.ts'
 import { IMPLICIT, PrivateTable } from './private-table.ts'
 
@@ -37,14 +38,6 @@ export class PartyTable extends PrivateTable {
     throw new TypeError(`the parties endorse each change of table ${this.records.table}, so it has no setEndorsers()`)
   }
 
-  override async list(prefix?: Fields): Promise<unknown[]> {
-    const { transaction } = this
-    // Another party's peer has only the records that it shares with the caller.
-    const checked = transaction.read(async () => this.checkPeer([transaction.caller.mspId]))
-    const [, records] = await Promise.all([checked, super.list(prefix)])
-    return records
-  }
-
   override purge(fields: Fields): Promise<void> {
     const { records, transaction } = this
     const { hasSecrets } = transaction
@@ -59,6 +52,12 @@ export class PartyTable extends PrivateTable {
 
   protected override async load(key: string): Promise<string> {
     return (await this.findShared(key))?.json ?? ''
+  }
+
+  /** Another party's peer has only the records that it shares with the caller. */
+  protected override async scan(parts: string[]): Promise<Entry[]> {
+    await this.checkPeer([this.transaction.caller.mspId])
+    return super.scan(parts)
   }
 
   protected override async loadHash(key: string): Promise<string | undefined> {
