@@ -24,18 +24,11 @@ const stored = async (key: string) => (await api(`${COUNTER}/evaluate/get`, { bo
 
 /** Makes the next `add` lose against another transaction, which commits after both endorsers have read the key. */
 function interfere(key: string): void {
-  const committed = Promise.withResolvers<void>()
   let readers = 0
-  hooks.afterRead = () => {
-    if (++readers === 2) {
-      hooks.afterRead = undefined
-      void network
-        .gateway('Org2')
-        .contract('counter')
-        .submit('put', key, '100')
-        .then(() => committed.resolve(), committed.reject)
-    }
-    return committed.promise
+  hooks.afterRead = async () => {
+    if (++readers < 2) return
+    hooks.afterRead = undefined
+    await network.gateway('Org2').contract('counter').submit('put', key, '100')
   }
 }
 
