@@ -24,9 +24,9 @@ const stored = async (key: string) => (await api(`${COUNTER}/evaluate/get`, { bo
 
 /** Makes the next `add` lose against another transaction, which commits after both endorsers have read the key. */
 function interfere(key: string): void {
-  let readers = 0
-  hooks.afterRead = async () => {
-    if (++readers < 2) return
+  hooks.afterRead = async (stub) => {
+    // Org2 is outside the chaincode's collection, so its peer endorses last.
+    if (stub.getMspID() !== 'Org2MSP') return
     hooks.afterRead = undefined
     await network.gateway('Org2').contract('counter').submit('put', key, '100')
   }
