@@ -90,7 +90,7 @@ export function checkDefinition(definition: Definition): void {
     }
     if ('saltField' in table) {
       const { saltField } = table
-      check(isPrivate(table), `${path} has saltField but is public; give it a collection or visibleTo`)
+      check('collection' in table, `${path} has saltField, which needs a collection`)
       check(
         saltField === false || (typeof saltField === 'string' && saltField !== ''),
         `${path}.saltField must be a field name or false`,

@@ -1,6 +1,6 @@
 import { defineContract } from '@heddle/contract'
 import { createNetwork, type Network } from '@heddle/sdk'
-import { afterAll, beforeAll, expect, expectTypeOf, it } from 'vitest'
+import { afterAll, beforeAll, expect, expectTypeOf, it, onTestFinished } from 'vitest'
 import * as z from 'zod'
 
 const Trade = z.object({ id: z.string(), parties: z.array(z.string()), cents: z.int() })
@@ -93,7 +93,7 @@ const invalidParties = (problem: string) => ({
 
 beforeAll(async () => {
   network = await createNetwork({
-    organizations: ['A', 'B', 'C', 'D'],
+    organizations: ['A', 'B', { name: 'C', peers: 2 }, 'D'],
     debug: false,
     chaincodes: { trades: { chaincode: trades } },
   })
@@ -121,8 +121,8 @@ it('shows each record to its parties, and to nobody else', async () => {
   for (const mspId of ['AMSP', 'BMSP', 'CMSP'])
     expect(await as('C').evaluate.get({ id: 'ab' }, { endorsingOrganizations: [mspId] })).toBeUndefined()
   expect(await as('A').evaluate.get({ id: 'ab' }, { endorsingOrganizations: ['BMSP'] })).toEqual(tradeOf('ab', 'A', 'B'))
-  await expect(as('A').evaluate.ids(undefined, { endorsingOrganizations: ['BMSP'] })).rejects.toMatchObject(
-    invalidParties('BMSP'),
+  await expect(as('A').evaluate.ids(undefined, { endorsingOrganizations: ['BMSP'] })).rejects.toThrow(
+    'a peer of BMSP would have to see',
   )
 })
 
@@ -133,7 +133,11 @@ it('lets each party change a record, from its own copy', async () => {
     expect(transaction.getEndorsers().toSorted()).toEqual(['AMSP', 'BMSP'])
     const status = await (await transaction.submit()).getStatus()
     await synchronize()
-    expect(await network.channel('main').replay(status.transactionId)).toMatchObject({ status: 'VALID', differences: [] })
+    for (const peer of ['peer0.a', 'peer0.b']) {
+      const replayed = await network.channel('main').replay(status.transactionId, { peer })
+      expect(replayed).toMatchObject({ status: 'VALID', differences: [] })
+      expect(JSON.stringify(replayed)).not.toMatch(/31416|salt/)
+    }
   }
   for (const organization of ['A', 'B'])
     expect(await as(organization).evaluate.get({ id: 'raised' })).toMatchObject({ cents: 314_161 })
@@ -144,7 +148,7 @@ it('keeps an outsider from overwriting or erasing a record, even with its hash i
   await put('A', trade)
   await expect(put('C', trade)).rejects.toMatchObject(invalidParties('CMSP is not a party'))
   await expect(put('C', tradeOf('target', 'B', 'C'))).rejects.toMatchObject({ reason: { name: 'AlreadyExists' } })
-  await expect(as('C').submit.purge({ id: 'target' })).rejects.toMatchObject({ reason: { name: 'NotFound' } })
+  await as('C').submit.purge({ id: 'target' })
   await as('C').submit.remove({ id: 'target' })
 
   await as('C').submit.plant({ id: 'target' }, { transient: { json: await as('A').evaluate.disclose({ id: 'target' }) } })
@@ -177,7 +181,7 @@ it('refuses a change of the parties, also after a deletion', async () => {
   await put('A', tradeOf('moved', 'A', 'B'))
   for (const trade of [tradeOf('moved', 'A', 'C'), tradeOf('moved', 'A'), tradeOf('moved', 'A', 'B', 'C')]) {
     await expect(put('A', trade)).rejects.toMatchObject(invalidParties('cannot change'))
-    await expect(as('A').submit.move(undefined, { transient: { trade } })).rejects.toMatchObject(invalidParties('cannot change'))
+    await expect(as('A').submit.move(undefined, { transient: { trade } })).rejects.toThrow('would cancel the purge')
   }
   await put('A', tradeOf('moved', 'B', 'A'))
 })
@@ -197,21 +201,44 @@ it('refuses a transaction that needs an endorser who is no party, before that ge
   expect(receiversOf('of-three')).toEqual(['AMSP', 'BMSP', 'DMSP'])
 })
 
+it("goes on while a party's second peer is down, and finds a party's peer while the caller's own are", async () => {
+  await put('A', tradeOf('far', 'A', 'C'))
+  await network.peer('peer1.c').stop()
+  onTestFinished(() => network.peer('peer1.c').start())
+  await put('A', tradeOf('spare', 'A', 'C'))
+  await network.peer('peer0.a').stop()
+  onTestFinished(() => network.peer('peer0.a').start())
+  expect(await as('A').evaluate.get({ id: 'far' })).toEqual(tradeOf('far', 'A', 'C'))
+})
+
 it('verifies a disclosure only if all its parties have the record', async () => {
   await put('A', tradeOf('shown', 'A', 'B'))
   const verify = (disclosure: string) => as('D').evaluate.verify(undefined, { transient: { disclosure } })
   expect(await verify(await as('B').evaluate.disclose({ id: 'shown' }))).toEqual(tradeOf('shown', 'A', 'B'))
-  const json = JSON.stringify({ $salt: 'x', cents: 1, id: 'invented', parties: ['AMSP', 'CMSP'] })
+  const json = JSON.stringify({ $parties: ['CMSP'], $salt: 'x', cents: 1, id: 'invented', parties: ['AMSP', 'CMSP'] })
   await as('C').submit.plant({ id: 'invented' }, { transient: { json } })
   await synchronize()
   await expect(verify(json)).rejects.toMatchObject({ reason: { name: 'InvalidDisclosure' } })
 })
 
-it('stops a deployment that changes who sees the stored records', async () => {
-  const tables = {
-    trades: { key: ['id'], value: Trade, visibleTo: () => ['AMSP'] },
-    notes: { key: ['id'], value: ById },
-  } as const
-  const chaincode = defineContract({ name: 'trades', tables, functions: {} })
-  await expect(network.channel('main').deploy('trades', { chaincode, version: '2' })).rejects.toThrow('its visibleTo has changed')
+it("keeps a record's stored parties when an upgrade of the table would name others", async () => {
+  await put('A', tradeOf('renamed', 'A', 'B'))
+  const upgrades = [(old: object) => ({ ...old, parties: ['AMSP', 'CMSP'] })]
+  const chaincode = defineContract({
+    name: 'trades',
+    tables: {
+      trades: { key: ['id'], value: Trade, visibleTo: (trade) => trade.parties, upgrades },
+      notes: { key: ['id'], value: ById },
+    },
+    functions: {
+      raise: { args: ById, run: async ({ tables }, key) => tables.trades.put(await tables.trades.require(key)) },
+      purge: { args: ById, run: (ctx, key) => ctx.tables.trades.purge(key) },
+      get: { readOnly: true, args: ById, returns: Trade.optional(), run: (ctx, key) => ctx.tables.trades.get(key) },
+    },
+  })
+  await network.channel('main').deploy('trades', { chaincode, version: '2' })
+  await expect(as('A').submit.raise({ id: 'renamed' })).rejects.toMatchObject(invalidParties('cannot change'))
+  await as('A').submit.purge({ id: 'renamed' })
+  await synchronize()
+  expect(await as('B').evaluate.get({ id: 'renamed' })).toBeUndefined()
 })

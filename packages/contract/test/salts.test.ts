@@ -138,6 +138,14 @@ describe('a private record', () => {
       )
   })
 
+  it("can be added to another organization's implicit collection, but not replaced or removed there", async () => {
+    const buyers = (ctx: any) => ctx.tables.prices.in('_implicit_org_BuyerMSP')
+    await write((ctx) => buyers(ctx).put(coffee))
+    for (const method of ['put', 'delete', 'purge'])
+      await expect(write((ctx) => buyers(ctx)[method]({ ...coffee, cents: 1n }))).rejects.toThrow('may replace or remove')
+    expect(await read('Buyer', (ctx) => buyers(ctx).get(coffee))).toEqual(coffee)
+  })
+
   it('cannot keep its secret in its key', async () => {
     const action: Body = (ctx) => ctx.tables.suspects.put({ passport: ctx.transient.secret })
     await expect(write(action, 'X1234567')).rejects.toThrow('has nothing but its key')

@@ -50,6 +50,11 @@ const RECORD = 'contains a record of the private table prices'
 it.each<[string, Body, string, unknown?, object?]>([
   ['a record as the argument', (ctx) => ctx.tables.prices.put(offer), `the argument ${RECORD}`, offer],
   ['a record as the result', (ctx) => note(ctx).then(() => stored(ctx)), `the result ${RECORD}`],
+  [
+    'a record within a text',
+    async (ctx) => note(ctx, `stored ${JSON.stringify({ ...((await stored(ctx)) as object), cents: 4217 })}, {"ok"}`),
+    `a public value ${RECORD}`,
+  ],
   ['a record in an event', async (ctx) => ctx.emit.seen([{ was: await stored(ctx) }]), `an event ${RECORD}`],
   [
     'a record with further fields',

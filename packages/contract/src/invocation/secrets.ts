@@ -34,7 +34,7 @@ export class Secrets {
   *within(place: unknown): Generator<Secret, undefined> {
     const values = new Set([place])
     for (const value of values) {
-      if (typeof value === 'string' && /^\s*[[{"]/.test(value)) values.add(parseJson(value))
+      if (typeof value === 'string') for (const json of jsonIn(value)) values.add(json)
       if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue
       for (const member of Object.values(value)) values.add(member)
       for (const { names, sources } of this.shapes.values()) {
@@ -43,6 +43,23 @@ export class Secrets {
         if (sources.has(json)) yield [json, sources.get(json)!]
       }
     }
+  }
+}
+
+/** Yields the value of a JSON text, or else the outermost JSON objects within any other text. It takes linear time. */
+function* jsonIn(text: string): Generator<unknown, undefined> {
+  const whole = /^\s*[[{"]/.test(text) ? parseJson(text) : undefined
+  if (whole !== undefined) return void (yield whole)
+  const opening = /\{\s*"/g
+  for (let start = opening.exec(text); start !== null; start = opening.exec(text)) {
+    let [end, depth] = [start.index, 0]
+    for (let isInString = false; end < text.length && (depth > 0 || end === start.index); end++) {
+      if (text[end] === '\\') end++
+      else if (text[end] === '"') isInString = !isInString
+      else if (!isInString) depth += Number(text[end] === '{') - Number(text[end] === '}')
+    }
+    yield parseJson(text.slice(start.index, end))
+    opening.lastIndex = end
   }
 }
 

@@ -3,7 +3,6 @@ import { outputsOf } from '../calls/uses.ts'
 import type { Definition } from '../definition.ts'
 import { versionedEvent } from '../events.ts'
 import { versionOf } from '../values/versions.ts'
-import { fingerprint } from './fingerprint.ts'
 import { jsonSchemaOf, type Side } from './json-schema.ts'
 import { normalizationOf } from './samples.ts'
 import { readingOf } from './schema-profile.ts'
@@ -58,7 +57,6 @@ export async function metadataOf(definition: Definition): Promise<object> {
     schema: convert(table.value, 'output'),
     version: versionOf(table),
     collection: table.visibleTo ? OF_THE_PARTIES : table.collection,
-    visibleTo: table.visibleTo && fingerprint(table.visibleTo),
     saltField: table.saltField,
     indexes: table.indexes,
     ...normalizationOf(table),

@@ -4,7 +4,7 @@ import type { Transaction } from '../invocation/transaction.ts'
 import { type Awaitable, andThen, MAX_NAME_CHARS } from '../values/schema.ts'
 import { decodeVersioned, encodeVersioned, type Fields } from '../values/versions.ts'
 import { hasKey, integerIn, keyPart, lookupFields, MISPLACED, normalized, splitKey } from './keys.ts'
-import { isPrivate, SALT } from './private/private-record.ts'
+import { ADDED_FIELDS, isPrivate } from './private/private-record.ts'
 import { parseStored, storedJson } from './record-json.ts'
 import type { TableDefinition } from './table.ts'
 
@@ -40,8 +40,9 @@ export class Records {
           'is changed by the schema of the whole record, which a lookup cannot apply; change it in the schema of the field'
         throw builtInError('InvalidOutput', { of, issues: [{ path: [field], message }] })
       }
-      if (isPrivate(definition) && Object.hasOwn(record, SALT))
-        throw builtInError('InvalidOutput', { of, issues: [{ path: [], message: `the field ${SALT} is reserved` }] })
+      const reserved = isPrivate(definition) && ADDED_FIELDS.find((field) => Object.hasOwn(record, field))
+      if (reserved)
+        throw builtInError('InvalidOutput', { of, issues: [{ path: [], message: `the field ${reserved} is reserved` }] })
       this.noteSecret(record)
       return { key, json: storedJson(json), record }
     })
@@ -55,7 +56,7 @@ export class Records {
   decode(key: string, json: string, isKeySecret: boolean): Awaitable<unknown> {
     if (json === '') return undefined
     const { transaction, definition } = this
-    const decoded = decodeVersioned(definition, this.unsalted(parseStored(json)), {
+    const decoded = decodeVersioned(definition, this.withoutAdded(parseStored(json)), {
       isSecret: isPrivate(definition),
       invalid: (issues) => this.invalidRecord(key, isKeySecret, issues),
       newer: (version) => transaction.error('NewerRecord', { ...this.describe(key, isKeySecret), version }),
@@ -76,7 +77,7 @@ export class Records {
     const refuse = () => new Error('the record does not fit')
     try {
       const refusals = { isSecret: true, invalid: refuse, newer: refuse }
-      return (await decodeVersioned(this.definition, this.unsalted(stored), refusals)) as Fields
+      return (await decodeVersioned(this.definition, this.withoutAdded(stored), refusals)) as Fields
     } catch {
       return undefined
     }
@@ -122,8 +123,9 @@ export class Records {
       disclosure.add(record, `a record of the private table ${this.table}`)
   }
 
-  private unsalted(stored: unknown): unknown {
-    if (isPrivate(this.definition) && typeof stored === 'object' && stored !== null) Reflect.deleteProperty(stored, SALT)
+  private withoutAdded(stored: unknown): unknown {
+    if (isPrivate(this.definition) && typeof stored === 'object' && stored !== null)
+      for (const field of ADDED_FIELDS) Reflect.deleteProperty(stored, field)
     return stored
   }
 

@@ -176,7 +176,7 @@ export interface Table<D extends TableDefinition> extends ReadTable<D> {
   /** @throws ContractError AlreadyExists */
   insert(value: Input<D['value']>): Promise<void>
   delete(key: KeyOf<D>): Promise<void>
-  /** Deletes a private record, and erases its earlier values from every peer. With `visibleTo`, the record must exist. */
+  /** Deletes a private record, and erases its earlier values from every peer. With `visibleTo`, `delete` does that too. */
   purge(key: KeyOf<D>): Promise<void>
   /** Requires a peer of each organization to endorse later changes of a record. An empty list restores the usual policy. The call fails with NotFound if the record does not exist by its end. */
   setEndorsers(key: KeyOf<D>, mspIds: readonly string[]): Promise<void>
@@ -188,7 +188,7 @@ export type TableOf<D, IsReadOnly> = D extends TableDefinition
       Omit<
         IsReadOnly extends true ? ReadTable<D> : Table<D>,
         IsPrivate<D> extends true
-          ? 'page' | 'history' | 'index' | (D extends { readonly collection: string } ? never : 'in' | 'setEndorsers')
+          ? 'page' | 'history' | 'index' | (D extends { readonly collection: string } ? never : 'in' | 'setEndorsers' | 'matches')
           : 'in' | 'purge' | 'disclose' | 'verify'
       >
     >

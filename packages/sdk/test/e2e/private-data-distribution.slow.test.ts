@@ -173,7 +173,7 @@ describe('a push', () => {
     await net.network.peer(ORG2B).stop()
     await expect(net.endorse('pushed', ['k'], 'v')).rejects.toMatchObject({
       duty: 'retry',
-      message: expect.stringContaining('fewer than 1 other peers stored it'),
+      message: expect.stringContaining('1 more peer must store it'),
     })
   })
 

@@ -3,7 +3,9 @@
 
 import { shareCopies } from '../../invocation/peer.ts'
 import type { Entry } from '../../invocation/stub.ts'
+import { parseJson } from '../../values/json.ts'
 import type { Fields } from '../../values/versions.ts'
+import { PARTIES } from './private-record.ts'
 import { IMPLICIT, PrivateTable } from './private-table.ts'
 
 /** How the peers of Heddle and of Fabric refuse the implicit collection of an organization that is not on the channel. */
@@ -23,8 +25,6 @@ interface Shared {
 /** A table with `visibleTo`. Each client sees the records of its own organization, and for it the others do not exist. */
 export class PartyTable extends PrivateTable {
   private sharing: Promise<string> | undefined
-  /** The parties of each key that this call has written, which must not change even if it deletes the record in between. */
-  private readonly writtenFor = new Map<string, readonly string[]>()
 
   protected override get collection(): string {
     return IMPLICIT + this.transaction.caller.mspId
@@ -39,15 +39,7 @@ export class PartyTable extends PrivateTable {
   }
 
   override purge(fields: Fields): Promise<void> {
-    const { records, transaction } = this
-    const { hasSecrets } = transaction
-    return this.writeKey(fields, async (key) => {
-      const shared = await this.findShared(key)
-      // Only the record says who else has its earlier values.
-      if (shared === undefined) throw transaction.error('NotFound', records.describe(key, hasSecrets))
-      this.writtenFor.set(key, shared.parties)
-      for (const party of shared.holders) await transaction.purge(key, IMPLICIT + party)
-    })
+    return this.delete(fields)
   }
 
   protected override async load(key: string): Promise<string> {
@@ -73,29 +65,32 @@ export class PartyTable extends PrivateTable {
     return hash && others.every((each) => each === hash) ? hash : undefined
   }
 
+  /** A deletion purges, because afterward nothing would say who has the earlier values. */
   protected override async store(key: string, json: string, record: Fields | undefined): Promise<void> {
     const { transaction } = this
     const shared = await this.findShared(key)
-    const before = shared?.parties ?? this.writtenFor.get(key)
-    const parties = record === undefined ? before : this.partiesOf(record)
-    if (parties === undefined) return
-    if (before !== undefined && String(before) !== String(parties))
+    if (record === undefined) {
+      for (const party of shared?.holders ?? []) await transaction.purge(key, IMPLICIT + party)
+      return
+    }
+    const parties = this.partiesOf(record)
+    if (shared !== undefined && String(shared.parties) !== String(parties))
       throw this.invalid('the parties of a record cannot change; purge it, and write a new one in another transaction')
-    this.writtenFor.set(key, parties)
-    const holders = shared?.holders ?? (record === undefined ? [] : await this.checkNew(key, parties))
-    const stored = record === undefined ? '' : await this.salted(key, json, record, this.collection)
+    const holders = shared?.holders ?? (await this.checkNew(key, parties))
+    const stored = await this.salted(key, json, record, { [PARTIES]: parties })
     for (const party of holders) await transaction.store(key, stored, IMPLICIT + party)
   }
 
   private async findShared(key: string): Promise<Shared | undefined> {
-    const { records, transaction } = this
+    const { transaction } = this
     const hash = await this.loadHash(key)
     if (hash === undefined) return undefined
     const own = IMPLICIT + (await this.peerMspId())
     if ((await this.hashIn(own, key)) !== hash) throw await this.notAtParty()
     transaction.hasSecrets = true
     const json = await transaction.load(key, own)
-    const parties = this.partiesOf((await records.decode(key, json, true)) as Fields)
+    // The stored list stays right even if `visibleTo` or an upgrade of the table would now name others.
+    const parties = this.checked((parseJson(json) as Fields | undefined)?.[PARTIES])
     // A hash is public, so an outsider's own peer can write it into the outsider's collection.
     this.checkCaller(parties)
     await this.checkPeer(parties)
@@ -120,9 +115,12 @@ export class PartyTable extends PrivateTable {
     return copies
   }
 
-  /** Returns the distinct MSP IDs in order. */
   private partiesOf(record: Fields): readonly string[] {
-    const parties = (this.records.definition.visibleTo as (record: Fields) => unknown)(record)
+    return this.checked((this.records.definition.visibleTo as (record: Fields) => unknown)(record))
+  }
+
+  /** Returns the distinct MSP IDs of a list, in order. */
+  private checked(parties: unknown): readonly string[] {
     if (
       !Array.isArray(parties) ||
       parties.length === 0 ||
@@ -141,6 +139,7 @@ export class PartyTable extends PrivateTable {
     if (!parties.includes(await this.peerMspId())) throw await this.notAtParty()
   }
 
+  /** A gateway knows this error by its first words, and tries another peer. */
   private async notAtParty(): Promise<Error> {
     const problem = `a peer of ${await this.peerMspId()} would have to see a record of which it is not a party`
     return this.transaction.fail(this.invalid(`${problem}; only the parties can endorse or evaluate a call that uses it`))

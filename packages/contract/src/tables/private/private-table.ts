@@ -25,7 +25,10 @@ export class PrivateTable extends LedgerTable {
   }
 
   override purge(fields: Fields): Promise<void> {
-    return this.writeKey(fields, (key) => this.transaction.purge(key, this.collection!))
+    return this.writeKey(fields, async (key) => {
+      await this.checkOwner(key, false)
+      await this.transaction.purge(key, this.collection!)
+    })
   }
 
   override disclose(fields: Fields): Promise<string> {
@@ -69,7 +72,7 @@ export class PrivateTable extends LedgerTable {
     const older = await olderForms(records, expected)
     const guessed = older.find((each) => sha256(each) === hash)
     if (guessed !== undefined) return guessed
-    if (!hasOwnSalt(records.definition, expected) && (await this.isSalted()))
+    if (!hasOwnSalt(records.definition, expected) && (await this.hasNewRules()))
       throw this.invalidDisclosure("lacks the record's salt; let a member disclose() the record, and check that with verify()")
     if (older.length === 0) return undefined
     const json = await this.load(key).catch(() => '')
@@ -80,10 +83,10 @@ export class PrivateTable extends LedgerTable {
 
   /** An implicit collection of Fabric's peers gives its values to any client. */
   protected override beforeReadingValues(): void {
-    const { collection, transaction } = this
+    const { transaction } = this
     transaction.hasSecrets = true
     transaction.disclosure.hasRead = true
-    if (collection?.startsWith(IMPLICIT) && collection !== IMPLICIT + transaction.caller.mspId)
+    if (this.isOthers)
       throw new Error(`only clients of its own organization may read table ${this.records.table} in an implicit collection`)
   }
 
@@ -96,8 +99,8 @@ export class PrivateTable extends LedgerTable {
   }
 
   protected override async store(key: string, json: string, record: Fields | undefined): Promise<void> {
-    const { collection } = this
-    await this.transaction.store(key, record === undefined ? '' : await this.salted(key, json, record, collection!), collection)
+    await this.checkOwner(key, record !== undefined)
+    await this.transaction.store(key, record === undefined ? '' : await this.salted(key, json, record), this.collection)
   }
 
   protected async hashIn(collection: string, key: string): Promise<string | undefined> {
@@ -109,11 +112,12 @@ export class PrivateTable extends LedgerTable {
   }
 
   /** Returns the JSON to store for a record. */
-  protected async salted(key: string, json: string, record: Fields, collection: string): Promise<string> {
+  protected async salted(key: string, json: string, record: Fields, added?: Fields): Promise<string> {
     const { transaction, records, stub } = this
+    const collection = this.collection!
     const isKeySecret = transaction.hasSecrets && isAllKey(records.definition, record) && !this.isInArguments(record)
     const hasSalt = hasOwnSalt(records.definition, record)
-    if ((hasSalt && !isKeySecret) || !(await this.isSalted())) return json
+    if ((hasSalt && !isKeySecret) || !(await this.hasNewRules())) return json
     if (isKeySecret)
       throw new Error(
         `a record of the private table ${records.table} has nothing but its key, which every organization can guess from its hash; ` +
@@ -122,16 +126,30 @@ export class PrivateTable extends LedgerTable {
     const { salts } = transaction
     const replayed = salts.isReplay ? await replayedValue(stub, key, collection) : undefined
     const salt = replayed ? (parseJson(replayed) as Fields | undefined)?.[SALT] : salts.derive([collection, key, json])
-    return canonicalJson({ ...JSON.parse(json), [SALT]: salt })
+    return canonicalJson({ ...JSON.parse(json), ...added, [SALT]: salt })
   }
 
   /**
-   * Salts start with a deployment, since the endorsers of one definition must agree while they are upgraded one by one. A table with one of
+   * Salts and the other rules of release 0.6 start with a deployment, since the endorsers of one definition must agree while they are upgraded one by one. A table with one of
    * these options cannot be running on an endorser that knows no salts.
    */
-  private async isSalted(): Promise<boolean> {
+  private async hasNewRules(): Promise<boolean> {
     const { visibleTo, saltField } = this.records.definition
     return (visibleTo ?? saltField) !== undefined || (await this.transaction.join())?.predatesSalts !== true
+  }
+
+  /** Whether the table is in the implicit collection of another organization than the caller's. */
+  private get isOthers(): boolean {
+    const { collection, transaction } = this
+    return collection!.startsWith(IMPLICIT) && collection !== IMPLICIT + transaction.caller.mspId
+  }
+
+  /** A client may hand another organization a new record, but must not destroy one that it cannot even read. */
+  private async checkOwner(key: string, hasValue: boolean): Promise<void> {
+    if (!this.isOthers || !(await this.hasNewRules())) return
+    if (hasValue && (this.transaction.written(this.collection).has(key) || !(await this.exists(key)))) return
+    const problem = `only clients of its own organization may replace or remove a record of table ${this.records.table} in an implicit collection`
+    throw new Error(`${problem}; to do that on purpose, use ctx.stub`)
   }
 
   private isInArguments(record: Fields): boolean {

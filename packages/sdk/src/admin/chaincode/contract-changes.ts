@@ -28,8 +28,6 @@ interface Stored {
   readonly upgrades?: readonly { readonly code: string; readonly words: readonly string[] }[]
   readonly key?: readonly string[]
   readonly collection?: string
-  /** A hash of the code that names the parties of a record. */
-  readonly visibleTo?: string
   readonly saltField?: string | false
   readonly indexes?: Readonly<Record<string, { readonly fields: readonly string[] }>>
   /** What becomes of some strings in each field by which records are looked up or hashed. */
@@ -51,6 +49,8 @@ type Side = Stored & Contract
 const TIME_LIMIT_MS = 3_000
 const MAX_LINES = 20
 const MAX_LINE_CHARS = 400
+/** The collection that the metadata gives a table with `visibleTo`, which has no `matches`. */
+const OF_THE_PARTIES = '_implicit_org_*'
 const COPY = 'keep the table as it is, and copy its records into a new one'
 
 /**
@@ -164,8 +164,6 @@ function movedRecords(old: Side, next: Side, found: readonly Misfit[]): string |
   if (!isDeepStrictEqual(old.key, next.key)) return `its key changes from (${old.key!.join(', ')}) to (${next.key!.join(', ')})`
   const placeOf = ({ collection }: Side) => (collection === undefined ? 'the public state' : `collection ${collection}`)
   if (old.collection !== next.collection) return `it moves from ${placeOf(old)} to ${placeOf(next)}`
-  if (old.visibleTo !== next.visibleTo)
-    return 'its visibleTo has changed, so stored records may name other parties than have them'
   for (const field of old.key ?? []) {
     const [was = [], is = []] = descriptionsOf(old, next).map((each) => each && fieldTypes(each, field))
     // A bigint has the key of the equal number.
@@ -203,7 +201,7 @@ function forgottenDefaults(
 function strandedMatches(old: Side, before: Described, found: readonly Misfit[], words: ReadonlySet<string>): string[] {
   const { collection, saltField = 'salt' } = old
   const fields = fieldNames(before)
-  if (collection === undefined || saltField === false || !fields.includes(saltField)) return []
+  if (collection === undefined || collection === OF_THE_PARTIES || saltField === false || !fields.includes(saltField)) return []
   const converted = found.find(({ kind }) => kind === 'removed')?.field ?? fields.find((field) => isMentioned(field, words))
   if (converted === undefined) return []
   return [

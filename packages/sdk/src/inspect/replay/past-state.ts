@@ -15,7 +15,9 @@ import {
 } from '@heddle/api/state-db'
 import { show } from '@heddle/chaincode-node/internal/debug/ledger-call'
 import { keyHistory } from '@heddle/core/internal/flow/commit/key-history'
+import { hashedWriteSets } from '@heddle/core/internal/flow/private-data/block-writes'
 import { isUnavailable } from '@heddle/core/internal/flow/private-data/complete-reads'
+import { findCopy } from '@heddle/core/internal/flow/private-data/copies'
 import { keyOfHash } from '@heddle/core/internal/flow/validate/block-state'
 import { MemoryStateDB } from '@heddle/storage/internal/state-db/memory/memory-state-db'
 import { actionOf } from '../block-view.ts'
@@ -218,11 +220,15 @@ export class PastState implements StateSnapshot {
     return value
   }
 
+  /** The peer of another party has the same write in its own implicit collection. */
   private async writtenAt(at: Height, chaincode: string, collection: string, key: string): Promise<Uint8Array | undefined> {
-    return ((await this.ledger.privateWrites?.(at.blockNumber)) ?? [])
-      .filter((set) => set.txNumber === at.txNumber && set.namespace === chaincode && set.collection === collection)
-      .flatMap(({ rwset }) => KVRWSet.decode(rwset).writes)
-      .findLast((each) => each.key === key)?.value
+    const block = await this.ledger.block(at.blockNumber)
+    const hashed = block === undefined ? [] : hashedWriteSets(block).filter(({ txNumber }) => txNumber === at.txNumber)
+    const held = ((await this.ledger.privateWrites?.(at.blockNumber)) ?? []).filter(({ txNumber }) => txNumber === at.txNumber)
+    const set =
+      held.find((each) => each.namespace === chaincode && each.collection === collection) ??
+      findCopy({ namespace: chaincode, collection }, hashed, held)
+    return set && KVRWSet.decode(set.rwset).writes.findLast((each) => each.key === key)?.value
   }
 
   private async *entries(namespace: string, keys: AsyncIterable<string> | Iterable<string>): AsyncGenerator<KeyedValue> {

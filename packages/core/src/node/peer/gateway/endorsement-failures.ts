@@ -85,10 +85,10 @@ export function transientProtectedError(
 }
 
 /** Returns the error for a policy that the parties of a transaction's private records cannot satisfy among themselves. */
-export function noPartyError({ transactionId }: ProposalCall, outsiders: readonly string[]): EndorseError {
+export function noPartyError({ transactionId, chaincode }: ProposalCall, outsiders: readonly string[]): EndorseError {
   const missing = [...new Set(outsiders)]
   const problem = `the transaction needs the endorsement of ${missing.join(' and ')}, which would have to see a private record of which it is not a party`
-  const advice = 'change public data, and the records of other parties, in transactions of their own'
+  const advice = `write the records of different parties in separate transactions. If the call writes public data or nothing, or reaches the table through another contract, give ${chaincode} and the contracts that it calls endorsement policies that the parties can satisfy`
   return new EndorseError('ENDORSE_POLICY_UNSATISFIABLE', `${problem}; ${advice}`, { transactionId, missing })
 }
 

@@ -49,7 +49,8 @@ export function canFailOver(error: unknown): boolean {
 
 /** Returns whether the peer lacks private values that a call reads. Peers of Fabric and of Heddle 0.5 leave it to the chaincode to say so. */
 export function lacksPrivateData(error: unknown): boolean {
-  return error instanceof ChaincodeResponseError ? error.message.includes(NOT_AVAILABLE) : isUnavailable(error)
+  if (!(error instanceof ChaincodeResponseError)) return isUnavailable(error)
+  return error.message.includes(NOT_AVAILABLE) || error.message.includes(NOT_AT_A_PARTY)
 }
 
 /** Returns whether a peer may have the private values that others have lacked, because it belongs to a member of their collections. */
@@ -107,6 +108,9 @@ export function lacksChaincode(error: unknown): boolean {
 export function isUndistributed(error: unknown): boolean {
   return error instanceof HeddleError && /^PRIVATE_DATA_(NOT_DISTRIBUTED|PEER_BEHIND|PEER_BUSY)$/.test(error.code)
 }
+
+/** How a typed contract says that the peer has no copy of a record, because its organization is no party. */
+const NOT_AT_A_PARTY = '[InvalidParties] {"problem":"a peer of '
 
 const CANNOT_RUN: ReadonlySet<string> = new Set(['CHAINCODE_NOT_INSTALLED', 'CHAINCODE_NOT_APPROVED'])
 

@@ -103,7 +103,7 @@ export class PeerExchange implements PrivateDataExchange {
       sets.map(async ({ namespace, collection, rwset }) => {
         const id = { txId, namespace, collection, hash: sha256(rwset), creator }
         const definition = await this.collections.get(id)
-        const minimum = (definition && twoCopies?.needed(definition, rwset)) ?? 0
+        const minimum = (definition && twoCopies?.needed(definition, rwset, sets)) ?? 0
         // The local sync overlaps with those of the other peers.
         const durable = this.keep(id, rwset, definition, this.mspId)
         await Promise.all([durable, definition && this.pusher.push(id, definition, minimum)])

@@ -67,7 +67,10 @@ export class Pusher {
         }
         failures.push({ ...failure, reason: `${node}: ${failure.reason}` })
         if (candidates.length - failures.length >= required) offerNext()
-        else fail(`fewer than ${required} other peers stored it (${failures.map(({ reason }) => reason).join('; ')})`)
+        else
+          fail(
+            `${required} more ${required === 1 ? 'peer' : 'peers'} must store it (${failures.map(({ reason }) => reason).join('; ')})`,
+          )
       }
       // Fabric's wording, which clients look for.
       if (candidates.length < required)

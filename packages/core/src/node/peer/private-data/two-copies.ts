@@ -3,7 +3,8 @@
 
 import type { Membership } from '@heddle/api/identity'
 import { acceptedSigner } from '@heddle/api/internal/channel/preverify'
-import { LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
+import { implicitCollectionOwner, LIFECYCLE_NAMESPACE } from '@heddle/api/internal/model/namespace'
+import type { PrivateWriteSet } from '@heddle/api/internal/ports/private-data'
 import { decoded, KVRWSet } from '@heddle/api/model'
 import { type Collection, isCollectionMember } from '../../../flow/private-data/collections.ts'
 import type { PeerName } from './remote-peers.ts'
@@ -33,12 +34,20 @@ export class TwoCopies {
 
   constructor(private readonly deps: TwoCopiesDeps) {}
 
-  /** Returns how many other peers must store a write set before this peer endorses it. */
-  needed(collection: Collection, rwset: Uint8Array): number {
+  /**
+   * Returns how many other peers must store a write set before this peer endorses it.
+   *
+   * @param all the write sets of the transaction
+   */
+  needed(collection: Collection, rwset: Uint8Array, all: readonly PrivateWriteSet[]): number {
     // An organization must be able to approve a chaincode while one of its peers is down, and can approve again after a loss.
     if (collection.namespace === LIFECYCLE_NAMESPACE || !hasValues(rwset)) return 0
     const { self, peers } = this.deps
     const others = peers().filter((peer) => peer.node !== self.node && this.isMember(peer, collection))
+    // The parties of a record can restore it from each other, so this peer and one of each other party are enough.
+    const parties = all.length < 2 || collection.memberPolicy !== undefined ? [] : ownersOf(rwset, collection.namespace, all)
+    if (parties.length > 1 && parties.includes(self.mspId))
+      return collection.members.includes(self.mspId) ? 0 : Math.min(1, others.length)
     return otherCopiesNeeded(collection, self.mspId, others.length)
   }
 
@@ -59,6 +68,12 @@ export class TwoCopies {
     known.members.add(node)
     return true
   }
+}
+
+/** Returns the organizations whose implicit collections get exactly this write set. */
+function ownersOf(rwset: Uint8Array, namespace: string, all: readonly PrivateWriteSet[]): string[] {
+  const same = all.filter((each) => each.namespace === namespace && Buffer.compare(each.rwset, rwset) === 0)
+  return same.flatMap(({ collection }) => implicitCollectionOwner(collection) ?? [])
 }
 
 /** Peers apply deletes, purges and key policies from the hashes in the block, so those cannot be lost. */
