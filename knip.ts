@@ -85,7 +85,7 @@ export default {
     },
     'packages/compare': { entry: ['src/run/worker.ts', 'test/*.fixture.ts'] },
     'packages/consensus-kafka': { entry: ['sim/subject.ts'] },
-    'packages/contract': { entry: ['test/mistakes.ts', 'test/{market,interpreter,on-shim,bank-on-shim}.fixture.ts'] },
+    'packages/contract': { entry: ['test/mistakes.ts', 'test/{market,deals,interpreter,on-shim,bank-on-shim}.fixture.ts'] },
     'packages/explorer': { entry: page },
     'packages/gossip': { entry: ['sim/{subject,case-process}.ts'] },
     'packages/testkit': {

@@ -248,8 +248,8 @@ describe('examples/letter-of-credit/README.md', () => {
     const config = read(`${example}/network.yaml`).replace('./dist/', `../../../${example}/dist/`)
     writeFileSync(join(folderOf(README), 'letters.yaml'), config)
     const stdout = await output(README, join(root, example, 'dist/main.js'), '--config', 'letters.yaml')
-    // Times differ from run to run, and so do block numbers, because concurrent approvals may share a block.
-    const withoutTimes = (text: string) => text.replace(/(block \d+)? +\d+\.\d ms$/gm, '')
+    // Times and salts differ from run to run, and so do block numbers, because concurrent approvals may share a block.
+    const withoutTimes = (text: string) => text.replace(/(block \d+)? +\d+\.\d ms$|[\da-f]{32}/gm, '')
     const excerpt = blocksOf(`${example}/README.md`).find(({ code }) => code.startsWith('== LC-2041'))!.code
     expect(withoutTimes(stdout)).toContain(withoutTimes(excerpt))
   })

@@ -233,20 +233,21 @@ it('gives no warning about a query of an index after a write, since that sees th
 
 describe('a contract without indexes', () => {
   const Row = z.object({ id: z.string() })
+  const Own = Row.extend({ note: z.string(), salt: z.string() })
   const notes = defineContract({
     name: 'notes',
     tables: {
       rows: { key: ['id'], value: Row },
-      own: { key: ['id'], value: Row, collection: '_implicit_org_FarmMSP' },
+      own: { key: ['id'], value: Own, collection: '_implicit_org_FarmMSP' },
       one: { key: [], value: z.int() },
     },
     functions: {
       put: { args: Row, run: (ctx, row) => ctx.tables.rows.put(row) },
       set: { args: z.preprocess((text) => (text as string).length, z.int()), run: (ctx, n) => ctx.tables.one.put(n) },
-      keep: { transient: { row: Row }, run: (ctx) => ctx.tables.own.put(ctx.transient.row) },
-      get: { readOnly: true, args: Row, returns: Row, run: (ctx, key) => ctx.tables.own.require(key) },
+      keep: { transient: { row: Own }, run: (ctx) => ctx.tables.own.put(ctx.transient.row) },
+      get: { readOnly: true, args: Own, returns: Own, run: (ctx, key) => ctx.tables.own.require(key) },
       list: { readOnly: true, returns: z.array(Row), run: (ctx) => ctx.tables.own.list() },
-      matches: { readOnly: true, args: Row, returns: z.boolean(), run: (ctx, row) => ctx.tables.own.matches(row) },
+      matches: { readOnly: true, args: Own, returns: z.boolean(), run: (ctx, row) => ctx.tables.own.matches(row) },
       checkName: { run: (ctx) => void (async () => ctx.caller.name)().catch(() => {}) },
     },
   })
@@ -275,7 +276,7 @@ describe('a contract without indexes', () => {
   it("shows an implicit collection's records only to clients of its organization", async () => {
     await using network = await start()
     const [farm, mill] = [network.gateway('Farm').contract(notes), network.gateway('Mill').contract(notes)]
-    const [row, atFarm] = [{ id: 'a' }, { endorsingOrganizations: ['FarmMSP'] }]
+    const [row, atFarm] = [{ id: 'a', note: 'n', salt: 's' }, { endorsingOrganizations: ['FarmMSP'] }]
     await farm.submit.keep(undefined, { transient: { row } })
     expect([await farm.evaluate.get(row), await mill.evaluate.matches(row)]).toEqual([row, true])
     await expect(mill.evaluate.get(row, atFarm)).rejects.toThrow('only clients of its own organization')

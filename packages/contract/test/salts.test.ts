@@ -24,6 +24,7 @@ const tables = {
   terms: { key: ['item'], value: Terms, collection: 'deals' },
   named: { key: ['item'], value: Terms.extend({ nonce: z.string() }), collection: 'deals', saltField: 'nonce' },
   recipes: { key: ['item'], value: Terms, collection: 'deals', saltField: false },
+  setting: { key: [], value: z.union([z.bigint(), z.array(z.bigint()), z.string(), z.null()]), collection: 'deals' },
   suspects: { key: ['passport'], value: z.object({ passport: z.string() }), collection: 'deals' },
 } as const
 const trade = defineContract({ name: 'trade', tables, functions })
@@ -144,6 +145,14 @@ describe('a private record', () => {
     for (const method of ['put', 'delete', 'purge'])
       await expect(write((ctx) => buyers(ctx)[method]({ ...coffee, cents: 1n }))).rejects.toThrow('may replace or remove')
     expect(await read('Buyer', (ctx) => buyers(ctx).get(coffee))).toEqual(coffee)
+  })
+
+  it.each([[7n], [[1n, 2n]], ['text'], [null]])('is salted even if it is %s, which is not an object', async (value) => {
+    await write((ctx) => ctx.tables.setting.put(value), 'secret')
+    const disclosure = await read('Buyer', (ctx) => ctx.tables.setting.disclose({}))
+    expect(JSON.parse(disclosure).$salt).toHaveLength(32)
+    expect(await read('Buyer', (ctx) => ctx.tables.setting.list())).toEqual([value])
+    expect(await read('Carrier', (ctx) => ctx.tables.setting.verify(disclosure))).toEqual(value)
   })
 
   it('cannot keep its secret in its key', async () => {

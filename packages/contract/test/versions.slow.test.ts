@@ -264,16 +264,20 @@ describe('a contract that was deployed although it does not fit', () => {
 })
 
 it('matches a record by what a read returns, and does not guess from the hash of an older version', async () => {
-  const Price = z.object({ id: z.string(), price: z.int() })
+  const Price = z.object({ id: z.string(), price: z.int(), salt: z.string() })
   const collections = [{ name: 'deals', policy: "OR('FarmMSP.member')", requiredPeerCount: 0 }]
   const settings = { collections, endorsement: "OR('FarmMSP.peer','MillMSP.peer')" }
   for (const place of [{}, { collection: 'deals' }]) {
     const { call, upgrade, client } = await deployed({ key: ['id'], value: Price, ...place }, {}, settings)
-    await call('put', { id: 'a', price: 5 })
-    await upgrade({ key: ['id'], value: Price, ...place, upgrades: [({ id, price }) => ({ id, price: price * 100 })] })
+    await call('put', { id: 'a', price: 5, salt: 's' })
+    await upgrade(
+      { key: ['id'], value: Price, ...place, upgrades: [(old) => ({ ...old, price: old.price * 100 })] },
+      undefined,
+      true,
+    )
     const matches = (price: number, at = 'Farm') =>
       client(at)
-        .newProposal.call(['matches', { id: 'a', price }], { endorsingOrganizations: [`${at}MSP`] })
+        .newProposal.call(['matches', { id: 'a', price, salt: 's' }], { endorsingOrganizations: [`${at}MSP`] })
         .evaluate()
         .then(String)
     expect([await matches(500), await matches(5), await matches(5, 'Mill')]).toEqual(['true', 'false', 'false'])

@@ -4,7 +4,7 @@ import type { Transaction } from '../invocation/transaction.ts'
 import { type Awaitable, andThen, MAX_NAME_CHARS } from '../values/schema.ts'
 import { decodeVersioned, encodeVersioned, type Fields } from '../values/versions.ts'
 import { hasKey, integerIn, keyPart, lookupFields, MISPLACED, normalized, splitKey } from './keys.ts'
-import { ADDED_FIELDS, isPrivate } from './private/private-record.ts'
+import { ADDED_FIELDS, isPrivate, withoutAdded } from './private/private-record.ts'
 import { parseStored, storedJson } from './record-json.ts'
 import type { TableDefinition } from './table.ts'
 
@@ -40,7 +40,7 @@ export class Records {
           'is changed by the schema of the whole record, which a lookup cannot apply; change it in the schema of the field'
         throw builtInError('InvalidOutput', { of, issues: [{ path: [field], message }] })
       }
-      const reserved = isPrivate(definition) && ADDED_FIELDS.find((field) => Object.hasOwn(record, field))
+      const reserved = isPrivate(definition) && ADDED_FIELDS.find((field) => Object.hasOwn(Object(record), field))
       if (reserved)
         throw builtInError('InvalidOutput', { of, issues: [{ path: [], message: `the field ${reserved} is reserved` }] })
       this.noteSecret(record)
@@ -119,14 +119,12 @@ export class Records {
     const { disclosure } = this.transaction
     const { key } = this.definition
     if (!isPrivate(this.definition) || !disclosure.tracksRecords) return
-    if (Object.entries(record).some(([field, value]) => value !== undefined && !key.includes(field)))
+    if (Object.entries(record ?? {}).some(([field, value]) => value !== undefined && !key.includes(field)))
       disclosure.add(record, `a record of the private table ${this.table}`)
   }
 
   private withoutAdded(stored: unknown): unknown {
-    if (isPrivate(this.definition) && typeof stored === 'object' && stored !== null)
-      for (const field of ADDED_FIELDS) Reflect.deleteProperty(stored, field)
-    return stored
+    return isPrivate(this.definition) ? withoutAdded(stored) : stored
   }
 
   private partsOf(fields: Fields, names: readonly string[]): string[] {

@@ -1,13 +1,13 @@
 import { replayedValue } from '../../invocation/peer.ts'
 import type { Transaction } from '../../invocation/transaction.ts'
-import { canonicalJson, canonicalText, parseJson } from '../../values/json.ts'
+import { canonicalText, parseJson } from '../../values/json.ts'
 import type { Fields } from '../../values/versions.ts'
 import { LedgerTable } from '../ledger-table.ts'
 import { parseStored } from '../record-json.ts'
 import { sha256 } from '../records.ts'
 import type { TableDefinition } from '../table.ts'
 import { olderForms } from './older-forms.ts'
-import { hasOwnSalt, isAllKey, SALT } from './private-record.ts'
+import { hasOwnSalt, isAllKey, SALT, withAdded } from './private-record.ts'
 
 /** The start of the name of an organization's implicit collection, before its MSP ID. */
 export const IMPLICIT = '_implicit_org_'
@@ -126,7 +126,8 @@ export class PrivateTable extends LedgerTable {
     const { salts } = transaction
     const replayed = salts.isReplay ? await replayedValue(stub, key, collection) : undefined
     const salt = replayed ? (parseJson(replayed) as Fields | undefined)?.[SALT] : salts.derive([collection, key, json])
-    return canonicalJson({ ...JSON.parse(json), ...added, [SALT]: salt })
+    // A transaction from before salts is replayed without one.
+    return salt === undefined ? json : withAdded(json, { ...added, [SALT]: salt })
   }
 
   /**

@@ -142,7 +142,7 @@ export function* distinctWrites(writes: readonly StateWrite[]): Steps<StateWrite
 }
 
 /** Returns the first key after all keys with a prefix that ends with the separator. */
-export function after(prefix: string): string {
+function after(prefix: string): string {
   return `${prefix.slice(0, -1)}\u0001`
 }
 
