@@ -167,6 +167,8 @@ export class FloodNetwork extends NodeProcesses {
         external: { ...onVictim, server: { listen: { [PEER]: at('chaincode') } } },
       },
       peerServices: { rest: service('rest'), explorer: service('explorer') },
+      // The attacker takes the place of the collection's second peer.
+      requireTwoPrivateCopies: false,
       storage: { folder: './data' },
       nodes,
       services: { ...services, [PEER]: at('peer-grpc'), [ORDERER]: { address: at('orderer-grpc'), admin: at('admin') } },

@@ -9,7 +9,14 @@ import { CHAINCODES } from './workload.ts'
 /** This only detects a gap that is never filled. Rounds of reconciliation can be a minute apart. */
 const RECONCILE_TIMEOUT_MS = 150_000
 
-/** Returns the differences. No organization may have a wrong value, and one that is not a member may have none. */
+const entriesIn = (response: Uint8Array): string[] =>
+  (JSON.parse(Buffer.from(response).toString()) as unknown[][])[0]!.map((entry) => JSON.stringify(entry))
+
+function unlessIncomplete(error: Error): undefined {
+  if (!error.message.includes('the results could be incomplete')) throw error
+}
+
+/** Returns the differences. A peer gives all values of a collection, or says that it lacks some. One that is not a member has none. */
 export async function checkPrivateData(network: Network, channel: string, model: ChannelModel): Promise<string[]> {
   const complaints: string[] = []
   const deadline = performance.now() + RECONCILE_TIMEOUT_MS
@@ -17,7 +24,7 @@ export async function checkPrivateData(network: Network, channel: string, model:
     for (const chaincode of CHAINCODES)
       for (const [collection, { members, blockToLive }] of Object.entries(COLLECTIONS)) {
         const mspId = `${organization}MSP`
-        const entries = members.includes(mspId) ? model.range(privateScope(chaincode, collection), '\u0001', '') : []
+        const entries = model.range(privateScope(chaincode, collection), '\u0001', '')
         const expected = entries.map(([key, { value }]) => JSON.stringify([key, show(value)]))
         // Every endorser of such a collection is a member and retains its writes, so no value can be lost.
         const mustBeComplete = blockToLive === 0 && members.length === ORGANIZATIONS.length
@@ -27,15 +34,14 @@ export async function checkPrivateData(network: Network, channel: string, model:
           .contract(chaincode)
         const height = network.channel(channel).height
         for (;;) {
-          const response = await contract.evaluate('run', JSON.stringify([['private range', collection]]), {
-            endorsingOrganizations: [mspId],
-          })
-          const seen = (JSON.parse(Buffer.from(response).toString()) as unknown[][])[0]!.map((entry) => JSON.stringify(entry))
-          const isRight = seen.every((entry) => expected.includes(entry))
-          if (isRight && (!mustBeComplete || seen.length === expected.length)) break
+          const seen = await contract
+            .evaluate('run', JSON.stringify([['private range', collection]]), { endorsingOrganizations: [mspId] })
+            .then(entriesIn, unlessIncomplete)
+          const mayHave = members.includes(mspId) || expected.length === 0
+          if (seen === undefined ? !mustBeComplete : mayHave && String(seen) === String(expected)) break
           // The caller repeats its examination if the chain has grown.
-          if (!isRight || performance.now() > deadline || network.channel(channel).height !== height) {
-            complaints.push(`${channel}: ${organization} has ${seen} in ${chaincode}/${collection}, not ${expected}`)
+          if (seen !== undefined || performance.now() > deadline || network.channel(channel).height !== height) {
+            complaints.push(`${channel}: ${organization} has ${seen ?? 'gaps'} in ${chaincode}/${collection}, not ${expected}`)
             break
           }
           await pause(50)
