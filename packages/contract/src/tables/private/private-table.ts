@@ -131,8 +131,8 @@ export class PrivateTable extends LedgerTable {
   }
 
   /**
-   * Salts and the other rules of release 0.6 start with a deployment, since the endorsers of one definition must agree while they are upgraded one by one. A table with one of
-   * these options cannot be running on an endorser that knows no salts.
+   * Salts and the other rules of release 0.6 start with a deployment, since the endorsers of one definition must agree while they
+   * are upgraded one by one. A table with one of these options cannot be running on an endorser of an earlier release.
    */
   private async hasNewRules(): Promise<boolean> {
     const { visibleTo, saltField } = this.records.definition
