@@ -7,14 +7,14 @@
 // - The private values that the transaction has read, with their salts. They protect a record that is computed from them, in a proposal
 //   that has no transient data and so may reach anyone.
 
-import { createHash } from 'node:crypto'
 import { canonicalText } from '../values/json.ts'
+import { sha256 } from '../values/sha256.ts'
 import type { Stub } from './stub.ts'
 
 /** 128 bits, in hex. */
 const SALT_CHARS = 32
 
-const digestOf = (parts: readonly string[]): string => createHash('sha256').update(JSON.stringify(parts)).digest('hex')
+const digestOf = (parts: readonly string[]): string => sha256(JSON.stringify(parts))
 
 /** Derives the salts of one call. */
 export class Salts {

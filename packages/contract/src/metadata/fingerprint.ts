@@ -1,6 +1,6 @@
 // A deployment cannot tell what a contract's own functions do, but it can tell whether they are the same as before.
 
-import { sha256 } from '../tables/records.ts'
+import { sha256 } from '../values/sha256.ts'
 
 /** Their results show a change in what a function takes from its surroundings, which its source does not. */
 const SAMPLES = [' Ab/é-1 ', 'e\u0301', '12.5', '', 12.345, -7, 1000, true, null]

@@ -3,8 +3,8 @@
 
 import { fieldOutput, fieldsOf, lookupFields } from '../tables/keys.ts'
 import { isPrivate } from '../tables/private/private-record.ts'
-import { sha256 } from '../tables/records.ts'
 import type { TableDefinition } from '../tables/table.ts'
+import { sha256 } from '../values/sha256.ts'
 
 const SAMPLES = ['Ab', ' Ab ', '0xAb', 'Ab@example.com', 'e\u0301', 'Abcdefab-0000-4000-8000-000000000000']
 

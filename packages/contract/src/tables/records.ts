@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { builtInError, type ContractError, type Issue, type KeyDescription } from '../errors.ts'
 import type { Transaction } from '../invocation/transaction.ts'
 import { type Awaitable, andThen, MAX_NAME_CHARS } from '../values/schema.ts'
@@ -7,8 +6,6 @@ import { hasKey, integerIn, keyPart, lookupFields, MISPLACED, normalized, splitK
 import { ADDED_FIELDS, isPrivate, withoutAdded } from './private/private-record.ts'
 import { parseStored, storedJson } from './record-json.ts'
 import type { TableDefinition } from './table.ts'
-
-export const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex')
 
 export function checkPageSize(size: number): void {
   if (!Number.isInteger(size) || size < 1) throw new RangeError('the size of a page must be a positive integer')

@@ -3,11 +3,12 @@ import { collect, compositeRange, type Entry } from '../invocation/stub.ts'
 import type { Transaction } from '../invocation/transaction.ts'
 import { canonicalJson, parseJson } from '../values/json.ts'
 import type { Awaitable } from '../values/schema.ts'
+import { sha256 } from '../values/sha256.ts'
 import type { Fields } from '../values/versions.ts'
 import { IndexCatalog, type LiveIndex } from './index-catalog.ts'
 import { AFTER, encodeValue, type KeyRange, rangeWithin } from './index-keys.ts'
 import { normalized, normalizedBound, splitKey } from './keys.ts'
-import { checkPageSize, type Records, sha256 } from './records.ts'
+import { checkPageSize, type Records } from './records.ts'
 import type { IndexDefinition } from './table.ts'
 
 interface IndexEntry {
