@@ -60,7 +60,7 @@ export default defineContract({
     checkPrice: {
       readOnly: true,
       args: v.object({ deal: v.string(), cents: v.number() }),
-      run: async (ctx, price) => void (await ctx.tables.prices.matches(price)),
+      run: async (ctx, price) => void (await ctx.tables.prices.has(price)),
     },
     page: {
       readOnly: true,

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto'
 import { batchedFormat, batchedSignatures } from '@heddle/batched-signatures'
 import { defineContract } from '@heddle/contract'
-import { createNetwork, type Network } from '@heddle/sdk'
+import { createNetwork, defineChaincode, type Network } from '@heddle/sdk'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import * as z from 'zod'
 
@@ -29,6 +29,16 @@ const tables = {
 } as const
 const trade = defineContract({ name: 'trade', tables, functions })
 
+/** Chaincode for Fabric's API, which salts a price itself, and passes on only the number. */
+const vault = defineChaincode({
+  keep: (stub, salt = '') => stub.putPrivateData('deals', 'price', JSON.stringify({ cents: 420, salt })),
+  price: async (stub) => JSON.parse(String(await stub.getPrivateData('deals', 'price'))).cents,
+  async pass(stub) {
+    const { cents } = JSON.parse(String(await stub.getPrivateData('deals', 'price')))
+    return (await stub.invokeChaincode('trade', ['write', `"${cents}"`], '')).payload
+  },
+})
+
 let network: Network
 const client = (organization: string): any => network.gateway(organization).contract(trade)
 async function write(action: Body, secret?: unknown, args?: string): Promise<string> {
@@ -43,6 +53,12 @@ function read(organization: string, action: Body): Promise<any> {
   return client(organization).evaluate.read()
 }
 const stored = (table: string, item: string) => read('Buyer', (ctx) => ctx.tables[table].disclose({ item }))
+/** Returns a gateway that repeats its first signature, so that one proposal can be evaluated against several states. */
+function withOneSignature() {
+  const { mspId, identity, signer } = network.organization('Seller').identity('client')
+  let signature: Uint8Array | Promise<Uint8Array> | undefined
+  return network.gateway({ mspId, identity, signer: { sign: (message) => (signature ??= signer!.sign(message)) } })
+}
 const reason = (name: string) => ({ reason: { name } })
 
 beforeAll(async () => {
@@ -50,7 +66,7 @@ beforeAll(async () => {
     organizations,
     identity: batchedSignatures(),
     debug: false,
-    chaincodes: { trade: { chaincode: trade, collections } },
+    chaincodes: { trade: { chaincode: trade, collections }, vault: { chaincode: vault, collections } },
   })
 })
 afterAll(() => network?.stop())
@@ -94,10 +110,7 @@ describe('a private record', () => {
       await ctx.tables.prices.put(coffee)
       return ctx.tables.prices.hash({ item: 'coffee' })
     }
-    const { mspId, identity, signer } = network.organization('Seller').identity('client')
-    let signature: Uint8Array | Promise<Uint8Array> | undefined
-    const sign = (message: Uint8Array) => (signature ??= signer!.sign(message))
-    const proposal = network.gateway({ mspId, identity, signer: { sign } }).contract(trade).newProposal.write()
+    const proposal = withOneSignature().contract(trade).newProposal.write()
     const evaluate = async () => {
       body = action
       return Buffer.from(await proposal.evaluate()).toString()
@@ -107,6 +120,26 @@ describe('a private record', () => {
     expect(await evaluate()).toBe(first)
     await write((ctx) => ctx.tables.prices.put({ item: 'source', cents: 1n }))
     expect(await evaluate()).not.toBe(first)
+  })
+
+  it.each([
+    ['callee', 'trade', 'write'],
+    ['caller', 'vault', 'pass'],
+  ])('cannot be salted from the signature alone after an untyped %s has read a private value', async (_, chaincode, name) => {
+    body = async (ctx) => {
+      if (chaincode === 'trade') expect((await ctx.stub.invokeChaincode('vault', ['price'], '')).status).toBe(200)
+      await ctx.tables.prices.put(coffee)
+      return ctx.tables.prices.hash({ item: 'coffee' })
+    }
+    const proposal = withOneSignature().contract(chaincode).newProposal(name)
+    const hashWith = async (salt: string) => {
+      await network.gateway('Seller').contract('vault').submit('keep', salt)
+      return Buffer.from(await proposal.evaluate()).toString()
+    }
+    const first = await hashWith('a')
+    expect(first).toMatch(/^"[\da-f]{64}"$/)
+    expect([await hashWith('a'), await hashWith('b')]).toEqual([first, expect.not.stringContaining(first)])
+    await network.gateway('Seller').contract(chaincode).submit(name)
   })
 
   it('is replayed with the salt that it got', async () => {
@@ -137,6 +170,13 @@ describe('a private record', () => {
       await expect(read(organization, (ctx) => ctx.tables[table].matches(record))).rejects.toMatchObject(
         reason('InvalidDisclosure'),
       )
+  })
+
+  it('that is absent matches nothing, and matches fails without a salt all the same', async () => {
+    const matches = (record: object) =>
+      read('Carrier', (ctx) => ctx.tables.terms.matches({ item: 'absent', cents: 1, ...record }))
+    expect(await matches({ salt: 's' })).toBe(false)
+    await expect(matches({})).rejects.toMatchObject(reason('InvalidDisclosure'))
   })
 
   it("can be added to another organization's implicit collection, but not replaced or removed there", async () => {

@@ -7,10 +7,12 @@ const OWN = '_implicit_org_Org1MSP'
 const Price = z.object({
   item: z.string(),
   cents: z.bigint(),
+  salt: z.string().optional(),
   terms: z.object({ days: z.int(), unit: z.string().default('kg') }),
 })
 const price = { item: 'coffee', cents: 4217n, terms: { days: 30, unit: 'kg' } }
 const offer = { item: 'tea', cents: 9871n, terms: { days: 7 } }
+const salted = { ...offer, salt: 's' }
 
 type Body = (ctx: any) => unknown
 let body: Body
@@ -85,7 +87,7 @@ it.each<[string, Body, string, unknown?, object?]>([
 it.each<[string, string, Body, unknown?, object?]>([
   ['a field of a record', 'write', async (ctx) => ((await stored(ctx)) as typeof price).cents],
   ['a value of the stub', 'write', async (ctx) => (await ctx.stub.getPrivateData(OWN, 'k')).length],
-  ['a check of a record in the argument', 'write', (ctx) => ctx.tables.prices.matches(offer), offer],
+  ['a check of a record in the argument', 'write', (ctx) => ctx.tables.prices.matches(salted), salted],
   ['a read-only use of a hash', 'read', (ctx) => ctx.tables.prices.has({ item: 'coffee' })],
   ['a read-only call with transient data', 'read', () => 1, undefined, { offer }],
   ['a read-only call with an undeclared field', 'read', () => 1, { item: 'coffee', secret: 1 }],

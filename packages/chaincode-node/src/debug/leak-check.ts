@@ -6,13 +6,16 @@ interface Secret {
   readonly text: string
   /** Where it comes from, for the warning. */
   readonly source: string
+  readonly isTransient: boolean
 }
 
 /** What the invocations of one transaction have seen. Any of them may pass it on to another. */
 interface Seen {
   readonly secrets: Secret[]
-  /** What gives nothing away: public values that were read, and private keys, which usually are the IDs of public records. */
+  /** The public values that were read. */
   harmless: string
+  /** The keys of private data, which anyone can guess from their hashes. */
+  privateKeys: string
 }
 
 /** The invocations of a transaction get the same object as their proposal. */
@@ -34,6 +37,8 @@ const ROUND = /^(\d)(\1*|0*)$/
 const WORD = /^[a-z_ -]{1,16}$/i
 /** An MSP ID, or the ID of a client as Fabric's libraries give it, in plain text or in base64. */
 const IDENTITY = /^[\w.-]+MSP$|^x509::|^eDUwOTo6/
+/** A UUID, or a run of letters and digits that is long enough to be a random ID. */
+const RANDOM = /(?=[\w+/-]*\d)[\w+/-]{21}/
 /** Dates and UUIDs, whose groups of digits are not numbers. */
 const DIGIT_GROUPS = /\d{4}-\d\d-\d\d|[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/gi
 
@@ -49,7 +54,7 @@ export class LeakCheck {
   constructor(invocation: Invocation) {
     this.invocation = invocation
     const earlier = invocation.isCalled === true ? seenByProposal.get(invocation.signedProposal) : undefined
-    this.seen = earlier ?? { secrets: [], harmless: '' }
+    this.seen = earlier ?? { secrets: [], harmless: '', privateKeys: '' }
     if (earlier !== undefined) return
     seenByProposal.set(invocation.signedProposal, this.seen)
     for (const [name, value] of invocation.transient) this.addSecret(value, `the transient value ${show(name)}`, false)
@@ -63,7 +68,7 @@ export class LeakCheck {
     const keys = [isRead || method === 'putStateMetadata' ? (args[0] as string | string[]) : (writtenKey(call) ?? [])].flat()
     const read = isRead ? [result as Uint8Array | undefined].flat() : rows.map(({ value }) => value)
     if (collection !== undefined) {
-      for (const key of [...keys, ...rows.map(({ key }) => key)]) this.seen.harmless = appended(this.seen.harmless, key)
+      for (const key of [...keys, ...rows.map(({ key }) => key)]) this.seen.privateKeys = appended(this.seen.privateKeys, key)
       for (const value of method === 'putState' ? [args[1] as Uint8Array] : read)
         if (value !== undefined) this.addSecret(value, `a value of collection ${collection}`, true)
       return
@@ -86,17 +91,27 @@ export class LeakCheck {
       this.publish('its arguments', args.slice(1))
       this.publish('its result', [payload, message])
     }
-    const isHarmless = searchIn(`${this.seen.harmless}\n${publicFacts(this.invocation)}`)
-    const secrets = this.seen.secrets.filter(({ text }) => !isHarmless(text))
-    const name = show(Buffer.from(args[0] ?? []).toString())
-    return [...this.places].flatMap(([place, text]) => {
-      const has = searchIn(text)
-      const sources = new Set(secrets.filter((secret) => has(secret.text)).map(({ source }) => source))
-      return [...sources].map(
-        (source) =>
-          `${name} of chaincode ${chaincode} has ${source} in ${place}, which every member of the channel can read in the block`,
-      )
-    })
+    const isKnown = searchIn(`${this.seen.harmless}\n${publicFacts(this.invocation)}`)
+    const isKey = searchIn(this.seen.privateKeys)
+    const secrets = this.seen.secrets.filter(({ text }) => !isKnown(text))
+    const call = `${show(Buffer.from(args[0] ?? []).toString())} of chaincode ${chaincode}`
+    const report = (found: readonly Secret[], where: string) =>
+      [...new Set(found.map(({ source }) => source))].map((source) => `${call} has ${source} in ${where}`)
+    const isPublished = searchIn([...this.places.values()].join('\n'))
+    const guessable = secrets.filter(
+      ({ text, isTransient }) => isTransient && isKey(text) && !isPublished(text) && !RANDOM.test(text),
+    )
+    return [
+      ...[...this.places].flatMap(([place, text]) => {
+        const has = searchIn(text)
+        const found = secrets.filter((secret) => !isKey(secret.text) && has(secret.text))
+        return report(found, `${place}, which every member of the channel can read in the block`)
+      }),
+      ...report(
+        isCalled === true ? [] : guessable,
+        'a private key, which every member of the channel can guess from its hash; use a random ID, or pass a public one as an argument',
+      ),
+    ]
   }
 
   private publish(place: string, values: readonly (string | Uint8Array)[]): void {
@@ -107,7 +122,8 @@ export class LeakCheck {
   private addSecret(bytes: Uint8Array, source: string, isStored: boolean): void {
     if (this.seen.secrets.length >= MAX_SECRETS) return
     const add = (text: string, from: string): void => {
-      if (this.seen.secrets.length < MAX_SECRETS && isTelling(text)) this.seen.secrets.push({ text, source: from })
+      if (this.seen.secrets.length < MAX_SECRETS && isTelling(text))
+        this.seen.secrets.push({ text, source: from, isTransient: !isStored })
     }
     const start = Buffer.from(bytes.subarray(0, MAX_PLACE_BYTES))
     const before = this.seen.secrets.length

@@ -108,6 +108,7 @@ export class Calls {
     const { transaction } = this
     const result = transaction.read(async () => {
       await transaction.join()
+      transaction.salts.hasMetOthers = true
       return call()
     })
     // The error fails the transaction even if the contract does not await the call.

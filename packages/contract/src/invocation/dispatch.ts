@@ -47,6 +47,7 @@ export async function dispatch(definition: Definition, stub: Stub): Promise<Resp
   const isTyped = prefix === CALL_PREFIX && transaction.isCalled
   // A typed call says whether its argument may derive from private data. For any other call, only the peer can tell.
   if (transaction.isCalled) {
+    transaction.salts.hasMetOthers = true
     transaction.hasSecrets ||= isTyped ? texts[1] === SECRET : transaction.peer?.hasReadPrivateData !== false
     for (const text of isTyped ? texts.slice(3) : texts) transaction.salts.add(text)
   }

@@ -40,6 +40,11 @@ export async function shareCopies(stub: Stub, table: string): Promise<string> {
   return (await ask<string>(stub, `share ${table}`)) ?? stub.getMspID()
 }
 
+/** Asks for a digest of the private values that untyped chaincode has read in this transaction. It is empty if there are none. */
+export async function untypedReads(stub: Stub): Promise<string> {
+  return (await ask<string>(stub, 'untyped reads')) ?? ''
+}
+
 /** Asks a replay for the private value that the transaction has written, which has the salt. */
 export function replayedValue(stub: Stub, key: string, collection: string): Promise<string | undefined> {
   return ask(stub, `replayed ${collection} ${key}`)

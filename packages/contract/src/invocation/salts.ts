@@ -5,10 +5,11 @@
 //   deterministic. A batched signature shares its root with public ones, but has random bytes of its own. The signature reaches only the
 //   peers that get the proposal's transient data.
 // - The private values that the transaction has read, with their salts. They protect a record that is computed from them, in a proposal
-//   that has no transient data and so may reach anyone.
+//   that has no transient data and so may reach anyone. The peer tells a contract what untyped callers and callees have read.
 
 import { canonicalText } from '../values/json.ts'
 import { sha256 } from '../values/sha256.ts'
+import { untypedReads } from './peer.ts'
 import type { Stub } from './stub.ts'
 
 /** 128 bits, in hex. */
@@ -22,6 +23,8 @@ export class Salts {
   private readonly unhashed: string[] = []
   private hashed = ''
   private hex: string | undefined
+  /** Whether other chaincode has run in this transaction since the peer was last asked what it has read. */
+  hasMetOthers = false
 
   constructor(stub: Stub) {
     this.stub = stub
@@ -44,7 +47,10 @@ export class Salts {
   }
 
   /** @param write what tells this write from the others of the transaction */
-  derive(write: readonly string[]): string {
+  async derive(write: readonly string[]): Promise<string> {
+    // Fabric's peers cannot answer, so asking without need would make them disagree with Heddle's.
+    if (this.hasMetOthers && this.stub.getTransient().size === 0) this.add(await untypedReads(this.stub))
+    this.hasMetOthers = false
     return digestOf([this.signature, this.digest, ...write]).slice(0, SALT_CHARS)
   }
 

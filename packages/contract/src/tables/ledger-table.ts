@@ -70,6 +70,7 @@ export class LedgerTable {
     return transaction.read(async () => {
       const { key, json, record } = await encoded
       const hash = await this.hashFor(key, record)
+      if (hash === undefined) await this.checkSalt(record)
       if (hash === undefined || hash === sha256(json)) return hash !== undefined
       const stored = await this.storedForm(key, hash, record)
       return (
@@ -189,6 +190,9 @@ export class LedgerTable {
   }
 
   protected beforeReadingValues(): void {}
+
+  /** Refuses a record that could never match, so that `false` always means other values or none. */
+  protected async checkSalt(_record: Fields): Promise<void> {}
 
   protected writeKey(fields: Fields, store: (key: string) => Promise<void>): Promise<void> {
     return this.transaction.write(() => this.records.keyOf(fields), store)

@@ -13,6 +13,8 @@ const chaincode = defineChaincode({
   value: (stub) => stub.putState('k', JSON.stringify({ pin: pin(stub).toString('base64') })),
   key: (stub) => stub.putState(stub.createCompositeKey('bid', [BID.note]), '1'),
   readKey: (stub) => stub.getState(pin(stub).toString('hex')),
+  privateKey: (stub, _known) => stub.putPrivateData(OWN, stub.createCompositeKey('bid', [BID.note]), '1'),
+  randomKey: (stub) => stub.putPrivateData(OWN, Buffer.from(stub.getTransient().get('id')!).toString(), '1'),
   argument: (stub, secret = '') => stub.putPrivateData(OWN, 'k', secret),
   read: (stub) => stub.getPrivateData(OWN, 'stored'),
   query: (stub) => stub.getPrivateData(OWN, 'stored'),
@@ -52,6 +54,22 @@ it.each([
   const endorse = () => contract().newProposal(name, 'open sesame', options).endorse()
   expect(await warningsOf(() => endorse().then(endorse))).toEqual([
     `"${name}" of chaincode auction has ${finding}, which every member of the channel can read in the block`,
+  ])
+})
+
+it('warns about a private key that only transient data has, unless it is random', async () => {
+  const endorse = (name: string, argument: string, sent: object = transient) =>
+    warningsOf(() =>
+      contract()
+        .newProposal(name, argument, { ...options, transient: { ...sent } })
+        .endorse(),
+    )
+  expect(await endorse('privateKey', BID.note)).not.toContainEqual(expect.stringContaining('private key'))
+  expect(await endorse('randomKey', '', { id: '3f2b8c1e-9a4d-4e7b-8c55-0d1f6a7b9e20' })).toEqual([])
+  expect(await endorse('privateKey', '')).toEqual([
+    expect.stringContaining(
+      `the field 'note' of the transient value "bid" in a private key, which every member of the channel can guess`,
+    ),
   ])
 })
 

@@ -66,14 +66,18 @@ export class PrivateTable extends LedgerTable {
     return super.matches(value)
   }
 
+  protected override async checkSalt(record: Fields): Promise<void> {
+    if (!hasOwnSalt(this.records.definition, record) && (await this.hasNewRules()))
+      throw this.invalidDisclosure("lacks the record's salt; let a member disclose() the record, and check that with verify()")
+  }
+
   /** An upgrade cannot be inverted, so a peer that cannot read a record knows its JSON only if it can guess it. */
   protected override async storedForm(key: string, hash: string, expected: Fields): Promise<string | undefined> {
     const { records } = this
     const older = await olderForms(records, expected)
     const guessed = older.find((each) => sha256(each) === hash)
     if (guessed !== undefined) return guessed
-    if (!hasOwnSalt(records.definition, expected) && (await this.hasNewRules()))
-      throw this.invalidDisclosure("lacks the record's salt; let a member disclose() the record, and check that with verify()")
+    await this.checkSalt(expected)
     if (older.length === 0) return undefined
     const json = await this.load(key).catch(() => '')
     if (json !== '') return json
@@ -125,7 +129,7 @@ export class PrivateTable extends LedgerTable {
       )
     const { salts } = transaction
     const replayed = salts.isReplay ? await replayedValue(stub, key, collection) : undefined
-    const salt = replayed ? (parseJson(replayed) as Fields | undefined)?.[SALT] : salts.derive([collection, key, json])
+    const salt = replayed ? (parseJson(replayed) as Fields | undefined)?.[SALT] : await salts.derive([collection, key, json])
     // A transaction from before salts is replayed without one.
     return salt === undefined ? json : withAdded(json, { ...added, [SALT]: salt })
   }

@@ -90,20 +90,13 @@ export class InvocationLedger implements LedgerAccess {
     this.check()
     if (collection === undefined) return this.state.getState(this.namespace, key)
     const isCopy = this.options.frame.isCopy(key)
-    return this.use(
-      collection,
-      isCopy ? 'copy' : 'read',
-      () => this.state.getPrivateData(this.namespace, collection, key, isCopy),
-      key,
-    )
+    return this.use(collection, isCopy ? 'copy' : 'read', () => this.privateValue(collection, key, isCopy), key)
   }
 
   getStates(keys: readonly string[], collection?: string): Awaitable<readonly (Uint8Array | undefined)[]> {
     this.check()
     if (collection === undefined) return this.state.getStates(this.namespace, keys)
-    return this.use(collection, 'read', () =>
-      Promise.all(keys.map(async (key) => this.state.getPrivateData(this.namespace, collection, key))),
-    )
+    return this.use(collection, 'read', () => Promise.all(keys.map(async (key) => this.privateValue(collection, key, false))))
   }
 
   putState(key: string, value: Uint8Array, collection?: string): Awaitable<void> {
@@ -191,6 +184,11 @@ export class InvocationLedger implements LedgerAccess {
     checkEvent(name, payload, this.options.limits)
     this.simulator.budget.memory?.hold(payload.length)
     this.event = { name, payload }
+  }
+
+  private privateValue(collection: string, key: string, isCopy: boolean): Awaitable<Uint8Array | undefined> {
+    const read = this.state.getPrivateData(this.namespace, collection, key, isCopy)
+    return andThen(read, (value) => this.options.frame.notePrivateValue(value))
   }
 
   /** Runs an operation on the public state, or on a collection if the invocation may use it. */

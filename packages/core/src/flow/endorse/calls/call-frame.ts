@@ -1,8 +1,11 @@
+import { hash } from 'node:crypto'
 import type { ChaincodeResponse } from '@heddle/api/chaincode-runtime'
 import { orderingDeadlineOf } from '@heddle/api/internal/model/ordering-deadline'
 import type { TransactionSimulator } from '../simulator.ts'
 import type { PartyRecords } from './party-records.ts'
 import { PendingWrites } from './pending-writes.ts'
+
+const DIGEST_PREFIX = Buffer.from('read')
 
 const ignore = (): void => {}
 
@@ -20,7 +23,7 @@ export class CallFrame {
   /** The name of the calling chaincode. It is empty for one on another channel, where the same name means another chaincode. */
   readonly callerName: string | undefined
   /** What all invocations of the transaction share, on any channel. */
-  readonly tree: { hasReadPrivateData: boolean; parties?: PartyRecords }
+  readonly tree: { hasReadPrivateData: boolean; parties?: PartyRecords; readers?: CallFrame[] }
   isTyped = false
   /** Whether this invocation or one above it is typed. */
   isWithinTyped: boolean
@@ -33,6 +36,7 @@ export class CallFrame {
   /** Resolves when the calls that this invocation has made have ended. It need not have awaited them. */
   pendingCalls: Promise<void> | undefined
   private sharedTables: Set<string> | undefined
+  private valueDigests: string[] | undefined
   private own: PendingWrites | undefined
   /** The writes of the calls that this invocation has made, once they have succeeded. */
   private ofCallees: PendingWrites | undefined
@@ -63,6 +67,25 @@ export class CallFrame {
   noteUncheckedRead(): void {
     this.hasUncheckedRead = true
     this.caller?.noteUncheckedRead()
+  }
+
+  /** Notes a private value that this invocation has read, and returns it. */
+  notePrivateValue(value: Uint8Array | undefined): Uint8Array | undefined {
+    if (value === undefined || this.isTyped) return value
+    if (this.valueDigests === undefined) this.tree.readers = [...(this.tree.readers ?? []), this]
+    this.valueDigests ??= []
+    // The prefix keeps the digest apart from the value's hash on the ledger.
+    this.valueDigests.push(hash('sha256', Buffer.concat([DIGEST_PREFIX, value]), 'base64'))
+    return value
+  }
+
+  /**
+   * Returns a digest of the private values that untyped chaincode has read in this transaction, or '' if there are none. A contract that
+   * gets a part of such a value needs it for its salts, since it never sees the value's own salt.
+   */
+  untypedReads(): string {
+    const digests = (this.tree.readers ?? []).flatMap((frame) => (frame.isTyped ? [] : frame.valueDigests!))
+    return digests.length === 0 ? '' : hash('sha256', digests.sort().join())
   }
 
   /** Starts a call after the earlier ones of this invocation have ended, as Fabric's shims do. */
