@@ -56,6 +56,10 @@ export class CommandError extends errorFamily('CommandError', {
     duty: 'fix-input',
     meaning: 'The config update needs the signatures of more organizations, so it was not sent. `data.missing` names them.',
   },
+  COMMAND_REVOCATION_PENDING: {
+    duty: 'tell-operator',
+    meaning: 'The CA has revoked a user, but a channel lacks the new revocation list and still accepts that user.',
+  },
   COMMAND_NOT_CONFIRMED: {
     duty: 'fix-input',
     meaning: 'The user declined or could not be prompted. Use --yes to confirm in advance.',

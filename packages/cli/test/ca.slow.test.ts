@@ -65,7 +65,9 @@ describe('the CA in a data folder', () => {
     const shown = json(await ca('show', '--json')) as { name: string; certificate: string }
     expect(shown.name).toBe('ca.org1')
     const { serialNumber } = identities.find(({ name }) => name === 'bob')!
-    const { crl } = json(await ca('revoke', 'bob', '--json')) as { crl: string }
+    const pending = await ca('revoke', 'bob', '--json')
+    expect([pending.status, json(pending)]).toMatchObject([1, { error: { code: 'COMMAND_REVOCATION_PENDING' } }])
+    const { crl } = (json(pending).error as { data: { crl: string } }).data
     const authority = join(folder, 'authority.pem')
     await writeFile(authority, shown.certificate)
     const read = (pem: string) =>
@@ -112,8 +114,8 @@ describe('the CA in a data folder', () => {
 
   it('reports invalid names and roles', async () => {
     expect(await ca('list', '--organization', 'Org3')).toMatchObject({
-      status: 1,
-      stderr: expect.stringContaining('NETWORK_UNKNOWN_NAME'),
+      status: 2,
+      stderr: expect.stringContaining('expected one of Org1, Org2'),
     })
     expect(await ca('enroll', 'eve', '--role', 'king')).toMatchObject({
       status: 2,
@@ -190,7 +192,11 @@ describe('a CA service', () => {
     expect(asAdmin('revoke', 'bob/msp/signcerts/cert.pem')).toMatchObject({ status: 0 })
     const bySerial = crl()
     expect([bob, renewed!, again!].map(({ serialNumber }) => bySerial.includes(serialNumber))).toEqual([false, true, true])
-    expect(json(asAdmin('revoke', 'bob', '--json'))).toMatchObject({ event: 'revoked', crl: expect.stringContaining('X509 CRL') })
+    expect(json(asAdmin('revoke', 'bob', '--json'))).toMatchObject({
+      event: 'revoked',
+      channels: ['main'],
+      crl: expect.stringContaining('X509 CRL'),
+    })
     expect(crl()).toContain(bob.serialNumber)
     expect(json(at('show', '--json'))).toMatchObject({ name: 'ca.org1' })
   })

@@ -53,8 +53,8 @@ describe('users', () => {
     await expect(folder.heddle('ca', 'renew', 'peer0.org1.example.com')).rejects.toThrow('while the network runs')
     expect(await folder.heddle('query', 'roles', 'who', '--as', 'joe')).toBe('Org1MSP clerk')
     await folder.heddle('ca', 'revoke', 'joe')
-    await folder.heddle('channel', 'update', '--crl', 'org1.example.com', '--yes')
     await expect(folder.heddle('query', 'roles', 'who', '--as', 'joe')).rejects.toThrow('COMMAND_REFUSED')
+    expect(await folder.heddle('channel', 'update', '--crl', 'org1.example.com', '--yes')).toContain('already has this update')
   })
 
   it.each([

@@ -34,7 +34,7 @@ export class DataFolder {
     return join(this.root, ORDERING_OPTIONS_FILE)
   }
 
-  /** Has the path of the socket at which a running `heddle up` accepts migrations. */
+  /** Has the path of the socket at which a running `heddle up` accepts commands. */
   get control(): string {
     return join(this.root, 'control')
   }

@@ -4,6 +4,7 @@ import { CommandError } from '../errors.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
 import { progressLine } from '../progress.ts'
+import { ignoreOutput } from '../write-output.ts'
 
 export interface BackupOptions {
   readonly config: string
@@ -37,6 +38,7 @@ export async function backup({ config, node, output: file, withKeys, json }: Bac
     withKeys,
     onProgress,
   }).finally(progress.clear)
+  if (!isPiped) await ignoreOutput(file)
   if (json === true) return output.json({ event: 'backed-up', file, ...info })
   const { bytes, notIncluded: unknown } = info
   const lines = [

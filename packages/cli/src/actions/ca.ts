@@ -1,13 +1,14 @@
 import { createPrivateKey } from 'node:crypto'
-import { resolve } from 'node:path'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { newKeyFor, presentedCertificate } from '@heddle/identity-x509'
 import type { NetworkConfig } from '@heddle/sdk'
-import { openStoredCas, readMspFolder, replaceMspIdentity, writeMspFolder } from '@heddle/sdk/host'
+import { ignoreInGit, openStoredCas, readMspFolder, replaceMspIdentity, writeMspFolder } from '@heddle/sdk/host'
 import { isDevConfig } from '../dev/client-config.ts'
-import { type LocalCa, runningCa } from '../dev/running-ca.ts'
 import { CommandError } from '../errors.ts'
 import { type CaService, callService } from '../network/ca-service.ts'
 import { loadNetwork } from '../network/load-network.ts'
+import { type LocalCa, runningCa } from '../network/running-ca.ts'
 import { organizationOf } from '../network/selection.ts'
 import { type Output, table } from '../output.ts'
 import { readInput } from '../read-input.ts'
@@ -41,10 +42,6 @@ export interface RegisterOptions extends AuthorityOptions {
   readonly maxEnrollments?: string
 }
 
-export interface RevokeOptions extends AuthorityOptions {
-  readonly reason?: string
-}
-
 const ROLES = ['client', 'admin', 'peer', 'orderer'] as const
 
 /** Issues a certificate and, unless a CSR is given, a key. */
@@ -58,6 +55,7 @@ export async function enroll(name: string, options: EnrollOptions, output: Outpu
   const attributes = attributesOf(options.attribute)
   const member = { role, attributes, ...(affiliation === undefined ? {} : { affiliation }) }
   await withAuthority(options, async (authority) => {
+    if (options.output !== undefined) await claimMspFolder(options.output, name)
     const own = request === undefined ? await authority.enroll(name, member) : await authority.certify(name, request, member)
     const folder =
       options.output === undefined ? (request === undefined ? folderOf(authority, name) : undefined) : resolve(options.output)
@@ -71,6 +69,8 @@ async function enrollAtService(name: string, given: string | undefined, options:
   const generated = given === undefined ? newKeyFor(name, undefined, options.keyType) : undefined
   const service = await serviceOf(options)
   const { profile, caName } = options
+  const folder = options.output ?? (generated === undefined ? undefined : `${name}/msp`)
+  if (folder !== undefined) await claimMspFolder(folder, name)
   const result = await callService(
     service,
     'POST',
@@ -84,12 +84,22 @@ async function enrollAtService(name: string, given: string | undefined, options:
   )
   const certificate = decoded(result.Cert)
   const { CAChain } = (result.ServerInfo ?? {}) as { CAChain?: unknown }
-  const folder = options.output === undefined ? (generated === undefined ? undefined : `${name}/msp`) : options.output
   if (folder !== undefined) {
     const definition = { mspId: options.organization ?? 'MSP', roots: [decoded(CAChain)] }
     await writeMspFolder(resolve(folder), definition, { certificate, privateKey: generated?.privateKey })
   }
   printCertificate('enrolled', name, certificate, folder === undefined ? undefined : resolve(folder), options, output)
+}
+
+/** Prepares a folder for an identity's certificate and key. It must not have those of another, whose certificate would be lost. */
+async function claimMspFolder(folder: string, name: string): Promise<void> {
+  const path = join(folder, 'signcerts', 'cert.pem')
+  const owner = existsSync(path) ? presentedCertificate((await readInput(path)).toString()).commonName : name
+  if (owner?.split('@')[0]?.toLowerCase() !== name.split('@')[0]!.toLowerCase())
+    throw new CommandError('COMMAND_FILE_EXISTS', `${path} is the certificate of ${owner}; choose another folder with -o`, {
+      path,
+    })
+  await ignoreInGit(folder, ['keystore'])
 }
 
 /** Replaces an identity's key and certificate. Certificates expire after one year by default. */
@@ -124,6 +134,7 @@ export async function renew(name: string, options: AuthorityOptions, output: Out
   const certificate = decoded((await callService(service, 'POST', 'reenroll', 'token', body)).Cert)
   if (!old.hasSameOwner(certificate))
     output.log(`warning: the CA gave ${name} another subject or issuer, so contracts now see it as another owner`)
+  await ignoreInGit(folder, ['keystore'])
   await replaceMspIdentity(folder, { certificate, privateKey })
   printCertificate('renewed', name, certificate, folder, options, output)
 }
@@ -185,37 +196,6 @@ export async function register(name: string, options: RegisterOptions, output: O
   else output.print(`${String(result.secret)}\n`)
 }
 
-/** Revokes certificates. This takes effect on a channel once it has the new CRL. */
-export async function revoke(name: string, options: RevokeOptions, output: Output): Promise<void> {
-  const certificate = /\.(pem|crt|cer)$/i.test(name) ? (await readInput(name)).toString() : undefined
-  const serial = certificate === undefined ? name.replaceAll(':', '') : presentedCertificate(certificate).serialNumber
-  const isSerial = /^[0-9a-f]{16,}$/i.test(serial)
-  let list: string
-  let organization = options.organization ?? 'ORGANIZATION=FILE'
-  if (options.url === undefined) {
-    list = await withAuthority(options, (authority) => {
-      organization = authority.name
-      return authority.revoke(certificate ?? name)
-    })
-  } else {
-    const { reason, caName } = options
-    // The service identifies a certificate by its serial number and its issuer's key ID.
-    const aki = async () =>
-      certificate === undefined
-        ? presentedCertificate((await serviceInfo(options)).certificate).subjectKeyId
-        : presentedCertificate(certificate).authorityKeyId
-    const result = await callService(await serviceOf(options), 'POST', 'revoke', 'token', {
-      ...(isSerial ? { serial, aki: await aki() } : { id: name }),
-      ...(reason === undefined ? {} : { reason }),
-      ...(caName === undefined ? {} : { caname: caName }),
-      gencrl: true,
-    })
-    list = decoded(result.CRL)
-  }
-  if (options.json === true) return output.json({ event: 'revoked', name, crl: list })
-  output.print(`revoked ${name}; update each channel with \`heddle channel update --crl ${organization}\`\n`)
-}
-
 /** Lists the enrolled identities. */
 export async function list(options: AuthorityOptions, output: Output): Promise<void> {
   const identities =
@@ -265,7 +245,7 @@ export async function show(options: AuthorityOptions, output: Output): Promise<v
   else output.print(`${info.name}, valid until ${more.notAfter}\n${info.certificate}`)
 }
 
-async function serviceInfo(options: AuthorityOptions): Promise<{ name: string; certificate: string }> {
+export async function serviceInfo(options: AuthorityOptions): Promise<{ name: string; certificate: string }> {
   const result = await callService(await serviceOf(options), 'GET', `cainfo${caQuery(options)}`, 'none')
   return { name: String(result.CAName), certificate: decoded(result.CAChain) }
 }
@@ -273,22 +253,26 @@ async function serviceInfo(options: AuthorityOptions): Promise<{ name: string; c
 const caQuery = ({ caName }: AuthorityOptions): string => (caName === undefined ? '' : `?ca=${encodeURIComponent(caName)}`)
 const caBody = ({ caName }: AuthorityOptions): object => (caName === undefined ? {} : { caname: caName })
 
-async function withAuthority<T>(
+/** Runs `work` on a CA in the data folder, through the process that runs the network if there is one. */
+export async function withAuthority<T>(
   options: AuthorityOptions,
   work: (authority: LocalCa, config: NetworkConfig) => Promise<T>,
 ): Promise<T> {
   const config = await loadNetwork(options.config, { withCaPlugin: true })
+  const { name } = organizationOf(config, options.organization)
+  const running = config.folder === undefined ? undefined : await runningCa(config.folder, name)
+  if (running !== undefined) return work(running, config)
   if (isDevConfig(options.config))
-    return work(await runningCa(config.folder!, organizationOf(config, options.organization).name), config)
+    throw new CommandError('COMMAND_UNREACHABLE', `\`heddle dev\` no longer runs in ${config.folder}`, { folder: config.folder })
   const authorities = await openStoredCas(config)
   try {
-    return await work(authorities.get(options.organization ?? organizationOf(config, undefined).name), config)
+    return await work(authorities.get(name), config)
   } finally {
     await authorities.release()
   }
 }
 
-async function serviceOf({ url, tlsRoot, identity }: AuthorityOptions): Promise<CaService> {
+export async function serviceOf({ url, tlsRoot, identity }: AuthorityOptions): Promise<CaService> {
   const own = identity === undefined ? undefined : await readMspFolder(resolve(identity), 'MSP')
   if (own !== undefined && (own.certificate === undefined || own.privateKey === undefined))
     throw new CommandError('COMMAND_NO_IDENTITY', `${identity} lacks a certificate or key`, { path: identity })
@@ -304,7 +288,7 @@ function pemOfKey(der: Uint8Array): string {
   return key.export({ format: 'pem', type: 'pkcs8' }).toString()
 }
 
-function decoded(value: unknown): string {
+export function decoded(value: unknown): string {
   if (typeof value === 'string') return Buffer.from(value, 'base64').toString()
   throw new CommandError('COMMAND_REFUSED', 'the service returned no certificate; check that --url points to a CA')
 }

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import process from 'node:process'
 import { text as readText } from 'node:stream/consumers'
 import { systemRandom } from '@heddle/api/utilities'
-import type { NetworkConfig } from '@heddle/sdk'
+import type { HeddleError, NetworkConfig } from '@heddle/sdk'
 import { loadConfigFile } from '@heddle/sdk'
 import type { Edits, Inspected } from '@heddle/sdk/cli'
 import {
@@ -97,7 +97,14 @@ async function editAndSign(network: NetworkConfig, known: KnownChannel, options:
     )
   using connection = chain && grpcConnection(chain)
   const signers = () => administrators(network, provider, config, options.signedBy)
-  const draft = await draftUpdate({ network, provider, current, configAt: known.configAt, connection, signers }, options)
+  const draft = await draftUpdate({ network, provider, current, configAt: known.configAt, connection, signers }, options).catch(
+    (error: HeddleError) => {
+      // `heddle ca revoke` may have done it.
+      const isOnlyLists = options.file === undefined && countEdits(options) === options.crl?.length
+      if (error.code === 'CONFIG_UPDATE_NO_CHANGE' && isOnlyLists) return { appliedIn: block }
+      throw error
+    },
+  )
   if ('appliedIn' in draft) {
     if (options.json === true) return output.json({ event: 'updated', channel, blockNumber: draft.appliedIn, wasApplied: true })
     return output.print(`channel ${channel} already has this update, since block ${draft.appliedIn}\n`)
@@ -169,7 +176,7 @@ async function report(text: string, summary: SignatureSummary, options: UpdateOp
       : output.print(signedText('the update would be', summary))
   // A file may come from another organization, and a signature cannot be withdrawn.
   if (options.file !== undefined) await confirm(options, 'sign this update?')
-  await writeOutput(file!, text, true)
+  await writeOutput(file!, text, file === options.file || /^sequence: \d/m)
   if (json === true) output.json({ event: 'signed', file, ...fields })
   else output.print(signedText(`${file} is`, summary))
 }

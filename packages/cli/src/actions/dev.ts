@@ -24,7 +24,7 @@ import { loadIfInstalled, workingDirectory } from '../packages/load.ts'
 import { progressLine } from '../progress.ts'
 
 const NO_EXPLORER = 'not installed; to browse the ledger, run `npx heddle add explorer` and start again'
-const START_OVER = 'To start with an empty ledger instead, restart `heddle dev` without --keep'
+const START_OVER = 'To start with an empty ledger instead, restart `heddle dev` with --reset instead of --keep'
 
 export interface DevOptions {
   /** The chaincode names, in the order of the folders. */
@@ -48,6 +48,7 @@ export interface DevOptions {
   readonly folder: string
   readonly fork?: string
   readonly keep?: true
+  readonly reset?: true
   readonly anyPorts?: true
   readonly watch: boolean
   readonly explorer: boolean
@@ -124,6 +125,7 @@ export async function dev(given: readonly string[], options: DevOptions, output:
   await using network = await startDevNetwork({
     folder,
     keep: options.keep === true,
+    reset: options.reset === true,
     fork: fork?.snapshot,
     channels,
     mspIds,

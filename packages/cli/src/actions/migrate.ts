@@ -65,7 +65,8 @@ export async function migrate(options: MigrateCommandOptions, output: Output): P
   if (options.to !== undefined && !config.consortium)
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--to is for a consortium; set \`ordering\` in ${options.config} instead`)
   const channels = config.channels.map(({ name }) => name)
-  const running = await runningMigrations(config.folder, resolve(options.config))
+  // The members of a consortium migrate together, through their nodes' addresses.
+  const running = config.consortium ? undefined : await runningMigrations(config.folder, resolve(options.config))
   if (running !== undefined) return migrateChannels(channels, running, options, output)
   setUpEngine()
   // Nodes with addresses may keep their ledgers on other machines, so they are never started here.
@@ -190,7 +191,7 @@ async function save(
   { json }: MigrateCommandOptions,
   output: Output,
 ): Promise<void> {
-  await writeOutput(file, migrationFileText(channels), true)
+  await writeOutput(file, migrationFileText(channels), /^migration:/m)
   const signedBy = signersOf(channels)
   if (json === true) output.json({ event: 'signed', file, signedBy, ...summary, missing: summary.missing ?? null })
   else output.print(signedText(`${file} is`, { signedBy, ...summary }))

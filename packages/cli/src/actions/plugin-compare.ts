@@ -1,9 +1,10 @@
-import { accessSync, constants, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type * as Compare from '@heddle/compare'
 import { type Output, printable } from '../output.ts'
 import { loadPackage, workingDirectory } from '../packages/load.ts'
 import { badArgument, jsonObject, pathOrName } from '../plugin/tools.ts'
+import { writeOutput } from '../write-output.ts'
 
 /** The options that are plain numbers. `compare` checks their ranges. */
 const NUMBERS = ['load', 'size', 'duration', 'bandwidth', 'syncTime', 'cpu', 'seed', 'seeds', 'jobs'] as const
@@ -34,7 +35,7 @@ export async function comparePlugins(words: readonly string[], given: CompareCom
   if (given.json) output.json(comparison)
   else output.print(formatTables(comparison))
   if (html === undefined) return
-  writeFileSync(html, formatPage(comparison))
+  await writeOutput(html, formatPage(comparison), /<title>Comparison of ordering plugins</)
   output.log(`wrote ${html}`)
 }
 

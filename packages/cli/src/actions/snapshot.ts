@@ -10,6 +10,7 @@ import type { ClientOptions, NetworkClient } from '../network/client.ts'
 import { identityOption } from '../network/identity.ts'
 import { exitOnSignal, type Output, table } from '../output.ts'
 import { progressLine } from '../progress.ts'
+import { ignoreOutput } from '../write-output.ts'
 
 export interface SnapshotOptions extends ClientOptions {
   readonly block?: string
@@ -74,6 +75,7 @@ export async function exportLedger(ledger: string, options: SnapshotExportOption
     progress: ({ blocks, transactions, share }) =>
       progress.show(`verifying: ${blocks} blocks, ${transactions} transactions`, share),
   }).finally(() => progress.clear())
+  await ignoreOutput(options.output)
   const result = { ...info, path: resolve(options.output) }
   print(result, description(result), options, output)
 }

@@ -9,11 +9,12 @@ import { DataFolder, formatAddress, hostOf, openSnapshotFolder, organizationPath
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import { DRAIN_TIMEOUT_MS } from '../limits.ts'
-import type { Migrate } from '../network/control-socket.ts'
-import { serveMigrations } from '../network/control-socket.ts'
+import type { Migrate, MigrationRequest } from '../network/control-socket.ts'
+import { serveControl } from '../network/control-socket.ts'
 import { setUpEngine } from '../network/engine.ts'
 import { shrinkHeapWhenIdle } from '../network/idle-collection.ts'
 import { loadNetwork } from '../network/load-network.ts'
+import { answerCaRequest, type CaRequest } from '../network/running-ca.ts'
 import { type Output, signaled } from '../output.ts'
 
 export interface UpOptions {
@@ -72,8 +73,7 @@ export async function up(
   startMonitor[Symbol.dispose]()
   using _monitor = monitorOverload(hostOf(network).logger, hostOf(network).metricsOf(only?.join() ?? network.name))
   await using services = await serveConfigured(network, only && { limits: { drain: DRAIN_TIMEOUT_MS } })
-  // The members of a consortium migrate together, through their nodes' addresses.
-  await using _control = only === undefined && !config.consortium ? await acceptMigrations(network, services, output) : undefined
+  await using _control = only === undefined ? await acceptCommands(network, services, output) : undefined
   const milliseconds = Math.round(performance.now() - started)
   const served = [...network.peers, ...network.orderers].map(({ name, mspId }) => ({
     name,
@@ -111,8 +111,8 @@ export async function up(
   await sleep(shutdownDelay * 1_000)
 }
 
-/** Lets `heddle channel migrate` move the channels to the ordering of an edited file, and serves the orderers that this adds. */
-async function acceptMigrations(network: Network, first: FabricServices, output: Output): Promise<AsyncDisposable | undefined> {
+/** Serves `heddle ca`, and `heddle channel migrate` with the orderers that a migration adds. */
+async function acceptCommands(network: Network, first: FabricServices, output: Output): Promise<AsyncDisposable | undefined> {
   const { folder } = network.config
   if (folder === undefined) return undefined
   let served = new Set(network.orderers.map(({ name }) => name))
@@ -126,13 +126,17 @@ async function acceptMigrations(network: Network, first: FabricServices, output:
     for (const each of [first, ...added]) await each.stop(retired)
     if (nodes.length > 0) added.push(await serveConfigured(network, { nodes }))
   }
-  const control = await serveMigrations(folder, async (file, channel, options) => {
+  const control = await serveControl(folder, async (request: CaRequest | MigrationRequest, onProgress) => {
+    if ('organization' in request) return answerCaRequest(network, request)
+    const { file, channel, options } = request
     try {
-      return await network.channel(channel).migrate({ ...options, configuration: await loadNetwork(file) })
+      return await network.channel(channel).migrate({ ...options, onProgress, configuration: await loadNetwork(file) })
     } finally {
       await serveOrderers().catch((error: Error) => output.log(`the new orderers serve no clients: ${error.message}`))
     }
-  }).catch((error: Error) => void output.log(`\`heddle channel migrate\` cannot reach this process: ${error.message}`))
+  }).catch(
+    (error: Error) => void output.log(`\`heddle ca\` and \`heddle channel migrate\` cannot reach this process: ${error.message}`),
+  )
   return {
     async [Symbol.asyncDispose]() {
       for (const each of [control, ...added]) await each?.[Symbol.asyncDispose]()

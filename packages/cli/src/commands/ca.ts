@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
-import type { AuthorityOptions, EnrollOptions, RegisterOptions, RevokeOptions } from '../actions/ca.ts'
+import type { AuthorityOptions, EnrollOptions, RegisterOptions } from '../actions/ca.ts'
+import type { RevokeOptions } from '../actions/revoke.ts'
 import type { Output } from '../output.ts'
 import { CONFIG, collect, example } from './options.ts'
 
@@ -59,11 +60,11 @@ export function caCommand(program: Command, output: Output): void {
     .addHelpText('after', example('heddle ca renew-authority --organization Org1', 'heddle channel update --authority Org1'))
     .action(async (options: AuthorityOptions) => (await import('../actions/ca.ts')).renewAuthority(options, output))
   withAuthority(ca.command('revoke'))
-    .description('revoke certificates; apply the result to each channel with `heddle channel update --crl`')
+    .description('revoke certificates and, for a user, update the channels; exits with 1 if the user can still transact')
     .argument('<name>', 'enrollment ID, certificate serial number, or certificate file (.pem)')
     .option('--reason <reason>', 'revocation reason, such as keycompromise (with --url)')
-    .addHelpText('after', example('heddle ca revoke bob --organization Org1', 'heddle channel update --crl Org1'))
-    .action(async (name: string, options: RevokeOptions) => (await import('../actions/ca.ts')).revoke(name, options, output))
+    .addHelpText('after', example('heddle ca revoke bob --organization Org1'))
+    .action(async (name: string, options: RevokeOptions) => (await import('../actions/revoke.ts')).revoke(name, options, output))
   withAuthority(ca.command('list'))
     .description('list the enrolled identities')
     .addHelpText('after', example('heddle ca list --organization Org2 --json'))

@@ -41,9 +41,10 @@ export function devCommand(program: Command, output: Output): void {
     .option('--chaincode-server <name=host:port>', 'add a chaincode that runs as an external server; may be repeated', collect)
     .option('--inspect [port]', "let debuggers attach to the chaincode: Org1's peer on this port (9229), Org2's on the next")
     .addOption(new Option('--runtime <name>', 'run Node.js chaincode in the sandbox').choices(['sandbox']).conflicts('inspect'))
-    .option('--folder <path>', 'folder for identities and ledgers, which each start without --keep erases', DEV_FOLDER)
+    .option('--folder <path>', 'folder for identities and ledgers', DEV_FOLDER)
     .option('--fork <snapshot-or-ledger>', 'start with the public chaincode state of a Heddle or Fabric network')
-    .option('--keep', 'keep the ledgers and identities of the previous run')
+    .option('--keep', 'continue with the ledgers and identities of the previous run, instead of new ones')
+    .addOption(new Option('--reset', 'erase ledgers that were kept').conflicts('keep'))
     .option('--any-ports', 'use free ports instead of those of the test network (7050, 7051, 9051, ...)')
     .option(
       '--listen <ip>',

@@ -8,13 +8,14 @@ import processes from '@heddle/fabric/processes'
 import { type ChaincodeDefinition, createNetwork, type Network, systemClock } from '@heddle/sdk'
 import { createSharedAuthority, DataFolder, formatAddress, parseAddress } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
+import { serveControl } from '../network/control-socket.ts'
+import { answerCaRequest, type CaRequest } from '../network/running-ca.ts'
 import type { DevHosts } from './arguments.ts'
 import { developmentAuthorities } from './certificate-authorities.ts'
 import { advertiseNodes } from './channel-addresses.ts'
 import { CLIENT_CONFIG_FILE, DEV_NETWORK } from './client-config.ts'
 import { writeConnectionProfile } from './connection-profile.ts'
 import { claimFolder } from './last-network.ts'
-import { serveCas } from './running-ca.ts'
 import {
   ADMIN_PORT,
   BATCH,
@@ -35,6 +36,8 @@ export interface DevNetworkOptions {
   readonly folder: string
   /** Whether ledgers are kept between runs. */
   readonly keep: boolean
+  /** Whether a ledger that was kept may be erased. */
+  readonly reset: boolean
   /** The folder of a snapshot whose public chaincode state the first channel starts with, if it is new. */
   readonly fork?: string | undefined
   readonly channels: readonly string[]
@@ -89,7 +92,8 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
   const { folder, keep, channels, hosts, anyPorts, sharedImplicitCollections } = options
   const peers = options.mspIds.map((mspId, i) => testOrganization(i + 1, mspId))
   const all = [...peers, ORDERERS]
-  if (await claimFolder(folder, keep)) options.log('erased the ledger of the previous run; to keep a ledger, start with --keep')
+  if (await claimFolder(folder, options))
+    options.log('erased the ledger of the previous run; to keep a ledger, start with --keep')
   const environment = { clock: systemClock, random: systemRandom() }
   await Promise.all(all.map((each) => createSharedAuthority(folder, each.role, { ...each, name: each.domain }, environment)))
   const ca = ({ ca: { port } }: TestOrganization) => ({ address: `localhost:${port}`, listen: `${HOST}:${port}` })
@@ -168,7 +172,7 @@ export async function startDevNetwork(options: DevNetworkOptions): Promise<DevNe
         options.log(`warning: the config of channel ${channel} keeps its old addresses: ${error.message}`),
       )
     await startHook
-    control = await serveCas(folder, network).catch(
+    control = await serveControl(folder, (request: CaRequest) => answerCaRequest(network, request)).catch(
       (error: Error) => void options.log(`\`heddle ca\` cannot reach this process: ${error.message}`),
     )
     const addresses = Object.fromEntries(

@@ -13,34 +13,44 @@ beforeEach(() => {
   return () => rmSync(folder, { recursive: true })
 })
 const create = (...paths: string[]) => paths.map((path) => mkdirSync(join(folder, path), { recursive: true }))
+const claim = (options = {}) => claimFolder(folder, { keep: false, reset: false, ...options })
 const remaining = (...paths: string[]) => paths.filter((path) => existsSync(join(folder, path)))
 
 it.each(NETWORK)('refuses an unmarked folder with %s, and changes nothing', async (path) => {
   create(path)
   const before = readdirSync(folder, { recursive: true })
   for (const keep of [true, false])
-    await expect(claimFolder(folder, keep)).rejects.toMatchObject({ code: 'COMMAND_BAD_ARGUMENT' })
+    await expect(claim({ keep, reset: !keep })).rejects.toMatchObject({ code: 'COMMAND_BAD_ARGUMENT' })
   expect(readdirSync(folder, { recursive: true })).toEqual(before)
 })
 
 it('removes only its own network, and only if that is not kept', async () => {
-  expect(await claimFolder(folder, false)).toBe(false)
+  expect(await claim()).toBe(false)
   create(...NETWORK, 'nodes/notes')
-  expect([await claimFolder(folder, true), remaining(...NETWORK)]).toEqual([false, NETWORK])
-  expect(await claimFolder(folder, false)).toBe(true)
+  expect([await claim({ keep: true }), remaining(...NETWORK)]).toEqual([false, NETWORK])
+  expect(await claim()).toBe(true)
   expect(remaining(...NETWORK, 'nodes/notes')).toEqual(['nodes/notes'])
 })
 
+it('erases a ledger that was kept only on request', async () => {
+  const kept = [...NETWORK, 'nodes/peer0.org1.example.com/ledgers/main/state']
+  await claim({ keep: true })
+  create(...kept)
+  await expect(claim()).rejects.toThrow('pass --keep to continue it, or --reset to erase it')
+  expect(remaining(...kept)).toEqual(kept)
+  expect([await claim({ reset: true }), remaining(...kept)]).toEqual([true, []])
+})
+
 it('refuses its own folder once another network has moved in', async () => {
-  await claimFolder(folder, false)
+  await claim()
   create(...NETWORK, 'organizations/peerOrganizations/Bank/msp')
-  await expect(claimFolder(folder, false)).rejects.toThrow('Bank belongs to a network')
+  await expect(claim()).rejects.toThrow('Bank belongs to a network')
   expect(remaining(...NETWORK)).toEqual(NETWORK)
 })
 
 it('refuses a network with the same names that has replaced its own', async () => {
-  await claimFolder(folder, false)
+  await claim()
   rmSync(join(folder, 'organizations/peerOrganizations'), { recursive: true })
   create(...NETWORK)
-  await expect(claimFolder(folder, false)).rejects.toThrow('belongs to a network')
+  await expect(claim()).rejects.toThrow('belongs to a network')
 })

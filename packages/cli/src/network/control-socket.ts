@@ -1,9 +1,9 @@
 // Some commands ask the process that runs the network to do their work: `heddle channel migrate` asks `heddle up`, because a migration adds
-// orderers to that process, and `heddle ca` asks `heddle dev`. The socket is in a private temporary folder, because the path of a socket is
+// orderers to that process, and `heddle ca` asks it or `heddle dev`. The socket is in a private temporary folder, because the path of a socket is
 // limited to about 100 bytes, and the data folder names it. Only the user who runs the network, and so has all of its keys, can connect.
 // Each connection carries one request, as lines of JSON.
 
-import { randomUUID } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm, stat } from 'node:fs/promises'
 import { connect, createServer, type Socket } from 'node:net'
@@ -18,7 +18,7 @@ import { CommandError } from '../errors.ts'
 /** Runs the migration of one channel. */
 export type Migrate = (channel: string, options: MigrateOptions) => Promise<MigrationResult>
 
-interface MigrationRequest {
+export interface MigrationRequest {
   /** The absolute path of the network file that describes the target. */
   readonly file: string
   readonly channel: string
@@ -29,16 +29,6 @@ type Step = Parameters<NonNullable<MigrateOptions['onProgress']>>[0]
 type Reply = { readonly step: Step } | { readonly result: unknown } | { readonly error: Uint8Array }
 
 const IS_WINDOWS = process.platform === 'win32'
-
-/** Accepts migrations for the network in a data folder, until the result is disposed of. */
-export function serveMigrations(
-  folder: string,
-  migrateTo: (file: string, ...call: Parameters<Migrate>) => Promise<MigrationResult>,
-): Promise<AsyncDisposable> {
-  return serveControl(folder, ({ file, channel, options }: MigrationRequest, onProgress) =>
-    migrateTo(file, channel, { ...options, onProgress }),
-  )
-}
 
 /** Returns the migrations of the `heddle up` that runs on a data folder; undefined if there is none. */
 export async function runningMigrations(folder: string, file: string): Promise<Migrate | undefined> {
@@ -81,7 +71,9 @@ export async function serveControl<Request>(
     await Promise.all([control, parent].map((path) => rm(path, { recursive: true, force: true })))
   }
   try {
-    const path = IS_WINDOWS ? `\\\\.\\pipe\\heddle-${randomUUID()}` : join(parent, 'control')
+    // Confined chaincode runs as the same user and may open sockets, but can list no folder.
+    const name = randomBytes(12).toString('base64url')
+    const path = IS_WINDOWS ? `\\\\.\\pipe\\heddle-${name}` : join(parent, name)
     await once(server.listen(path), 'listening')
     await writeFileAtomic(control, `${path}\n`, 0o600)
   } catch (error) {

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync, readdirSync } from 'node:fs'
-import { mkdir, rm } from 'node:fs/promises'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join, relative, resolve } from 'node:path'
 import { connect } from 'node:tls'
 import { type HeddleError } from '@heddle/api'
@@ -17,6 +17,7 @@ import {
   formatAddress,
   hasUsers,
   type ImportedLedger,
+  ignoreDataFolder,
   importLedgers,
   isNodeKey,
   keyFingerprint,
@@ -123,6 +124,7 @@ export async function importNode(options: ImportOptions): Promise<ImportReport> 
 
   const folder = options.dryRun ? join(scratch.path, 'data') : network.folder!
   const created = [folder, new DataFolder(folder).node(file.node)].find((path) => !existsSync(path))
+  await ignoreDataFolder(folder)
   const target = options.dryRun
     ? { ...network, folder, stateDb: builtin.level(), stateDbByPeer: {}, blockStore: builtin.files() }
     : network
@@ -158,6 +160,7 @@ async function scratchFolder(path: string) {
   const remove = () => rm(path, { recursive: true, force: true })
   await remove()
   await mkdir(path, { recursive: true, mode: 0o700 })
+  await writeFile(join(path, '.gitignore'), '*\n')
   return { path, [Symbol.asyncDispose]: remove }
 }
 

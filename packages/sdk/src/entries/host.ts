@@ -49,6 +49,7 @@ export type { PeerApi, SnapshotAdministration } from '@heddle/core/internal/node
 export { type PeerState, type PublicEndpoint, pkiIdOf, signedPeerState } from '@heddle/core/internal/node/peer-state'
 export type { ChannelObservation } from '@heddle/core/internal/node/status/channel-status'
 export { createScreenedServer } from '@heddle/identity-x509/tls'
+export { ignoreDataFolder, ignoreInGit } from '@heddle/storage/internal/disk/git-ignore'
 export { createFileAtomic, writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
 export { checkUpgrade } from '../admin/chaincode/check-upgrade.ts'
 export type { DefinitionParameters } from '../admin/chaincode/definition-parameters.ts'

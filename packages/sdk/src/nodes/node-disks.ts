@@ -44,6 +44,7 @@ export class NodeDisks {
     if (this.folder !== undefined) {
       const { fileDisk } = await import('@heddle/storage/internal/disk/file-disk')
       const { closeToOthers } = await import('@heddle/storage/internal/disk/private-folder')
+      await (await import('@heddle/storage/internal/disk/git-ignore')).ignoreDataFolder(this.folder)
       // A folder that was copied, or written by an older release, may be world-readable.
       await closeToOthers(path)
       return fileDisk(path)

@@ -17,6 +17,7 @@ export async function openIdentities(
   // An in-memory network does not load the file system modules.
   const files = folder === undefined ? undefined : await import('./organization-folder.ts')
   const ledgers = folder === undefined ? undefined : await import('./stored-genesis.ts')
+  if (folder !== undefined) await (await import('@heddle/storage/internal/disk/git-ignore')).ignoreDataFolder(folder)
   let founders: Promise<ReadonlySet<string>> | undefined
   const share = config.certificates.renewBeforeFraction
 

@@ -16,6 +16,7 @@ import { finishRestore, KEY_FOLDERS, RESTORE_COMMITTED, RESTORE_STAGING } from '
 import { BLOCK_FILE_FORMAT } from '@heddle/storage/internal/block-store/frame'
 import { isPackedFormat } from '@heddle/storage/internal/block-store/segment'
 import { fileDisk } from '@heddle/storage/internal/disk/file-disk'
+import { ignoreDataFolder } from '@heddle/storage/internal/disk/git-ignore'
 import { PRIVATE_FILE_FORMAT } from '@heddle/storage/internal/private-data/private-file-store'
 import { findGenesis } from '../../pki/stored-genesis.ts'
 import { stateDbOf } from '../stopped-node.ts'
@@ -47,6 +48,7 @@ export async function restoreFiles(
 ): Promise<RestoreReport> {
   const folder = await checkOrigin(config, info)
   const stateDb = info.role === 'peer' && (await stateDbOf(config, info.node))
+  await ignoreDataFolder(config.folder!)
   const disk = fileDisk(folder)
   const lock = await disk.lock('').catch((cause: unknown) => {
     if (!(cause instanceof DiskError && cause.code === 'DISK_LOCKED')) throw cause

@@ -3,6 +3,7 @@ import { basename, dirname, join, relative, resolve } from 'node:path'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import type { NetworkConfig } from '@heddle/core/internal/config/definition'
 import { CaError } from '@heddle/identity-x509/internal/ca/errors'
+import { ignoreDataFolder } from '@heddle/storage/internal/disk/git-ignore'
 import { createFileAtomic } from '@heddle/storage/internal/disk/write-file'
 import { checkSameRoot, readAdopted } from '../../pki/adopted-folder.ts'
 import { findMspMaterial, listFolder } from '../../pki/existing-material.ts'
@@ -41,6 +42,7 @@ export async function adoptMspFolder(config: NetworkConfig, source: string, orga
   const { definition } = await readSource(from, name, mspId)
   if ((await findMspMaterial(join(to, 'msp'))) !== undefined)
     checkSameRoot(from, definition, (await readMspFolder(join(to, 'msp'), mspId)).definition)
+  await ignoreDataFolder(config.folder)
   const copy = async (path: string, depth: number): Promise<void> => {
     if ((await stat(path)).isFile()) await createFileAtomic(join(to, relative(from, path)), await readFile(path), 0o600)
     else if (depth > 0) for (const entry of await listFolder(path)) await copy(entry, depth - 1)
