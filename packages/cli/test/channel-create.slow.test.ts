@@ -114,10 +114,13 @@ ${nodes}services:
   expect((await channels()).sort()).toEqual(['audit', 'main'])
 }, 240_000)
 
-it('preserves a non-UTF-8 comment when adding a channel', async () => {
+it('adds a channel to a file in UTF-16, and refuses one whose comment it would damage', async () => {
   const config = join(folder, 'network.yaml')
-  const comment = Buffer.from('# geprüft\n', 'latin1')
-  await writeFile(config, Buffer.concat([comment, Buffer.from('organizations: [Org1]\n')]))
+  const text = '# geprüft\norganizations: [Org1]\n'
+  await writeFile(config, `\ufeff${text}`, 'utf16le')
   expect(await heddle('channel', 'create', 'more', '--config', config)).toMatchObject({ channel: 'more' })
-  expect((await readFile(config)).subarray(0, comment.length)).toEqual(comment)
+  expect(await readFile(config, 'utf8')).toContain('# geprüft\n')
+  await writeFile(config, text, 'latin1')
+  await expect(heddle('channel', 'create', 'more', '--config', config)).rejects.toThrow('save it as UTF-8')
+  expect(await readFile(config, 'latin1')).toBe(text)
 })

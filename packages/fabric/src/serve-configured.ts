@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
+import { decodePem } from '@heddle/api/utilities'
 import { isRenewalDue, newKeyFor, presentedCertificate } from '@heddle/identity-x509'
 import { type Network, NetworkError } from '@heddle/sdk'
 import { advertisedHosts, hostOf, type NetworkCertificates, readTlsPair, serviceHosts } from '@heddle/sdk/host'
@@ -197,7 +198,7 @@ async function authoritiesOf(
   const files = await Promise.all(
     clientAuthorities.map(async (path) => {
       try {
-        return await readFile(path, 'utf8')
+        return decodePem(await readFile(path))
       } catch (cause) {
         throw new ServiceError('SERVICE_BAD_CERTIFICATE', `${name}: ${path} cannot be read`, { node: name, path }, { cause })
       }

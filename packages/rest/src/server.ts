@@ -4,7 +4,7 @@ import { type AddressInfo, isIP } from 'node:net'
 import type { TlsOptions } from 'node:tls'
 import cors from '@fastify/cors'
 import helmet from '@fastify/helmet'
-import { ConnectionLimit, scaledToMemory } from '@heddle/api/utilities'
+import { ConnectionLimit, decodePem, scaledToMemory } from '@heddle/api/utilities'
 import type { PeerHost } from '@heddle/sdk'
 import { createScreenedServer, formatAddress, isLoopbackAddress, isWildcardAddress, parseAddress } from '@heddle/sdk/host'
 import Fastify, { type FastifyInstance, type FastifyRequest } from 'fastify'
@@ -139,7 +139,7 @@ function checkExposure(
 
 async function withTls(settings: object, tls: NonNullable<ServerOptions['tls']>, base: string | undefined): Promise<unknown> {
   try {
-    const [key, cert] = await Promise.all([tls.key, tls.certificate].map((path) => readFile(pathOf(path, base))))
+    const [key, cert] = await Promise.all([tls.key, tls.certificate].map((path) => readFile(pathOf(path, base)).then(decodePem)))
     let app!: FastifyInstance<Server>
     const create = (https: TlsOptions): Server => {
       app = Fastify({ ...settings, https })

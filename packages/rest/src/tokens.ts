@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { sha256Hex } from '@heddle/api/model'
+import { decodeText } from '@heddle/api/utilities'
 import { type ClientIdentity } from '@heddle/client'
 import { withKey } from '@heddle/client/protocol'
 import { type PeerHost, serializeIdentity } from '@heddle/sdk'
@@ -110,11 +111,15 @@ async function hashOf({ env, file, sha256: hash }: TokenOption, base: string | u
   if ([env, file, hash].filter((each) => each !== undefined).length !== 1)
     throw new Error('give exactly one of env, file and sha256')
   if (hash !== undefined) return hash.toLowerCase()
-  const token = (env === undefined ? await readFile(pathOf(file!, base), 'utf8') : process.env[env])?.trim()
+  const read = (path: string) =>
+    readFile(pathOf(path, base))
+      .then(decodeText)
+      .catch((cause: Error) => Promise.reject(new Error(`${path} cannot be read: ${cause.message}`, { cause })))
+  const token = (env === undefined ? await read(file!) : process.env[env])?.trim()
   if (token === undefined) throw new Error(`the environment variable ${env} is not set`)
   if (token.length < MIN_TOKEN_LENGTH || /\s/.test(token))
     throw new Error(
-      `a token needs at least ${MIN_TOKEN_LENGTH} characters and no spaces; create one with \`openssl rand -hex 32\``,
+      `the token in ${env ?? file} needs at least ${MIN_TOKEN_LENGTH} characters and no spaces; create one with \`openssl rand -hex 32\``,
     )
   return sha256Hex(Buffer.from(token))
 }

@@ -45,6 +45,7 @@ export {
   type SegmentFormat,
   type SegmentHeader,
 } from '../files/segment-file.ts'
+export { decodePem, decodeText } from '../files/text.ts'
 export type { Address } from '../model/address.ts'
 export type { Duty, ErrorData, ErrorEntry } from '../model/errors.ts'
 export { type ErrorFamily, errorCatalog, errorFamily, HeddleError, messageOf } from '../model/errors.ts'

@@ -1,5 +1,6 @@
 import { SerializedIdentity } from './messages/identities.ts'
 import { Reader } from './protobuf/reader.ts'
+import { MAX_IDENTITY_BYTES } from './protocol-limits.ts'
 
 const VARINT = 0
 const BYTES = 2
@@ -38,7 +39,23 @@ export function isUnambiguousProposal(proposalBytes: Uint8Array): boolean {
 export function isUnambiguousCreator(creator: Uint8Array): boolean {
   if (!hasLayout(new Reader(creator), SERIALIZED_IDENTITY)) return false
   const { buffer, byteOffset, length } = SerializedIdentity.decode(creator).idBytes
-  const text = Buffer.from(buffer, byteOffset, length).toString('latin1')
+  return isUnambiguousPem(Buffer.from(buffer, byteOffset, length).toString('latin1'))
+}
+
+/**
+ * Returns the first certificate of a PEM text in a form that peers accept from a client, or undefined if there is none. A text that they
+ * accept stays as it is, because a contract may have stored the bytes of its caller's identity.
+ */
+export function creatorCertificate(text: string): string | undefined {
+  if (!text.includes('-----')) return undefined
+  // A character takes up to three bytes, and the MSP ID counts too.
+  if (text.length <= MAX_IDENTITY_BYTES / 4 && isUnambiguousPem(text)) return text
+  const body = /-----BEGIN (?:X509 )?CERTIFICATE-----([A-Za-z0-9+/=\s]+)-----END /.exec(text)?.[1]
+  const lines = body?.replace(/\s/g, '').match(/.{1,64}/g)
+  return lines ? `-----BEGIN CERTIFICATE-----\n${lines.join('\n')}\n-----END CERTIFICATE-----\n` : undefined
+}
+
+function isUnambiguousPem(text: string): boolean {
   const start = text.indexOf('-----')
   if (start < 0) return true
   // Java reads DER instead of PEM if the first byte is that of a sequence.

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import type { ConnectionOptions } from 'node:tls'
 import { fileURLToPath } from 'node:url'
+import { decodePem, decodeText } from '../files/text.ts'
 import { messageOf } from '../model/errors.ts'
 
 /** A password or token: the text itself, or the file or environment variable that contains it. */
@@ -67,7 +68,7 @@ export class ConnectionOptionReader {
   secret(given: Secret, option: string): () => string {
     const get = (): string => {
       if (typeof given === 'string') return given
-      if ('file' in given) return this.read(given.file, option).replace(/\r?\n$/, '')
+      if ('file' in given) return this.read(given.file, option, decodeText).replace(/\r?\n$/, '')
       const value = process.env[given.env]
       if (value === undefined) throw this.invalid(`${option}: the environment variable ${given.env} is not set`)
       return value
@@ -82,7 +83,8 @@ export class ConnectionOptionReader {
     if (tls === true) return {}
     if ((tls.certificate === undefined) !== (tls.key === undefined))
       throw this.invalid('tls.certificate and tls.key must be set together')
-    const pem = (given: string, option: string): string => (given.includes('-----BEGIN') ? given : this.read(given, option))
+    const pem = (given: string, option: string): string =>
+      given.includes('-----BEGIN') ? given : this.read(given, option, decodePem)
     return {
       ...(tls.ca === undefined ? {} : { ca: pem(tls.ca, 'tls.ca') }),
       ...(tls.certificate === undefined ? {} : { cert: pem(tls.certificate, 'tls.certificate') }),
@@ -92,10 +94,10 @@ export class ConnectionOptionReader {
     }
   }
 
-  private read(path: string, option: string): string {
+  private read(path: string, option: string, decode: (bytes: Uint8Array) => string): string {
     const file = this.base === undefined ? path : fileURLToPath(new URL(path, this.base))
     try {
-      return readFileSync(file, 'utf8')
+      return decode(readFileSync(file))
     } catch (error) {
       throw this.invalid(`${option}: ${file} cannot be read: ${messageOf(error)}`)
     }

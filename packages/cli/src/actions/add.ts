@@ -8,6 +8,7 @@ import { librariesToBuild, PNPM_SETTINGS, pnpmSettings, withNpmSettings } from '
 import { CLI_MANIFEST, foldersWith, jsonText, type Manifest, readManifest, type Specifiers } from '../packages/manifest.ts'
 import { packageManagerOf, runPackageManager } from '../packages/package-manager.ts'
 import { heddlePackages, packageSource } from '../packages/specifiers.ts'
+import { readTextInput } from '../read-input.ts'
 
 /**
  * Installs packages of Heddle into the project around a folder.
@@ -49,17 +50,17 @@ function install(project: string, packages: Specifiers, output: Output): void {
   if (manager.name === 'pnpm' || existsSync(join(project, PNPM_SETTINGS))) {
     // The members of a workspace share the settings at its root.
     const path = join(foldersWith(PNPM_SETTINGS, project)[0] ?? project, PNPM_SETTINGS)
-    edits.set(path, pnpmSettings(manifest, built, textOf(path)))
+    edits.set(path, pnpmSettings(manifest, built, existsSync(path) ? readTextInput(path) : undefined))
   }
-  const before = [...edits.keys()].map((path) => [path, textOf(path)] as const)
+  const before = [...edits.keys()].map((path) => [path, existsSync(path) ? readFileSync(path) : undefined] as const)
   output.log(`installing with ${manager.name} in ${project}`)
   try {
     for (const [path, text] of edits) writeFileSync(path, text)
     runPackageManager(`${manager.name} ${manager.install}`, project)
   } catch (error) {
-    for (const [path, text] of before) {
-      if (text === undefined) rmSync(path, { force: true })
-      else writeFileSync(path, text)
+    for (const [path, bytes] of before) {
+      if (bytes === undefined) rmSync(path, { force: true })
+      else writeFileSync(path, bytes)
     }
     throw error
   }
@@ -84,5 +85,3 @@ function withPackages(manifest: Manifest, packages: Specifiers): Manifest {
   }
   return edited
 }
-
-const textOf = (path: string): string | undefined => (existsSync(path) ? readFileSync(path, 'utf8') : undefined)

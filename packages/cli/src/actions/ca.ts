@@ -11,7 +11,7 @@ import { loadNetwork } from '../network/load-network.ts'
 import { type LocalCa, runningCa } from '../network/running-ca.ts'
 import { organizationOf } from '../network/selection.ts'
 import { type Output, table } from '../output.ts'
-import { readInput } from '../read-input.ts'
+import { readPemInput } from '../read-input.ts'
 
 export interface AuthorityOptions {
   readonly config: string
@@ -46,7 +46,7 @@ const ROLES = ['client', 'admin', 'peer', 'orderer'] as const
 
 /** Issues a certificate and, unless a CSR is given, a key. */
 export async function enroll(name: string, options: EnrollOptions, output: Output): Promise<void> {
-  const request = options.csr === undefined ? undefined : (await readInput(options.csr)).toString()
+  const request = options.csr === undefined ? undefined : readPemInput(options.csr)
   if (options.url !== undefined) return enrollAtService(name, request, options, output)
   if (options.keyType !== undefined)
     throw new CommandError('COMMAND_BAD_ARGUMENT', '--key-type needs --url; in a data folder, network.yaml decides the type')
@@ -94,7 +94,7 @@ async function enrollAtService(name: string, given: string | undefined, options:
 /** Prepares a folder for an identity's certificate and key. It must not have those of another, whose certificate would be lost. */
 async function claimMspFolder(folder: string, name: string): Promise<void> {
   const path = join(folder, 'signcerts', 'cert.pem')
-  const owner = existsSync(path) ? presentedCertificate((await readInput(path)).toString()).commonName : name
+  const owner = existsSync(path) ? presentedCertificate(readPemInput(path)).commonName : name
   if (owner?.split('@')[0]?.toLowerCase() !== name.split('@')[0]!.toLowerCase())
     throw new CommandError('COMMAND_FILE_EXISTS', `${path} is the certificate of ${owner}; choose another folder with -o`, {
       path,
@@ -278,7 +278,7 @@ export async function serviceOf({ url, tlsRoot, identity }: AuthorityOptions): P
     throw new CommandError('COMMAND_NO_IDENTITY', `${identity} lacks a certificate or key`, { path: identity })
   return {
     url: url!,
-    tlsRoot: tlsRoot === undefined ? undefined : (await readInput(tlsRoot)).toString(),
+    tlsRoot: tlsRoot === undefined ? undefined : readPemInput(tlsRoot),
     identity: own === undefined ? undefined : { certificate: own.certificate!, key: pemOfKey(own.privateKey!) },
   }
 }

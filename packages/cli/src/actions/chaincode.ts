@@ -24,7 +24,7 @@ import type { Output } from '../output.ts'
 import { printable, table } from '../output.ts'
 import { readManifest } from '../packages/manifest.ts'
 import { progressLine } from '../progress.ts'
-import { readInput } from '../read-input.ts'
+import { readInput, readPemInput } from '../read-input.ts'
 import { writeOutput } from '../write-output.ts'
 
 export interface PackageOptions {
@@ -61,7 +61,7 @@ export async function packageChaincode(folder: string | undefined, options: Pack
   const selection = folder === undefined ? {} : await selectContract(resolve(folder), contract)
   const label = options.label ?? (folder === undefined ? undefined : await labelOf(folder, selection.name))
   if (label === undefined) throw new CommandError('COMMAND_BAD_ARGUMENT', '--label is required')
-  const rootCertificate = tlsRoot === undefined ? undefined : (await readInput(tlsRoot)).toString()
+  const rootCertificate = tlsRoot === undefined ? undefined : readPemInput(tlsRoot)
   const bytes =
     server === undefined
       ? await packageFolder(resolve(folder!), label, options.vendor, selection)
@@ -82,7 +82,7 @@ async function labelOf(folder: string, contract: string | undefined): Promise<st
 /** Installs a package on the connected peer. */
 export function install(file: string, options: JsonClientOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
-    const bytes = await readInput(file)
+    const bytes = readInput(file)
     if (bytes[0] !== 0x1f || bytes[1] !== 0x8b)
       throw new CommandError('COMMAND_BAD_PACKAGE', `${file} is not a gzip file`, { path: file })
     const progress = progressLine()

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import process from 'node:process'
-import { text as readText } from 'node:stream/consumers'
-import { systemRandom } from '@heddle/api/utilities'
+import { buffer } from 'node:stream/consumers'
+import { decodeText, systemRandom } from '@heddle/api/utilities'
 import type { HeddleError, NetworkConfig } from '@heddle/sdk'
 import { loadConfigFile } from '@heddle/sdk'
 import type { Edits, Inspected } from '@heddle/sdk/cli'
@@ -75,7 +75,7 @@ export function update(given: UpdateOptions, output: Output): Promise<void> {
  * @throws CommandError
  */
 async function readDocument(file: string): Promise<unknown> {
-  const text = await (file === '-' ? readText(process.stdin) : readFile(file, 'utf8')).catch((cause: Error) => {
+  const text = await (file === '-' ? buffer(process.stdin) : readFile(file)).then(decodeText).catch((cause: Error) => {
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--file ${file}: ${cause.message}`, { file }, { cause })
   })
   return parseUpdateFile(text, file)

@@ -1,4 +1,3 @@
-import { isUtf8 } from 'node:buffer'
 import { readFile, realpath, stat, writeFile } from 'node:fs/promises'
 import { loadConfigFile, type NetworkConfig, prepareNetwork } from '@heddle/sdk'
 import type { Inspected } from '@heddle/sdk/cli'
@@ -14,6 +13,7 @@ import { joinRunning, printJoined } from '../network/join-running.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { type ChainOptions, openChain } from '../network/open-chain.ts'
 import { type Output, table } from '../output.ts'
+import { readTextInput } from '../read-input.ts'
 import { writeOutput } from '../write-output.ts'
 
 export type JsonChainOptions = ChainOptions & { readonly json?: true }
@@ -95,10 +95,7 @@ export async function create(name: string, options: CreateChannelOptions, output
     })
   }
   const bytes = await readFile(file)
-  // Comments may use any encoding. Latin-1 preserves every byte.
-  const encoding = isUtf8(bytes) ? 'utf8' : 'latin1'
-  const text = bytes.toString(encoding)
-  const document = parseDocument(text)
+  const document = parseDocument(readTextInput(file))
   const known = document.has('channels')
   // A file without `channels` has a default channel, which must be kept.
   if (!known) for (const each of before.channels) document.setIn(['channels', each.name], {})
@@ -107,8 +104,7 @@ export async function create(name: string, options: CreateChannelOptions, output
   // Follows a symbolic link, so that the link itself is not replaced.
   const target = await realpath(file)
   const { mode } = await stat(target)
-  const write = (content: string): Promise<void> => replaceFile(target, Buffer.from(content, encoding), mode)
-  await write(document.toString({ lineWidth: 0 }))
+  await replaceFile(target, Buffer.from(document.toString({ lineWidth: 0 })), mode)
   let config: NetworkConfig
   let genesis: string | undefined
   try {
@@ -120,7 +116,7 @@ export async function create(name: string, options: CreateChannelOptions, output
     }
   } catch (error) {
     // Restores the file, because an unprepared channel would prevent the nodes from starting.
-    await write(text)
+    await replaceFile(target, bytes, mode)
     throw error
   }
   const joined =

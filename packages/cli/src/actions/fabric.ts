@@ -1,5 +1,4 @@
 import { existsSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import { pathToFileURL } from 'node:url'
 import { parseEnv } from 'node:util'
 import { type FollowOptions, type ImportOptions, importNode, prepareFollower } from '@heddle/fabric/adopt'
@@ -10,6 +9,7 @@ import { loadNetwork } from '../network/load-network.ts'
 import { type Output, table } from '../output.ts'
 import { loadIfInstalled } from '../packages/load.ts'
 import { progressLine } from '../progress.ts'
+import { readTextInput } from '../read-input.ts'
 import { up } from './up.ts'
 
 export interface FollowCommandOptions extends Pick<FollowOptions, 'channel' | 'msp' | 'mspId' | 'tlsRoot' | 'hash'> {
@@ -81,7 +81,7 @@ function reportComparisons(network: Network, { channel, json }: FollowCommandOpt
 
 /** Imports a node, and prints what it has now. */
 export async function importFabricNode(source: string, options: ImportCommandOptions, output: Output): Promise<void> {
-  const env = options.variables === undefined ? process.env : parseEnv(await readFile(options.variables, 'utf8'))
+  const env = options.variables === undefined ? process.env : parseEnv(readTextInput(options.variables))
   const progress = progressLine()
   let [loggedAt, loggedStep] = [0, '']
   const onProgress: ImportOptions['onProgress'] = ({ stage, channel, blocks, height }) => {

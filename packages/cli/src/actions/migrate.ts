@@ -25,7 +25,7 @@ import { openIdentityOf } from '../network/identity.ts'
 import { lastKnownChannel } from '../network/known-channel.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import type { Output } from '../output.ts'
-import { readInput } from '../read-input.ts'
+import { readTextInput } from '../read-input.ts'
 import { writeOutput } from '../write-output.ts'
 
 export interface MigrateCommandOptions {
@@ -179,8 +179,8 @@ async function addSignatures(config: NetworkConfig, options: MigrateCommandOptio
 }
 
 function readMigrationFile(file: string): Promise<readonly ChannelUpdates[]> {
-  return readInput(file)
-    .then((bytes) => parseMigrationFile(String(bytes), file))
+  return Promise.resolve()
+    .then(() => parseMigrationFile(readTextInput(file), file))
     .catch(asCommandError)
 }
 

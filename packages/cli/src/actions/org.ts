@@ -18,6 +18,7 @@ import { CommandError } from '../errors.ts'
 import { type OrganizationAnswers, organizationText } from '../init/organization-text.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { type Output, table } from '../output.ts'
+import { readTextInput } from '../read-input.ts'
 
 export interface OrgInitOptions {
   readonly config: string
@@ -129,7 +130,7 @@ function bad(message: string): CommandError {
 }
 
 async function readIdentitySection(file: string): Promise<unknown> {
-  const text = await readFile(file, 'utf8')
+  const text = readTextInput(file)
   try {
     const section = parse(text) as { readonly identity?: unknown }
     return section.identity ?? section
@@ -150,7 +151,7 @@ export async function exportOrganization(options: ExportOptions, output: Output)
   const { output: file } = options
   if (file === undefined) return options.json === true ? output.json(bundle) : output.print(text)
   if (!(await createFileAtomic(file, text))) {
-    if (!isEarlierExport(await readFile(file, 'utf8'), bundle))
+    if (!isEarlierExport(await readFile(file), bundle))
       throw new CommandError(
         'COMMAND_BAD_ARGUMENT',
         `${file} exists and is not a bundle of ${bundle.name}; choose another name`,
@@ -164,9 +165,9 @@ export async function exportOrganization(options: ExportOptions, output: Output)
   )
 }
 
-function isEarlierExport(text: string, { msp }: OrganizationBundle): boolean {
+function isEarlierExport(content: Uint8Array, { msp }: OrganizationBundle): boolean {
   try {
-    return parseBundle(text).msp.mspId === msp.mspId
+    return parseBundle(content).msp.mspId === msp.mspId
   } catch {
     return false
   }

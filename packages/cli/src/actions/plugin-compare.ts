@@ -1,9 +1,10 @@
-import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs'
+import { accessSync, constants, existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type * as Compare from '@heddle/compare'
 import { type Output, printable } from '../output.ts'
 import { loadPackage, workingDirectory } from '../packages/load.ts'
 import { badArgument, jsonObject, pathOrName } from '../plugin/tools.ts'
+import { readTextInput } from '../read-input.ts'
 import { writeOutput } from '../write-output.ts'
 
 /** The options that are plain numbers. `compare` checks their ranges. */
@@ -57,7 +58,7 @@ function numberOf(text: string): number | string {
 function latencyOf(text: string): unknown {
   if (text.trimStart().startsWith('{')) return jsonObject('--latency', text)
   if (typeof numberOf(text) === 'number') return Number(text)
-  if (existsSync(text)) return jsonObject(text, readFileSync(text, 'utf8'))
+  if (existsSync(text)) return jsonObject(text, readTextInput(text))
   throw badArgument(
     `--latency must be milliseconds, a matrix such as {"eu":[1,40],"us":[40,1]}, or a file with one, not '${text}'`,
   )

@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs'
 import type { FuzzRun } from '@heddle/testkit/simulator'
 import { runTool, type ToolOptions } from '../plugin/run-tool.ts'
 import { integer, jsonObject } from '../plugin/tools.ts'
+import { readTextInput } from '../read-input.ts'
 
 export interface FuzzOptions extends ToolOptions {
   readonly seconds: string
@@ -20,7 +20,7 @@ export async function fuzzPlugin(specifier: string, given: FuzzOptions): Promise
     replay:
       given.replay === undefined
         ? undefined
-        : (jsonObject(given.replay, readFileSync(given.replay, 'utf8')) as unknown as FuzzRun['replay']),
+        : (jsonObject(given.replay, readTextInput(given.replay)) as unknown as FuzzRun['replay']),
   }
   await runTool(specifier, given, (testkit, run, commandOf) =>
     testkit.runFuzzer({ ...run, ...search, command: commandOf('fuzz') }),

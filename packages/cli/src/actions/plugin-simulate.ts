@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs'
 import type * as Simulator from '@heddle/testkit/simulator'
 import { runTool, type ToolOptions } from '../plugin/run-tool.ts'
 import { badArgument, integer, jsonObject } from '../plugin/tools.ts'
+import { readTextInput } from '../read-input.ts'
 
 export interface SimulateOptions extends ToolOptions {
   readonly seeds: string
@@ -21,7 +21,7 @@ export async function simulatePlugin(specifier: string, given: SimulateOptions):
 function selection({ seeds, seed, plan }: SimulateOptions): Simulator.SimulationRun['what'] {
   if (seed !== undefined) return { seed: integer('--seed', seed, 0) }
   if (plan !== undefined) {
-    const parsed = jsonObject(plan, readFileSync(plan, 'utf8'))
+    const parsed = jsonObject(plan, readTextInput(plan))
     if (!Array.isArray(parsed.faults)) throw badArgument(`${plan} is not a plan; a failed simulation saves one`)
     return { plan: parsed as unknown as Simulator.Plan, file: plan }
   }

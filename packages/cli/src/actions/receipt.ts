@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { readFile } from 'node:fs/promises'
 import process from 'node:process'
+import { decodeText } from '@heddle/api/utilities'
 import { HeddleError } from '@heddle/sdk'
 import { receiptTrust, type VerifiedReceipt, verifyReceipt } from '@heddle/sdk/admin'
 import { CommandError } from '../errors.ts'
@@ -32,7 +33,7 @@ export async function verify(file: string, given: VerifyOptions, output: Output)
   const { trust, identity, json } = given
   const dates = { at: dateOption('--at', given.at), committedBy: dateOption('--committed-by', given.committedBy) }
   const options = { ...(await identityOption(identity)), ...dates }
-  const [bytes, trusted] = [await read(file, (bytes) => bytes), await read(trust, (bytes) => JSON.parse(String(bytes)))]
+  const [bytes, trusted] = [await read(file, (bytes) => bytes), await read(trust, (bytes) => JSON.parse(decodeText(bytes)))]
   const receipt = await verifyReceipt(bytes, trusted, options).catch((error: unknown) => {
     if (json !== true || !(error instanceof HeddleError)) throw error
     output.json({ verified: false, hasTakenEffect: false, error: error.toJSON() })
@@ -70,7 +71,7 @@ async function read<T>(file: string, parse: (bytes: Buffer) => T): Promise<T> {
   try {
     return parse(await readFile(file))
   } catch (cause) {
-    const { code = 'it is not JSON' } = cause as NodeJS.ErrnoException
+    const { code = cause instanceof SyntaxError ? 'it is not JSON' : (cause as Error).message } = cause as NodeJS.ErrnoException
     throw new CommandError('COMMAND_FILE_FAILED', `cannot read ${file}: ${code}`, { file }, { cause })
   }
 }

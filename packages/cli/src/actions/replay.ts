@@ -1,4 +1,4 @@
-import { existsSync, globSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, globSync, statSync } from 'node:fs'
 import inspector from 'node:inspector'
 import module from 'node:module'
 import { join, resolve } from 'node:path'
@@ -16,6 +16,7 @@ import { identityOption, openIdentityOf } from '../network/identity.ts'
 import { loadNetwork } from '../network/load-network.ts'
 import { type Output, printable, shownKey } from '../output.ts'
 import { loadPackage } from '../packages/load.ts'
+import { readManifest } from '../packages/manifest.ts'
 import { readLedger } from './explore.ts'
 import { transientOf } from './transact.ts'
 
@@ -112,7 +113,7 @@ async function codeAt(name: string, place: string, { runtime }: ReplayCommandOpt
 /** An outdated build would make a change seem to have no effect. */
 function requireCurrentBuild(folder: string, name: string): void {
   const manifest = join(folder, 'package.json')
-  const { main = 'index.js', scripts } = JSON.parse(existsSync(manifest) ? readFileSync(manifest, 'utf8') : '{}')
+  const { main = 'index.js', scripts } = existsSync(manifest) ? readManifest(folder) : {}
   if (scripts?.build === undefined || /\.[cm]?ts$/.test(declaredModule(folder, name) ?? main)) return
   const newest = (pattern: string) =>
     globSync(pattern, { cwd: folder, exclude: ['**/node_modules', '**/*.d.*'] }).reduce(

@@ -12,7 +12,7 @@ import { openChain } from '../network/open-chain.ts'
 import { runningPublisher } from '../network/running-ca.ts'
 import { organizationsOf } from '../network/selection.ts'
 import type { Output } from '../output.ts'
-import { readInput } from '../read-input.ts'
+import { readPemInput } from '../read-input.ts'
 import { type AuthorityOptions, decoded, serviceInfo, serviceOf, withAuthority } from './ca.ts'
 import { update } from './channel-update.ts'
 
@@ -43,7 +43,7 @@ interface Target {
  * @throws CommandError COMMAND_REVOCATION_PENDING if a channel still accepts the user
  */
 export async function revoke(name: string, options: RevokeOptions, output: Output): Promise<void> {
-  const certificate = /\.(pem|crt|cer)$/i.test(name) ? (await readInput(name)).toString() : undefined
+  const certificate = /\.(pem|crt|cer)$/i.test(name) ? readPemInput(name) : undefined
   const presented = certificate === undefined ? undefined : presentedCertificate(certificate)
   const serial = presented?.serialNumber ?? name.replaceAll(':', '').toLowerCase()
   const target = { name: presented?.commonName ?? name, certificate, serial }

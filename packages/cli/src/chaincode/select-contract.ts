@@ -1,11 +1,12 @@
 // Makes a package run one contract of its project, and describe that same contract.
 
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { CONTRACT_METADATA_FILE, declaredContracts } from '@heddle/sdk/host'
 import { CommandError } from '../errors.ts'
 import { jsonText, type Manifest, readManifest } from '../packages/manifest.ts'
+import { readTextInput } from '../read-input.ts'
 import { metadataOfModule, metadataOfProject } from './contract-metadata.ts'
 import { typeOfProject } from './project.ts'
 import type { TarEntry } from './tar.ts'
@@ -51,8 +52,8 @@ export async function selectContract(folder: string, contract: string | undefine
     return { added: [described(await metadataOfProject(folder, contract, await metadataOfModule(contract)))] }
   // An approval would trust a typed contract's metadata that lies in the project just as much.
   const saved = join(folder, CONTRACT_METADATA_FILE.replace(/^src\//, ''))
-  const isTyped = existsSync(saved) && readFileSync(saved).includes('"x-encoding"')
-  return isTyped ? { added: [described(await metadataOfProject(folder, saved, readFileSync(saved)))] } : {}
+  const text = existsSync(saved) ? readTextInput(saved) : ''
+  return text.includes('"x-encoding"') ? { added: [described(await metadataOfProject(folder, saved, Buffer.from(text)))] } : {}
 }
 
 /**

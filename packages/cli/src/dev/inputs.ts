@@ -9,6 +9,7 @@ import { declaredModule } from '@heddle/sdk/host'
 import { goModuleOf, isJavaOutput } from '../chaincode/project.ts'
 import { isWithin } from '../is-within.ts'
 import { MAX_HASHED_INPUT_BYTES } from '../limits.ts'
+import { readManifest } from '../packages/manifest.ts'
 import type { ChaincodeProject } from './project.ts'
 
 /** The names of what package managers, builds and editors write. */
@@ -189,7 +190,7 @@ function filesIn(folder: string, isSkipped = (_path: string) => false): string[]
 
 function manifestOf(folder: string): { main?: unknown; imports?: unknown; scripts?: Record<string, unknown> } {
   try {
-    return JSON.parse(textOf(join(folder, 'package.json')).trim()) ?? {}
+    return readManifest(folder)
   } catch {
     // The build reports this.
     return {}

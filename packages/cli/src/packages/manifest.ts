@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { decodeText } from '@heddle/api/utilities'
 import { CommandError } from '../errors.ts'
 
 /** Packages by name, each with the npm specifier that installs it. */
@@ -26,10 +27,9 @@ export const jsonText = (value: unknown): string => `${JSON.stringify(value, und
 /** @throws CommandError COMMAND_BAD_ARGUMENT if the file is not JSON */
 export function readManifest(folder: string): Manifest {
   const path = join(folder, 'package.json')
-  const text = readFileSync(path, 'utf8')
+  const bytes = readFileSync(path)
   try {
-    // Some editors write a byte order mark, which npm accepts and `trim` removes.
-    return { ...JSON.parse(text.trim()) }
+    return { ...JSON.parse(decodeText(bytes)) }
   } catch (cause) {
     throw new CommandError('COMMAND_BAD_ARGUMENT', `${path} is not valid JSON: ${(cause as Error).message}`, { path }, { cause })
   }

@@ -1,5 +1,6 @@
+import { decodePem } from '@heddle/api/internal/files/text'
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
-import { utf8Text } from '@heddle/api/internal/model/utf8'
+import { creatorCertificate } from '@heddle/api/internal/model/unambiguous-proposal'
 import { ConnectError } from '../gateway/errors.ts'
 import { createGateway, type Gateway } from '../gateway/gateway.ts'
 import { type ClientIdentity, checkNames } from '../gateway/options.ts'
@@ -41,11 +42,11 @@ function identityOf(given: ConnectOptions['identity']): ClientIdentity {
     throw bad('a relay needs { mspId, certificate, signer }; webCryptoSigner(key) returns a signer')
   checkNames('identity', given, ['mspId', 'certificate', 'signer'])
   const { mspId, signer } = given
-  const certificate = given.certificate instanceof Uint8Array ? utf8Text(given.certificate) : String(given.certificate)
+  const text = given.certificate instanceof Uint8Array ? decodePem(given.certificate) : String(given.certificate)
   if (typeof mspId !== 'string') throw bad('expected an mspId')
-  if (certificate.includes('PRIVATE KEY'))
-    throw bad('the certificate contains a private key, which every transaction would publish')
-  if (!certificate.includes('-----BEGIN CERTIFICATE-----')) throw bad('expected the certificate as PEM text')
+  if (text.includes('PRIVATE KEY')) throw bad('the certificate contains a private key, which every transaction would publish')
+  const certificate = creatorCertificate(text)
+  if (certificate === undefined) throw bad('expected the certificate as PEM text')
   if (signer !== undefined && typeof signer?.sign !== 'function') throw bad('expected a signer with a function `sign`')
   return { mspId, identity: serializeIdentity(mspId, certificate), ...(signer && { signer }) }
 }

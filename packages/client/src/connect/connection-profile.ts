@@ -38,6 +38,7 @@ const PROFILE = fields(
  * Selects an organization from a profile, and the peers that the options name or else all of that organization.
  *
  * @param folder the base of relative paths
+ * @param source names the profile in errors
  * @throws ConnectError CONNECT_BAD_ARGUMENT
  */
 export function readProfile(
@@ -48,10 +49,11 @@ export function readProfile(
     readonly peer?: string | readonly string[]
     readonly identity?: { readonly mspId?: string }
   },
+  source = 'connection profile',
 ) {
   const [problem] = checkShape(PROFILE, profile)
   if (problem !== undefined)
-    throw new ConnectError('CONNECT_BAD_ARGUMENT', `connection profile: ${pathText(problem.path)} ${problem.message}`)
+    throw new ConnectError('CONNECT_BAD_ARGUMENT', `${source}: ${pathText(problem.path)} ${problem.message}`)
   const all = Object.entries(profile.organizations).map(([name, { mspid, peers = [] }]) => ({ name, mspId: mspid, peers }))
   // The peer sees transient data, so the client's organization is never guessed among several.
   const wanted =

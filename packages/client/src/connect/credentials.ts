@@ -2,9 +2,12 @@ import { type KeyObject, sign } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { IdentityProvider } from '@heddle/api'
+import { readPemFolder } from '@heddle/api/internal/files/pem-folder'
+import { decodePem } from '@heddle/api/internal/files/text'
 import { toLowS } from '@heddle/api/internal/model/der-signature'
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import { hasPrivateKey } from '@heddle/api/internal/model/pem'
+import { creatorCertificate } from '@heddle/api/internal/model/unambiguous-proposal'
 import type { Signer } from '@heddle/api/internal/ports/identity'
 import { ConnectError } from '../gateway/errors.ts'
 import { type ClientIdentity, checkNames } from '../gateway/options.ts'
@@ -25,17 +28,17 @@ export type Credentials = { readonly mspId?: string } & (
 
 const PEM_START = '-----BEGIN '
 
-/** @throws ConnectError CONNECT_BAD_ARGUMENT, which names the option and never its value, because that may be a key */
+/** @throws ConnectError CONNECT_BAD_ARGUMENT, which names a file only if it exists, because any other value may be a key */
 export async function readPem(option: string, given: Pem | undefined): Promise<Buffer> {
   const bad = (why: string) =>
     new ConnectError('CONNECT_BAD_ARGUMENT', `${option}: expected PEM or the path of a PEM file (${why})`)
   if (typeof given !== 'string' && !(given instanceof Uint8Array)) throw bad(`got ${typeof given}`)
   const isPath = typeof given === 'string' && !given.includes(PEM_START)
-  const pem = isPath ? await readFile(given).catch(({ code }) => Promise.reject(bad(code))) : Buffer.from(given)
-  if (!pem.includes(PEM_START)) throw bad('no PEM block found')
-  if (!pem.includes('\n')) throw bad('it has lost its line breaks, as often happens in an environment variable')
-  // Editors on Windows add a byte order mark, after which a peer would not find the first block.
-  return Buffer.from(String(pem).replace(/\uFEFF/g, ''))
+  const pem = decodePem(isPath ? await readFile(given).catch(({ code }) => Promise.reject(bad(code))) : Buffer.from(given))
+  if (!pem.includes(PEM_START)) throw bad(`no PEM block found${isPath ? ` in ${given}` : ''}`)
+  if (!pem.includes('\n'))
+    throw bad(isPath ? `${given} has no line feeds` : 'it has lost its line breaks, as often happens in an environment variable')
+  return Buffer.from(pem)
 }
 
 /** @throws ConnectError */
@@ -50,13 +53,14 @@ export async function identityOf(
   checkNames('identity', given, 'mspFolder' in given ? ['mspId', 'mspFolder'] : ['mspId', 'certificate', 'privateKey', 'signer'])
   const { mspId = defaultMspId } = given
   if (typeof mspId !== 'string') throw new ConnectError('CONNECT_NO_IDENTITY', 'identity.mspId: expected an MSP ID')
-  const { certificate, keys, signer } = await readCredentials(given, user)
-  return checked('CONNECT_NO_IDENTITY', 'identity', () => {
+  const { text, file, keys, signer } = await readCredentials(given, user)
+  return checked('CONNECT_NO_IDENTITY', file === undefined ? 'identity' : `identity in ${file}`, () => {
     if (signer !== undefined && (typeof signer?.sign !== 'function' || keys.length > 0))
       throw new Error('expected either a privateKey, or a signer with a function `sign`')
-    if (hasPrivateKey(certificate))
-      throw new Error('the certificate contains a private key, which every transaction would publish')
-    const parsed = certificatesIn(certificate)[0]!
+    if (hasPrivateKey(text)) throw new Error('the certificate contains a private key, which every transaction would publish')
+    const certificate = creatorCertificate(text)
+    const parsed = certificatesIn(certificate ?? text)[0]!
+    if (certificate === undefined) throw new Error('expected a plain CERTIFICATE block; convert it with `openssl x509`')
     if (parsed.ca) throw new Error("the certificate is a CA's, which peers do not accept; pass that of a user")
     const identity = serializeIdentity(mspId, certificate)
     if (keys.length === 0) return { mspId, identity, ...(signer && { signer }) }
@@ -68,18 +72,23 @@ export async function identityOf(
 
 async function readCredentials(given: Credentials, user: string | undefined) {
   if (!('mspFolder' in given)) {
-    const certificate = String(await readPem('identity.certificate', given.certificate))
+    const text = String(await readPem('identity.certificate', given.certificate))
+    const file = typeof given.certificate === 'string' && !given.certificate.includes(PEM_START) ? given.certificate : undefined
     const keys = given.privateKey === undefined ? [] : [await readPem('identity.privateKey', given.privateKey)]
-    return { certificate, keys, signer: given.signer }
+    return { text, file, keys, signer: given.signer }
   }
   checkPath('identity.mspFolder', String(given.mspFolder))
-  const read = async (name: string): Promise<Buffer[]> => {
+  const read = async (name: string) => {
     const folder = join(String(given.mspFolder), name)
-    const files = await filesIn(folder)
+    const files = await readPemFolder(
+      folder,
+      (message, path, cause) => new ConnectError('CONNECT_NO_IDENTITY', message, { folder, path }, { cause }),
+    )
     if (files.length === 0) throw emptyFolder(folder, user)
-    return Promise.all(files.map((file) => readPem(file, file)))
+    return files
   }
-  return { certificate: String((await read('signcerts'))[0]), keys: await read('keystore'), signer: undefined }
+  const { text, path: file } = (await read('signcerts'))[0]!
+  return { text, file, keys: (await read('keystore')).map((key) => Buffer.from(key.text)), signer: undefined }
 }
 
 function signerWith(key: KeyObject): Pick<Signer, 'sign'> {

@@ -4,6 +4,8 @@ import { dirname, join } from 'node:path'
 import { checkShape, type Schema } from '@heddle/api/internal/config/check-shape'
 import { expandText } from '@heddle/api/internal/config/variables'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
+import { readPemFolder } from '@heddle/api/internal/files/pem-folder'
+import { decodeText } from '@heddle/api/internal/files/text'
 import { ConnectError } from '../gateway/errors.ts'
 import { type ConnectionProfile, fields, mapOf, readProfile, TEXT } from './connection-profile.ts'
 import { checkPath, filesIn } from './credentials.ts'
@@ -44,21 +46,28 @@ export async function readTargetFile(path: string, options: ConnectOptions): Pro
   }
   const bad = (why: string) => new ConnectError('CONNECT_BAD_ARGUMENT', `${file} ${why}`, { path })
   const problems: string[] = []
-  const expand = (_: unknown, value: unknown) =>
-    typeof value === 'string' ? expandText(value, process.env, (problem) => problems.push(problem)) : value
   const { parse } = await import('yaml')
-  const content = await readFile(file, 'utf8')
-    .then((text) => parse(text, expand, { merge: true, logLevel: 'error' }))
-    // The parser's messages quote the file, which may contain a key.
-    .catch(({ code = 'bad YAML', linePos }) =>
-      Promise.reject(bad(`cannot be read: ${code}${linePos ? ` in line ${linePos[0].line}` : ''}`)),
-    )
+  const content = await readFile(file)
+    .then((bytes) => {
+      const expand = (_: unknown, value: unknown) => {
+        if (typeof value !== 'string') return value
+        // Invalid bytes are harmless only in comments.
+        if (value.includes('\ufffd')) decodeText(bytes)
+        return expandText(value, process.env, (problem) => problems.push(problem))
+      }
+      return parse(decodeText(bytes, { fatal: false }), expand, { merge: true, logLevel: 'error' })
+    })
+    .catch((error) => {
+      // The parser's messages quote the file, which may contain a key.
+      const { code = error instanceof TypeError ? error.message : 'bad YAML', linePos } = error
+      throw bad(`cannot be read: ${code}${linePos ? ` in line ${linePos[0].line}` : ''}`)
+    })
   if (file.endsWith('client.json') && checkShape(DEV_NETWORK, content).length === 0)
     return readDevFolder(dirname(file), content, options)
   if (Array.isArray(content?.organizations))
     throw bad('is a network file, which the SDK reads: pass networkFile(PATH) of @heddle/sdk to connect')
   if (problems[0] !== undefined) throw bad(problems[0])
-  return readProfile(content as ConnectionProfile, dirname(file), options)
+  return readProfile(content as ConnectionProfile, dirname(file), options, file)
 }
 
 async function readDevFolder(
@@ -72,9 +81,13 @@ async function readDevFolder(
       const user = join(path, 'users', `${options.user ?? clients[0]}@${name}`)
       const found = (await filesIn(join(path, 'users'))).find((each) => each.toLowerCase() === user.toLowerCase())
       const peer = `peer0.${name}`
+      const roots = await readPemFolder(
+        join(path, 'msp/tlscacerts'),
+        (message) => new ConnectError('CONNECT_BAD_ARGUMENT', message),
+      )
       const endpoint = {
         address: services?.[peer] ?? '',
-        tls: { roots: await filesIn(join(path, 'msp/tlscacerts')), serverName: peer },
+        tls: { roots: roots.map(({ text }) => text), serverName: peer },
       }
       return {
         name,

@@ -3,9 +3,10 @@ import { PolicyError } from '@heddle/api/internal/channel/errors'
 import { checkShape, type Problem, pathText } from '@heddle/api/internal/config/check-shape'
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import type { ApplicationPolicy, CollectionConfigPackage, SignaturePolicy, StaticCollectionConfig } from '@heddle/api/model'
-import { messageOf } from '@heddle/api/utilities'
+import { decodeText, messageOf } from '@heddle/api/utilities'
 import { parseSignaturePolicy } from '../channel/policy/policy-text.ts'
 import { COLLECTIONS_SCHEMA } from './chaincode-schema.ts'
+import { asGoStruct } from './go-json.ts'
 
 /** A private data collection, in the form of an entry of Fabric's collections_config.json. */
 export interface CollectionDefinition {
@@ -37,7 +38,7 @@ const MAX_PEER_COUNT = 1
 export function readCollectionsFile(path: string): readonly CollectionDefinition[] {
   let collections: readonly CollectionDefinition[]
   try {
-    collections = JSON.parse(readFileSync(path, 'utf8'))
+    collections = asGoStruct(COLLECTIONS_SCHEMA, JSON.parse(decodeText(readFileSync(path)))) as CollectionDefinition[]
   } catch (cause) {
     if (cause instanceof SyntaxError) throw new ConfigError('CONFIG_SYNTAX', `${path}: ${cause.message}`, { path }, { cause })
     throw new ConfigError('CONFIG_FILE_UNREADABLE', `cannot read ${path}: ${messageOf(cause)}`, { path }, { cause })

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { messageOf } from '@heddle/api/utilities'
+import { decodePem, messageOf } from '@heddle/api/utilities'
 import { type ChannelConfig, serializeIdentity } from '@heddle/sdk'
 import {
   checkServable,
@@ -58,7 +58,7 @@ export async function readKeyPair([certificateFile, keyFile]: readonly [string, 
 }
 
 export function readSourceFile(path: string): Promise<string> {
-  return readFile(path, 'utf8').catch((cause: Error) =>
+  return readFile(path).then(decodePem, (cause: Error) =>
     Promise.reject(badSource(`${path} cannot be read: ${cause.message}`, cause)),
   )
 }

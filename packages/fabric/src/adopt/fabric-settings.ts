@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
+import { decodeText } from '@heddle/api/utilities'
 import { formatAddress } from '@heddle/sdk/host'
 import { parse } from 'yaml'
 import { AdoptionError } from '../errors.ts'
@@ -62,8 +63,8 @@ export async function readFabricSettings(
   env: NodeJS.ProcessEnv,
   mounts: Readonly<Record<string, string>> = {},
 ): Promise<FabricSettings> {
-  const document: unknown = await readFile(file, 'utf8')
-    .then((yaml) => parse(yaml, { merge: true }))
+  const document: unknown = await readFile(file)
+    .then((bytes) => parse(decodeText(bytes), { merge: true }))
     .catch((cause: Error) => {
       throw badSource(`${file} cannot be read: ${cause.message}; give the node's core.yaml or orderer.yaml`, cause)
     })
@@ -76,7 +77,11 @@ export async function readFabricSettings(
   const variableOf = (name: string): string =>
     `${role === 'peer' ? 'CORE' : 'ORDERER'}_${name.replaceAll('.', '_').toUpperCase()}`
   const text = (name: string): string => env[variableOf(name)] || String(inFile(name) ?? '')
-  const flag = (name: string): boolean => /^(1|t|true|yes|on)$/i.test(text(name))
+  const flag = (name: string): boolean => {
+    if (/^(0|f|false|n|no|off|)$/i.test(text(name))) return false
+    if (/^(1|t|true|y|yes|on)$/i.test(text(name))) return true
+    throw badSource(`${env[variableOf(name)] ? variableOf(name) : `${file}: ${name}`} is '${text(name)}'; write true or false`)
+  }
   const missing = (name: string, what: string) =>
     badSource(`${name} ${what}; run the import with the node's environment, such as ${variableOf(name)}`)
   const required = (name: string): string => {

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { Block } from '@heddle/api/ledger'
+import { decodeText } from '@heddle/api/utilities'
 import { type ChannelConfig, loadConfigFile, type NetworkConfig, prepareNetwork } from '@heddle/sdk'
 import {
   commonNameOf,
@@ -78,7 +79,9 @@ export class NodeFile {
   static async open(options: TargetOptions, role: 'peer' | 'orderer', mspId: string, label: string): Promise<NodeFile> {
     const { file, load = loadConfigFile } = options
     if (!existsSync(file)) return new NodeFile(options, new Document({}), undefined, role, mspId, label)
-    return new NodeFile(options, parseDocument(await readFile(file, 'utf8')), await load(file), role, mspId, label)
+    const config = await load(file)
+    // Loading has refused invalid bytes outside of comments.
+    return new NodeFile(options, parseDocument(decodeText(await readFile(file), { fatal: false })), config, role, mspId, label)
   }
 
   /** The organization's nodes of the same role that the file had before. */

@@ -1,6 +1,7 @@
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { decodePem } from '@heddle/api/utilities'
 import { readRenewed, writeFileAtomic, writeRenewed } from '@heddle/sdk/host'
 import { ServiceError } from '../errors.ts'
 
@@ -53,7 +54,7 @@ export class CertificateFiles {
 
   private async file(name: string): Promise<string | undefined> {
     try {
-      return await readFile(join(this.folder, name), 'utf8')
+      return decodePem(await readFile(join(this.folder, name)))
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
       throw this.unusable(error)

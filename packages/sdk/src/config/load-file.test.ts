@@ -62,17 +62,12 @@ describe('loadConfigFile', () => {
   })
 
   it('rejects text that is not UTF-8, except in comments', async () => {
-    const windows = await file('powershell.yaml', Buffer.from('\ufefforganizations: [Org1]\n', 'utf16le'))
-    await expect(loadConfigFile(windows)).rejects.toMatchObject({
-      code: 'CONFIG_SYNTAX',
-      message: `${windows} is not valid UTF-8; save the file as UTF-8`,
-    })
     const comment = await file('comment.yaml', Buffer.from('# geprüft\norganizations: [Org1]\n', 'latin1'))
     expect((await loadConfigFile(comment)).organizations[0]!.name).toBe('Org1')
     const name = await file('name.yaml', Buffer.from('# geprüft\norganizations: [Bänk]\n', 'latin1'))
     await expect(loadConfigFile(name)).rejects.toMatchObject({
       code: 'CONFIG_SYNTAX',
-      message: `${name}:2:17 is not valid UTF-8; save the file as UTF-8`,
+      message: `${name}:2:17: the text is not valid UTF-8; save it as UTF-8`,
     })
   })
 

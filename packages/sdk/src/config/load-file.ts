@@ -1,8 +1,8 @@
-import { isUtf8 } from 'node:buffer'
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { ConfigError } from '@heddle/api/internal/config/errors'
+import { decodeText } from '@heddle/api/internal/files/text'
 import type { NetworkConfig, NetworkDefinition } from '@heddle/core/internal/config/definition'
 import { expandVariables } from '@heddle/core/internal/config/variables'
 import { resolveConfig, throwIfAny } from './resolve-config.ts'
@@ -11,7 +11,7 @@ import { NETWORK_SCHEMA } from './schema.ts'
 /** The maximum size of a configuration file, far above any real one. */
 const MAX_FILE_BYTES = 4 * 1024 * 1024
 
-/** The character to which invalid UTF-8 decodes. */
+/** The character to which invalid bytes decode. */
 const REPLACEMENT_CHARACTER = '\ufffd'
 
 /**
@@ -42,11 +42,7 @@ export async function readConfigFile(
   }
   if (bytes.length > MAX_FILE_BYTES)
     throw new ConfigError('CONFIG_FILE_UNREADABLE', `${path} is larger than ${MAX_FILE_BYTES} bytes`, { path })
-  const wrongEncoding = (place: string) =>
-    new ConfigError('CONFIG_SYNTAX', `${place} is not valid UTF-8; save the file as UTF-8`, { path })
-  // Detect UTF-16, which Windows PowerShell writes when output is redirected to a file.
-  if (bytes[0] === 0xff && bytes[1] === 0xfe) throw wrongEncoding(path)
-  const text = bytes.toString('utf8')
+  const text = decodeText(bytes, { fatal: false })
   const { LineCounter, parseDocument, isMap, isPair, isSeq, visit } = await import('yaml')
   const lines = new LineCounter()
   // JSON is valid YAML. YAML 1.2 keeps `yes` a string and `0777` a decimal number. Merge keys (`<<`) are from YAML 1.1,
@@ -59,13 +55,18 @@ export async function readConfigFile(
   const [error] = document.errors
   if (error !== undefined)
     throw new ConfigError('CONFIG_SYNTAX', `${at(error.pos[0])}: ${error.message}`, { path }, { cause: error })
-  // Invalid UTF-8 is harmless in comments, but would change a key or a value.
-  if (text.includes(REPLACEMENT_CHARACTER) && !isUtf8(bytes))
-    visit(document, {
-      Scalar(_, { value, range }) {
-        if (typeof value === 'string' && value.includes(REPLACEMENT_CHARACTER)) throw wrongEncoding(at(range?.[0] ?? 0))
-      },
-    })
+  // Invalid bytes are harmless in comments, but would change a key or a value.
+  visit(document, {
+    Scalar(_, { source, range }) {
+      if (!source?.includes(REPLACEMENT_CHARACTER)) return undefined
+      try {
+        decodeText(bytes)
+        return visit.BREAK
+      } catch (cause) {
+        throw new ConfigError('CONFIG_SYNTAX', `${at(range?.[0] ?? 0)}: ${(cause as Error).message}`, { path }, { cause })
+      }
+    },
+  })
   let definition: NetworkDefinition
   try {
     // The limit stops alias bombs. Unresolved aliases also throw here.

@@ -1,9 +1,11 @@
 import { existsSync } from 'node:fs'
-import { readdir, readFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { IdentityProvider } from '@heddle/api'
 import { ConfigUpdateError } from '@heddle/api/internal/channel/errors'
 import { DataFolder } from '@heddle/api/internal/files/data-folder'
+import { readPemFolder } from '@heddle/api/internal/files/pem-folder'
+import { decodePem } from '@heddle/api/internal/files/text'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import { type Config, ConfigSignature } from '@heddle/api/model'
 import { findOrganization } from '@heddle/client/internal/connect/names'
@@ -16,6 +18,7 @@ import { configDocument, type GroupDocument } from '../inspect/config-document.t
 import { withOrderersAsBlockSigners } from '../network/channels/review-block-signers.ts'
 import type { OrganizationBundle } from '../pki/bundle.ts'
 import { checkBundles, parseBundle, readBundle } from '../pki/bundle.ts'
+import { plainRevocationLists } from '../pki/msp-folder.ts'
 import { withBundle } from './admission.ts'
 import { badEdit } from './bad-edit.ts'
 import { withBftConsenter } from './bft-consenters.ts'
@@ -193,10 +196,12 @@ async function withRevocations(
     join(new DataFolder(folder ?? '').organizations, kind, name.toLowerCase(), 'msp', 'crls'),
   )
   const bad = (why: string, cause?: unknown) => badEdit('crl', given, why, cause)
-  const lists =
-    file === undefined
-      ? (await Promise.all(places.map(pemsIn))).flat()
-      : [await readFile(file).catch((cause: Error) => Promise.reject(bad(cause.message, cause)))]
+  const pemsIn = async (place: string) =>
+    (await readPemFolder(place, (message) => new Error(message))).map(({ text }) => Buffer.from(text))
+  const lists = await Promise.all(file === undefined ? places.map(pemsIn) : [readFile(file)])
+    // A file without a PEM block is DER.
+    .then((files) => files.flat().map((bytes) => Buffer.from(plainRevocationLists(decodePem(bytes)) || bytes)))
+    .catch((cause: Error) => Promise.reject(bad(cause.message, cause)))
   const sections = configDocument(config).groups ?? {}
   const organization = ['Application', 'Orderer']
     .flatMap((section) => [wanted, group].map((each) => sections[section]?.groups?.[each]))
@@ -208,9 +213,4 @@ async function withRevocations(
     (edited, list) => revokeCertificates(edited, msp.name, list, (older) => supersedes(list, older)),
     config,
   )
-}
-
-async function pemsIn(folder: string): Promise<Buffer[]> {
-  const names = await readdir(folder).catch(() => [])
-  return Promise.all(names.filter((name) => name.endsWith('.pem')).map((name) => readFile(join(folder, name))))
 }

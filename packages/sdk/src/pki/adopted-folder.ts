@@ -2,6 +2,7 @@
 
 import { readFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
+import { decodePem } from '@heddle/api/internal/files/text'
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
 import { pemBlocks } from '@heddle/api/internal/model/pem'
 import { utf8Bytes } from '@heddle/api/ledger'
@@ -139,7 +140,7 @@ export async function readTlsPair(
   const keys = [...named('key'), ...(await listFolder(join(folder, 'keystore')))]
   const pairs = []
   for (const file of [...named('crt'), ...(await listFolder(join(folder, 'signcerts')))]) {
-    const certificate = await readFile(file, 'utf8')
+    const certificate = decodePem(await readFile(file))
     const key = await findKeyOf(certificate, keys)
     if (key !== undefined) pairs.push({ certificate, key })
   }

@@ -3,6 +3,7 @@
 import { createReadStream } from 'node:fs'
 import { buffer } from 'node:stream/consumers'
 import { checkShape, pathText, type Schema } from '@heddle/api/internal/config/check-shape'
+import { decodeText } from '@heddle/api/internal/files/text'
 import { isWildcardAddress, parseAddress } from '@heddle/api/internal/model/address'
 import { hasPrivateKey } from '@heddle/api/internal/model/pem'
 import { messageOf } from '@heddle/api/utilities'
@@ -96,22 +97,28 @@ export async function readBundle(path: string): Promise<OrganizationBundle> {
   const bytes = await buffer(createReadStream(path, { end: MAX_BUNDLE_BYTES })).catch((cause: unknown) =>
     Promise.reject(invalid(path, `cannot be read: ${messageOf(cause)}`, cause)),
   )
-  return parseBundle(bytes.toString(), path)
+  return parseBundle(bytes, path)
 }
 
 /**
- * Parses and validates the JSON text of a bundle.
+ * Parses and validates the JSON text of a bundle, or the bytes of its file.
  *
  * @param source names the bundle in error messages
  * @throws ConsortiumError BUNDLE_INVALID, BUNDLE_PRIVATE_KEY
  */
-export function parseBundle(text: string, source = 'the bundle'): OrganizationBundle {
-  if (Buffer.byteLength(text) > MAX_BUNDLE_BYTES) throw invalid(source, `is larger than ${MAX_BUNDLE_BYTES} bytes`)
+export function parseBundle(content: string | Uint8Array, source = 'the bundle'): OrganizationBundle {
+  if (Buffer.byteLength(content) > MAX_BUNDLE_BYTES) throw invalid(source, `is larger than ${MAX_BUNDLE_BYTES} bytes`)
+  let text: string
+  try {
+    text = decodeText(Buffer.from(content))
+  } catch (cause) {
+    throw invalid(source, `cannot be read: ${messageOf(cause)}`, cause)
+  }
   // Checked first, so that no other message quotes a key.
   refusePrivateKey(text, source)
   let value: Partial<OrganizationBundle> | null
   try {
-    value = JSON.parse(text.replace(/^\ufeff/, '')) as typeof value
+    value = JSON.parse(text) as typeof value
     // JSON can escape any character.
     refusePrivateKey(JSON.stringify(value), source)
   } catch (error) {

@@ -2,6 +2,7 @@
 
 import { readdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { decodePem } from '@heddle/api/internal/files/text'
 import { encodePem } from '@heddle/api/internal/model/pem'
 import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
@@ -10,14 +11,17 @@ import { presentedCertificate } from '@heddle/identity-x509/internal/ca/presente
 import { privateKeyFromPem } from '@heddle/identity-x509/internal/crypto/private-key'
 import { fileName } from './msp-folder.ts'
 
+/** What operating systems and file managers leave in a folder. */
+const STRAY_ENTRY = /^\.|^(lost\+found|Thumbs\.db|desktop\.ini)$|Zone\.Identifier$/i
+
 /**
- * Returns the paths in a folder, without hidden files. A missing folder is empty.
+ * Returns the paths in a folder, without hidden and stray entries. A missing folder is empty.
  *
  * @throws DiskError
  */
 export async function listFolder(folder: string): Promise<string[]> {
   try {
-    return (await readdir(folder)).filter((name) => !name.startsWith('.')).map((name) => join(folder, name))
+    return (await readdir(folder)).filter((name) => !STRAY_ENTRY.test(name)).map((name) => join(folder, name))
   } catch (error) {
     if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return []
     throw diskError(error, 'read', folder)
@@ -30,9 +34,11 @@ export async function listFolder(folder: string): Promise<string[]> {
  * @throws DiskError
  */
 export async function readCertificate(path: string): Promise<PresentedCertificate | undefined> {
-  const pem = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) =>
-    ['ENOENT', 'EISDIR'].includes(error.code ?? '') ? '' : Promise.reject(diskError(error, 'read', path)),
-  )
+  const pem = await readFile(path)
+    .then(decodePem)
+    .catch((error: NodeJS.ErrnoException) =>
+      ['ENOENT', 'EISDIR'].includes(error.code ?? '') ? '' : Promise.reject(diskError(error, 'read', path)),
+    )
   try {
     return presentedCertificate(pem)
   } catch {
@@ -70,9 +76,9 @@ export async function checkMspOwner(msp: string, mspId: string, authorities: rea
  */
 export async function findKeyOf(certificate: string, files: readonly string[]): Promise<string | undefined> {
   for (const path of files) {
-    const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) =>
-      error.code === 'EISDIR' ? '' : Promise.reject(diskError(error, 'read', path)),
-    )
+    const text = await readFile(path)
+      .then(decodePem)
+      .catch((error: NodeJS.ErrnoException) => (error.code === 'EISDIR' ? '' : Promise.reject(diskError(error, 'read', path))))
     try {
       if (presentedCertificate(certificate).belongsTo(text)) return encodePem('PRIVATE KEY', privateKeyFromPem(text))
     } catch {

@@ -1,6 +1,10 @@
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { hasPrivateKey, pemBlock, pemBlocks } from '@heddle/api/internal/model/pem'
+import { readPemFolder } from '@heddle/api/internal/files/pem-folder'
+import { decodePem } from '@heddle/api/internal/files/text'
+import { messageOf } from '@heddle/api/internal/model/errors'
+import { encodePem, hasPrivateKey, pemBlock, pemBlocks } from '@heddle/api/internal/model/pem'
+import { creatorCertificate } from '@heddle/api/internal/model/unambiguous-proposal'
 import { keyId } from '@heddle/identity-x509/internal/ca/authority-key'
 import { CaError } from '@heddle/identity-x509/internal/ca/errors'
 import { DEFAULT_NODE_OUS, type MspDefinition, type NodeOus } from '@heddle/identity-x509/internal/ca/msp-definition'
@@ -8,6 +12,7 @@ import { signingKey } from '@heddle/identity-x509/internal/ca/signing-key'
 import { privateKeyFromPem } from '@heddle/identity-x509/internal/crypto/private-key'
 import { parseCertificate } from '@heddle/identity-x509/internal/msp/certificate'
 import { writeFileAtomic } from '@heddle/storage/internal/disk/write-file'
+import { parseMspConfig, ROLE_KEYS } from './msp-config-file.ts'
 
 /** A local MSP: its definition and the signing identity of the node or user. */
 export interface LocalMsp {
@@ -27,8 +32,6 @@ const FOLDERS = {
   tlsRoots: 'tlscacerts',
   tlsIntermediates: 'tlsintermediatecerts',
 } as const
-
-const MAX_FILES = 1000
 
 /**
  * Writes an MSP folder in the layout that Fabric's tools read: cacerts, intermediatecerts, admincerts, signcerts,
@@ -78,7 +81,7 @@ export async function writeMspFolder(
             ...Object.fromEntries(
               (['client', 'peer', 'admin', 'orderer'] as const)
                 .filter((role) => nodeOus[role] !== undefined)
-                .map((role) => [YAML_KEYS[role], { ...pathOf(nodeOus.certifier), OrganizationalUnitIdentifier: nodeOus[role] }]),
+                .map((role) => [ROLE_KEYS[role], { ...pathOf(nodeOus.certifier), OrganizationalUnitIdentifier: nodeOus[role] }]),
             ),
           },
         }),
@@ -95,13 +98,6 @@ export async function writeMspFolder(
   await writeFile(join(folder, 'signcerts', 'cert.pem'), own.certificate)
 }
 
-const YAML_KEYS = {
-  client: 'ClientOUIdentifier',
-  peer: 'PeerOUIdentifier',
-  admin: 'AdminOUIdentifier',
-  orderer: 'OrdererOUIdentifier',
-} as const
-
 /** Returns the name under which `writeMspFolder` stores a certificate or CRL. */
 export function fileName(kind: string, mspId: string, index: number): string {
   const stem = kind === 'revocationLists' ? 'crl' : kind === 'admins' ? 'admin' : 'ca'
@@ -116,12 +112,12 @@ export function fileName(kind: string, mspId: string, index: number): string {
 export async function readMspFolder(folder: string, mspId: string): Promise<LocalMsp> {
   const lists = Object.fromEntries(
     await Promise.all(
-      Object.entries(FOLDERS).map(async ([name, subfolder]) => [name, await pemFiles(join(folder, subfolder))] as const),
+      Object.entries(FOLDERS).map(async ([name, subfolder]) => [name, await publicFiles(folder, subfolder)] as const),
     ),
   ) as Record<keyof typeof FOLDERS, string[]>
   if (lists.roots.length === 0)
     throw new CaError('CA_BAD_FOLDER', `${join(folder, FOLDERS.roots)} is missing or holds no certificate`, { folder })
-  const [certificate] = await pemFiles(join(folder, 'signcerts'))
+  const [certificate] = await publicFiles(folder, 'signcerts')
   const units = await readConfig(folder)
   return {
     definition: { mspId, ...lists, ...units },
@@ -130,36 +126,43 @@ export async function readMspFolder(folder: string, mspId: string): Promise<Loca
   }
 }
 
-async function pemFiles(folder: string, read = readPublicText): Promise<string[]> {
-  let names: string[]
-  try {
-    names = (await readdir(folder)).filter((name) => !name.startsWith('.')).sort()
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
-    throw new CaError('CA_BAD_FOLDER', `${folder} cannot be read: ${(error as Error).message}`, { folder }, { cause: error })
-  }
-  if (names.length > MAX_FILES) throw new CaError('CA_BAD_FOLDER', `${folder} holds more than ${MAX_FILES} files`, { folder })
-  const texts = await Promise.all(names.map((name) => read(join(folder, name))))
-  for (const [i, text] of texts.entries())
-    if (pemBlocks(text, 1).length === 0) throw new CaError('CA_BAD_FOLDER', `${join(folder, names[i]!)} is not PEM`, { folder })
-  return texts
+function badFile(message: string, path: string, cause?: unknown): CaError {
+  return new CaError('CA_BAD_FOLDER', message, { path }, { cause })
 }
 
 /** The whole text of a certificate file is copied to channel configs or transactions, from which nothing can remove it. */
-async function readPublicText(path: string): Promise<string> {
-  const text = await readText(path)
+function publicText({ path, text }: { readonly path: string; readonly text: string }): string {
   if (!hasPrivateKey(text)) return text
-  throw new CaError('CA_BAD_FOLDER', `${path} contains a private key, which would be published; remove it from that file`, {
-    path,
+  throw badFile(`${path} contains a private key, which would be published; remove it from that file`, path)
+}
+
+/** Returns the certificates or revocation lists in a subfolder, in the form that an MSP reads. */
+async function publicFiles(msp: string, subfolder: string): Promise<string[]> {
+  return (await readPemFolder(join(msp, subfolder), badFile)).map((file) => {
+    const text = publicText(file)
+    try {
+      if (subfolder === FOLDERS.revocationLists) return plainRevocationLists(text)
+      const certificate = subfolder === 'signcerts' ? creatorCertificate(text) : text
+      if (certificate === undefined) throw new Error('it has no CERTIFICATE block')
+      // An MSP would refuse it too, but does not know the file.
+      if (!subfolder.startsWith('tls')) parseCertificate(pemBlock(certificate).bytes)
+      return certificate
+    } catch (cause) {
+      throw badFile(`${file.path} cannot be used: ${messageOf(cause)}`, file.path, cause)
+    }
   })
 }
 
-async function readText(path: string): Promise<string> {
-  try {
-    return await readFile(path, 'utf8')
-  } catch (error) {
-    throw new CaError('CA_BAD_FOLDER', `${path} cannot be read: ${(error as Error).message}`, { path }, { cause: error })
-  }
+/**
+ * Encodes the revocation lists in a PEM text again. An MSP takes a list that follows a comment for DER, and several lists are told apart
+ * only if nothing but a line feed is between them.
+ *
+ * @throws CryptoError CRYPTO_BAD_PEM
+ */
+export function plainRevocationLists(text: string): string {
+  return pemBlocks(text)
+    .map(({ kind, bytes }) => encodePem(kind, bytes))
+    .join('')
 }
 
 /**
@@ -167,10 +170,10 @@ async function readText(path: string): Promise<string> {
  * renewal.
  */
 async function findKey(folder: string, certificate: string): Promise<Uint8Array | undefined> {
-  const texts = await pemFiles(folder, readText)
+  const files = await readPemFolder(folder, badFile)
   const keys: Uint8Array[] = []
   let failure: unknown
-  for (const text of texts) {
+  for (const { text } of files) {
     try {
       keys.push(privateKeyFromPem(text))
     } catch (error) {
@@ -207,8 +210,14 @@ export async function replaceMspIdentity(
   // The key is written first, because it is harmless without its certificate.
   if (own.privateKey !== '') await writeFileAtomic(join(keystore, key), own.privateKey, 0o600)
   await writeFileAtomic(join(signcerts, 'cert.pem'), own.certificate)
-  for (const name of await readdir(signcerts)) if (name !== 'cert.pem') await rm(join(signcerts, name))
-  for (const name of await readdir(keystore)) if (name !== key) await rm(join(keystore, name))
+  await removeOthers(signcerts, 'cert.pem')
+  await removeOthers(keystore, key)
+}
+
+/** Leaves folders and hidden files such as `.gitignore`, but not the temporary file of an interrupted write, which may hold a key. */
+async function removeOthers(folder: string, kept: string): Promise<void> {
+  for (const entry of await readdir(folder, { withFileTypes: true }))
+    if (entry.name !== kept && !entry.isDirectory() && /^[^.]|\.new$/.test(entry.name)) await rm(join(folder, entry.name))
 }
 
 type YamlValue = string | boolean | undefined | readonly YamlMap[] | YamlMap
@@ -234,38 +243,31 @@ function yamlOf(map: YamlMap, indent: string): string {
     .join('')
 }
 
-interface YamlUnit {
-  readonly Certificate?: string
-  readonly OrganizationalUnitIdentifier?: string
-}
-
-interface YamlConfig {
-  readonly OrganizationalUnitIdentifiers?: readonly YamlUnit[]
-  readonly NodeOUs?: { readonly Enable?: boolean } & Readonly<Record<string, YamlUnit | undefined>>
-}
-
 async function readConfig(folder: string): Promise<Pick<MspDefinition, 'nodeOus' | 'organizationalUnits'>> {
   const path = join(folder, 'config.yaml')
-  let config: YamlConfig
-  try {
-    const text = await readFile(path, 'utf8')
-    // Imported lazily: the parser is a large share of what a small network would load, and writing does not need it.
-    const { parse } = await import('yaml')
-    config = (parse(text) as YamlConfig | null) ?? {}
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return { nodeOus: false }
-    throw new CaError('CA_BAD_FOLDER', `${path} is not readable`, { path }, { cause: error })
+  const config = await readFile(path)
+    .then(parseMspConfig)
+    .catch((cause: NodeJS.ErrnoException) => {
+      if (cause.code !== 'ENOENT') throw badFile(`${path} cannot be read: ${cause.message}`, path, cause)
+    })
+  if (config === undefined) return { nodeOus: false }
+  const readCertifier = async (name: string): Promise<string> => {
+    const file = join(folder, name)
+    const bytes = await readFile(file).catch((cause: Error) => {
+      throw badFile(`${path} names the certificate ${file}, which cannot be read: ${cause.message}`, file, cause)
+    })
+    return publicText({ path: file, text: decodePem(bytes) })
   }
   const organizationalUnits = await Promise.all(
     (config.OrganizationalUnitIdentifiers ?? []).map(async (entry) => ({
       unit: entry.OrganizationalUnitIdentifier ?? '',
-      certificate: await readPublicText(join(folder, entry.Certificate ?? '')),
+      certificate: await readCertifier(entry.Certificate ?? ''),
     })),
   )
   if (config.NodeOUs?.Enable !== true) return { nodeOus: false, organizationalUnits }
   const units = config.NodeOUs
   const roles = (['client', 'peer', 'admin', 'orderer'] as const).flatMap((role) => {
-    const entry = units[YAML_KEYS[role]]
+    const entry = units[ROLE_KEYS[role]]
     return entry?.OrganizationalUnitIdentifier
       ? [{ role, unit: entry.OrganizationalUnitIdentifier, path: entry.Certificate || undefined }]
       : []
@@ -275,7 +277,7 @@ async function readConfig(folder: string): Promise<Pick<MspDefinition, 'nodeOus'
     throw new CaError('CA_BAD_FOLDER', `${path}: NodeOUs of different authorities are not supported`, { path })
   const nodeOus: NodeOus = {
     ...Object.fromEntries(roles.map(({ role, unit }) => [role, unit])),
-    ...(certifierPath === undefined ? {} : { certifier: await readPublicText(join(folder, certifierPath)) }),
+    ...(certifierPath === undefined ? {} : { certifier: await readCertifier(certifierPath) }),
   }
   return { nodeOus, organizationalUnits }
 }

@@ -1,6 +1,7 @@
 // Reads files of the data folder that need not exist. Each function returns undefined for a missing file, and throws a DiskError for an unreadable one.
 
 import { readFile } from 'node:fs/promises'
+import { decodeText } from '@heddle/api/internal/files/text'
 import { diskError } from '@heddle/api/internal/ports/disk-errors'
 import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 
@@ -14,7 +15,9 @@ export async function readBytes(path: string): Promise<Buffer | undefined> {
 }
 
 export async function readText(path: string): Promise<string | undefined> {
-  return (await readBytes(path))?.toString()
+  const bytes = await readBytes(path)
+  // These files are PEM or Heddle's own records, whose parsers report damage.
+  return bytes && decodeText(bytes, { fatal: false })
 }
 
 /** @throws NetworkError NETWORK_DATA_CORRUPT */

@@ -1,5 +1,8 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { readPemFolder } from '@heddle/api/internal/files/pem-folder'
+import { decodePem } from '@heddle/api/internal/files/text'
+import { NetworkError } from '@heddle/api/internal/ports/network-errors'
 import { listFolder } from './existing-material.ts'
 import { organizationPath } from './organization-path.ts'
 
@@ -11,12 +14,14 @@ import { organizationPath } from './organization-path.ts'
  */
 export async function readTlsRoot(folder: string, kind: 'peer' | 'orderer', organization: string): Promise<string | undefined> {
   const path = organizationPath(folder, kind, organization)
+  const corrupt = (message: string, file: string) => new NetworkError('NETWORK_DATA_CORRUPT', message, { path: file })
   // On a shared machine, the organization's folder may belong to another user.
   const readable = (name: string) => listFolder(join(path, name)).catch(() => [])
-  const listed = [...(await readable('msp/tlscacerts')), ...(await readable('msp/tlsintermediatecerts'))]
-  const files = listed.length > 0 ? listed : (await readable('tlsca')).filter((file) => file.endsWith('-cert.pem'))
-  const own = await Promise.all(files.map(async (file) => `${(await readFile(file, 'utf8')).trim()}\n`))
-  if (own.length > 0) return own.join('')
+  const read = async (name: string) => ((await readable(name)).length > 0 ? readPemFolder(join(path, name), corrupt) : [])
+  const own = [...(await read('msp/tlscacerts')), ...(await read('msp/tlsintermediatecerts'))].map(({ text }) => text)
+  if (own.length === 0)
+    for (const file of await readable('tlsca')) if (file.endsWith('-cert.pem')) own.push(decodePem(await readFile(file)))
+  if (own.length > 0) return own.map((text) => `${text.trim()}\n`).join('')
   const { findPublic } = await import('./prepared-folder.ts')
   return (await findPublic(folder))?.organizations.find(({ name }) => name === organization)?.tlsRoot
 }

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import type { ChaincodeConnection, ChaincodeListener, ChaincodeSource } from '@heddle/api/chaincode-runtime'
 import { ChaincodeError } from '@heddle/api/chaincode-runtime'
 import { ConfigError } from '@heddle/api/internal/config/errors'
+import { decodePem } from '@heddle/api/internal/files/text'
 import type { ChaincodeConfig, ChaincodeServerConfig } from '@heddle/core/internal/config/definition'
 import { configuredPackageId } from '@heddle/core/internal/flow/lifecycle/packages/configured-package'
 import { resolveModule } from './builtin-plugins.ts'
@@ -108,7 +109,7 @@ async function connectionOf(
 
 async function pemOf(name: string, path: string, base: string | undefined): Promise<string> {
   try {
-    return await readFile(resolve(folderOf(base), path), 'utf8')
+    return decodePem(await readFile(resolve(folderOf(base), path)))
   } catch (cause) {
     throw invalid(`${name}.server`, `names the file ${path}, which cannot be read: ${(cause as Error).message}`, cause)
   }

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { join, posix, win32 } from 'node:path'
 import { ConfigError } from '@heddle/api/internal/config/errors'
+import { decodeText } from '@heddle/api/internal/files/text'
 
 /** Fabric's rule for the name of a chaincode. */
 const CHAINCODE_NAME = /^[a-zA-Z0-9]+([-_][a-zA-Z0-9]+)*$/
@@ -18,8 +19,7 @@ const CHAINCODE_NAME = /^[a-zA-Z0-9]+([-_][a-zA-Z0-9]+)*$/
 export function declaredContracts(folder: string): ReadonlyMap<string, string> | undefined {
   let settings: unknown
   try {
-    // Some editors write a byte order mark, which npm accepts and `trim` removes.
-    settings = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8').trim()).heddle
+    settings = JSON.parse(decodeText(readFileSync(join(folder, 'package.json')))).heddle
   } catch {
     // Whatever goes on to look for `main` reports that.
     return undefined

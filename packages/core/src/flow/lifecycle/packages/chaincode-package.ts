@@ -2,6 +2,10 @@ import { posix } from 'node:path'
 import { promisify } from 'node:util'
 import { gunzip } from 'node:zlib'
 import { WorkSlices } from '@heddle/api/internal/concurrency/work-slices'
+import { checkShape, pathText, type Schema } from '@heddle/api/internal/config/check-shape'
+import { decodeText } from '@heddle/api/internal/files/text'
+import { messageOf } from '@heddle/api/internal/model/errors'
+import { asGoStruct } from '../../../config/go-json.ts'
 import { LifecycleRefusal } from '../system-chaincode/refusal.ts'
 import { readTar, type TarEntry } from './tar.ts'
 
@@ -22,6 +26,11 @@ const SYMBOLIC_LINK = '2'
 const ENTRY_STEPS = 10
 const EXTENSION_BYTES_PER_STEP = 16
 
+const METADATA: Schema = {
+  type: 'object',
+  properties: { label: { type: 'string' }, type: { type: 'string' }, path: { type: 'string' } },
+}
+
 const unzip = promisify(gunzip)
 
 /** A chaincode package in Fabric's format: a gzipped tar archive of metadata.json and code.tar.gz. */
@@ -38,7 +47,7 @@ export interface ChaincodePackage {
 /**
  * Parses a package as Fabric's core/chaincode/persistence/chaincode_package.go does.
  *
- * @param isNew whether it is being installed. An installed package stays usable however much it expands.
+ * @param isNew whether it is being installed. An installed package stays usable however much it expands, and whatever else its metadata has.
  * @throws LifecycleRefusal
  */
 export async function parseChaincodePackage(bytes: Uint8Array, isNew = false): Promise<ChaincodePackage> {
@@ -52,7 +61,7 @@ export async function parseChaincodePackage(bytes: Uint8Array, isNew = false): P
   }
   if (code === undefined) throw invalidPackage('did not find a code package inside the package')
   if (metadata === undefined) throw invalidPackage('did not find any package metadata (missing metadata.json)')
-  return { ...parsed(metadata), code: code.slice() }
+  return { ...parsed(metadata, isNew), code: code.slice() }
 }
 
 /**
@@ -79,18 +88,21 @@ function escapes(path: string): boolean {
   return /^\/|[\\\0]/.test(path) || path.split('/').includes('..')
 }
 
-function parsed(metadata: Uint8Array): Omit<ChaincodePackage, 'code'> {
+function parsed(metadata: Uint8Array, isNew: boolean): Omit<ChaincodePackage, 'code'> {
   if (metadata.length > MAX_DESCRIPTION_BYTES) throw invalidPackage(`metadata.json exceeds ${MAX_DESCRIPTION_BYTES} bytes`)
   let value: { label?: unknown; type?: unknown; path?: unknown } | null
   try {
-    value = JSON.parse(Buffer.from(metadata).toString())
-  } catch {
-    throw invalidPackage('could not unmarshal metadata.json as json')
+    value = asGoStruct(METADATA, JSON.parse(decodeText(metadata, { fatal: isNew }))) as typeof value
+  } catch (cause) {
+    throw invalidPackage(`could not unmarshal metadata.json as json: ${messageOf(cause)}`)
   }
+  const [problem] = isNew ? checkShape(METADATA, value) : []
+  if (problem !== undefined)
+    throw invalidPackage(`could not unmarshal metadata.json as json: ${pathText(problem.path) || 'it'} ${problem.message}`)
   const { label, type, path } = value ?? {}
   if (typeof label !== 'string' || label.length > MAX_LABEL_CHARS || !LABEL.test(label)) {
     throw invalidPackage(
-      `invalid label '${typeof label === 'string' ? label.slice(0, MAX_LABEL_CHARS) : ''}'. Label must be non-empty, can only consist of alphanumerics, symbols from '.+-_', and can only begin with alphanumerics`,
+      `invalid label '${typeof label === 'string' ? label.slice(0, MAX_LABEL_CHARS) : ''}' in metadata.json. Label must be non-empty, can only consist of alphanumerics, symbols from '.+-_', and can only begin with alphanumerics`,
     )
   }
   return {

@@ -1,3 +1,4 @@
+import { decodeText } from '@heddle/api/internal/files/text'
 import type { ChaincodeIndex } from '@heddle/api/internal/ports/state-db'
 import { compareUtf8 } from '@heddle/api/ledger'
 import { MAX_DESCRIPTION_BYTES } from './chaincode-package.ts'
@@ -41,7 +42,7 @@ export function parseIndexFiles(files: ReadonlyMap<string, Uint8Array>): ParsedI
 function parse(bytes: Uint8Array, fileName: string): ChaincodeIndex | string {
   let content: { index?: Record<string, unknown> | null; name?: unknown; ddoc?: unknown; type?: unknown } | null
   try {
-    content = JSON.parse(new TextDecoder().decode(bytes))
+    content = JSON.parse(decodeText(bytes))
   } catch (error) {
     return `is not JSON: ${(error as Error).message}`
   }

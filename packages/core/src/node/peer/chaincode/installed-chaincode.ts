@@ -8,7 +8,9 @@ import type {
   ProjectType,
 } from '@heddle/api/chaincode-runtime'
 import { parseDuration } from '@heddle/api/internal/channel/duration'
-import { messageOf } from '@heddle/api/utilities'
+import { checkShape, pathText, type Schema } from '@heddle/api/internal/config/check-shape'
+import { decodeText, messageOf } from '@heddle/api/utilities'
+import { asGoStruct } from '../../../config/go-json.ts'
 import {
   type ChaincodePackage,
   codeFiles,
@@ -29,6 +31,22 @@ const PROJECT_TYPES = new Map<string, ProjectType>([
   ['typescript', 'node'],
 ])
 const SOURCE_FOLDER = 'src/'
+const TEXT: Schema = { type: 'string' }
+const FLAG: Schema = { type: 'boolean' }
+/** The fields of Fabric's ChaincodeServerUserData. */
+const CONNECTION: Schema = {
+  type: 'object',
+  properties: {
+    address: TEXT,
+    domain: TEXT,
+    dial_timeout: { anyOf: [TEXT, { type: 'number' }] },
+    tls_required: FLAG,
+    client_auth_required: FLAG,
+    root_cert: TEXT,
+    client_key: TEXT,
+    client_cert: TEXT,
+  },
+}
 
 /**
  * Returns what a package asks the peer to run: a connection to a chaincode server, or source code.
@@ -62,30 +80,31 @@ async function sourceFiles(contents: ChaincodePackage): Promise<ReadonlyMap<stri
 }
 
 function connectionOf(files: ReadonlyMap<string, Uint8Array>, node: string): ChaincodeConnection {
-  const given = json(files.get('connection.json'), 'connection.json')
+  const given = asGoStruct(CONNECTION, json(files.get('connection.json'), 'connection.json')) as Record<string, unknown>
+  const [problem] = checkShape(CONNECTION, given)
+  if (problem !== undefined) throw buildError(`connection.json: ${pathText(problem.path)} ${problem.message}`)
   // Fabric's builder for such packages reads the same variable.
   const variable = 'CHAINCODE_AS_A_SERVICE_BUILDER_CONFIG'
   const fields = new Map(Object.entries({ peername: node, ...json(Buffer.from(process.env[variable] || '{}'), variable) }))
-  const text = (name: string): string => {
-    const value = given[name] ?? ''
-    if (typeof value !== 'string') throw buildError(`connection.json: ${name} is not a string`)
-    return value.replaceAll(/\{\{\s*\.(\w+)\s*\}\}/g, (all, field) => String(fields.get(field) ?? all))
-  }
+  const text = (name: string): string =>
+    String(given[name] ?? '').replaceAll(/\{\{\s*\.(\w+)\s*\}\}/g, (all, field) => String(fields.get(field) ?? all))
   const address = text('address')
-  if (address === '') throw buildError('chaincode address not provided')
+  if (address === '') throw buildError('connection.json: chaincode address not provided')
   const port = Number(ADDRESS.exec(address)?.[2] ?? 0)
   if (port < 1 || port > 65_535) throw buildError(`connection.json: '${address.slice(0, 200)}' is not a host:port address`)
-  const connection = { address, dialTimeout: dialTimeoutOf(text('dial_timeout')), absence: CHAINCODE_ABSENCE_TIMEOUT_MS }
+  // Go reads a number as nanoseconds.
+  const timeout = `${text('dial_timeout')}${typeof given.dial_timeout === 'number' ? 'ns' : ''}`
+  const connection = { address, dialTimeout: dialTimeoutOf(timeout), absence: CHAINCODE_ABSENCE_TIMEOUT_MS }
   if (given.tls_required !== true) return connection
   const rootCertificate = text('root_cert')
-  if (rootCertificate === '') throw buildError('chaincode tls root cert not provided')
+  if (rootCertificate === '') throw buildError('connection.json: chaincode tls root cert not provided')
   const domain = text('domain')
   const serverName = domain === '' ? {} : { serverName: domain }
   if (given.client_auth_required !== true) return { ...connection, tls: { rootCertificate, ...serverName } }
   const key = text('client_key')
   const certificate = text('client_cert')
-  if (key === '') throw buildError('chaincode tls key not provided')
-  if (certificate === '') throw buildError('chaincode tls cert not provided')
+  if (key === '') throw buildError('connection.json: chaincode tls key not provided')
+  if (certificate === '') throw buildError('connection.json: chaincode tls cert not provided')
   return { ...connection, tls: { rootCertificate, client: { key, certificate }, ...serverName } }
 }
 
@@ -101,10 +120,11 @@ function json(bytes: Uint8Array | undefined, name: string): Readonly<Record<stri
   if (bytes === undefined) throw buildError(`its code contains no ${name}`)
   if (bytes.length > MAX_DESCRIPTION_BYTES) throw buildError(`${name} exceeds ${MAX_DESCRIPTION_BYTES} bytes`)
   try {
-    const value: unknown = JSON.parse(Buffer.from(bytes).toString())
+    const value: unknown = JSON.parse(decodeText(bytes))
     if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, unknown>
-  } catch {
-    // Reported below, like JSON that is not an object.
+  } catch (cause) {
+    // The parser's message may quote a key.
+    if (!(cause instanceof SyntaxError)) throw buildError(`${name}: ${messageOf(cause)}`)
   }
   throw buildError(`${name} is not a JSON object`)
 }

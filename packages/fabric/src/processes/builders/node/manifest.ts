@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
+import { decodeText } from '@heddle/api/utilities'
 
 /** Parsing blocks the peer's event loop, and a package can unpack to hundreds of megabytes. A lockfile of 10,000 packages fits. */
 const MAX_JSON_BYTES = 8 * 1024 * 1024
@@ -22,8 +23,7 @@ export interface Manifest {
 export function readJson(path: string, what: string): Record<string, unknown> | null {
   if (statSync(path).size > MAX_JSON_BYTES) throw new Error(`${what} exceeds ${MAX_JSON_BYTES / 2 ** 20} MiB; make it smaller`)
   try {
-    // Some editors write a byte order mark, which npm accepts and `trim` removes.
-    return JSON.parse(readFileSync(path, 'utf8').trim())
+    return JSON.parse(decodeText(readFileSync(path)))
   } catch (cause) {
     throw new Error(`${what} is not JSON: ${(cause as Error).message}`, { cause })
   }
