@@ -18,7 +18,7 @@ export class ServiceError extends errorFamily('ServiceError', {
   SERVICE_OPEN_TO_ALL: {
     duty: 'fix-config',
     meaning:
-      'Anyone who can reach the address could administer the node. Require client certificates and remove `seed`, or use a loopback address.',
+      'Anyone who can reach the address could administer the node or read its traffic. Use TLS, require client certificates of administrators and remove `seed`, or use a loopback address.',
   },
 }) {}
 

@@ -1,9 +1,9 @@
 import { X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import { decodePem } from '@heddle/api/utilities'
+import { decodePem, plainTextProblem } from '@heddle/api/utilities'
 import { isRenewalDue, newKeyFor, presentedCertificate } from '@heddle/identity-x509'
 import { type Network, NetworkError } from '@heddle/sdk'
-import { advertisedHosts, hostOf, type NetworkCertificates, readTlsPair, serviceHosts } from '@heddle/sdk/host'
+import { advertisedHosts, formatAddress, hostOf, type NetworkCertificates, readTlsPair, serviceHosts } from '@heddle/sdk/host'
 import { ServiceError } from './errors.ts'
 import { type FabricServices, type ServeOptions, serveFabric } from './serve.ts'
 import { CertificateFiles } from './tls/certificate-files.ts'
@@ -16,7 +16,7 @@ type Service = Network['config']['services'][number]
  * they use TLS with certificates that are renewed before they expire, and mutual TLS where it is configured. They stop with the network.
  *
  * @param options `nodes` limits it to some nodes, such as the orderers that a migration has added
- * @throws ServiceError SERVICE_BAD_CERTIFICATE, SERVICE_LISTEN_FAILED
+ * @throws ServiceError SERVICE_BAD_CERTIFICATE, SERVICE_LISTEN_FAILED, SERVICE_OPEN_TO_ALL
  */
 export async function serveConfigured(
   network: Network,
@@ -30,6 +30,7 @@ export async function serveConfigured(
   for (const { name, mspId } of [...network.peers, ...network.orderers]) {
     const service = serviceOf(name)
     if (service === undefined) continue
+    checkTls(service, certificates !== undefined)
     if (certificates !== undefined) listeners.set(name, await ServiceCertificate.open(network, certificates, service, mspId))
     else if (service.mutualTls)
       throw new ServiceError('SERVICE_BAD_CERTIFICATE', `${name}: mutual TLS needs a folder for keys; set storage.folder`, {
@@ -41,7 +42,7 @@ export async function serveConfigured(
     endpoint: (node) => {
       const service = serviceOf(node)
       if (service === undefined) return undefined
-      const tls = listeners.get(node)?.tls
+      const tls = listeners.get(node)?.tls ?? service.tls
       return { ...service.listen, advertised: service.address, ...(tls === undefined ? {} : { tls }) }
     },
   })
@@ -66,6 +67,20 @@ export async function serveConfigured(
     })
   }
   return services
+}
+
+function checkTls({ name: node, address, listen, tls }: Service, hasCertificates: boolean): void {
+  // Connection profiles and the commands expect TLS from every node that has a certificate.
+  if (hasCertificates && tls === false)
+    throw new ServiceError(
+      'SERVICE_BAD_CERTIFICATE',
+      `services.${node}: a node with a data folder always uses TLS; remove \`tls: false\``,
+      { node },
+    )
+  const allow = `${node}: { address: '${formatAddress(address)}', listen: '${formatAddress(listen)}', tls: false }`
+  const problem = plainTextProblem(listen.host, hasCertificates || tls, 'set storage.folder, where certificates are kept', allow)
+  if (problem !== undefined)
+    throw new ServiceError('SERVICE_OPEN_TO_ALL', `services.${node}: ${problem}`, { address: formatAddress(listen) })
 }
 
 /** One member's malformed TLS root must not keep the listener from accepting the others. */

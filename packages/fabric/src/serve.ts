@@ -1,4 +1,5 @@
 import type { Logger } from '@heddle/api/utilities'
+import { plainTextProblem } from '@heddle/api/utilities'
 import type { Network, Orderer, Peer } from '@heddle/sdk'
 import { formatAddress, hostOf, isLoopbackAddress, isWildcardAddress, type PublicEndpoint } from '@heddle/sdk/host'
 import type { Address } from '@heddle/sdk/types'
@@ -24,8 +25,8 @@ export interface Endpoint {
   readonly port?: number
   /** The address that discovery and error details give to clients. Port 0 stands for the port in use. Default: `host` and `port`. */
   readonly advertised?: Address
-  /** Default: plain text, which is only suitable for local tests. */
-  readonly tls?: ServerTls
+  /** Default: plain text on loopback. On any other address, plain text needs `false`. */
+  readonly tls?: ServerTls | false
   /**
    * An orderer's address for the channel participation API, as used by `osnadmin`. Default: `services.NODE.admin` in
    * the network config. If `tls` is set, it also applies here, and administrators must present a certificate issued by
@@ -117,11 +118,15 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
   ): Promise<PublicEndpoint | undefined> => {
     const found = endpoint(node, role)
     if (found === undefined) return undefined
-    const { host = '127.0.0.1', port = 0, tls, advertised: given = { host, port } } = found
+    const { host = '127.0.0.1', port = 0, advertised: given = { host, port } } = found
+    const tls = found.tls || undefined
     if (network.config.seed !== undefined && !isLoopbackAddress(host)) {
       const message = `${node} would listen on ${host}, but 'seed' produces keys that anyone can compute; use a loopback address`
       throw new ServiceError('SERVICE_OPEN_TO_ALL', message, { address: formatAddress({ host, port }) })
     }
+    const problem = plainTextProblem(host, found.tls, 'set the tls of its endpoint')
+    if (problem !== undefined)
+      throw new ServiceError('SERVICE_OPEN_TO_ALL', `${node}: ${problem}`, { address: formatAddress({ host, port }) })
     const transport = hostOf(network).bridgeHost(node)
     const bridge = transport && tls && new BridgeSlot(transport, tls)
     const methods = { ...methodsOf(tls?.clientAuthorities !== undefined), ...bridge?.methods() }
@@ -162,7 +167,7 @@ export async function serveFabric(network: Network, options: ServeOptions = {}):
       if (admin === undefined) continue
       // Imported lazily, because node:http also loads Node's whole HTTP client, which slows startup.
       const { AdminServer } = await import('./participation/admin-server.ts')
-      const security = tls === undefined ? {} : { tls: administratorsOnly(tls) }
+      const security = tls ? { tls: administratorsOnly(tls) } : {}
       const hasClients = network.config.organizations.some(({ mspId }) => mspId === orderer.mspId)
       admins.set(orderer.name, {
         host: admin.host,

@@ -75,7 +75,11 @@ function visit(schema: Schema, value: unknown, path: (string | number)[], proble
     return
   }
   if (schema.enum !== undefined && !schema.enum.includes(value)) {
-    report(`is '${String(value)}'${suggestion(String(value), schema.enum.map(String))}`)
+    report(
+      typeof value === 'boolean'
+        ? `can only be ${describe(schema)}`
+        : `is '${String(value)}'${suggestion(String(value), schema.enum.map(String))}`,
+    )
     return
   }
   if (typeof value === 'string') checkString(schema, value, report)
@@ -150,7 +154,8 @@ function hasType(type: NonNullable<Schema['type']>, value: unknown): boolean {
 }
 
 function describe(schema: Schema): string {
-  if (schema.enum !== undefined) return schema.enum.map((each) => `'${String(each)}'`).join(' or ')
+  if (schema.enum !== undefined)
+    return schema.enum.map((each) => (typeof each === 'string' ? `'${each}'` : String(each))).join(' or ')
   if (schema.type === 'object')
     return schema.properties === undefined ? 'a map' : `an object with ${Object.keys(schema.properties).join(', ')}`
   if (schema.type === 'array') return 'a list'

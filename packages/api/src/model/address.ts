@@ -1,5 +1,7 @@
 import { unescape as unescapeQuery } from 'node:querystring'
 
+export { isLoopbackAddress } from './plain-text.ts'
+
 /** A network address. */
 export interface Address {
   readonly host: string
@@ -20,11 +22,6 @@ export function parseAddress(text: string): Address {
 /** Whether a host is a wildcard, which a node can listen on but other machines cannot connect to. */
 export function isWildcardAddress(host: string): boolean {
   return /^[0.:]+$/.test(host)
-}
-
-/** Whether a host is reachable only from this machine. */
-export function isLoopbackAddress(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^(::ffff:)?127(\.\d+){3}$/.test(host)
 }
 
 /** Returns the name for whichever peer of an organization answers at an address. No other node's name has a colon. */

@@ -44,7 +44,8 @@ export const tlsSchema = {
       },
     },
   ],
-  description: 'TLS: true, or PEM files relative to the config file (or PEM text). Certificate verification cannot be disabled.',
+  description:
+    'TLS: true, or PEM files relative to the config file (or PEM text). Certificate verification cannot be disabled. Beyond loopback, plain text needs false.',
 } as const
 
 /** Resolves the options with which a plugin connects to a server, which may refer to files and environment variables. */

@@ -16,6 +16,7 @@ import { printChanges, readable, readableCollections } from '../chaincode/defini
 import { packageFolder, packageIdOf, packageServer } from '../chaincode/package.ts'
 import { typeOfProject } from '../chaincode/project.ts'
 import { describeServer, selectContract } from '../chaincode/select-contract.ts'
+import { plainTextServer } from '../chaincode/server-address.ts'
 import { CommandError } from '../errors.ts'
 import type { ClientOptions, NetworkClient } from '../network/client.ts'
 import { connectAsAdministrator, withCommandErrors } from '../network/client.ts'
@@ -31,6 +32,7 @@ export interface PackageOptions {
   readonly label?: string
   readonly server?: string
   readonly tlsRoot?: string
+  readonly tls?: boolean
   readonly output?: string
   readonly vendor?: true
   readonly contract?: string
@@ -58,6 +60,7 @@ export async function packageChaincode(folder: string | undefined, options: Pack
     throw new CommandError('COMMAND_BAD_ARGUMENT', 'specify either a folder or --server host:port')
   if (server !== undefined && !/^\S+:\d{1,5}$/.test(server))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--server ${server}: expected host:port`)
+  if (server !== undefined && tlsRoot === undefined) plainTextServer('--server', server, options.tls, 'pass --tls-root')
   const selection = folder === undefined ? {} : await selectContract(resolve(folder), contract)
   const label = options.label ?? (folder === undefined ? undefined : await labelOf(folder, selection.name))
   if (label === undefined) throw new CommandError('COMMAND_BAD_ARGUMENT', '--label is required')

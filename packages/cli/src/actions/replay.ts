@@ -10,6 +10,7 @@ import { DataFolder, declaredModule, formatTrace } from '@heddle/sdk/host'
 import { LedgerInspector } from '@heddle/sdk/inspect'
 import type { ReplayOptions, ReplayResult } from '@heddle/sdk/types'
 import { typeOfProject } from '../chaincode/project.ts'
+import { plainTextServer } from '../chaincode/server-address.ts'
 import { CommandError } from '../errors.ts'
 import { Exit } from '../exit.ts'
 import { identityOption, openIdentityOf } from '../network/identity.ts'
@@ -28,6 +29,7 @@ export interface ReplayCommandOptions {
   readonly identity?: string
   readonly chaincode?: readonly string[]
   readonly transient?: readonly string[]
+  readonly tls?: boolean
   readonly runtime?: 'sandbox'
   readonly inspect?: true | string
   readonly json?: true
@@ -94,11 +96,12 @@ function ledgerFolder({ folder, organizations, channels }: NetworkConfig, option
 }
 
 /** Node.js code runs in this process, where a debugger reaches it. */
-async function codeAt(name: string, place: string, { runtime }: ReplayCommandOptions): Promise<Code> {
+async function codeAt(name: string, place: string, { runtime, tls }: ReplayCommandOptions): Promise<Code> {
   const [, file, exported] = /^(.*?)(?:#(\w+))?$/s.exec(place)!
   const path = resolve(file!)
   if (!existsSync(path)) {
-    if (/:\d+$/.test(place)) return { server: place, runtime: (await import('@heddle/fabric/chaincode')).default }
+    if (/:\d+$/.test(place))
+      return { server: plainTextServer('--chaincode', place, tls), runtime: (await import('@heddle/fabric/chaincode')).default }
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--chaincode ${place}: expected a file, a project's folder, or host:port`)
   }
   if (/\.t(ar\.)?gz$/.test(path))

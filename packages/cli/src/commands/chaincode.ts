@@ -1,9 +1,9 @@
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import type { DefinitionOptions, PackageOptions } from '../actions/chaincode.ts'
 import type { DeployOptions } from '../actions/deploy.ts'
 import type { ClientOptions } from '../network/client.ts'
 import type { Output } from '../output.ts'
-import { ACCEPT_DATA_LOSS, CONFIG, example, withClient } from './options.ts'
+import { ACCEPT_DATA_LOSS, CONFIG, example, NO_TLS, withClient } from './options.ts'
 
 type Json = { readonly json?: true }
 
@@ -23,7 +23,8 @@ export function chaincodeCommand(program: Command, output: Output): void {
       "the typed contract that the package runs; adds its schemas, so that an approval on Fabric's peers can check an upgrade",
     )
     .option('--server <host:port>', 'package a chaincode server address (type ccaas) instead of a folder')
-    .option('--tls-root <file>', 'TLS root certificate of the chaincode server (PEM); without it, TLS is off')
+    .option('--tls-root <file>', 'TLS root certificate of the chaincode server (PEM)')
+    .addOption(new Option(...NO_TLS).conflicts('tlsRoot'))
     .option('-o, --output <file>', 'file to write (default: LABEL.tar.gz)')
     .option('--force', 'overwrite an existing file')
     .option('--json', 'print one JSON object')
@@ -32,7 +33,7 @@ export function chaincodeCommand(program: Command, output: Output): void {
       example(
         'heddle chaincode package ./orders --label orders_1',
         'heddle chaincode package ./settlement --contract cash',
-        'heddle chaincode package --server orders.example.com:9999 --label orders_1',
+        'heddle chaincode package --server orders.example.com:9999 --tls-root ca.pem --label orders_1',
       ),
     )
     .action(async (folder: string | undefined, options: PackageOptions) =>

@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander'
 import type { DevOptions } from '../actions/dev.ts'
 import { DEV_FOLDER } from '../dev/client-config.ts'
 import type { Output } from '../output.ts'
-import { ACCEPT_DATA_LOSS, collect, example } from './options.ts'
+import { ACCEPT_DATA_LOSS, collect, example, NO_TLS } from './options.ts'
 
 /** `heddle dev [FOLDER]` */
 export function devCommand(program: Command, output: Output): void {
@@ -39,6 +39,7 @@ export function devCommand(program: Command, output: Output): void {
       collect,
     )
     .option('--chaincode-server <name=host:port>', 'add a chaincode that runs as an external server; may be repeated', collect)
+    .option(...NO_TLS)
     .option('--inspect [port]', "let debuggers attach to the chaincode: Org1's peer on this port (9229), Org2's on the next")
     .addOption(new Option('--runtime <name>', 'run Node.js chaincode in the sandbox').choices(['sandbox']).conflicts('inspect'))
     .option('--folder <path>', 'folder for identities and ledgers', DEV_FOLDER)

@@ -3,7 +3,7 @@ import type { ExplainOptions } from '../actions/explain.ts'
 import type { ExploreOptions } from '../actions/explore.ts'
 import type { ReplayCommandOptions } from '../actions/replay.ts'
 import type { Output } from '../output.ts'
-import { CONFIG, collect, example, IDENTITY, withClient } from './options.ts'
+import { CONFIG, collect, example, IDENTITY, NO_TLS, withClient } from './options.ts'
 
 /** `heddle explore FOLDER` and `heddle tx explain ID` */
 export function exploreCommands(program: Command, output: Output): void {
@@ -42,6 +42,7 @@ export function exploreCommands(program: Command, output: Output): void {
       'code to run: FILE[#EXPORT], a project, or host:port (default: the configured code); may be repeated',
       collect,
     )
+    .option(...NO_TLS)
     .option('--transient <key=value>', 'transient data, which the ledger does not have; may be repeated', collect)
     .option('--ledger <folder>', "a Heddle or Fabric peer's ledger (default: that of --peer and --channel in the data folder)")
     .option('--peer <name>', 'peer whose ledger and private data are read (default: the first on this machine)')

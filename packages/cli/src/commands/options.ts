@@ -44,3 +44,6 @@ export const ACCEPT_DATA_LOSS = [
   '--accept-data-loss',
   'go on even if a typed contract no longer fits the data of its deployed version',
 ] as const
+
+/** The option of a command that takes the address of a chaincode server. */
+export const NO_TLS = ['--no-tls', 'allow plain text to a chaincode server beyond loopback'] as const

@@ -67,7 +67,8 @@ export function addDatabases(project: Project): void {
     }
     connect(services[peer]!, name, [name], 'service_healthy')
     services[peer]!.env_file = [passwordFile]
-    const login = { url: database.url(name), username: USER, password: { env: database.password } }
+    // Only the peer and its server are on their network.
+    const login = { url: database.url(name), username: USER, password: { env: database.password }, tls: false }
     byPeer[peer] = { use: reference.use, options: { ...options, ...login } }
   }
   if (project.passwords.size === 0) return
@@ -104,7 +105,10 @@ export function addKafka(project: Project): void {
       },
     }
   for (const orderer of orderers) connect(services[orderer]!, 'kafka', BROKERS, 'service_started')
-  definition.ordering = { use: source.ordering.use, options: { ...options, brokers: BROKERS.map((name) => `${name}:9092`) } }
+  definition.ordering = {
+    use: source.ordering.use,
+    options: { ...options, brokers: BROKERS.map((name) => `${name}:9092`), tls: false },
+  }
 }
 
 function server(image: string, name: string, network: string, data: string): Service {

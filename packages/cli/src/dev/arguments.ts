@@ -2,6 +2,7 @@ import { isIP } from 'node:net'
 import { resolve } from 'node:path'
 import type { ChaincodeDefinition } from '@heddle/sdk'
 import { isWildcardAddress } from '@heddle/sdk/host'
+import { plainTextServer } from '../chaincode/server-address.ts'
 import { CommandError } from '../errors.ts'
 import { HOST } from './test-network.ts'
 
@@ -15,6 +16,7 @@ export function serverChaincodes(
   options: {
     readonly endorsement?: string
     readonly collectionsConfig?: string
+    readonly tls?: boolean
   },
   servers: readonly string[],
   names: readonly string[],
@@ -25,7 +27,7 @@ export function serverChaincodes(
     if (name === undefined || address === undefined)
       throw new CommandError('COMMAND_BAD_ARGUMENT', `--chaincode-server ${each}: expected name=host:port`)
     chaincodes[name] = {
-      server: { address },
+      server: plainTextServer('--chaincode-server', address, options.tls),
       ...(options.endorsement === undefined ? {} : { endorsement: options.endorsement }),
       ...(options.collectionsConfig === undefined ? {} : { collections: resolve(options.collectionsConfig) }),
     }

@@ -1,5 +1,6 @@
 import { decodePem } from '@heddle/api/internal/files/text'
 import { serializeIdentity } from '@heddle/api/internal/model/messages/identities'
+import { plainTextProblem } from '@heddle/api/internal/model/plain-text'
 import { creatorCertificate } from '@heddle/api/internal/model/unambiguous-proposal'
 import { ConnectError } from '../gateway/errors.ts'
 import { createGateway, type Gateway } from '../gateway/gateway.ts'
@@ -13,23 +14,33 @@ export interface RelayTarget {
   readonly relay: string | URL
   /** Sends the requests, for example with the application's own headers. Default: the global `fetch`. */
   readonly fetch?: (url: URL, request: RequestInit) => Promise<Response>
+  /** Allows an `http://` URL beyond loopback. */
+  readonly tls?: false
 }
 
 const OPTIONS = ['identity', 'identityProvider', 'channel', 'timeouts', 'signatureFormat', 'clock', 'random']
 
 /** @throws ConnectError; GatewayError GATEWAY_BAD_ARGUMENT */
 export function connectToRelay(target: RelayTarget, options: ConnectOptions): Gateway {
-  checkNames('target', target, ['relay', 'fetch'])
+  checkNames('target', target, ['relay', 'fetch', 'tls'])
   checkNames('relay', options, OPTIONS)
-  const connection = new RelayConnection(urlOf(target.relay), target.fetch ?? ((url, request) => fetch(url, request)))
+  const connection = new RelayConnection(urlOf(target), target.fetch ?? ((url, request) => fetch(url, request)))
   return createGateway(connection, identityOf(options.identity), gatewayOptionsOf(options))
 }
 
-function urlOf(relay: string | URL): URL {
+function urlOf({ relay, fetch, tls }: RelayTarget): URL {
   const base = (globalThis as { location?: { href: string } }).location?.href
   const url = relay && URL.canParse(String(relay), base) ? new URL(relay, base) : undefined
   if (url === undefined || !/^https?:$/.test(url.protocol))
     throw new ConnectError('CONNECT_BAD_ARGUMENT', 'relay: expected a URL that starts with https:// or http://')
+  // The application has already chosen how to reach the page's own site, and how its own `fetch` connects.
+  const isChosen = fetch !== undefined || (base !== undefined && new URL(base).origin === url.origin)
+  const problem = plainTextProblem(
+    url.hostname,
+    url.protocol === 'https:' || isChosen || tls === false || undefined,
+    'use an https:// URL',
+  )
+  if (problem !== undefined) throw new ConnectError('CONNECT_BAD_ARGUMENT', `relay: ${problem}`)
   if (!url.pathname.endsWith('/')) url.pathname += '/'
   return url
 }

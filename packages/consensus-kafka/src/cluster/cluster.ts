@@ -3,7 +3,7 @@ import { metadataV12 } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
 import { type Address, BrokerConnection, type BrokerOptions } from './broker-connection.ts'
 import { codeOf, ErrorCode, isAuthFailure, messageOf, ResponseError, startError } from './failures.ts'
-import type { Settings } from './settings.ts'
+import { checkBroker, type Settings } from './settings.ts'
 
 const LEADER_NOT_AVAILABLE = 5
 const INITIAL_BACKOFF_MS = 50
@@ -67,6 +67,8 @@ export class Cluster {
 
   /** Opens a dedicated connection. */
   async connect(address: Address): Promise<BrokerConnection> {
+    // A broker on loopback may advertise others that are not.
+    checkBroker(address.host, this.settings)
     const { tls, sasl, timeouts, clientId } = this.settings
     const options: BrokerOptions = {
       connectTimeout: timeouts.connect,

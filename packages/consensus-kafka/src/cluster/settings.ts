@@ -1,5 +1,5 @@
 import type { ConnectionOptions as TlsConnectionOptions } from 'node:tls'
-import { ConnectionOptionReader, type Secret } from '@heddle/api/utilities'
+import { ConnectionOptionReader, plainTextProblem, type Secret } from '@heddle/api/utilities'
 import type { SASLOptions } from '@platformatic/kafka'
 import { KafkaError } from '../errors.ts'
 import type { KafkaOptions } from '../options.ts'
@@ -17,6 +17,8 @@ export interface Settings {
   readonly allowSingleBroker: boolean
   readonly compression: Compression
   readonly tls: TlsConnectionOptions | undefined
+  /** Whether `tls` is `false`, and not merely absent. */
+  readonly allowsPlainText: boolean
   readonly sasl: SASLOptions | undefined
   /** Milliseconds. */
   readonly timeouts: { readonly connect: number; readonly request: number; readonly poll: number; readonly start: number }
@@ -40,7 +42,7 @@ export function settingsOf(
     )
   }
   const reader = new ConnectionOptionReader(base, (message) => new KafkaError('KAFKA_OPTIONS_WRONG', message))
-  return {
+  const settings = {
     brokers: options.brokers,
     clientId: options.clientId ?? `heddle-${node}`,
     topicPrefix: options.topicPrefix ?? 'heddle.',
@@ -51,10 +53,19 @@ export function settingsOf(
     allowSingleBroker,
     compression: options.compression ?? 'none',
     tls: reader.tls(options.tls),
+    allowsPlainText: options.tls === false,
     sasl: saslOf(options.sasl, reader),
     timeouts: { connect: 5_000, request: 15_000, poll: 5_000, start: 60_000, ...timeouts },
     fetchBytes: requests?.fetchBytes ?? 4 * 1024 * 1024,
   }
+  for (const broker of options.brokers) checkBroker(broker.replace(/:\d+$/, ''), settings)
+  return settings
+}
+
+/** @throws KafkaError KAFKA_OPTIONS_WRONG if the broker would be reached in plain text that the options do not allow */
+export function checkBroker(host: string, { tls, allowsPlainText }: Settings): void {
+  const problem = plainTextProblem(host, allowsPlainText ? false : tls, 'set tls in the options of ordering')
+  if (problem !== undefined) throw new KafkaError('KAFKA_OPTIONS_WRONG', `the Kafka broker ${problem}`)
 }
 
 function saslOf(sasl: KafkaOptions['sasl'], reader: ConnectionOptionReader): SASLOptions | undefined {

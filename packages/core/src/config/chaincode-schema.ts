@@ -29,16 +29,21 @@ const SERVER: Schema = {
           description: 'Connection timeout in milliseconds.',
         }),
         tls: {
-          type: 'object',
-          description: 'TLS settings for the connection to the server.',
-          additionalProperties: false,
-          required: ['rootCertificate'],
-          properties: {
-            rootCertificate: FILE,
-            key: FILE,
-            certificate: FILE,
-            serverName: { type: 'string', minLength: 1, description: "Name in the server's certificate. Default: the host." },
-          },
+          description: 'TLS settings for the connection to the server. Beyond loopback, plain text needs false.',
+          anyOf: [
+            { type: 'boolean', enum: [false] },
+            {
+              type: 'object',
+              additionalProperties: false,
+              required: ['rootCertificate'],
+              properties: {
+                rootCertificate: FILE,
+                key: FILE,
+                certificate: FILE,
+                serverName: { type: 'string', minLength: 1, description: "Name in the server's certificate. Default: the host." },
+              },
+            },
+          ],
         },
       },
     },

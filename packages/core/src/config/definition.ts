@@ -149,15 +149,18 @@ export interface ChaincodeServerDefinition {
   readonly id?: string
   /** Milliseconds. */
   readonly dialTimeout?: number
-  readonly tls?: {
-    /** The CA certificate that the chaincode's TLS certificate must chain to. */
-    readonly rootCertificate: string
-    /** The peer's TLS key: a client key for mutual TLS with `address`, or a server key with `listen`. */
-    readonly key?: string
-    readonly certificate?: string
-    /** With `address`: the expected name in the server's certificate. Default: the host. */
-    readonly serverName?: string
-  }
+  /** Without TLS, an `address` beyond loopback needs `false`. */
+  readonly tls?:
+    | false
+    | {
+        /** The CA certificate that the chaincode's TLS certificate must chain to. */
+        readonly rootCertificate: string
+        /** The peer's TLS key: a client key for mutual TLS with `address`, or a server key with `listen`. */
+        readonly key?: string
+        readonly certificate?: string
+        /** With `address`: the expected name in the server's certificate. Default: the host. */
+        readonly serverName?: string
+      }
 }
 
 /**
@@ -184,6 +187,8 @@ export type ServiceDefinition =
       readonly listen?: string
       /** Further host names in its TLS certificate, such as that of a load balancer for several peers. */
       readonly aliases?: readonly string[]
+      /** Allows plain text beyond loopback, in a network that has no data folder and therefore no TLS certificates. */
+      readonly tls?: false
       readonly mutualTls?: boolean
       readonly clientAuthorities?: readonly string[]
       /** For an orderer: the address of the channel participation API, which Fabric's osnadmin uses. */
@@ -397,6 +402,7 @@ export interface NodeAddressConfig extends Listener {
 export interface ServiceConfig extends Listener {
   readonly name: string
   readonly aliases?: readonly string[]
+  readonly tls?: false
   /** Whether clients must present a TLS certificate. */
   readonly mutualTls: boolean
   /** Absolute paths of additional CA certificates for client TLS certificates. */

@@ -2,7 +2,8 @@
 
 import type { Problem } from '@heddle/api/internal/config/check-shape'
 import { suggestion } from '@heddle/api/internal/config/nearest'
-import { formatAddress } from '@heddle/api/internal/model/address'
+import { formatAddress, parseAddress } from '@heddle/api/internal/model/address'
+import { plainTextProblem } from '@heddle/api/internal/model/plain-text'
 import { isElementName } from '@heddle/core/internal/channel/config/names'
 import type {
   Address,
@@ -73,7 +74,12 @@ export function sourceProblems(each: ChaincodeConfig): Problem[] {
 function serverProblems({ address, listen, tls }: ChaincodeServerConfig, path: readonly string[]): Problem[] {
   if ((address === undefined) === (listen === undefined))
     return [{ path: [...path], message: "needs either 'address', to connect to the server, or 'listen', to wait for it" }]
-  if (tls === undefined) return []
+  if (!tls)
+    return (typeof address === 'string' ? [address] : Object.values(address ?? {})).flatMap((each) => {
+      const allow = typeof address === 'string' ? `server: { address: '${each}', tls: false }` : undefined
+      const problem = plainTextProblem(parseAddress(each).host, tls, 'set tls.rootCertificate', allow)
+      return problem === undefined ? [] : { path: [...path], message: `has no tls: ${problem}` }
+    })
   const at = [...path, 'tls']
   if ((tls.key === undefined) !== (tls.certificate === undefined))
     return [{ path: at, message: "needs 'key' and 'certificate' together" }]

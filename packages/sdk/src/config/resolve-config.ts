@@ -350,6 +350,7 @@ function absolute(path: string, { base }: ConfigOrigin): string {
 function service(name: string, given: ServiceDefinition, origin: ConfigOrigin): ServiceConfig {
   const {
     aliases,
+    tls,
     mutualTls,
     clientAuthorities = [],
     admin,
@@ -359,6 +360,7 @@ function service(name: string, given: ServiceDefinition, origin: ConfigOrigin): 
     name,
     ...listener,
     ...(aliases && { aliases }),
+    ...(tls === false && { tls }),
     mutualTls: mutualTls ?? DEFAULTS['services.mutualTls'].value,
     clientAuthorities: clientAuthorities.map((path) => absolute(path, origin)),
     admin: admin === undefined ? undefined : resolveListener(admin, listener.address.host),

@@ -310,6 +310,12 @@ export const NETWORK_SCHEMA: Schema = {
       propertyNames: NAME,
       additionalProperties: listener('Where the node serves clients.', {
         admin: listener('For an orderer: the address of the channel participation API (osnadmin).'),
+        tls: {
+          type: 'boolean',
+          enum: [false],
+          description:
+            'false allows plain text beyond loopback in a network without a data folder, which has no TLS certificates.',
+        },
         mutualTls: withDefault('services.mutualTls', {
           type: 'boolean',
           description: 'Clients must present a TLS certificate, and deliver requests are bound to it.',

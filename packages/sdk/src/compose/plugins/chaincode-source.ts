@@ -87,7 +87,7 @@ async function connectionOf(
   if (found === undefined) throw invalid(`${name}.server`, `has no address for ${node}`)
   const pem = (path: string): Promise<string> => pemOf(name, path, base)
   if (listen !== undefined) {
-    if (tls === undefined) return { listen: found }
+    if (!tls) return { listen: found }
     const [key, certificate, clientAuthority] = await Promise.all([
       pem(tls.key!),
       pem(tls.certificate!),
@@ -95,7 +95,7 @@ async function connectionOf(
     ])
     return { listen: found, tls: { key, certificate, clientAuthority } }
   }
-  if (tls === undefined) return { address: found, dialTimeout }
+  if (!tls) return { address: found, dialTimeout }
   return {
     address: found,
     dialTimeout,

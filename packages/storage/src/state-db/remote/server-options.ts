@@ -1,7 +1,14 @@
 import { unescape as unescapeUrl } from 'node:querystring'
 import type { ConnectionOptions } from 'node:tls'
 import { StateError } from '@heddle/api/state-db'
-import { ConnectionOptionReader, type Secret, secretSchema, type TlsOptions, tlsSchema } from '@heddle/api/utilities'
+import {
+  ConnectionOptionReader,
+  plainTextProblem,
+  type Secret,
+  secretSchema,
+  type TlsOptions,
+  tlsSchema,
+} from '@heddle/api/utilities'
 
 /** How a peer connects to the server of a state database. */
 export interface StateServerOptions {
@@ -9,6 +16,7 @@ export interface StateServerOptions {
   readonly url: Secret
   readonly username?: string
   readonly password?: Secret
+  /** Beyond loopback, plain text needs `false`. */
   readonly tls?: TlsOptions | boolean
   /** The start of the names of the peer's databases. Default: `heddle`. */
   readonly prefix?: string
@@ -76,6 +84,11 @@ export function resolveStateServer(options: StateServerOptions, protocols: reado
     throw invalid(`url must have the form ${protocols.map((each) => `${each}//HOST:PORT`).join(' or ')}`)
   // Ignoring a parameter such as sslmode would silently weaken the connection.
   if (url.search !== '') throw invalid('url must have no parameters; configure TLS with the option tls')
+  const remedy = protocols.includes('https:') ? 'use an https:// url' : 'set tls in its options'
+  // PostgreSQL's host may be the folder of a Unix socket.
+  const isProtected = url.protocol === 'https:' || unescapeUrl(url.hostname).startsWith('/')
+  const problem = plainTextProblem(url.hostname, isProtected || options.tls, remedy)
+  if (problem !== undefined) throw invalid(problem)
   const { username = unescapeUrl(url.username), password = unescapeUrl(url.password) } = options
   url.username = url.password = ''
   const { prefix, connections, timeoutMs } = options as Required<StateServerOptions>

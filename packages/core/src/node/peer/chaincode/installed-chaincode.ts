@@ -9,7 +9,8 @@ import type {
 } from '@heddle/api/chaincode-runtime'
 import { parseDuration } from '@heddle/api/internal/channel/duration'
 import { checkShape, pathText, type Schema } from '@heddle/api/internal/config/check-shape'
-import { decodeText, messageOf } from '@heddle/api/utilities'
+import { parseAddress } from '@heddle/api/internal/model/address'
+import { decodeText, messageOf, plainTextProblem } from '@heddle/api/utilities'
 import { asGoStruct } from '../../../config/go-json.ts'
 import {
   type ChaincodePackage,
@@ -95,6 +96,13 @@ function connectionOf(files: ReadonlyMap<string, Uint8Array>, node: string): Cha
   // Go reads a number as nanoseconds.
   const timeout = `${text('dial_timeout')}${typeof given.dial_timeout === 'number' ? 'ns' : ''}`
   const connection = { address, dialTimeout: dialTimeoutOf(timeout), absence: CHAINCODE_ABSENCE_TIMEOUT_MS }
+  const plainText = plainTextProblem(
+    parseAddress(address).host,
+    given.tls_required,
+    'set tls_required and root_cert',
+    '"tls_required": false',
+  )
+  if (plainText !== undefined) throw buildError(`connection.json: ${plainText}`)
   if (given.tls_required !== true) return connection
   const rootCertificate = text('root_cert')
   if (rootCertificate === '') throw buildError('connection.json: chaincode tls root cert not provided')
