@@ -39,3 +39,8 @@ export function suggestion(name: string, names: readonly string[]): string {
   if (near !== undefined) return `; did you mean '${near}'?`
   return names.length > 0 && names.length <= 20 ? `; choose one of ${names.join(', ')}` : ''
 }
+
+/** Like {@link suggestion}, for an MSP ID. The usual mistake is the name of the organization, such as `Org1` for `Org1MSP`. */
+export function mspSuggestion(mspId: string, known: readonly string[]): string {
+  return known.includes(`${mspId}MSP`) ? `; did you mean '${mspId}MSP'?` : suggestion(mspId, [...new Set(known)])
+}

@@ -1,10 +1,13 @@
 import { basename, resolve } from 'node:path'
+import { Config } from '@heddle/api/model'
 import type { Approval, DefinitionParameters, LifecycleClient } from '@heddle/sdk/host'
 import {
   approvalAdvice,
+  checkEndorsement,
   checkUpgrade,
   configuredPackageId,
   openCollections,
+  readChannelConfig,
   readCollectionsFile,
   settingChange,
   settingChanges,
@@ -105,7 +108,7 @@ export function install(file: string, options: JsonClientOptions, output: Output
 export function approve(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
     const lifecycle = lifecycleOf(client)
-    const next = await definitionOf(lifecycle, name, options, output)
+    const next = await definitionOf(client, name, options, output)
     const { current } = next
     const own = await ownApprovals(lifecycle, name)
     const isApproved = current?.approvals.get(client.mspId) === true
@@ -143,7 +146,7 @@ export function approve(name: string, options: DefinitionOptions, output: Output
 export function commit(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
     const lifecycle = lifecycleOf(client)
-    const definition = await definitionOf(lifecycle, name, options, output)
+    const definition = await definitionOf(client, name, options, output)
     const { current, sequence, changes } = definition
     const isUnchanged = current !== undefined && changes.length === 0
     if (isUnchanged && sequence === current.sequence) return printDefinition(output, options, 'committed', definition, client)
@@ -166,7 +169,7 @@ export function commit(name: string, options: DefinitionOptions, output: Output)
 export function readiness(name: string, options: DefinitionOptions, output: Output): Promise<void> {
   return asAdmin(options, async (client) => {
     const lifecycle = lifecycleOf(client)
-    const definition = await definitionOf(lifecycle, name, options, output)
+    const definition = await definitionOf(client, name, options, output)
     const approvals = await explainedApprovals(lifecycle, definition, output)
     const organizations = approvals.map(({ mspId, ...rest }) => ({ organization: mspId, ...rest }))
     const { sequence, version } = definition
@@ -231,19 +234,33 @@ interface Proposed extends DefinitionParameters {
 /**
  * Returns the definition that the options describe, and the committed one, whose settings stay unless an option names them.
  */
-async function definitionOf(lifecycle: LifecycleClient, name: string, options: DefinitionOptions, output: Output) {
+async function definitionOf(client: NetworkClient, name: string, options: DefinitionOptions, output: Output) {
   const { sequence, chaincodeVersion: version, endorsement, initRequired, collectionsConfig } = options
   if (sequence !== undefined && !/^[1-9]\d{0,14}$/.test(sequence))
     throw new CommandError('COMMAND_BAD_ARGUMENT', `--sequence ${sequence}: expected a positive integer`)
   const collections = collectionsConfig === undefined ? undefined : readCollectionsFile(collectionsConfig)
-  const current = await lifecycle.definition(name)
+  const current = await lifecycleOf(client).definition(name)
   const parameters = {
     ...upgradedSettings({ version, endorsement, initRequired, collections }, current),
     name,
     sequence: sequence === undefined ? (current?.sequence ?? 0) + 1 : Number(sequence),
   }
   for (const warning of openCollections(parameters, collections ?? [])) output.log(warning)
-  return { ...parameters, changes: current === undefined ? [] : settingChanges(current, parameters), current }
+  const changes = current === undefined ? [] : settingChanges(current, parameters)
+  // An organization must be able to approve what the channel has already committed.
+  if ((current === undefined || changes.length > 0) && (endorsement ?? collections) !== undefined) {
+    const config = await client.readPeer('', 'cscc', 'GetChannelConfig', client.channel).catch((error: CommandError) => {
+      if (error.code !== 'COMMAND_REFUSED') throw error
+      output.log(`the policies are not checked, because the channel's ACLs keep its config from this user: ${error.message}`)
+    })
+    if (config !== undefined)
+      checkEndorsement(
+        { name, endorsement, collections: collections ?? [] },
+        readChannelConfig(client.channel, Config.decode(config), client.provider),
+        client.network,
+      )
+  }
+  return { ...parameters, changes, current }
 }
 
 /** Returns the approvals of a definition, and says how to make them agree if their collections differ. */

@@ -1,8 +1,9 @@
 import { PolicyError } from '@heddle/api/internal/channel/errors'
 import type { Problem } from '@heddle/api/internal/config/check-shape'
-import { distance, suggestion } from '@heddle/api/internal/config/nearest'
-import { aclResources, isLegacyAclResource } from '@heddle/core/internal/channel/config/acls'
+import { suggestion } from '@heddle/api/internal/config/nearest'
+import {} from '@heddle/core/internal/channel/config/acls'
 import { isElementName } from '@heddle/core/internal/channel/config/names'
+import { aclResourceProblem, policyNameProblem } from '@heddle/core/internal/channel/config/setting-problems'
 import { APPLICATION_POLICIES, CHANNEL_POLICIES } from '@heddle/core/internal/channel/genesis/default-policies'
 import { isImplicitMetaText, parseImplicitMetaPolicy } from '@heddle/core/internal/channel/policy/implicit-meta'
 import { parseSignaturePolicy } from '@heddle/core/internal/channel/policy/policy-text'
@@ -81,11 +82,11 @@ type Members = NetworkConfig['organizations']
 function policyRuleProblems(channel: ChannelMembers, members: Members, config: RuleContext): Problem[] {
   const problems: Problem[] = []
   const standard = Object.keys(APPLICATION_POLICIES)
+  const references = [...Object.values(channel.acls), ...config.chaincodes.map(({ endorsement }) => endorsement)]
   for (const [name, policy] of Object.entries(channel.policies)) {
     const report = (message: string) => problems.push({ path: ['channels', channel.name, 'policies', name], message })
-    const intended =
-      standard.includes(name) || isReferredTo(name, channel, config) ? undefined : standard.find((each) => isTypo(name, each))
-    if (intended !== undefined) report(`is a policy that nothing refers to; did you mean '${intended}'?`)
+    const typo = policyNameProblem(name, references)
+    if (typo !== undefined) report(typo)
     if (isImplicitMetaText(policy)) {
       const { subPolicy } = parseImplicitMetaPolicy(policy)
       if (!MEMBER_POLICY_NAMES.includes(subPolicy))
@@ -115,8 +116,8 @@ function aclProblems(channel: ChannelMembers, members: Members, { orderers }: Ru
   ]
   for (const [resource, policy] of Object.entries(channel.acls)) {
     const at = ['channels', channel.name, 'acls', resource]
-    if (!aclResources.includes(resource) && !isLegacyAclResource(resource))
-      problems.push({ path: at, message: `is not a known ACL resource${suggestion(resource, aclResources)}` })
+    const unknown = aclResourceProblem(resource)
+    if (unknown !== undefined) problems.push({ path: at, message: unknown })
     const reference = policy.startsWith('/') ? policy : `/Channel/Application/${policy}`
     if (!known.includes(reference))
       problems.push({
@@ -127,19 +128,4 @@ function aclProblems(channel: ChannelMembers, members: Members, { orderers }: Ru
   return problems
 }
 
-/**
- * Whether a name is a typo of a standard policy, like `Endorsment`. More distant names (Traders, Leaders, Readers2) are
- * custom policies, which a chaincode deployed later may use.
- */
-function isTypo(name: string, standard: string): boolean {
-  const [given, intended] = [name.toLowerCase(), standard.toLowerCase()]
-  return given[0] === intended[0] && !/\d/.test(given) && distance(given, intended) <= 1
-}
-
 type RuleContext = Pick<NetworkConfig, 'organizations' | 'orderers' | 'chaincodes'>
-
-/** Whether an ACL of the channel or a chaincode refers to a policy. */
-function isReferredTo(policy: string, { acls }: ChannelMembers, { chaincodes }: RuleContext): boolean {
-  const references = [...Object.values(acls), ...chaincodes.map(({ endorsement }) => endorsement)]
-  return references.some((each) => each.slice(each.lastIndexOf('/') + 1) === policy)
-}

@@ -13,7 +13,7 @@ import type {
   OrganizationConfig,
 } from '@heddle/core/internal/config/definition'
 import { channelRuleProblems } from './channel-rules.ts'
-import { unknownMspsIn } from './endorsement-policy.ts'
+import { knownMspIds, unknownMspProblems } from './endorsement-policy.ts'
 import { listenerProblems, sharesPort } from './listeners.ts'
 
 /** Returns the problems with node addresses. */
@@ -136,8 +136,6 @@ export function contradictions(config: NetworkConfig): Problem[] {
   const report = (path: (string | number)[], message: string) => problems.push({ path, message })
   const names = config.organizations.map((each) => each.name)
   const channelNames = config.channels.map((each) => each.name)
-  // The policies of a consortium name organizations that only the ledger knows.
-  const unknownMsps: typeof unknownMspsIn = config.consortium ? () => [] : unknownMspsIn
 
   problems.push(...organizationProblems(config))
   if (channelNames.length === 0 && !config.consortium) report(['channels'], 'needs at least one channel')
@@ -162,12 +160,8 @@ export function contradictions(config: NetworkConfig): Problem[] {
       if (!channelNames.includes(name))
         report([...path, 'channels', index], `names the channel '${name}', which is not defined${suggestion(name, channelNames)}`)
     })
-    for (const { mspId, known } of unknownMsps(each.endorsement, [...config.organizations, ...config.orderers]))
-      report([...path, 'endorsement'], `names the MSP '${mspId}', which is not defined${suggestion(mspId, known)}`)
-    each.collections.forEach(({ policy, endorsementPolicy }, index) => {
-      for (const { mspId, known } of unknownMsps(`${policy} ${endorsementPolicy?.signaturePolicy}`, config.organizations))
-        report([...path, 'collections', index], `names the MSP '${mspId}', which is not defined${suggestion(mspId, known)}`)
-    })
+    // The policies of a consortium name organizations that only the ledger knows, so they are checked when they are deployed.
+    if (!config.consortium) problems.push(...unknownMspProblems(each, knownMspIds(config), path, 'is not defined'))
     each.organizations?.forEach((name, index) => {
       if (!names.includes(name))
         report(

@@ -14,6 +14,7 @@ import type { PolicyShape } from '../policy/policy.ts'
 import { isSatisfiableAlone, unsatisfiableReasons } from '../policy/satisfiability.ts'
 import { hasUnsupportedKey, memberOf } from '../policy/signed-data.ts'
 import { policyFor } from './authorize-update.ts'
+import { checkNewSettings } from './check-settings.ts'
 import { UPDATE_OVERHEAD_BYTES } from './limits.ts'
 import { organizationGroups } from './organization-quota.ts'
 
@@ -84,9 +85,9 @@ export function checkLockOut(current: ChannelConfig, next: ChannelConfig, ordere
 }
 
 /**
- * Runs {@link checkLockOut} on an edited configuration. An invalid configuration is left for the orderers to reject.
+ * Runs {@link checkLockOut} and {@link checkNewSettings} on an edited configuration. An invalid one is left for the orderers to reject.
  *
- * @throws ConfigUpdateError CONFIG_UPDATE_LOCKS_OUT
+ * @throws ConfigUpdateError CONFIG_UPDATE_LOCKS_OUT; ChannelError CHANNEL_BAD_DEFINITION
  */
 export function checkEditedConfig(
   current: ChannelConfig,
@@ -101,6 +102,7 @@ export function checkEditedConfig(
     return
   }
   checkLockOut(current, next, orderers)
+  checkNewSettings(current, next)
 }
 
 /**

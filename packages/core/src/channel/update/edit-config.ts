@@ -26,9 +26,10 @@ import {
   type FabricOUIdentifier,
   MSPConfig,
 } from '@heddle/api/model'
-import { aclResources, isLegacyAclResource } from '../config/acls.ts'
+import {} from '../config/acls.ts'
 import type { ListedNode } from '../config/channel-config.ts'
 import { anchorPeersOf, endpointsOf, listFields, mergeAddresses, readListedNodes } from '../config/listed-nodes.ts'
+import { aclResourceProblem } from '../config/setting-problems.ts'
 import { trustAnchorOf } from '../config/trust-anchor.ts'
 import type {
   ApplicationOrganizationDefinition,
@@ -283,9 +284,10 @@ export function setPolicy(config: Config, path: string, definition: PolicyDefini
  */
 export function setAcls(config: Config, acls: Readonly<Record<string, string>>): Config {
   checkObject('access rules', acls)
-  for (const resource of Object.keys(acls))
-    if (!aclResources.includes(resource) && !isLegacyAclResource(resource))
-      throw badDefinition(`unknown resource '${resource}'; expected one of ${aclResources.join(', ')}`, resource)
+  for (const resource of Object.keys(acls)) {
+    const problem = aclResourceProblem(resource)
+    if (problem !== undefined) throw badDefinition(`${resource} ${problem}`, resource)
+  }
   const entries = Object.entries(acls).map(([resource, policyRef]) => [resource, { policyRef }] as const)
   return editConfig(config, (root) =>
     change(groupAt(root, '/Channel/Application'), 'ACLs', ACLs, () => ({ acls: new Map(entries) })),

@@ -2,7 +2,7 @@ import { IdentityError } from '@heddle/api/identity'
 import { PolicyError } from '@heddle/api/internal/channel/errors'
 import { describeSubject, type PolicySubject } from '@heddle/api/internal/channel/policy-failure'
 import { mayHaveRole, mspIdOf } from '@heddle/api/internal/channel/roles'
-import { suggestion } from '@heddle/api/internal/config/nearest'
+import { mspSuggestion } from '@heddle/api/internal/config/nearest'
 import { EndorserError } from '@heddle/api/internal/endorsement/errors'
 import { MAX_INTEREST_POLICY_BYTES } from '@heddle/api/internal/endorsement/limits'
 import { MAX_COMBINED_PRINCIPAL_DEPTH, MAX_COMBINED_PRINCIPALS } from '@heddle/api/internal/model/protocol-limits'
@@ -88,7 +88,7 @@ class KeyPolicyCheck {
     const mspId = mspIdOf(unavailable)?.slice(0, MAX_NAME_CHARS)
     if (mspId === undefined || this.mspIds.has(mspId))
       return `only peers endorse, and no peer can sign as ${describePrincipal(unavailable).slice(0, MAX_NAME_CHARS)}`
-    const hint = this.mspIds.has(`${mspId}MSP`) ? `; did you mean '${mspId}MSP'?` : suggestion(mspId, [...this.mspIds])
+    const hint = mspSuggestion(mspId, [...this.mspIds])
     return `${JSON.stringify(mspId)} is not the MSP ID of an application organization of the channel${hint}`
   }
 

@@ -1,3 +1,4 @@
+import { pathText } from '@heddle/api/internal/config/check-shape'
 import { ConfigError } from '@heddle/api/internal/config/errors'
 import { suggestion } from '@heddle/api/internal/config/nearest'
 import { CollectionConfigPackage } from '@heddle/api/model'
@@ -5,7 +6,8 @@ import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel
 import { compileApplicationPolicy, parseApplicationPolicy } from '@heddle/core/internal/channel/policy/application-policy'
 import { unsatisfiableReasons } from '@heddle/core/internal/channel/policy/satisfiability'
 import { collectionPackage } from '@heddle/core/internal/config/collections'
-import type { ChaincodeConfig } from '@heddle/core/internal/config/definition'
+import type { ChaincodeConfig, NetworkConfig } from '@heddle/core/internal/config/definition'
+import { knownMspIds, type NamedPolicies, unknownMspProblems } from '../../config/endorsement-policy.ts'
 import { type LedgerSettings, upgradedSettings } from './upgrade.ts'
 
 /** The fields of a chaincode definition that organizations approve. */
@@ -64,10 +66,25 @@ export function checkSame(
  * Rejects an endorsement policy that refers to a policy or to MSPs that the channel lacks. Every transaction would fail with
  * ENDORSEMENT_POLICY_FAILURE.
  *
+ * @param network its organizations may be named before they join the channel, if the policy can be satisfied without them
  * @throws ConfigError CONFIG_CONTRADICTION
  */
-export function checkEndorsement({ name, endorsement, collections }: ChaincodeConfig, config: ChannelConfig): void {
-  checkPolicy(name, 'endorsement', endorsement, config)
+export function checkEndorsement(
+  { name, endorsement, collections }: NamedPolicies & { readonly name: string },
+  config: ChannelConfig,
+  network: Pick<NetworkConfig, 'organizations' | 'orderers'>,
+): void {
+  const { channel, organizations } = config
+  const known = knownMspIds({ organizations: organizations.application, orderers: organizations.orderer }, network)
+  const [unknown] = unknownMspProblems(
+    { endorsement, collections },
+    known,
+    ['chaincodes', name],
+    `is not a member of channel ${channel}`,
+  )
+  if (unknown !== undefined)
+    throw new ConfigError('CONFIG_CONTRADICTION', `${pathText(unknown.path)} ${unknown.message}`, { channel, chaincode: name })
+  if (endorsement !== undefined) checkPolicy(name, 'endorsement', endorsement, config)
   for (const [index, { endorsementPolicy }] of collections.entries()) {
     const { signaturePolicy, channelConfigPolicy: path } = endorsementPolicy ?? {}
     const policy = signaturePolicy || (path?.startsWith('/') ? path : undefined)

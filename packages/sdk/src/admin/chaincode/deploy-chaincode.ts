@@ -6,14 +6,7 @@ import type { Logger } from '@heddle/api/utilities'
 import type { ChannelConfig } from '@heddle/core/internal/channel/config/channel-config'
 import type { ChaincodeConfig } from '@heddle/core/internal/config/definition'
 import { configuredPackageId } from '@heddle/core/internal/flow/lifecycle/packages/configured-package'
-import {
-  checkEndorsement,
-  checkSame,
-  type Definition,
-  type DefinitionParameters,
-  differences,
-  parametersOf,
-} from './definition-parameters.ts'
+import { checkSame, type Definition, type DefinitionParameters, differences, parametersOf } from './definition-parameters.ts'
 import { type CodePeers, compareCode, installedPackage, proposedPackage } from './deployed-code.ts'
 import type { LifecycleClient } from './lifecycle-client.ts'
 import { approvalAdvice, openCollections } from './member-only.ts'
@@ -40,6 +33,8 @@ export interface DeploymentResult {
 export interface DeploymentPeers extends CodePeers {
   /** The channel config, if this process has it. */
   readonly config?: ChannelConfig | undefined
+  /** Checks the policies of a new definition against the channel's config, before any approval. */
+  checkPolicies?(): Promise<void>
   /** Returns the chaincode's committed definition; undefined if there is none. */
   definition(): Promise<Definition | undefined>
   /** Returns the committed definition once the peers have caught up after a failure. Absent if `complete` retries instead. */
@@ -148,7 +143,7 @@ export async function deployChaincode(
   }
 
   if (isNew) {
-    if (peers.config !== undefined) checkEndorsement(chaincode, peers.config)
+    await peers.checkPolicies?.()
     await compareCode(chaincode, previous, peers).catch((cause: Error) => {
       throw isDeploymentError(cause) ? cause : notDeployed(channel, name, cause.message, cause)
     })

@@ -5,7 +5,7 @@ import type { Environment } from '@heddle/api/utilities'
 import { KeyedMutex, Mutex } from '@heddle/api/utilities'
 import type { ChaincodeConfig, ChaincodeDefinition, NetworkConfig } from '@heddle/core/internal/config/definition'
 import { isDataLoss } from '../../admin/chaincode/check-upgrade.ts'
-import { checkSame, type Definition, parametersOf } from '../../admin/chaincode/definition-parameters.ts'
+import { checkEndorsement, checkSame, type Definition, parametersOf } from '../../admin/chaincode/definition-parameters.ts'
 import type { DeploymentPeers } from '../../admin/chaincode/deploy-chaincode.ts'
 import { type DeploymentResult, deployChaincode, isRepetition, logChanges } from '../../admin/chaincode/deploy-chaincode.ts'
 import { LifecycleClient } from '../../admin/chaincode/lifecycle-client.ts'
@@ -120,8 +120,18 @@ export class NetworkChaincodes {
     chaincode: ChaincodeConfig,
     localChanges: readonly SettingChange[] = [],
   ): Promise<DeploymentResult> {
-    const { environment } = this.deps
-    const result = await deployChaincode(channel, chaincode, this.peersOf(channel, chaincode), environment.logger)
+    const { environment, config } = this.deps
+    const peers = this.peersOf(channel, chaincode)
+    peers.checkPolicies = async () => {
+      if (peers.config !== undefined) return checkEndorsement(chaincode, peers.config, config)
+      await peers.complete({
+        failure: "failed to read the channel's config",
+        isDone: async () => false,
+        isOptional: () => false,
+        run: async () => checkEndorsement(chaincode, await this.deps.connect(channel).config(), config),
+      })
+    }
+    const result = await deployChaincode(channel, chaincode, peers, environment.logger)
     const changes = [...(result.changes ?? []), ...localChanges]
     logChanges(environment.logger, { channel, chaincode: chaincode.name }, changes)
     return changes.length === 0 ? result : { ...result, changes }
