@@ -77,7 +77,8 @@ function checkTls({ name: node, address, listen, tls }: Service, hasCertificates
       `services.${node}: a node with a data folder always uses TLS; remove \`tls: false\``,
       { node },
     )
-  const allow = `${node}: { address: '${formatAddress(address)}', listen: '${formatAddress(listen)}', tls: false }`
+  const local = formatAddress(listen) === formatAddress(address) ? '' : `, listen: '${formatAddress(listen)}'`
+  const allow = `${node}: { address: '${formatAddress(address)}'${local}, tls: false }`
   const problem = plainTextProblem(listen.host, hasCertificates || tls, 'set storage.folder, where certificates are kept', allow)
   if (problem !== undefined)
     throw new ServiceError('SERVICE_OPEN_TO_ALL', `services.${node}: ${problem}`, { address: formatAddress(listen) })
