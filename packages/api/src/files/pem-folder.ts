@@ -5,7 +5,7 @@ import { pemBlocks } from '../model/pem.ts'
 import { decodePem } from './text.ts'
 
 const MAX_FILES = 1000
-/** Fabric skips every file that is not PEM. One with such a name is refused, because a skipped revocation list would revoke nobody. */
+/** Fabric skips every entry that is not a PEM file. One with such a name is refused, because a skipped revocation list would revoke nobody. */
 const PEM_NAME = /(\.(pem|crt|cer|cert|der|crl|key)|_sk)$/i
 
 /**
@@ -27,7 +27,7 @@ export async function readPemFolder(
   for (const name of names.filter((each) => !each.startsWith('.')).sort()) {
     const path = join(folder, name)
     try {
-      if (!(await stat(path)).isFile()) continue
+      if (!PEM_NAME.test(name) && !(await stat(path)).isFile()) continue
       const text = decodePem(await readFile(path))
       if (pemBlocks(text, 1).length > 0) files.push({ path, text })
       else if (PEM_NAME.test(name)) throw new Error('it is not PEM')

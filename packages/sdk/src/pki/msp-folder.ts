@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { readPemFolder } from '@heddle/api/internal/files/pem-folder'
 import { decodePem } from '@heddle/api/internal/files/text'
 import { messageOf } from '@heddle/api/internal/model/errors'
-import { encodePem, hasPrivateKey, pemBlock, pemBlocks } from '@heddle/api/internal/model/pem'
+import { encodePem, hasPrivateKey, pemBlock, pemBlocks, readCertificate } from '@heddle/api/internal/model/pem'
 import { creatorCertificate } from '@heddle/api/internal/model/unambiguous-proposal'
 import { keyId } from '@heddle/identity-x509/internal/ca/authority-key'
 import { CaError } from '@heddle/identity-x509/internal/ca/errors'
@@ -144,8 +144,8 @@ async function publicFiles(msp: string, subfolder: string): Promise<string[]> {
       if (subfolder === FOLDERS.revocationLists) return plainRevocationLists(text)
       const certificate = subfolder === 'signcerts' ? creatorCertificate(text) : text
       if (certificate === undefined) throw new Error('it has no CERTIFICATE block')
-      // An MSP would refuse it too, but does not know the file.
-      if (!subfolder.startsWith('tls')) parseCertificate(pemBlock(certificate).bytes)
+      // An MSP would refuse a damaged one too, but does not know the file.
+      if (!subfolder.startsWith('tls')) readCertificate(certificate)
       return certificate
     } catch (cause) {
       throw badFile(`${file.path} cannot be used: ${messageOf(cause)}`, file.path, cause)

@@ -317,11 +317,15 @@ describe('config updates', () => {
       code: 'CHANNEL_BAD_DEFINITION',
       message: expect.stringContaining('peer/Propose'),
     })
-    for (const endorsement of ["AND('Org1MSP.peer','Org3MSP.peer')", '/Channel/Application/Endorsment'])
+    for (const endorsement of [
+      "AND('Org1MSP.peer','Org3MSP.peer')",
+      "OR('Org1MSP.peer','Org3MSP.peer')",
+      '/Channel/Application/Endorsment',
+    ])
       expect(await failure(channel.deploy('second', { chaincode: asset, endorsement })), endorsement).toMatchObject({
         code: 'CONFIG_CONTRADICTION',
       })
-    // A policy may name an organization that joins later.
+    await channel.addOrganization('Org3')
     await channel.deploy('second', { chaincode: asset, endorsement: "OR('Org1MSP.peer','Org3MSP.peer')" })
     await network.gateway('Org1').contract('second').submit('put', 'a', '1')
   })

@@ -26,9 +26,9 @@ describe('a chaincode server', () => {
   const tls = { rootCertificate: 'ca.pem', key: './key.pem', certificate: 'certificate.pem' }
 
   it('resolves to its address and the IDs under which it may register', async () => {
-    const connection = { address: 'cc.example:9999', dialTimeout: 3000 }
-    expect(await of('cc.example:9999')).toEqual({ kind: 'server', connection, ids })
-    expect(await of({ address: 'cc.example:9999', dialTimeout: 7, id: 'asset_1:abc' })).toEqual({
+    const connection = { address: 'localhost:9999', dialTimeout: 3000 }
+    expect(await of('localhost:9999')).toEqual({ kind: 'server', connection, ids })
+    expect(await of({ address: 'localhost:9999', dialTimeout: 7, id: 'asset_1:abc' })).toEqual({
       kind: 'server',
       connection: { ...connection, dialTimeout: 7 },
       ids: ['asset_1:abc'],
@@ -36,7 +36,7 @@ describe('a chaincode server', () => {
   })
 
   it('has one address for each peer, or one for all', async () => {
-    const server = { address: { 'peer0.org1': 'one:1', 'peer0.org2': 'two:2' } }
+    const server = { address: { 'peer0.org1': 'one:1', 'peer0.org2': 'two:2' }, tls: false } as const
     expect(await of(server, 'peer0.org2')).toMatchObject({ connection: { address: 'two:2' } })
     await expect(of(server, 'peer0.org3')).rejects.toMatchObject({
       code: 'CONFIG_INVALID',
@@ -68,8 +68,8 @@ describe('a chaincode server', () => {
   })
 
   it('counts as different code at a different address', () => {
-    expect(isSameCode(configOf('cc:1'), configOf({ address: 'cc:1' }))).toBe(true)
-    expect(isSameCode(configOf('cc:1'), configOf('cc:2'))).toBe(false)
+    expect(isSameCode(configOf('localhost:1'), configOf({ address: 'localhost:1' }))).toBe(true)
+    expect(isSameCode(configOf('localhost:1'), configOf('localhost:2'))).toBe(false)
   })
 })
 

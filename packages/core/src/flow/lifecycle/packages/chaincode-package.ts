@@ -96,7 +96,7 @@ function parsed(metadata: Uint8Array, isNew: boolean): Omit<ChaincodePackage, 'c
   } catch (cause) {
     throw invalidPackage(`could not unmarshal metadata.json as json: ${messageOf(cause)}`)
   }
-  const [problem] = isNew ? checkShape(METADATA, value) : []
+  const [problem] = isNew ? checkShape(METADATA, value ?? {}) : []
   if (problem !== undefined)
     throw invalidPackage(`could not unmarshal metadata.json as json: ${pathText(problem.path) || 'it'} ${problem.message}`)
   const { label, type, path } = value ?? {}
