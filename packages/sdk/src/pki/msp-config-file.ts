@@ -45,7 +45,9 @@ export async function parseMspConfig(bytes: Uint8Array): Promise<MspConfigFile> 
   const { isPair, parseDocument, visit } = await import('yaml')
   // At this log level, documents after the first are ignored, as in Go.
   const document = parseDocument(decodeText(bytes, { fatal: false }), { merge: true, logLevel: 'silent' })
-  if (document.errors[0] !== undefined) throw document.errors[0]
+  const [cause] = document.errors
+  // The message goes on to quote the file.
+  if (cause !== undefined) throw new Error(cause.message.split(':\n')[0], { cause })
   visit(document, {
     Scalar(_, scalar, ancestors) {
       const { value, source } = scalar
